@@ -31,6 +31,8 @@ import { createPodsAgent, type PodsAgent } from './pods/pods-agent.ts';
 import { createPolicyAgent, type PolicyAgentOptions } from './policy/agent.ts';
 import { openProxyKernel } from './proxy/kernel.ts';
 import { createProxyAgent } from './proxy/proxy.ts';
+import { DeletedSpace } from './volumes/deleted-space.ts';
+import { createDeletedSpaceAgent } from './volumes/deleted-space-agent.ts';
 import { createVolumesAgent } from './volumes/local/local-provisioner.ts';
 import { missingPrerequisites } from './volumes/replicated/prerequisites.ts';
 import {
@@ -63,6 +65,8 @@ export type NodeAgentsOptions = {
   readonly manifestsDir: string;
   /** The parent directory of local volumes. */
   readonly volumesDir: string;
+  /** The free space that the log needs in `dataDir`. */
+  readonly logReserveBytes: number;
   readonly replicated: Omit<ReplicatedOptions, 'disk'>;
 };
 
@@ -90,15 +94,13 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const { agent: announcer, addresses } = createAnnouncerAgent(deps, options.announcer);
   const dns = createDnsAgent(deps, options.dns);
   const ingress = createIngressAgent(deps, options.ingress);
-  const freeBytes = () => freeVolumeBytes(options.volumesDir, options.pods);
-  const disk = new VolumeSpaceReporter({ freeBytes, lacks: missingPrerequisites });
-  const volumes = createVolumesAgent({ ...deps, disk }, options.volumesDir);
+  const { disk, volumes, giveUpWhile } = volumesOnDisk(deps, options);
   const { agent: copies, mounts: replicated } = createReplicatedAgent(deps, {
     ...options.replicated,
     disk,
   });
   const pods = createPodsAgent(
-    { ...deps, ...deps.pods, network: podNetwork, volumeSpace: disk, replicated },
+    { ...deps, ...deps.pods, network: podNetwork, volumeSpace: disk, giveUpWhile, replicated },
     { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },
   );
   const openPorts = async () => ({
@@ -116,11 +118,12 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
   const first = [network, policy, proxy];
   const { objectApi } = deps;
+  const freeBytes = () => freeVolumeBytes(options.volumesDir, options.pods);
   const backupHost = { freeBytes, containersOf: containerFinder(openPorts) };
   const common = { problems, pods, backupHost, podPaths: network.podPaths };
   if (objectApi === undefined) {
     return {
-      agents: [...first, dns, volumes, copies, chaos, pods, ...housekeeping],
+      agents: [...first, dns, ...volumes, copies, chaos, pods, ...housekeeping],
       ...common,
       addresses: NO_ADDRESSES,
     };
@@ -131,7 +134,7 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
     announcer,
     dns,
     ingress,
-    volumes,
+    ...volumes,
     copies,
     chaos,
     pods,
@@ -190,4 +193,24 @@ export function policyAround(
     attached: () => pods.attached(),
   };
   return { policy, podNetwork };
+}
+
+/** The disk of volumes, and the agents of the local and the deleted ones. */
+function volumesOnDisk(deps: NodeAgentsDeps, options: NodeAgentsOptions) {
+  const space: DeletedSpace = new DeletedSpace(
+    {
+      kept: async () => [...(local.current?.kept() ?? []), ...((await deleted.current?.()) ?? [])],
+      freeBytes: () => freeVolumeBytes(options.volumesDir, options.pods),
+      log: deps.log,
+    },
+    options,
+  );
+  const disk: VolumeSpaceReporter = new VolumeSpaceReporter({
+    freeBytes: (wantedBytes) => space.freeBytes(wantedBytes),
+    localVolumes: () => local.current?.report(),
+    lacks: missingPrerequisites,
+  });
+  const local = createVolumesAgent({ ...deps, disk }, options.volumesDir);
+  const deleted = createDeletedSpaceAgent({ ...deps, disk, space }, options.replicated);
+  return { disk, volumes: [local, deleted], giveUpWhile: space.giveUpWhile };
 }

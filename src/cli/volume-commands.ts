@@ -9,6 +9,7 @@ import { localCommand, oneOf } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { escapeControls, toJson } from './describe-why.ts';
 import { say } from './output.ts';
+import { addUndeleteCommands } from './undelete-commands.ts';
 
 type ListFlags = { readonly dataDir: string; readonly output: 'text' | 'json' };
 type ChooseFlags = { readonly dataDir: string; readonly yes?: true; readonly force?: true };
@@ -20,7 +21,7 @@ const SCRUB_POLL_MS = 1000;
 
 /** Adds the commands to `program`. */
 export function addVolumeCommands(program: Command): void {
-  const volume = program.command('volume').description('manage the copies of replicated volumes');
+  const volume = program.command('volume').description('manage replicated and deleted volumes');
   localCommand(volume, 'list', "list the replicated volumes: each copy's node, state and progress")
     .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
     .action(list);
@@ -42,6 +43,7 @@ export function addVolumeCommands(program: Command): void {
     .option('--yes', 'do not ask')
     .option('--force', 'accept a copy that may be half caught up, has failed, or is out of reach')
     .action(choose);
+  addUndeleteCommands(volume);
 }
 
 async function list({ dataDir, output }: ListFlags): Promise<void> {

@@ -9,7 +9,11 @@ import { canonicalQuantity } from '../../../src/resources/common/quantity.ts';
 import {
   BIND_COMPLETED,
   BOUND_BY_CONTROLLER,
+  nodeOfLocalVolume,
+  storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
+import { KEEP_ANNOTATION, KEEP_PARAMETER } from '../../../src/resources/storage/deleted-volumes.ts';
+import { REPLICATED_DRIVER } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../common/kinds.ts';
 import { reserveVolume, sameStatus } from '../../common/writes.ts';
 
@@ -23,7 +27,7 @@ export async function bind(
   volume: PersistentVolume,
 ): Promise<void> {
   const reserved = await reserveVolume(client, claim, volume);
-  await setPhase(client, reserved, 'Bound');
+  await setPhase(client, await recordRetention(client, claim, reserved), 'Bound');
   const named = await nameVolume(client, claim, volume.metadata.name);
   const { accessModes, capacity } = volume.spec;
   const storage = canonicalQuantity(volume.metadata.annotations?.[PRE_RESIZE_CAPACITY] ?? '');
@@ -75,6 +79,26 @@ export async function setClaimStatus(
   const status = { ...kept, ...given };
   if (sameStatus(claim.status, status)) return;
   await client.updateStatus('PersistentVolumeClaim', { ...claim, status });
+}
+
+/** When the volume is deleted, its claim is gone, and its class may be. */
+async function recordRetention(
+  client: Client,
+  claim: PersistentVolumeClaim,
+  volume: PersistentVolume,
+): Promise<PersistentVolume> {
+  const { name, resourceVersion, annotations = {} } = volume.metadata;
+  const isBuiltIn = nodeOfLocalVolume(volume) || volume.spec.csi?.driver === REPLICATED_DRIVER;
+  if (!isBuiltIn || annotations[KEEP_ANNOTATION] !== undefined) return volume;
+  const isEphemeral = claim.metadata.ownerReferences?.some(
+    ({ kind, name: pod, controller }) =>
+      controller && kind === 'Pod' && claim.metadata.name.startsWith(`${pod}-`),
+  );
+  const storageClass = client.informer('StorageClass').get({ name: storageClassOf(volume) ?? '' });
+  const value = isEphemeral ? '0s' : storageClass?.parameters?.[KEEP_PARAMETER];
+  if (value === undefined) return volume;
+  const body = { metadata: { resourceVersion, annotations: { [KEEP_ANNOTATION]: value } } };
+  return await client.patch('PersistentVolume', { name }, { type: 'merge', body });
 }
 
 async function nameVolume(

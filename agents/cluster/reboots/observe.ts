@@ -10,6 +10,7 @@ import {
   REBOOT_POLICIES,
   type RebootPolicy,
 } from '../../../src/resources/reboots/reboot-policy.ts';
+import { deletionOf } from '../../../src/resources/storage/deleted-volumes.ts';
 import {
   COPIES_WANTED,
   copiesInSync,
@@ -114,7 +115,9 @@ function whyBusy(client: Client, nodes: readonly Node[]): string | undefined {
 
 function volumesAtRiskByNode(client: Client): ReadonlyMap<string, string> {
   const atRisk = new Map<string, string>();
-  for (const { metadata, status } of listOwn<ReplicatedVolume>(client, REPLICATED_VOLUMES)) {
+  for (const volume of listOwn<ReplicatedVolume>(client, REPLICATED_VOLUMES)) {
+    if (deletionOf(volume)) continue;
+    const { metadata, status } = volume;
     const sound = copiesInSync(status).filter((copy) => !isFailed(copy));
     if (!status?.isProvisioned || sound.length >= COPIES_WANTED) continue;
     for (const { node } of status.copies) atRisk.set(node, metadata.name);

@@ -2,9 +2,11 @@
 
 import type { Client, KindName } from '../../../src/client/types.ts';
 import { PROVISIONER_FINALIZER } from '../../../src/resources/core/volumes/storage.ts';
+import { DELETED_ANNOTATION, deletionFor } from '../../../src/resources/storage/deleted-volumes.ts';
 import type { ReplicatedVolume } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { PersistentVolume } from '../../common/kinds.ts';
+import { localVolumesOf } from '../../common/local-volume-report.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import {
   boundClaimOf,
@@ -22,11 +24,11 @@ import {
 type Step = { readonly of: readonly [KindName, KubeObject]; readonly metadata?: object };
 
 /** Makes one write for the volume `name` if one is due, and resolves to true then. */
-export async function reclaim(client: Client, name: string): Promise<boolean> {
-  if (nextStep(client, name) === undefined) return false;
+export async function reclaim(client: Client, name: string, nowMs: number): Promise<boolean> {
+  if (nextStep(client, name, nowMs) === undefined) return false;
   // A deletion cannot be undone, so it is decided again from the newest state.
   await readCurrent(client, VOLUMES, { name });
-  const step = nextStep(client, name);
+  const step = nextStep(client, name, nowMs);
   if (step === undefined) return false;
   if (step.metadata) await patchUnchanged(client, step.of, { metadata: step.metadata });
   else await deleteUnchanged(client, ...step.of);
@@ -43,10 +45,10 @@ export async function deleteUnchanged(
   await deleteIfPresent(client, kind, object, { preconditions: { resourceVersion } });
 }
 
-function nextStep(client: Client, name: string): Step | undefined {
+function nextStep(client: Client, name: string, nowMs: number): Step | undefined {
   const volume = volumesOf(client).get({ name });
   const handles = persistentVolumesOf(client, name);
-  const step = volume && stepOfVolume(client, volume, handles);
+  const step = volume && stepOfVolume(client, volume, nowMs);
   if (step) return step;
   const spent = handles.find((one) => isSpent(client, one));
   if (spent === undefined) return undefined;
@@ -55,12 +57,9 @@ function nextStep(client: Client, name: string): Step | undefined {
   return { of, metadata: without(spent, PROVISIONER_FINALIZER) };
 }
 
-function stepOfVolume(
-  client: Client,
-  volume: ReplicatedVolume,
-  handles: readonly PersistentVolume[],
-): Step | undefined {
+function stepOfVolume(client: Client, volume: ReplicatedVolume, nowMs: number): Step | undefined {
   const { name, deletionTimestamp, finalizers = [], annotations = {} } = volume.metadata;
+  const handles = persistentVolumesOf(client, name);
   const of = [VOLUMES, volume] as const;
   if (deletionTimestamp) {
     const isNeeded = handles.length > 0 || unseededClonesOf(client, name).length > 0;
@@ -75,7 +74,25 @@ function stepOfVolume(
     return isAbandoned(client, volume) ? { of } : undefined;
   }
   const isDiscarded = (one: PersistentVolume) => deletesData(one) && isSpent(client, one);
-  return handles.length > 0 && handles.every(isDiscarded) ? { of } : undefined;
+  const mark = (text: string | null) => ({
+    of,
+    metadata: { annotations: { [DELETED_ANNOTATION]: text } },
+  });
+  const isMarked = annotations[DELETED_ANNOTATION] !== undefined;
+  // Another finalizer may still hold the PersistentVolume whose deletion set the mark.
+  const isWanted = (one: PersistentVolume) => !isDiscarded(one) && !one.metadata.deletionTimestamp;
+  if (isMarked) return handles.some(isWanted) ? mark(null) : undefined;
+  const [handle] = handles;
+  if (handle === undefined || !handles.every(isDiscarded)) return undefined;
+  const deletion = deletionFor(handle, nowMs);
+  return deletion && canBeKept(client, volume) ? mark(JSON.stringify(deletion)) : { of };
+}
+
+/** A node of release 0.4.0 would evict pods rather than give up its copy. */
+function canBeKept(client: Client, { status }: ReplicatedVolume): boolean {
+  const nodes =
+    status?.copies.flatMap(({ node: name }) => client.informer('Node').get({ name }) ?? []) ?? [];
+  return nodes.length > 0 && nodes.every((node) => localVolumesOf(node) !== undefined);
 }
 
 /** True if the claim for which the volume was made is gone, or has got another one. */

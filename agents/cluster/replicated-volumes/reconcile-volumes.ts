@@ -19,11 +19,13 @@ import {
   type SummaryContext,
   volumeHealth,
 } from '../../../src/resources/storage/replicated/summary.ts';
+import { Countdown } from '../../common/countdown.ts';
 import { isHostAlive } from '../../common/host-state.ts';
 import type { PersistentVolume } from '../../common/kinds.ts';
 import { sameStatus } from '../../common/writes.ts';
 import { snapshotsOf } from '../common/snapshot-source.ts';
 import { CopyKeeper } from './copy-keeper.ts';
+import { tendDeleted } from './deleted.ts';
 import { expand } from './expand.ts';
 import { type Note, warning } from './facts.ts';
 import { changesBetween, troublesOf } from './notes.ts';
@@ -69,6 +71,7 @@ class VolumeReconciler {
   readonly waiting = new Set<string>();
   readonly #context: Context;
   readonly #keeper: CopyKeeper;
+  readonly #retention: Countdown;
   readonly #summary: SummaryContext;
   /** The last status of each volume whose changes have become events. */
   readonly #seen = new Map<string, VolumeStatus>();
@@ -78,13 +81,17 @@ class VolumeReconciler {
   constructor(context: Context) {
     this.#context = context;
     this.#keeper = new CopyKeeper(context);
+    this.#retention = new Countdown(context.clock);
     const isNodeUp = (name: string) => isHostAlive(context.client.informer('Node').get({ name }));
     this.#summary = { cluster: context.clusterId, isNodeUp };
   }
 
   async reconcile(name: string): Promise<ReconcileResult> {
     const { client } = this.#context;
-    if (await reclaim(client, name)) return { kind: 'again', afterMs: 0 };
+    if (await reclaim(client, name, this.#context.clock.nowMs()))
+      return { kind: 'again', afterMs: 0 };
+    const ofDeleted = await tendDeleted(this.#context, this.#retention, name);
+    if (ofDeleted) return ofDeleted;
     const volume = volumesOf(client).get({ name });
     if (volume === undefined) this.#keeper.forget(name);
     this.#tellChanges(name, volume?.status);

@@ -11,6 +11,8 @@ export type VolumePath = { readonly name: string; readonly path: string };
 
 /** These hold the images of volumes, and are none themselves. */
 export const IMAGE_DIRECTORIES: readonly string[] = ['sized', 'replicated'];
+/** Holds deleted local volumes, in the directory that they were in. */
+export const DELETED_DIRECTORY = 'deleted';
 const NAME = /^(pvc|snapshot)-[0-9a-f-]{1,64}$/;
 
 /**

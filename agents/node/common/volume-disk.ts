@@ -1,8 +1,24 @@
 /** The disk that holds this node's volumes, as the agents that reserve space on it see it. */
 
 export interface VolumeDisk {
-  /** What volumes may reserve now without causing DiskPressure. */
-  freeBytes(): Promise<number>;
-  /** Space was reserved, given back or found lacking: the Node's annotation is updated at once. */
+  /**
+   * What volumes may reserve without causing DiskPressure; deleted volumes count as free. A caller
+   * that is about to reserve `wantedBytes` names them, and as many are given up as that takes.
+   */
+  freeBytes(wantedBytes?: number): Promise<number>;
+  /** Space was reserved, given back or found lacking: the Node's annotations are updated at once. */
   changed(): void;
 }
+
+/** The data of a deleted volume on this node. */
+export type KeptData = {
+  readonly name: string;
+  readonly deletedAt: string;
+  readonly path: string;
+  readonly bytes: number;
+  /** Deletes it, unless it is being brought back. */
+  giveUp(): Promise<void>;
+};
+
+/** Gives up deleted volumes on the file system of `path`, the oldest first, while `isShort`. */
+export type GiveUpWhile = (path: string, isShort: () => Promise<boolean>) => Promise<void>;

@@ -147,6 +147,7 @@ export class Kubelet {
         actorOf,
         pidsMax: facts.pidsMax,
         details: this.#deps.details,
+        giveUpWhile: this.#deps.giveUpWhile,
       },
       resources.eviction,
     );

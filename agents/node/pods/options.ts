@@ -3,6 +3,7 @@
 import type { NodeDetails } from '../../../src/contracts/node-details.ts';
 import type { ReplicatedMounts } from '../common/managed-volumes.ts';
 import type { NodeAgentDeps } from '../common/node-agent.ts';
+import type { GiveUpWhile } from '../common/volume-disk.ts';
 import {
   type ClusterDns,
   type PodSettings,
@@ -43,6 +44,8 @@ export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly replicated?: ReplicatedMounts;
   /** Default none: the Node does not say how much room it has for volumes. */
   readonly volumeSpace?: VolumeSpaceReporter;
+  /** Default: there are no deleted volumes. */
+  readonly giveUpWhile?: GiveUpWhile;
 };
 
 export type PodsAgentOptions = ResourceOptions & {

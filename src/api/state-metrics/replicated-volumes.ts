@@ -1,5 +1,6 @@
 /** The metrics of replicated volumes and their copies, which kube-state-metrics does not have. */
 
+import { isDeleted } from '../../resources/storage/deleted-volumes.ts';
 import type { ReplicatedVolume } from '../../resources/storage/replicated/replicated-volume.ts';
 import {
   copyState,
@@ -24,7 +25,10 @@ export const REPLICATED: StateResource = stateResource<ReplicatedVolume>({
     info: ({ spec: { owner } }) =>
       info({ owner_kind: owner.kind, owner_namespace: owner.namespace, owner_name: owner.name }),
     size_bytes: ({ spec }) => spec.sizeBytes,
-    health: ({ status }, context) => oneOf('health', HEALTHS, volumeHealth(status, context)),
+    health: (volume, context) =>
+      isDeleted(volume, context.cluster)
+        ? undefined
+        : oneOf('health', HEALTHS, volumeHealth(volume.status, context)),
     copy_state: ({ status }, context) =>
       status?.copies.flatMap((copy) =>
         info({ node: copy.node, state: copyState(status, copy, context) }),

@@ -63,6 +63,7 @@ export function agentOptions(
       ledgerPath: join(dataPaths(config.dataDir).images, 'archives.json'),
     },
     volumesDir: dataPaths(config.dataDir).volumes,
+    logReserveBytes: config.diskReserveMib * 1024 ** 2,
     replicated: {
       clusterId: cluster.clusterId,
       root: join(dataPaths(config.dataDir).volumes, 'replicated'),

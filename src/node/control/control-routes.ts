@@ -38,6 +38,7 @@ import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { clusterKubeconfig } from '../serving/cluster-names.ts';
+import { deletedVolumeRoutes } from './deleted-volumes.ts';
 import type { NodeHealth } from './status-parts.ts';
 import { reportRotation, reportStatus, withWorkers } from './status-report.ts';
 import { volumeRoutes, volumesAtRisk } from './volumes.ts';
@@ -133,6 +134,7 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
     ...secretsRoutes(secrets, keyring),
     ...rotationRoutes(components.rotation, core),
     ...imageRoutes(images),
+    ...deletedVolumeRoutes({ store, client, clock }),
     ...volumeRoutes({ store, cluster, client, clock }),
     ...removalRoutes(components),
   };

@@ -9,6 +9,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { collect, runYielding } from '../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../lib/invariant.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../resources/generated/kinds.ts';
+import { isDeleted } from '../../resources/storage/deleted-volumes.ts';
 import {
   REPLICATED_VOLUMES,
   type ReplicatedVolume,
@@ -42,7 +43,7 @@ export function volumeRoutes(components: Components): ControlRoutes {
   return {
     'GET /volumes': async () => {
       const { reportVolume } = await loadReport();
-      const reports = readVolumes(store).map((volume) => reportVolume(volume, context));
+      const reports = readVolumes(components).map((volume) => reportVolume(volume, context));
       return { volumes: await runYielding(collect(reports), clock) };
     },
     'POST /volumes/find': async ({ name }) =>
@@ -63,7 +64,7 @@ export async function volumesAtRisk(reader: Reader, node: string): Promise<strin
   const { dependsOn } = await loadReport();
   const hasNode = (name: string) => nodeOf(store, name) !== undefined;
   const context = { cluster: cluster.clusterId, hasNode };
-  const search = collect(readVolumes(store), (volume) => dependsOn(volume, node, context));
+  const search = collect(readVolumes(reader), (volume) => dependsOn(volume, node, context));
   const volumes = await runYielding(search, clock);
   if (volumes.length === 0) return undefined;
   const names = volumes
@@ -154,8 +155,10 @@ function volumeOf(store: StoreReader, claimKey: string): string {
   return (volume?.object as PersistentVolume | undefined)?.spec.csi?.volumeHandle ?? name;
 }
 
-function* readVolumes(store: StoreReader): Generator<ReplicatedVolume> {
+/** Those that are not deleted. */
+function* readVolumes({ store, cluster }: Reader): Generator<ReplicatedVolume> {
   for (const item of store.view(REPLICATED_VOLUMES_PREFIX).values()) {
-    yield item.glance() as ReplicatedVolume;
+    const volume = item.glance() as ReplicatedVolume;
+    if (!isDeleted(volume, cluster.clusterId)) yield volume;
   }
 }

@@ -2,6 +2,7 @@
 
 import { nodeOfLocalVolume } from '../core/volumes/storage.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../generated/kinds.ts';
+import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from './deleted-volumes.ts';
 import {
   defaultFsType,
   FILE_SYSTEMS,
@@ -51,7 +52,9 @@ function adviceOn(storageClass: StorageClass, name: string, value: string): stri
       if (!enforcesSize(storageClass)) return 'it needs the parameter enforceSize: "true"';
       if (value === fsTypeOf(storageClass)) return undefined;
       return `name one file system, ${FILE_SYSTEMS.join(' or ')}`;
+    case KEEP_PARAMETER:
+      return parseKeepMs(value) === undefined ? `set it to ${KEEP_RULE}` : undefined;
     default:
-      return `the parameters are enforceSize and fsType; ${OWN_VOLUME}`;
+      return `the parameters are enforceSize, fsType and ${KEEP_PARAMETER}; ${OWN_VOLUME}`;
   }
 }

@@ -5,6 +5,7 @@ import type { ActorRef, Behaviour } from '../../../../src/actors/types.ts';
 import type { NodeDetails } from '../../../../src/contracts/node-details.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type { Pod } from '../../../common/kinds.ts';
+import type { GiveUpWhile } from '../../common/volume-disk.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import { nodeSubject } from '../common/events.ts';
 import type { PodServices } from '../deps.ts';
@@ -33,6 +34,7 @@ export type EvictionManagerComponents = {
   readonly pidsMax: number;
   /** Resource usage of the node and its pods. */
   readonly details: () => Promise<NodeDetails>;
+  readonly giveUpWhile?: GiveUpWhile | undefined;
 };
 
 /** The wait for an evicted pod beyond its grace period. */
@@ -100,6 +102,8 @@ export class EvictionManager {
       },
       use: async () => podUses(await details()),
       sharedDisk: async (signal) => onSameFileSystem(root, await imageRoot(signal)),
+      giveUpVolumes: async (disk, isShort, signal) =>
+        components.giveUpWhile?.(disk === 'nodefs' ? root : await imageRoot(signal), isShort),
       reclaimDisk: (signal) => reclaimDisk(services, podOf, signal),
       onPressure: (pressures) => {
         const before = this.#pressures;

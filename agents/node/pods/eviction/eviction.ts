@@ -35,6 +35,12 @@ export type EvictionPorts = {
   readonly use: (signal: AbortSignal) => Promise<ReadonlyMap<string, PodUse>>;
   /** True if imagefs and nodefs are one file system. */
   readonly sharedDisk: (signal: AbortSignal) => Promise<boolean>;
+  /** Gives up the deleted volumes on a disk while `isShort`. */
+  giveUpVolumes?(
+    disk: 'nodefs' | 'imagefs',
+    isShort: () => Promise<boolean>,
+    signal: AbortSignal,
+  ): Promise<void>;
   /** Removes dead containers and unused images. */
   readonly reclaimDisk: (signal: AbortSignal) => Promise<void>;
   /** Sets the node's pressure conditions. */
@@ -115,7 +121,7 @@ class EvictionSync {
   async run(before: PressureHistory, signal: AbortSignal): Promise<SyncResult> {
     const { clock, onPressure } = this.#ports;
     const { thresholds, transitionMs } = this.#options;
-    const observations = await this.#ports.observe(signal);
+    const observations = await this.#observeAfterGivingUp(signal);
     const nowMs = clock.monotonicMs();
     const result = assess(thresholds, observations, before, { nowMs, transitionMs });
     onPressure(result.pressures);
@@ -129,6 +135,19 @@ class EvictionSync {
     }
     const near = isNear(thresholds, observations);
     return { history, nextMs: near ? SYNC_NEAR_MS : SYNC_MS };
+  }
+
+  /** Deleted volumes go before there is DiskPressure, which would keep new pods away for minutes. */
+  async #observeAfterGivingUp(signal: AbortSignal): Promise<Observations> {
+    const { observe, giveUpVolumes } = this.#ports;
+    let seen = await observe(signal);
+    for (const disk of ['nodefs', 'imagefs'] as const) {
+      const thresholds = this.#options.thresholds.filter((one) => one.signal.startsWith(disk));
+      if (giveUpVolumes === undefined || isRelieved(thresholds, seen)) continue;
+      await giveUpVolumes(disk, async () => !isRelieved(thresholds, await observe(signal)), signal);
+      seen = await observe(signal);
+    }
+    return seen;
   }
 
   /** Evicts pods that exceed their ephemeral storage limits; true if there were any. */

@@ -121,7 +121,8 @@ function syncNode(
       const node = deps.client.informer('Node').get({ name: options.nodeName });
       const published = node && volumeSpaceOf(node);
       const volumeSpace = await deps.volumeSpace?.report(published, deps.clock.monotonicMs());
-      await updateNode(deps, options, { ...observation, volumeSpace }, signal);
+      const localVolumes = deps.volumeSpace?.localVolumes();
+      await updateNode(deps, options, { ...observation, volumeSpace, localVolumes }, signal);
       logged.delete('api-failed');
     },
     () => ({ kind: 'synced', written: true }),

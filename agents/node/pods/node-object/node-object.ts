@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
 import type { Node, NodeCondition, NodeStatus } from '../../../common/kinds.ts';
+import { LOCAL_VOLUMES, type LocalVolumeReport } from '../../../common/local-volume-report.ts';
 import { VOLUME_SPACE, type VolumeSpace } from '../../../common/volume-space.ts';
 import type { DeviceCounts } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
@@ -33,6 +34,7 @@ export type NodeObservation = {
   readonly pressures: readonly Pressure[] | undefined;
   /** Default: the node does not say. */
   readonly volumeSpace?: VolumeSpace | undefined;
+  readonly localVolumes?: LocalVolumeReport | undefined;
 };
 
 const IMAGES_MAX = 50;
@@ -54,10 +56,14 @@ export function nodeLabels(
 }
 
 /** The annotations that the kubelet reconciles. */
-export function nodeAnnotations({ volumeSpace }: NodeObservation): Record<string, string> {
+export function nodeAnnotations({
+  volumeSpace,
+  localVolumes,
+}: NodeObservation): Record<string, string> {
   return {
     'volumes.kubernetes.io/controller-managed-attach-detach': 'true',
     ...(volumeSpace && { [VOLUME_SPACE]: JSON.stringify(volumeSpace) }),
+    ...(localVolumes && { [LOCAL_VOLUMES]: JSON.stringify(localVolumes) }),
   };
 }
 

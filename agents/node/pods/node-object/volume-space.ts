@@ -3,6 +3,7 @@
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { exists } from '../../../../src/lib/missing-files.ts';
+import type { LocalVolumeReport } from '../../../common/local-volume-report.ts';
 import type { VolumeSpace } from '../../../common/volume-space.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { onSameFileSystem } from '../eviction/observe.ts';
@@ -10,7 +11,9 @@ import { levelIn } from '../eviction/thresholds.ts';
 import { evictionOptions, type ResourceOptions } from './resources.ts';
 
 export type SpaceSources = {
-  readonly freeBytes: () => Promise<number>;
+  readonly freeBytes: VolumeDisk['freeBytes'];
+  /** Undefined while it is not known. */
+  readonly localVolumes?: () => LocalVolumeReport | undefined;
   /** What the node lacks for replicated volumes. */
   readonly lacks: () => readonly string[];
 };
@@ -31,8 +34,12 @@ export class VolumeSpaceReporter implements VolumeDisk {
     this.#sources = sources;
   }
 
-  freeBytes(): Promise<number> {
-    return this.#sources.freeBytes();
+  freeBytes(wantedBytes?: number): Promise<number> {
+    return this.#sources.freeBytes(wantedBytes);
+  }
+
+  localVolumes(): LocalVolumeReport | undefined {
+    return this.#sources.localVolumes?.();
   }
 
   changed(): void {

@@ -6,6 +6,7 @@ import type { PersistentVolumeDetails } from '../../../../src/contracts/node-det
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import {
+  DELETED_DIRECTORY,
   IMAGE_DIRECTORIES,
   mountedImages,
   type VolumePath,
@@ -30,7 +31,10 @@ export async function findVolumes(root: string | undefined): Promise<FoundVolume
   if (!real) return { directories: [], mounted: [] };
   const mounted = await mountedImages(real).catch(() => []);
   const directories = (await readdir(real, { withFileTypes: true }).catch(() => []))
-    .filter((entry) => entry.isDirectory() && !IMAGE_DIRECTORIES.includes(entry.name))
+    .filter(
+      (entry) =>
+        entry.isDirectory() && ![...IMAGE_DIRECTORIES, DELETED_DIRECTORY].includes(entry.name),
+    )
     .map(({ name }) => ({ name, path: join(real, name) }));
   return { directories, mounted };
 }

@@ -25,16 +25,24 @@ import {
   isSizedLocal,
   sizedSpecFor,
 } from '../../../../src/resources/storage/sized-local.ts';
+import type { LocalVolumeReport } from '../../../common/local-volume-report.ts';
 import {
-  type NodeAgent,
+  type CallableAgent,
   type NodeAgentContext,
   type NodeAgentDeps,
   nodeAgent,
 } from '../../common/node-agent.ts';
-import type { VolumeDisk } from '../../common/volume-disk.ts';
+import type { KeptData, VolumeDisk } from '../../common/volume-disk.ts';
+import { DeletedVolumes } from './deleted-volumes.ts';
 import { decideReclaim, needsProvisioning, volumeFor, volumeNameOf } from './provisioning.ts';
 import type { SizedVolumes } from './sized-volumes.ts';
+import { checkVolumes } from './volume-checks.ts';
 import { VolumeDirectories } from './volume-directories.ts';
+
+export type LocalVolumes = {
+  report(): LocalVolumeReport;
+  kept(): readonly KeptData[];
+};
 
 type Deps = NodeAgentDeps & { readonly disk: VolumeDisk };
 
@@ -42,6 +50,8 @@ type Deps = NodeAgentDeps & { readonly disk: VolumeDisk };
 const HAND_BACK_MS = 1_000;
 /** A volume does not change when the claim that it is offered to is deleted. */
 const OFFER_RECHECK_MS = 60_000;
+/** The Node names this many problems, and this many deleted volumes: the newest. */
+const REPORTED_MAX = 100;
 
 const AGENT = {
   name: 'local-volumes',
@@ -52,7 +62,7 @@ const AGENT = {
 };
 
 /** The node's provisioner. `root` is the parent directory of the volumes' data. */
-export function createVolumesAgent(deps: Deps, root: string): NodeAgent {
+export function createVolumesAgent(deps: Deps, root: string): CallableAgent<LocalVolumes> {
   return nodeAgent(deps, AGENT, (context) =>
     new LocalProvisioner(context, deps.disk, root).start(),
   );
@@ -63,7 +73,9 @@ class LocalProvisioner {
   readonly #node: string;
   readonly #directories: VolumeDirectories;
   readonly #disk: VolumeDisk;
+  readonly #root: string;
   readonly #sizedRoot: string;
+  readonly #deleted: Readonly<Record<'directories' | 'images', DeletedVolumes>>;
   /** By the name of a volume. */
   readonly #mutex = new KeyedMutex();
   #sizedVolumes: Promise<SizedVolumes> | undefined;
@@ -74,9 +86,16 @@ class LocalProvisioner {
     this.#deps = context;
     this.#node = context.nodeName;
     this.#directories = new VolumeDirectories(root);
+    this.#root = root;
+    this.#deleted = {
+      directories: new DeletedVolumes({ ...context, disk }, root),
+      images: new DeletedVolumes({ ...context, disk }, this.#sizedRoot),
+    };
   }
 
-  async start(): Promise<void> {
+  async start(): Promise<LocalVolumes> {
+    const deleted = Object.values(this.#deleted);
+    for (const one of deleted) await one.load();
     if (await exists(this.#sizedRoot)) await (await this.#sized()).restore();
     this.#deps.reconcile({
       name: 'local-volumes',
@@ -98,6 +117,21 @@ class LocalProvisioner {
       ],
       reconcile: (key, inner) => this.#reconcile(key, inner),
     });
+    const shared = { disk: this.#disk, mutex: this.#mutex, deleted: this.#deleted };
+    const problems = checkVolumes(
+      { ...this.#deps, ...shared, sized: () => this.#sized() },
+      this.#root,
+    );
+    return {
+      kept: () => deleted.flatMap((one) => one.kept()),
+      report: () => ({
+        deleted: deleted
+          .flatMap((one) => one.list())
+          .sort((a, b) => Date.parse(b.deletedAt) - Date.parse(a.deletedAt))
+          .slice(0, REPORTED_MAX),
+        problems: [...problems.values()].slice(0, REPORTED_MAX),
+      }),
+    };
   }
 
   #sized(): Promise<SizedVolumes> {
@@ -203,6 +237,8 @@ class LocalProvisioner {
     if (action === 'retain') await sized?.images.keep(name);
     if (action === 'delete') {
       try {
+        await sized?.images.unmount(name, signal);
+        await this.#deleted[sized ? 'images' : 'directories'].maybeKeep(volume);
         await (sized?.images ?? this.#directories).remove(name, signal);
         this.#disk.changed();
       } catch (error) {

@@ -94,3 +94,9 @@ export function decideReclaim(
   if (volume.spec.persistentVolumeReclaimPolicy === 'Delete') return 'delete';
   return isDeleted ? 'retain' : 'keep';
 }
+
+/** True for a volume of this node whose data has to be in its place. */
+export function needsData(volume: PersistentVolume | undefined, node: string): boolean {
+  if (volume === undefined || nodeOfLocalVolume(volume) !== node) return false;
+  return isOwnName(volume.metadata.name) && decideReclaim(volume, node) === 'keep';
+}

@@ -17,17 +17,19 @@ import { type NoRoom, VolumeImages } from './volume-images.ts';
 
 type Deps = NodeAgentContext & {
   readonly disk: VolumeDisk;
-  /** By the name of a volume. Callers of `create` and `images` hold it. */
+  /** By the name of a volume. Callers of `create`, `keepMounted` and `images` hold it. */
   readonly mutex: KeyedMutex;
 };
 
 /** The node's start waits this long for the mounts. After that, only their pods do. */
 const RESTORE_WAIT_MS = 5_000;
+const FAILED = 'its file system met an error, and is read-only or shut down';
 
 export class SizedVolumes {
   readonly images: VolumeImages;
   readonly #deps: Deps;
   readonly #names = new Set<string>();
+  readonly #failed = new Set<string>();
   readonly #reconciler: Reconciler;
 
   constructor(deps: Deps, root: string) {
@@ -80,6 +82,25 @@ export class SizedVolumes {
     this.#follow(name);
     await this.images.mount(name);
     return { path: this.images.pathOf(name) };
+  }
+
+  /** Mounts an image that has appeared, and mounts a failed file system anew once no container has it. */
+  async keepMounted(name: string): Promise<void> {
+    if (!(await this.images.recordOf(name))) throw new Error('its file volume.json is missing');
+    if (!this.#names.has(name)) this.#follow(name);
+    try {
+      if (await this.images.hasFailed(name)) {
+        const claim = this.#bindingOf(name)?.claim;
+        if (claim && !this.#failed.has(name))
+          this.#warn(claim, 'VolumeFailed', `volume ${name}: ${FAILED}`);
+        this.#failed.add(name);
+        await this.images.unmount(name, this.#deps.signal);
+      }
+      await this.images.mount(name);
+      this.#failed.delete(name);
+    } catch (cause) {
+      throw this.#failed.has(name) ? new Error(`${FAILED}; ${messageOf(cause)}`, { cause }) : cause;
+    }
   }
 
   #follow(name: string): void {

@@ -2,15 +2,12 @@
 
 import { chmod, mkdir, rmdir } from 'node:fs/promises';
 import { invariant } from '../../../../src/lib/invariant.ts';
-import { runCommand } from '../../../../src/lib/linux/command.ts';
-import { listedPath, pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { removeTree } from '../remove-tree.ts';
 import { isOwnName } from './provisioning.ts';
 
 /** Containers may run as any user; the root directory keeps the host's users out. */
 const MODE = 0o777;
 const ROOT_MODE = 0o700;
-/** A removal that takes longer goes on with the next attempt. */
-const REMOVE_DEADLINE_MS = 90_000;
 
 /** The data directories of volumes, named after them, below one root. */
 export class VolumeDirectories {
@@ -38,12 +35,7 @@ export class VolumeDirectories {
 
   /** Removes the directory with its data. Rejects while anything is mounted below it. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    const path = this.pathOf(name);
-    const [mounted] = pointsWithin(await readMounts(), await listedPath(path));
-    if (mounted !== undefined) throw new Error(`${mounted} is still mounted; unmount it first`);
-    // In a child process: a million small files must not keep this one busy.
-    const args = ['-rf', '--one-file-system', '--', path];
-    await runCommand('rm', args, { deadlineMs: REMOVE_DEADLINE_MS, signal });
+    await removeTree(this.pathOf(name), signal);
   }
 
   /** Removes the directory if it is empty. */

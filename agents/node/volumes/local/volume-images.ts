@@ -1,7 +1,7 @@
 /** The data of local volumes whose size is enforced: <root>/<name>/{image,volume.json,mount}. */
 
 import { mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { ObjectKey } from '../../../../src/client/types.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
@@ -118,12 +118,32 @@ export class VolumeImages {
     return sizeBytes;
   }
 
+  /** True if the mounted file system has met an error: ext4 turns read-only, and XFS shuts down. */
+  async hasFailed(name: string): Promise<boolean> {
+    const { mountPoint } = await this.#filesOf(name);
+    const device = await deviceAt(mountPoint);
+    if (device === undefined) return false;
+    const path = `/proc/fs/ext4/${basename(device)}/options`;
+    const options = await readFile(path, 'utf8').catch(ifMissing(''));
+    if (/^(ro|emergency_ro|shutdown)$/m.test(options)) return true;
+    return stat(mountPoint).then(
+      () => false,
+      (error: NodeJS.ErrnoException) => error.code === 'EIO',
+    );
+  }
+
+  /** Rejects while a process of the host uses the volume. Containers keep their own mounts. */
+  async unmount(name: string, signal: AbortSignal): Promise<void> {
+    if (!(await exists(this.#directoryOf(name)))) return;
+    const { mountPoint } = await this.#filesOf(name);
+    if (await deviceAt(mountPoint)) await runCommand('umount', [mountPoint], { signal });
+  }
+
   /** Unmounts the volume and deletes its data. Rejects while a process of the host uses it. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
     const directory = this.#directoryOf(name);
     if (await exists(directory)) {
-      const { mountPoint } = await this.#filesOf(name);
-      if (await deviceAt(mountPoint)) await runCommand('umount', [mountPoint], { signal });
+      await this.unmount(name, signal);
       await rename(directory, directory + PARTIAL);
       await syncDirectory(this.#root);
     }
@@ -144,7 +164,7 @@ export class VolumeImages {
     const end = await this.#reserving.take('disk', signal);
     try {
       const neededBytes = sizeBytes - (await stat(image).catch(ifMissing({ size: 0 }))).size;
-      const freeBytes = await this.#disk.freeBytes();
+      const freeBytes = await this.#disk.freeBytes(neededBytes);
       if (neededBytes > freeBytes) {
         return {
           noRoom: `${storageText(neededBytes)} is needed, and ${storageText(freeBytes)} is free for volumes`,

@@ -123,7 +123,7 @@ export class CopyFiles {
   }
 
   async #needRoom(bytes: number): Promise<void> {
-    if (bytes <= 0 || bytes <= (await this.#disk.freeBytes())) return;
+    if (bytes <= 0 || bytes <= (await this.#disk.freeBytes(bytes))) return;
     throw new Error(`the disk has no room for ${Math.ceil(bytes / 2 ** 20)} MiB more: free some`);
   }
 

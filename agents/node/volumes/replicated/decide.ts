@@ -1,5 +1,6 @@
 /** Decides a node's next step for one replicated volume, from its status and what the node has. Pure. */
 
+import { isDormant } from '../../../../src/resources/storage/deleted-volumes.ts';
 import {
   isBehind,
   isUnrecorded,
@@ -159,6 +160,7 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
     const sound = copiesInSync(status).filter((one) => !isFailed(one));
     return isOther || sound.length >= COPIES_WANTED ? { kind: 'delete' } : IDLE;
   }
+  if (isDormant(volume, local.cluster) && !local.session && !local.receiver) return IDLE;
   const situation = { ...local, spec: volume.spec, status, copy };
   const role = status.primary?.node === local.node ? asPrimary : asSecondary;
   return stopOutdated(situation) ?? abandon(situation) ?? prepareDisk(situation) ?? role(situation);

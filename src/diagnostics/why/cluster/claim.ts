@@ -3,6 +3,10 @@
 import { isDynamic } from '../../../../agents/cluster/common/provisioners.ts';
 import { claimKeysOf } from '../../../../agents/cluster/common/volume-index.ts';
 import {
+  type LocalVolumeProblem,
+  localVolumesOf,
+} from '../../../../agents/common/local-volume-report.ts';
+import {
   isDelayed,
   isReservedFor,
   whyMismatched,
@@ -17,6 +21,7 @@ import {
 } from '../../../resources/core/volumes/storage.ts';
 import type {
   PersistentVolumeClaim as Claim,
+  Node,
   PersistentVolume,
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
@@ -39,7 +44,9 @@ export const claimExplainer: Explainer<Claim> = {
     const volume = client.informer('PersistentVolume').get({ name: spec.volumeName ?? '' });
     if (volume && replicatedNameOf(volume)) return true;
     const name = volume && nodeOfLocalVolume(volume);
-    return name !== undefined && client.informer('Node').get({ name }) === undefined;
+    if (name === undefined) return false;
+    const node = client.informer('Node').get({ name });
+    return node === undefined || problemOn(node, spec.volumeName) !== undefined;
   },
   *explain(claim, world) {
     const finding = yield* evaluate(claim, world);
@@ -117,9 +124,38 @@ function* evaluateBound(claim: Claim, world: World): Steps<Finding> {
     return { severity: 'error', reason: 'VolumeNodeGone', cause, remedies };
   }
   const root = yield* world.explain(refOf(node));
-  return root?.reason === 'HostDown'
-    ? causedBy(root, `${bound}, which is out of reach`)
-    : fine('Bound', bound);
+  if (root?.reason === 'HostDown') return causedBy(root, `${bound}, which is out of reach`);
+  const problem = problemOn(node, name);
+  if (problem === undefined) return fine('Bound', bound);
+  const cause = `${bound}, which node ${host} cannot use: ${problem.message}`;
+  return { severity: 'error', cause, ...(yield* adviseOn(problem, claim, world)) };
+}
+
+function problemOn(node: Node, volume: string | undefined): LocalVolumeProblem | undefined {
+  return localVolumesOf(node)?.problems.find(({ name }) => name === volume);
+}
+
+function* adviseOn(
+  { reason }: LocalVolumeProblem,
+  claim: Claim,
+  world: World,
+): Steps<Pick<Finding, 'reason' | 'remedies'>> {
+  const giveUp = { text: 'Or give up its data', command: kubectl('delete', refOf(claim)) };
+  if (reason === 'VolumeDataMissing') {
+    const mount = {
+      text: 'On that node, mount the disk or put the data back',
+      command: 'mount -a',
+    };
+    return { reason, remedies: [mount, giveUp] };
+  }
+  const restarts = (yield* readable(world, 'Pod', claim.metadata.namespace))
+    .filter((pod) => pod.status?.phase === 'Running' && claimKeysOf(pod).includes(keyOf(claim)))
+    .map((pod) => ({
+      text: 'Delete the pod that holds the old mount',
+      command: kubectl('delete', refOf(pod)),
+    }));
+  const kernel = { text: "On that node, read the kernel's reason", command: 'journalctl -k -n 50' };
+  return { reason: 'VolumeNotMounted', remedies: [...restarts, kernel] };
 }
 
 function* evaluateDeleted(claim: Claim, world: World): Steps<Finding> {

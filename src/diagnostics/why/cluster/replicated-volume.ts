@@ -7,6 +7,7 @@ import type { Evidence, ObjectRef, Remedy } from '../../../contracts/diagnostics
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../lib/invariant.ts';
 import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
+import { isDeleted } from '../../../resources/storage/deleted-volumes.ts';
 import {
   COPIES_WANTED,
   REPLICATED_DRIVER,
@@ -38,6 +39,11 @@ export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
   mayHaveProblem: (volume, world) =>
     reportOf(volume, world).health !== 'Healthy' || findWarning(volume) !== undefined,
   *explain(volume, world) {
+    if (isDeleted(volume, world.clusterId)) {
+      const command = `skein volume undelete ${volume.metadata.name}`;
+      const kept = fine('Deleted', `${titleOf(volume)} is deleted, and its data is still kept`);
+      return diagnose(volume, { ...kept, remedies: [{ text: 'Bring it back', command }] });
+    }
     const report = reportOf(volume, world);
     const finding = yield* evaluate(volume, report, world);
     const copies = report.copies.map(copyEvidence);

@@ -6,6 +6,7 @@ import { parseQuantity, unitsOf } from '../../common/quantity.ts';
 import { requestedStorage } from '../../core/volumes/storage.ts';
 import type { PersistentVolumeClaim, StorageClass } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
+import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../deleted-volumes.ts';
 import { type FileSystemType, SIZE_UNIT_BYTES, type VolumeSpec } from './replicated-volume.ts';
 
 export type SpecOutcome =
@@ -21,7 +22,7 @@ export const SIZE_BYTES_MIN: Readonly<Record<FileSystemType, number>> = {
 export const FILE_SYSTEMS: readonly FileSystemType[] = ['xfs', 'ext4'];
 
 const CSI_FS_TYPE = 'csi.storage.k8s.io/fstype';
-const PARAMETERS = ['fsType', CSI_FS_TYPE, 'rebuildRate', 'replaceAfter', 'scrubInterval'];
+const PARAMETERS = ['fsType', CSI_FS_TYPE, 'rebuildRate', 'replaceAfter', 'scrubInterval', KEEP_PARAMETER];
 const DURATION_SECONDS_MAX = 8760 * 3600;
 /** With these, fsync returns before the copies have flushed. */
 const WITHOUT_FLUSHES = /(^|,)(nobarrier|barrier=0)(,|$)/;
@@ -106,6 +107,8 @@ function parameterError(given: StorageClass, name: string, value: string): Field
         goDurationMs(value) === 0 || (seconds >= 60 && seconds <= DURATION_SECONDS_MAX);
       return unless(isValid, 'must be a duration from 1m to 8760h, such as 168h, or 0 for none');
     }
+    case KEEP_PARAMETER:
+      return unless(parseKeepMs(value) !== undefined, `must be ${KEEP_RULE}`);
     default:
       return forbidden(
         field,

@@ -72,7 +72,7 @@ async function writeOf(cached: Case, newest = cached): Promise<string> {
   });
   addIndexes(client);
   fill(informers, cached);
-  await reclaim(client, 'v');
+  await reclaim(client, 'v', 0);
   return writes.join() || 'nothing';
 }
 

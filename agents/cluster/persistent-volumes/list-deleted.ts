@@ -1,0 +1,65 @@
+/** Finds the deleted volumes that can be brought back: local ones on Nodes, and ReplicatedVolumes. */
+
+import type { Client, KindName } from '../../../src/client/types.ts';
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { affinityTo } from '../../../src/resources/core/volumes/storage.ts';
+import {
+  type Deletion,
+  deletionOf,
+  GIVEN_UP,
+} from '../../../src/resources/storage/deleted-volumes.ts';
+import {
+  copiesInSync,
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import type { Node, PersistentVolume } from '../../common/kinds.ts';
+import { localVolumesOf } from '../../common/local-volume-report.ts';
+
+export type DeletedVolume = Deletion & {
+  readonly name: string;
+  /** Those that have all of its data. */
+  readonly nodes: readonly string[];
+  /** The fields of a PersistentVolume that lead to the data. */
+  readonly source: PersistentVolume['spec'];
+};
+
+/** The newest first. It needs no quorum. */
+export function* listDeleted(client: Client): Steps<DeletedVolume[]> {
+  const found: DeletedVolume[] = [];
+  for (const node of client.informer('Node').scan()) {
+    found.push(...localOn(node));
+    yield;
+  }
+  for (const volume of client.informer(REPLICATED_VOLUMES as KindName).scan()) {
+    found.push(...replicated(client, volume as unknown as ReplicatedVolume));
+    yield;
+  }
+  return found.sort((a, b) => Date.parse(b.deletedAt) - Date.parse(a.deletedAt));
+}
+
+/** Whatever a worker reports, the volume is tied to that worker. */
+function localOn(node: Node): DeletedVolume[] {
+  const { name } = node.metadata;
+  return (localVolumesOf(node)?.deleted ?? []).flatMap(({ local, ...deletion }) =>
+    local ? { ...deletion, nodes: [name], source: { local, nodeAffinity: affinityTo(name) } } : [],
+  );
+}
+
+function replicated(client: Client, volume: ReplicatedVolume): DeletedVolume[] {
+  const { name, deletionTimestamp } = volume.metadata;
+  const deletion = deletionOf(volume);
+  if (deletion === undefined || deletionTimestamp) return [];
+  const nodes = copiesInSync(volume.status)
+    .filter(
+      ({ node, problem }) => problem !== GIVEN_UP && client.informer('Node').get({ name: node }),
+    )
+    .map(({ node }) => node);
+  const { fsType, mountOptions } = volume.spec;
+  const source = {
+    csi: { driver: REPLICATED_DRIVER, volumeHandle: name, fsType },
+    ...(mountOptions && { mountOptions: [...mountOptions] }),
+  };
+  return nodes.length > 0 ? [{ ...deletion, name, nodes, source }] : [];
+}

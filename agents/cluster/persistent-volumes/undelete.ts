@@ -1,0 +1,225 @@
+/**
+ * Brings a deleted volume back: creates a PersistentVolume that is reserved for one claim, and that
+ * claim. The volume's node or controller sees the PersistentVolume, and ends the deletion.
+ */
+
+import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
+import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
+import { sleep } from '../../../src/lib/async.ts';
+import type { Clock } from '../../../src/lib/clock.ts';
+import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { collect, runYielding } from '../../../src/lib/event-loop/time-budget.ts';
+import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
+import {
+  LOCAL_PROVISIONER,
+  PROVISIONED_BY,
+  PROVISIONER_FINALIZER,
+  requestedStorage,
+} from '../../../src/resources/core/volumes/storage.ts';
+import { isNodeReady } from '../../common/host-state.ts';
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
+import { localVolumesOf } from '../../common/local-volume-report.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
+import { claimKeysOf } from '../common/volume-index.ts';
+import { type DeletedVolume, listDeleted } from './list-deleted.ts';
+
+export type UndeleteRequest = {
+  /** The name of a volume, or namespace/name of its last claim. */
+  readonly volume: string;
+  /** The claim to create, as namespace/name. Default: the last one. */
+  readonly to?: string | undefined;
+  /** The uid of a claim of that name that may be deleted with its pods. Default: none may. */
+  readonly replaces?: string | undefined;
+};
+
+export type UndeleteOutcome = { readonly volume: string; readonly claim: string } & (
+  | { readonly kind: 'bound' }
+  /** Nothing was changed, since a claim of that name exists. */
+  | { readonly kind: 'taken'; readonly uid: string; readonly pods: readonly string[] }
+);
+
+type Components = { readonly client: Client; readonly clock: Clock };
+
+const POLL_MS = 250;
+/** For each wait. The pods of a replaced claim take their grace period. */
+const WAIT_MS = 120_000;
+const CLAIM_KEY = /^([a-z0-9-]{1,63})\/([a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?)$/;
+/** The annotations by which Kubernetes ties a claim to its volume and node. */
+const OF_BINDING = /^(pv|volume|volume\.beta)\.kubernetes\.io\//;
+
+/** Rejects with config-invalid if it has changed nothing, and with runtime-failed if it got stuck. */
+export async function undelete(
+  components: Components,
+  request: UndeleteRequest,
+): Promise<UndeleteOutcome> {
+  const { client, clock } = components;
+  const deleted = choose(await runYielding(listDeleted(client), clock), request.volume);
+  const names = { volume: deleted.name, claim: request.to ?? deleted.claim };
+  const [, namespace, name] = CLAIM_KEY.exec(names.claim) ?? [];
+  if (!namespace || !name) refuse(`"${names.claim}" names no claim; give --to <namespace>/<claim>`);
+  const key = { namespace, name };
+  await checkPossible(client, deleted, namespace);
+  const present = await read(client, 'PersistentVolumeClaim', key);
+  if (present) checkReplaceable(present, deleted);
+  if (present && present.metadata.uid !== request.replaces) {
+    const pods = (await podsOf(components, present)).map(({ metadata }) => metadata.name);
+    return { kind: 'taken', ...names, uid: present.metadata.uid ?? '', pods };
+  }
+  // A claim without a volume would bind this one, and take it along.
+  if (present && !present.spec.volumeName)
+    await deleteIfPresent(client, 'PersistentVolumeClaim', present);
+  await client.create('PersistentVolume', volumeFor(deleted, key));
+  try {
+    await until(components, 'its node has not put the data back', () => isInPlace(client, deleted));
+    if (present) await removeClaim(components, present);
+    await createClaim(components, claimFor(deleted, key, present), deleted.name);
+    return { kind: 'bound', ...names };
+  } catch (cause) {
+    const message = `the PersistentVolume ${deleted.name} exists again, but ${messageOf(cause)}. It is reserved for the next claim ${names.claim} that requests at most ${deleted.storage}`;
+    throw new SkeinError('runtime-failed', message, { cause });
+  }
+}
+
+function choose(all: readonly DeletedVolume[], given: string): DeletedVolume {
+  const found = all.filter(({ name, claim }) => name === given || claim === given);
+  if (found[0] === undefined) {
+    refuse(
+      `no deleted volume "${given}" is kept; give a volume or namespace/claim from: skein volume deleted`,
+    );
+  }
+  if (found.length === 1) return found[0];
+  const choices = found.map(
+    ({ name, deletedAt, nodes }) => `${name} (deleted ${deletedAt}, on ${nodes.join(' and ')})`,
+  );
+  refuse(`"${given}" has had several volumes; name one of ${choices.join(', ')}`);
+}
+
+async function checkPossible(
+  client: Client,
+  { name, nodes }: DeletedVolume,
+  namespace: string,
+): Promise<void> {
+  const home = await read(client, 'Namespace', { name: namespace });
+  if (home === undefined || home.metadata.deletionTimestamp) {
+    const state = home ? 'is being deleted; when it is gone,' : 'does not exist;';
+    refuse(
+      `the namespace ${namespace} ${state} run "kubectl create namespace ${namespace}", or give --to <namespace>/<claim>`,
+    );
+  }
+  if (await read(client, 'PersistentVolume', { name })) {
+    refuse(
+      `the PersistentVolume ${name} exists: it is still being deleted, or is back already. See "kubectl describe pv ${name}"`,
+    );
+  }
+  if (!nodes.some((node) => isNodeReady(client.informer('Node').get({ name: node }) ?? {}))) {
+    refuse(
+      `no node with the data of ${name} is ready; start ${nodes.join(' or ')}, and repeat the command`,
+    );
+  }
+}
+
+/** Whoever made the claim may make it again at once, and that one has to fit the volume. */
+function checkReplaceable(
+  claim: PersistentVolumeClaim,
+  { storage, accessModes }: DeletedVolume,
+): void {
+  const isLarger = compareQuantities(requestedStorage(claim), quantityOf(storage)) > 0;
+  if (!isLarger && claim.spec.accessModes?.every((mode) => accessModes.includes(mode))) return;
+  refuse(
+    `the claim ${claim.metadata.name} exists, and asks for more than the volume's ${storage} and ${accessModes.join(', ')}; give another with --to <namespace>/<claim>`,
+  );
+}
+
+function isInPlace(client: Client, { name, nodes: [node = ''] }: DeletedVolume): boolean {
+  const report = localVolumesOf(client.informer('Node').get({ name: node }));
+  return ![...(report?.deleted ?? []), ...(report?.problems ?? [])].some(
+    (one) => one.name === name,
+  );
+}
+
+async function removeClaim(components: Components, claim: PersistentVolumeClaim): Promise<void> {
+  const { client } = components;
+  await deleteIfPresent(client, 'PersistentVolumeClaim', claim);
+  for (const pod of await podsOf(components, claim)) await deleteIfPresent(client, 'Pod', pod);
+  const claims = client.informer('PersistentVolumeClaim');
+  const isGone = () => claims.get(claim.metadata)?.metadata.uid !== claim.metadata.uid;
+  await until(components, 'the claim in its way is still being deleted', isGone);
+}
+
+/** A StatefulSet or Bundle may be faster. Its claim binds the reserved volume as well. */
+async function createClaim(
+  components: Components,
+  claim: PersistentVolumeClaim,
+  volume: string,
+): Promise<void> {
+  const { client } = components;
+  await client.create('PersistentVolumeClaim', claim).catch((error: unknown) => {
+    if (!isAlreadyExists(error)) throw error;
+  });
+  await until(components, 'the claim has not bound it', () => {
+    const { spec, status } = client.informer('PersistentVolumeClaim').get(claim.metadata) ?? {};
+    return status?.phase === 'Bound' && spec?.volumeName === volume;
+  });
+}
+
+function volumeFor(
+  { name, source, storage, storageClass, accessModes }: DeletedVolume,
+  claim: ObjectKey,
+): PersistentVolume {
+  const annotations = { [PROVISIONED_BY]: source.csi?.driver ?? LOCAL_PROVISIONER };
+  return {
+    metadata: { name, annotations, finalizers: [PROVISIONER_FINALIZER] },
+    spec: {
+      ...source,
+      accessModes: [...accessModes],
+      capacity: { storage },
+      claimRef: { apiVersion: 'v1', kind: 'PersistentVolumeClaim', ...claim },
+      persistentVolumeReclaimPolicy: 'Delete',
+      storageClassName: storageClass,
+    },
+  };
+}
+
+/** Helm, Bundles and backups know a replaced claim by its labels and annotations, so these stay. */
+function claimFor(
+  { storage, storageClass, accessModes }: DeletedVolume,
+  key: ObjectKey,
+  replaced: PersistentVolumeClaim | undefined,
+): PersistentVolumeClaim {
+  const { labels = {}, annotations = {} } = replaced?.metadata ?? {};
+  const own = Object.entries(annotations).filter(([name]) => !OF_BINDING.test(name));
+  return {
+    metadata: { ...key, labels, annotations: Object.fromEntries(own) },
+    spec: {
+      accessModes: replaced?.spec.accessModes ?? [...accessModes],
+      resources: replaced?.spec.resources ?? { requests: { storage } },
+      storageClassName: replaced?.spec.storageClassName ?? storageClass,
+    },
+  };
+}
+
+/** Those that hold the claim: one without a node does not. */
+function podsOf(
+  { client, clock }: Components,
+  { metadata }: PersistentVolumeClaim,
+): Promise<Pod[]> {
+  const key = `${metadata.namespace}/${metadata.name}`;
+  const holds = (pod: Pod) => Boolean(pod.spec.nodeName) && claimKeysOf(pod).includes(key);
+  return runYielding(collect(client.informer('Pod').scan(metadata.namespace), holds), clock);
+}
+
+async function until({ clock }: Components, failure: string, holds: () => boolean): Promise<void> {
+  for (const endMs = clock.monotonicMs() + WAIT_MS; !holds(); await sleep(POLL_MS, clock)) {
+    if (clock.monotonicMs() > endMs) throw new Error(failure);
+  }
+}
+
+function read<K extends KindName>(client: Client, kind: K, key: ObjectKey) {
+  return client
+    .get(kind, key)
+    .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
+}
+
+function refuse(message: string): never {
+  throw new SkeinError('config-invalid', message);
+}

@@ -1,0 +1,42 @@
+/** What a node says of its local volumes, in an annotation of its Node. Pure. */
+
+import { type Deletion, isDeletion } from '../../src/resources/storage/deleted-volumes.ts';
+import type { Node, PersistentVolume } from './kinds.ts';
+
+export type DeletedLocalVolume = Deletion & {
+  readonly name: string;
+  readonly local: PersistentVolume['spec']['local'];
+};
+
+export type LocalVolumeProblem = {
+  readonly name: string;
+  readonly reason: 'VolumeDataMissing' | 'VolumeNotMounted';
+  readonly message: string;
+};
+
+export type LocalVolumeReport = {
+  readonly deleted: readonly DeletedLocalVolume[];
+  readonly problems: readonly LocalVolumeProblem[];
+};
+
+/** A LocalVolumeReport in JSON. It names claims, and workers see all that starts with `skein.io/`. */
+export const LOCAL_VOLUMES = 'volumes.skein.io/local';
+
+const NAME = /^pvc-[0-9a-f-]{1,64}$/;
+
+/** Undefined if the node has not said, as one of release 0.4.0. */
+export function localVolumesOf(node: Node | undefined): LocalVolumeReport | undefined {
+  const text = node?.metadata.annotations?.[LOCAL_VOLUMES];
+  if (text === undefined) return undefined;
+  try {
+    const { deleted, problems }: LocalVolumeReport = JSON.parse(text);
+    return {
+      deleted: deleted.filter(
+        (one) => isDeletion(one) && typeof one.name === 'string' && NAME.test(one.name),
+      ),
+      problems: problems.filter(({ message }) => typeof message === 'string'),
+    };
+  } catch {
+    return undefined;
+  }
+}

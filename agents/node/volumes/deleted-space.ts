@@ -1,0 +1,90 @@
+/** Takes the space of deleted volumes back when anything else needs it. */
+
+import { stat, statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { messageOf } from '../../../src/lib/errors.ts';
+import type { Logger } from '../../../src/lib/logger.ts';
+import type { GiveUpWhile, KeptData } from '../common/volume-disk.ts';
+
+export type DeletedSpaceSources = {
+  readonly kept: () => Promise<readonly KeptData[]>;
+  /** What volumes may reserve while all deleted ones stay. */
+  readonly freeBytes: () => Promise<number>;
+  readonly log: Logger;
+};
+
+export type DeletedSpaceOptions = {
+  readonly volumesDir: string;
+  /** The directory of the log. */
+  readonly dataDir: string;
+  /** With less free space there, the node refuses writes. */
+  readonly logReserveBytes: number;
+};
+
+const MIB = 1024 ** 2;
+/** Directory volumes grow unannounced, and no eviction threshold guards a disk of their own. */
+const HEADROOM = { share: 0.05, bytesMax: 1024 * MIB };
+
+export class DeletedSpace {
+  readonly #sources: DeletedSpaceSources;
+  readonly #options: DeletedSpaceOptions;
+
+  constructor(sources: DeletedSpaceSources, options: DeletedSpaceOptions) {
+    this.#sources = sources;
+    this.#options = options;
+  }
+
+  /** As in VolumeDisk. Nothing is given up for a reservation that cannot succeed anyway. */
+  async freeBytes(wantedBytes = 0): Promise<number> {
+    const { freeBytes } = this.#sources;
+    const { volumesDir } = this.#options;
+    const keptBytes = (await this.#keptBeside(volumesDir)).reduce((sum, one) => sum + one.bytes, 0);
+    const possibleBytes = (await freeBytes()) + Math.floor(keptBytes / MIB) * MIB;
+    if (wantedBytes <= 0 || wantedBytes > possibleBytes) return possibleBytes;
+    await this.giveUpWhile(volumesDir, async () => (await freeBytes()) < wantedBytes);
+    return freeBytes();
+  }
+
+  readonly giveUpWhile: GiveUpWhile = async (path, isShort) => {
+    const { log } = this.#sources;
+    for (const { name: volume, giveUp } of await this.#keptBeside(path)) {
+      if (!(await isShort())) return;
+      log.info({ volume }, 'giving up a deleted volume, since its space is needed');
+      await giveUp().catch((error: unknown) => {
+        log.warn({ volume, error: messageOf(error) }, 'cannot give up a deleted volume');
+      });
+    }
+  };
+
+  /** Makes room on disks that are nearly full. Resolves with false if nothing is kept. */
+  async keepHeadroom(): Promise<boolean> {
+    const kept = await this.#sources.kept();
+    if (kept.length === 0) return false;
+    const { dataDir, logReserveBytes } = this.#options;
+    const reserves = new Map(kept.map(({ path }) => [dirname(path), 0]));
+    for (const [path, reserveBytes] of reserves.set(dataDir, logReserveBytes)) {
+      const isShort = () => lacksHeadroom(path, reserveBytes);
+      if (await isShort()) await this.giveUpWhile(path, isShort);
+    }
+    return true;
+  }
+
+  async #keptBeside(path: string): Promise<readonly KeptData[]> {
+    const kept = await this.#sources.kept();
+    if (kept.length === 0) return kept;
+    const [device, ...devices] = await Promise.all([{ path }, ...kept].map(deviceOf));
+    return kept
+      .filter((_, index) => device !== undefined && devices[index] === device)
+      .sort((a, b) => Date.parse(a.deletedAt) - Date.parse(b.deletedAt));
+  }
+}
+
+async function deviceOf({ path }: { readonly path: string }): Promise<number | undefined> {
+  return (await stat(path).catch(() => undefined))?.dev;
+}
+
+async function lacksHeadroom(path: string, reserveBytes: number): Promise<boolean> {
+  const { bavail, blocks, bsize, ffree, files } = await statfs(path);
+  const headroomBytes = Math.min(blocks * bsize * HEADROOM.share, HEADROOM.bytesMax);
+  return bavail * bsize < reserveBytes + headroomBytes || ffree < files * HEADROOM.share;
+}

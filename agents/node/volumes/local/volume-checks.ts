@@ -1,0 +1,89 @@
+/** Checks that each local volume has its data in place, and mends what it can. It never creates data. */
+
+import type { ReconcileResult } from '../../../../src/client/types.ts';
+import { messageOf } from '../../../../src/lib/errors.ts';
+import type { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
+import { exists } from '../../../../src/lib/missing-files.ts';
+import { nodeOfLocalVolume } from '../../../../src/resources/core/volumes/storage.ts';
+import { isSizedLocal } from '../../../../src/resources/storage/sized-local.ts';
+import type { PersistentVolume } from '../../../common/kinds.ts';
+import type { LocalVolumeProblem } from '../../../common/local-volume-report.ts';
+import type { NodeAgentContext } from '../../common/node-agent.ts';
+import type { VolumeDisk } from '../../common/volume-disk.ts';
+import type { DeletedVolumes } from './deleted-volumes.ts';
+import { needsData } from './provisioning.ts';
+import type { SizedVolumes } from './sized-volumes.ts';
+
+type Deps = NodeAgentContext & {
+  readonly disk: VolumeDisk;
+  /** By the name of a volume. */
+  readonly mutex: KeyedMutex;
+  readonly deleted: Readonly<Record<'directories' | 'images', DeletedVolumes>>;
+  readonly sized: () => Promise<SizedVolumes>;
+};
+
+const CHECK_MS = { sound: 30_000, failed: 5_000 };
+
+/** Starts the checks of the volumes below `root`. Returns their current problems by name. */
+export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, LocalVolumeProblem> {
+  const { client, nodeName, mutex, disk, log, deleted } = deps;
+  const problems = new Map<string, LocalVolumeProblem>();
+  const check = async (name: string): Promise<ReconcileResult> => {
+    const volume = client.informer('PersistentVolume').get({ name });
+    const isNeeded = volume !== undefined && needsData(volume, nodeName);
+    const problem = isNeeded ? await findProblem(deps, root, volume) : undefined;
+    if (problem?.message !== problems.get(name)?.message) {
+      if (problem) {
+        problems.set(name, problem);
+        log.warn({ volume: name, error: problem.message }, 'a local volume cannot be used');
+      } else {
+        problems.delete(name);
+        // A disk that was mounted late has brought its deleted volumes too.
+        for (const one of Object.values(deleted)) await one.load();
+      }
+      disk.changed();
+    }
+    if (!isNeeded) return { kind: 'done' };
+    return { kind: 'again', afterMs: problem ? CHECK_MS.failed : CHECK_MS.sound };
+  };
+  deps.reconcile({
+    name: 'local-volume-checks',
+    watches: [
+      {
+        kind: 'PersistentVolume',
+        keys: ({ metadata }) => [metadata.name],
+        filter: ({ object }) => nodeOfLocalVolume(object) === nodeName,
+      },
+    ],
+    async reconcile(name, signal) {
+      const end = await mutex.take(name, signal);
+      return check(name).finally(end);
+    },
+  });
+  return problems;
+}
+
+async function findProblem(
+  { client, nodeName, deleted, sized }: Deps,
+  root: string,
+  volume: PersistentVolume,
+): Promise<LocalVolumeProblem | undefined> {
+  const { name } = volume.metadata;
+  const isSized = isSizedLocal(volume);
+  const kept = isSized ? deleted.images : deleted.directories;
+  if (await kept.has(name)) {
+    // The cache may still show the volume from before its deletion.
+    if (!needsData(await client.get('PersistentVolume', { name }), nodeName)) return undefined;
+    await kept.bringBack(name);
+  }
+  const path = isSized ? `${root}/sized/${name}/image` : `${root}/${name}`;
+  if (!(await exists(path))) {
+    return { name, reason: 'VolumeDataMissing', message: `${path} is missing` };
+  }
+  try {
+    if (isSized) await (await sized()).keepMounted(name);
+    return undefined;
+  } catch (error) {
+    return { name, reason: 'VolumeNotMounted', message: messageOf(error) };
+  }
+}

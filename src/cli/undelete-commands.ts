@@ -1,0 +1,86 @@
+/** `skein volume deleted` and `undelete`. They quote the reports of nodes, which may be untrusted. */
+
+import type { Command } from 'commander';
+import type { DeletedVolume } from '../../agents/cluster/persistent-volumes/list-deleted.ts';
+import type {
+  UndeleteOutcome,
+  UndeleteRequest,
+} from '../../agents/cluster/persistent-volumes/undelete.ts';
+import { callControl, controlSocketPath } from '../control/client.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { humanDuration } from '../resources/common/human-duration.ts';
+import { localCommand, oneOf } from './arguments.ts';
+import { askToGoOn } from './confirm.ts';
+import { escapeControls, toJson } from './describe-why.ts';
+import { formatTable, say } from './output.ts';
+
+type ListFlags = { readonly dataDir: string; readonly output: 'text' | 'json' };
+type UndeleteFlags = {
+  readonly dataDir: string;
+  readonly to?: string;
+  readonly replace?: true;
+  readonly yes?: true;
+};
+
+const COLUMNS = ['VOLUME', 'CLAIM', 'SIZE', 'CLASS', 'NODES', 'DELETED', 'LEFT'];
+/** Longer than the node's waits together. */
+const DEADLINE_MS = 400_000;
+
+/** Adds the commands to `skein volume`. */
+export function addUndeleteCommands(volume: Command): void {
+  localCommand(volume, 'deleted', 'list the deleted volumes whose data is still kept')
+    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .action(list);
+  localCommand(volume, 'undelete', 'bring a deleted local or replicated volume back as a claim')
+    .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
+    .option('--to <namespace/claim>', 'the claim to create, instead of the one that it had')
+    .option('--replace', 'if that claim exists, delete it and its pods first')
+    .option('--yes', 'do not ask')
+    .action(undelete);
+}
+
+async function list({ dataDir, output }: ListFlags): Promise<void> {
+  const request = { method: 'GET', path: '/volumes/deleted' } as const;
+  const answer = await callControl<{ volumes: DeletedVolume[] }>(
+    controlSocketPath(dataDir),
+    request,
+  );
+  if (output === 'json') return say(toJson(answer));
+  const rows = answer.volumes.map(({ name, claim, storage, storageClass, nodes, ...times }) => {
+    const when = [times.deletedAt.replace(/\.\d+Z$/, 'Z'), humanDuration(times.remainingMs)];
+    return [name, claim || '-', storage, storageClass || '-', nodes.join(), ...when].map(
+      escapeControls,
+    );
+  });
+  say(rows.length > 0 ? formatTable(COLUMNS, rows) : 'No deleted volume is kept.');
+}
+
+async function undelete(
+  given: string,
+  { dataDir, to, replace, yes }: UndeleteFlags,
+): Promise<void> {
+  const post = (body: UndeleteRequest) =>
+    callControl<UndeleteOutcome>(controlSocketPath(dataDir), {
+      method: 'POST',
+      path: '/volumes/undelete',
+      body,
+      deadlineMs: DEADLINE_MS,
+    });
+  let outcome = await post({ volume: given, to });
+  const { volume, claim } = outcome;
+  if (outcome.kind === 'taken' && replace) {
+    const pods = outcome.pods.length > 0 ? `, with the pods ${outcome.pods.join(', ')}` : '';
+    if (!yes) {
+      await askToGoOn([
+        `The claim ${claim} is deleted${pods}.`,
+        'Its present data is kept as that of any deleted claim, unless its class keeps none.',
+      ]);
+    }
+    outcome = await post({ volume, to: claim, replaces: outcome.uid });
+  }
+  if (outcome.kind === 'taken') {
+    const message = `the claim ${claim} exists. Add --replace to delete it and its pods, or --to <namespace>/<claim> to have both`;
+    throw new SkeinError('config-invalid', message);
+  }
+  say(`${volume} is back as the claim ${claim}`);
+}

@@ -1,0 +1,92 @@
+/** How long the data of a deleted volume is kept, and what is recorded to bring it back. Pure. */
+
+import { goDurationMs } from '../common/go-duration.ts';
+import { storageClassOf } from '../core/volumes/storage.ts';
+import type { PersistentVolume } from '../generated/kinds.ts';
+import { isInDoubt, type ReplicatedVolume } from './replicated/replicated-volume.ts';
+
+/** What outlives a PersistentVolume. */
+export type Deletion = {
+  /** The last claim, as namespace/name. */
+  readonly claim: string;
+  /** For display and order only: no clock's date ends the retention. */
+  readonly deletedAt: string;
+  /** Counted down while Skein runs. */
+  readonly remainingMs: number;
+  readonly storageClass: string;
+  readonly storage: string;
+  readonly accessModes: readonly string[];
+};
+
+/** The parameter of a StorageClass. */
+export const KEEP_PARAMETER = 'keepDeletedFor';
+export const KEEP_RULE = 'a duration from 0s to 8760h, such as 24h';
+/** The same on a PersistentVolume, which may outlive its class. */
+export const KEEP_ANNOTATION = 'skein.io/keep-deleted-for';
+/** On a ReplicatedVolume: its Deletion in JSON. */
+export const DELETED_ANNOTATION = 'skein.io/deleted';
+/** The problem of a copy of a deleted volume whose space was needed. */
+export const GIVEN_UP = 'its node needed the space after the volume was deleted';
+export const KEEP_MS_DEFAULT = 24 * 3_600_000;
+
+const KEEP_MS_MAX = 365 * KEEP_MS_DEFAULT;
+
+/** The milliseconds of a value of KEEP_PARAMETER; undefined if it breaks KEEP_RULE. */
+export function parseKeepMs(value: string): number | undefined {
+  const ms = goDurationMs(value);
+  return typeof ms === 'number' && ms >= 0 && ms <= KEEP_MS_MAX ? ms : undefined;
+}
+
+/** The record for a volume that is deleted at `nowMs`; undefined if its data is not to be kept. */
+export function deletionFor(volume: PersistentVolume, nowMs: number): Deletion | undefined {
+  const { claimRef, capacity, accessModes = [] } = volume.spec;
+  const value = volume.metadata.annotations?.[KEEP_ANNOTATION] ?? '';
+  const remainingMs = parseKeepMs(value) ?? KEEP_MS_DEFAULT;
+  if (remainingMs === 0) return undefined;
+  return {
+    claim: claimRef ? `${claimRef.namespace}/${claimRef.name}` : '',
+    deletedAt: new Date(nowMs).toISOString(),
+    remainingMs,
+    storageClass: storageClassOf(volume) ?? '',
+    storage: capacity?.['storage'] ?? '',
+    accessModes,
+  };
+}
+
+/** Checks a record from a disk or from a worker. */
+export function isDeletion(value: unknown): value is Deletion {
+  const { claim, deletedAt, remainingMs, storageClass, storage, accessModes } = Object(value);
+  if (!Number.isFinite(remainingMs) || !Array.isArray(accessModes)) return false;
+  const texts = [claim, deletedAt, storageClass, storage, ...accessModes];
+  return texts.every((text) => typeof text === 'string' && /^[ -~]*$/.test(text));
+}
+
+/** Undefined if `text` is absent or damaged. */
+export function parseDeletion(text: string | undefined): Deletion | undefined {
+  try {
+    const value: unknown = text && JSON.parse(text);
+    return isDeletion(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The record of a replicated volume that is deleted and kept. */
+export function deletionOf({ metadata }: ReplicatedVolume): Deletion | undefined {
+  return parseDeletion(metadata.annotations?.[DELETED_ANNOTATION]);
+}
+
+/**
+ * True for a deleted volume, which nothing repairs or warns of. One that is in doubt may have been
+ * brought back in the history that was lost.
+ */
+export function isDeleted(volume: ReplicatedVolume, cluster: string): boolean {
+  const { status } = volume;
+  if (status === undefined || isInDoubt(status, cluster)) return false;
+  return deletionOf(volume) !== undefined;
+}
+
+/** True for a deleted volume that is closed: its nodes leave their copies alone, or give them up. */
+export function isDormant(volume: ReplicatedVolume, cluster: string): boolean {
+  return volume.status?.primary === undefined && isDeleted(volume, cluster);
+}
