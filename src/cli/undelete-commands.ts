@@ -1,11 +1,7 @@
 /** `skein volume deleted` and `undelete`. They quote the reports of nodes, which may be untrusted. */
 
+import type { DeletedVolume, UndeleteOutcome, UndeleteRequest } from '../resources/storage/deleted-volumes.ts';
 import type { Command } from 'commander';
-import type { DeletedVolume } from '../../agents/cluster/persistent-volumes/list-deleted.ts';
-import type {
-  UndeleteOutcome,
-  UndeleteRequest,
-} from '../../agents/cluster/persistent-volumes/undelete.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { humanDuration } from '../resources/common/human-duration.ts';

@@ -12,7 +12,7 @@ import {
   nodeOfLocalVolume,
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
-import { KEEP_ANNOTATION, KEEP_PARAMETER } from '../../../src/resources/storage/deleted-volumes.ts';
+import { KEEP_ANNOTATION, KEEP_PARAMETER } from '../../../src/resources/core/volumes/retention.ts';
 import { REPLICATED_DRIVER } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../common/kinds.ts';
 import { reserveVolume, sameStatus } from '../../common/writes.ts';

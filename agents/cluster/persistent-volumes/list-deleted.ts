@@ -4,7 +4,7 @@ import type { Client, KindName } from '../../../src/client/types.ts';
 import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { affinityTo } from '../../../src/resources/core/volumes/storage.ts';
 import {
-  type Deletion,
+  type DeletedVolume,
   deletionOf,
   GIVEN_UP,
 } from '../../../src/resources/storage/deleted-volumes.ts';
@@ -14,16 +14,8 @@ import {
   REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import type { Node, PersistentVolume } from '../../common/kinds.ts';
+import type { Node } from '../../common/kinds.ts';
 import { localVolumesOf } from '../../common/local-volume-report.ts';
-
-export type DeletedVolume = Deletion & {
-  readonly name: string;
-  /** Those that have all of its data. */
-  readonly nodes: readonly string[];
-  /** The fields of a PersistentVolume that lead to the data. */
-  readonly source: PersistentVolume['spec'];
-};
 
 /** The newest first. It needs no quorum. */
 export function* listDeleted(client: Client): Steps<DeletedVolume[]> {

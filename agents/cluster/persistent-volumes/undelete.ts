@@ -3,6 +3,7 @@
  * claim. The volume's node or controller sees the PersistentVolume, and ends the deletion.
  */
 
+import type { DeletedVolume, UndeleteOutcome, UndeleteRequest } from '../../../src/resources/storage/deleted-volumes.ts';
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
@@ -21,22 +22,7 @@ import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/
 import { localVolumesOf } from '../../common/local-volume-report.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { claimKeysOf } from '../common/volume-index.ts';
-import { type DeletedVolume, listDeleted } from './list-deleted.ts';
-
-export type UndeleteRequest = {
-  /** The name of a volume, or namespace/name of its last claim. */
-  readonly volume: string;
-  /** The claim to create, as namespace/name. Default: the last one. */
-  readonly to?: string | undefined;
-  /** The uid of a claim of that name that may be deleted with its pods. Default: none may. */
-  readonly replaces?: string | undefined;
-};
-
-export type UndeleteOutcome = { readonly volume: string; readonly claim: string } & (
-  | { readonly kind: 'bound' }
-  /** Nothing was changed, since a claim of that name exists. */
-  | { readonly kind: 'taken'; readonly uid: string; readonly pods: readonly string[] }
-);
+import { listDeleted } from './list-deleted.ts';
 
 type Components = { readonly client: Client; readonly clock: Clock };
 

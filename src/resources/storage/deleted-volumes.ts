@@ -1,6 +1,6 @@
-/** How long the data of a deleted volume is kept, and what is recorded to bring it back. Pure. */
+/** What is recorded of a deleted volume, and the request to bring it back. Pure. */
 
-import { goDurationMs } from '../common/go-duration.ts';
+import { KEEP_ANNOTATION, KEEP_MS_DEFAULT, parseKeepMs } from '../core/volumes/retention.ts';
 import { storageClassOf } from '../core/volumes/storage.ts';
 import type { PersistentVolume } from '../generated/kinds.ts';
 import { isInDoubt, type ReplicatedVolume } from './replicated/replicated-volume.ts';
@@ -18,24 +18,33 @@ export type Deletion = {
   readonly accessModes: readonly string[];
 };
 
-/** The parameter of a StorageClass. */
-export const KEEP_PARAMETER = 'keepDeletedFor';
-export const KEEP_RULE = 'a duration from 0s to 8760h, such as 24h';
-/** The same on a PersistentVolume, which may outlive its class. */
-export const KEEP_ANNOTATION = 'skein.io/keep-deleted-for';
+export type DeletedVolume = Deletion & {
+  readonly name: string;
+  /** Those that have all of its data. */
+  readonly nodes: readonly string[];
+  /** The fields of a PersistentVolume that lead to the data. */
+  readonly source: PersistentVolume['spec'];
+};
+
+export type UndeleteRequest = {
+  /** The name of a volume, or namespace/name of its last claim. */
+  readonly volume: string;
+  /** The claim to create, as namespace/name. Default: the last one. */
+  readonly to?: string | undefined;
+  /** The uid of a claim of that name that may be deleted with its pods. Default: none may. */
+  readonly replaces?: string | undefined;
+};
+
+export type UndeleteOutcome = { readonly volume: string; readonly claim: string } & (
+  | { readonly kind: 'bound' }
+  /** Nothing was changed, since a claim of that name exists. */
+  | { readonly kind: 'taken'; readonly uid: string; readonly pods: readonly string[] }
+);
+
 /** On a ReplicatedVolume: its Deletion in JSON. */
 export const DELETED_ANNOTATION = 'skein.io/deleted';
 /** The problem of a copy of a deleted volume whose space was needed. */
 export const GIVEN_UP = 'its node needed the space after the volume was deleted';
-export const KEEP_MS_DEFAULT = 24 * 3_600_000;
-
-const KEEP_MS_MAX = 365 * KEEP_MS_DEFAULT;
-
-/** The milliseconds of a value of KEEP_PARAMETER; undefined if it breaks KEEP_RULE. */
-export function parseKeepMs(value: string): number | undefined {
-  const ms = goDurationMs(value);
-  return typeof ms === 'number' && ms >= 0 && ms <= KEEP_MS_MAX ? ms : undefined;
-}
 
 /** The record for a volume that is deleted at `nowMs`; undefined if its data is not to be kept. */
 export function deletionFor(volume: PersistentVolume, nowMs: number): Deletion | undefined {

@@ -2,7 +2,7 @@
 
 import { nodeOfLocalVolume } from '../core/volumes/storage.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../generated/kinds.ts';
-import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from './deleted-volumes.ts';
+import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../core/volumes/retention.ts';
 import {
   defaultFsType,
   FILE_SYSTEMS,

@@ -1,5 +1,6 @@
 /** Keeps the data of deleted local volumes: <parent>/<name> becomes <parent>/deleted/<name>. */
 
+import { KEEP_MS_DEFAULT } from '../../../../src/resources/core/volumes/retention.ts';
 import { mkdir, opendir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Reconciler } from '../../../../src/client/reconciler.ts';
@@ -10,7 +11,6 @@ import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../../src/lib/private-file.ts';
 import {
   deletionFor,
-  KEEP_MS_DEFAULT,
   parseDeletion,
 } from '../../../../src/resources/storage/deleted-volumes.ts';
 import { Countdown } from '../../../common/countdown.ts';

@@ -6,7 +6,7 @@ import { parseQuantity, unitsOf } from '../../common/quantity.ts';
 import { requestedStorage } from '../../core/volumes/storage.ts';
 import type { PersistentVolumeClaim, StorageClass } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
-import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../deleted-volumes.ts';
+import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../../core/volumes/retention.ts';
 import { type FileSystemType, SIZE_UNIT_BYTES, type VolumeSpec } from './replicated-volume.ts';
 
 export type SpecOutcome =

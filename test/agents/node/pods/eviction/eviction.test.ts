@@ -27,6 +27,8 @@ class World {
   shown: readonly string[] = [];
   /** MiB that images take which nothing needs. */
   unusedImages = 0;
+  /** Of 100 MiB each. */
+  deletedVolumes = 0;
 
   add(
     name: string,
@@ -49,6 +51,9 @@ class World {
       observe: async () => this.#free(),
       use: async () => this.#uses(),
       sharedDisk: async () => true,
+      giveUpVolumes: async (_disk, isShort) => {
+        while (this.deletedVolumes > 0 && (await isShort())) this.deletedVolumes--;
+      },
       reclaimDisk: async () => {
         this.unusedImages = 0;
       },
@@ -61,7 +66,7 @@ class World {
 
   #free(): Observations {
     let memory = 1000 * MIB;
-    let disk = DISK - this.unusedImages * MIB;
+    let disk = DISK - (this.unusedImages + this.deletedVolumes * 100) * MIB;
     for (const { memoryMib, diskMib } of this.pods.values()) {
       memory -= memoryMib * MIB;
       disk -= diskMib * MIB;
@@ -150,4 +155,12 @@ t.test('eviction: a pod over its own limit goes although the node has room', asy
   await until('it went', 5_000, () => world.evicted.length > 0);
   t.match(world.evicted, [{ name: 'writer', order: { disruption: false } }]);
   t.same(world.shown, []);
+});
+
+t.test('eviction: deleted volumes go before images and pods, and without DiskPressure', async (t) => {
+  const world = Object.assign(new World(), { unusedImages: 100, deletedVolumes: 3, shown: ['unknown'] });
+  world.add('large', { diskMib: 550 });
+  start(t, world);
+  await until('the node has looked', 5_000, () => !world.shown.includes('unknown'));
+  t.same([world.deletedVolumes, world.unusedImages, world.shown, world.evicted], [2, 100, [], []]);
 });

@@ -1,7 +1,8 @@
 /** When a node deletes the data of a local volume: real files, and an API that differs from the cache. */
 
 import { existsSync, readdirSync, renameSync } from 'node:fs';
-import t from 'tap';
+import t, { type Test } from 'tap';
+import { KEEP_ANNOTATION } from '../../../../../src/resources/core/volumes/retention.ts';
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
 import { createVolumesAgent } from '../../../../../agents/node/volumes/local/local-provisioner.ts';
 import { SizedVolumes } from '../../../../../agents/node/volumes/local/sized-volumes.ts';
@@ -86,7 +87,7 @@ t.test(
     ]);
     const uids = [...'0123456abcde'];
     const root = t.testdir(Object.fromEntries(uids.map((uid) => [`pvc-${uid}`, { rows: '' }])));
-    const left = () => readdirSync(root).sort().join('').replaceAll('pvc-', '');
+    const left = () => readdirSync(root).filter((name) => name !== 'deleted').sort().join('').replaceAll('pvc-', '');
     const cache = new FakeInformers();
     for (const uid of uids) cache.put('PersistentVolume', released(uid));
     const node = { client: cache.clientWith(api), clock: new VirtualClock() };
@@ -208,4 +209,50 @@ t.test('local volumes: no clean-up takes data, or what is no volume', async (t) 
     await t.rejects(one.remove('photos', signal), /named after/);
   t.strictSame(readdirSync(root).sort(), ['photos', 'pvc-1']);
   t.ok(existsSync(`${root}/pvc-1/image`));
+});
+
+/** A node that has reclaimed pvc-1 with the default retention, pvc-2 with none, and an empty pvc-3. */
+async function afterDeletion(t: Test) {
+  const root = t.testdir({ 'pvc-1': { rows: '1' }, 'pvc-2': { rows: '' }, 'pvc-3': {} });
+  const annotations = { [PROVISIONED_BY]: LOCAL_PROVISIONER, [KEEP_ANNOTATION]: '0s' };
+  const volumes = [released('1'), released('2', { annotations }), released('3')];
+  const [cache, api] = [new FakeInformers(), apiWith(volumes)];
+  for (const one of volumes) cache.put('PersistentVolume', one);
+  const node = { client: cache.clientWith(api), clock: new VirtualClock() };
+  const boot = async () => {
+    const agent = createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root);
+    await agent.start();
+    await untilOnDisk(node, 'it is kept', () => !api.stored.size && agent.current?.kept()[0]?.bytes);
+    return agent;
+  };
+  return { root, cache, api, node, boot, agent: await boot() };
+}
+
+t.test('local volumes: deleted data stays for a day of running, whatever the date', async (t) => {
+  const { root, node, boot, agent } = await afterDeletion(t);
+  const hoursLeft = ({ current }: typeof agent) => Math.round((current?.report().deleted[0]?.remainingMs ?? 0) / 3_600_000);
+  t.strictSame(readdirSync(`${root}/deleted`).sort(), ['pvc-1', 'pvc-1.json']);
+  node.clock.advance(20 * 3_600_000);
+  await untilOnDisk(node, 'the count', () => hoursLeft(agent) === 4);
+  await agent.stop();
+  node.clock.advance(1000 * 3_600_000);
+  t.equal(hoursLeft(await boot()), 4);
+  node.clock.advance(4 * 3_600_000);
+  await untilOnDisk(node, 'its end', () => readdirSync(`${root}/deleted`).length === 0);
+});
+
+t.test('local volumes: data that has a volume again is not given up, and returns', async (t) => {
+  const { root, node, cache, api, agent } = await afterDeletion(t);
+  const again = released('1', { phase: 'Bound' });
+  api.stored.set('pvc-1', again);
+  cache.put('PersistentVolume', again);
+  await agent.current?.kept()[0]?.giveUp();
+  await untilOnDisk(node, 'its return', () => readdirSync(`${root}/deleted`).length === 0);
+  t.ok(existsSync(`${root}/pvc-1/rows`));
+
+  cache.put('PersistentVolume', released('2', { phase: 'Bound' }));
+  const problem = () => agent.current?.report().problems[0];
+  await untilOnDisk(node, 'the report', problem);
+  t.match(problem(), { name: 'pvc-2', reason: 'VolumeDataMissing' });
+  t.notOk(existsSync(`${root}/pvc-2`), 'no empty directory replaces a missing one');
 });

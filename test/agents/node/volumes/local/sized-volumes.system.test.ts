@@ -1,6 +1,8 @@
 /** Local volumes with `enforceSize` on real loop devices. The test does the binder's part. */
 
-import { mkdir, open, readdir, readFile, rmdir, stat, statfs, writeFile } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { deviceAt } from '../../../../../agents/node/volumes/file-system.ts';
+import { mkdir, open, readdir, readFile, rename, rmdir, stat, statfs, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { createVolumesAgent } from '../../../../../agents/node/volumes/local/local-provisioner.ts';
@@ -70,6 +72,9 @@ async function start(t: Test, size: string, reclaimPolicy = 'Delete') {
     ...{ client, root, name, disk, volume },
     image: `${root}/sized/${name}/image`,
     path: `${root}/sized/${name}/mount/data`,
+    problem: () => agent?.current?.report().problems[0],
+    /** A change of the volume has it checked at once. */
+    check: (at: string) => client.patch('PersistentVolume', { name }, merge({ metadata: { labels: { at } } })),
     capacity: () => volume()?.spec.capacity?.['storage'],
     request: (storage: string) => patchClaim({ spec: { resources: { requests: { storage } } } }),
     release: () =>
@@ -113,10 +118,10 @@ t.test('sized volumes: the size holds, and the data returns without a quorum', a
   cut.join();
   await release();
   await soon('the volume is deleted', () => volume()?.metadata.deletionTimestamp ?? !volume());
-  t.same(await readdir(`${root}/sized`), []);
+  t.same(await readdir(`${root}/sized`), ['deleted']);
   await soon(
     'its loop device is free',
-    async () => !(await runCommand('losetup', ['-a'])).includes(image),
+    async () => !(await runCommand('losetup', ['-a'])).includes(root),
   );
 });
 
@@ -205,3 +210,41 @@ t.test('sized volumes: retained data outlives its objects and a reboot', async (
   t.equal(await readFile(`${path}/kept`, 'utf8'), 'data');
   t.notMatch(await readFile(`${path}/../../volume.json`, 'utf8'), 'pendingFor');
 });
+
+t.test('sized volumes: a disk that comes late is waited for, and then mounted', async (t) => {
+  const { boot, bind, path, root, problem, check } = await start(t, '20Mi');
+  await boot();
+  await bind();
+  await writeFile(`${path}/kept`, 'data');
+  await rename(`${root}/sized`, `${root}/away`);
+  await boot();
+  await soon('it is reported', () => problem()?.reason === 'VolumeDataMissing');
+  t.same(await readdir(root), ['away'], 'nothing is made in its place');
+  await rename(`${root}/away`, `${root}/sized`);
+  await check('back');
+  await soon('it is sound', () => !problem());
+  t.equal(await readFile(`${path}/kept`, 'utf8'), 'data');
+});
+
+for (const [fsType, size] of [['ext4', '20Mi'], ['xfs', '300Mi']] as const) {
+  t.test(`sized volumes: ${fsType} is mounted anew after an error, once its pod lets go`, async (t) => {
+    const { boot, bind, path, root, problem, check } = await start(t, size);
+    await boot();
+    await bind();
+    await writeFile(`${path}/kept`, 'data', { flush: true });
+    await runCommand('mount', ['--mkdir', '--bind', path, `${root}/pod`]);
+    const device = basename((await deviceAt(dirname(path))) ?? '');
+    if (fsType === 'xfs') await runCommand('/usr/sbin/xfs_io', ['-xc', 'shutdown', path]);
+    else await writeFile(`/sys/fs/ext4/${device}/trigger_fs_error`, 'test');
+    await check('failed');
+    await soon('it is reported', problem);
+    t.match(problem(), { reason: 'VolumeNotMounted', message: /read-only or shut down.*still in use/ });
+    await runCommand('umount', [`${root}/pod`]);
+    // As in `boot`.
+    for (const point of [`${root}/pod`, dirname(path)]) await rmdir(point);
+    await check('free');
+    await soon('it is sound', () => !problem());
+    await writeFile(`${path}/kept`, ' and more', { flag: 'a', flush: true });
+    t.equal(await readFile(`${path}/kept`, 'utf8'), 'data and more');
+  });
+}

@@ -1,0 +1,18 @@
+/** The setting for how long the data of a deleted volume is kept. Pure. */
+
+import { goDurationMs } from '../../common/go-duration.ts';
+
+/** The parameter of a StorageClass. */
+export const KEEP_PARAMETER = 'keepDeletedFor';
+export const KEEP_RULE = 'a duration from 0s to 8760h, such as 24h';
+/** The same on a PersistentVolume, which may outlive its class. */
+export const KEEP_ANNOTATION = 'skein.io/keep-deleted-for';
+export const KEEP_MS_DEFAULT = 24 * 3_600_000;
+
+const KEEP_MS_MAX = 365 * KEEP_MS_DEFAULT;
+
+/** The milliseconds of a value of KEEP_PARAMETER; undefined if it breaks KEEP_RULE. */
+export function parseKeepMs(value: string): number | undefined {
+  const ms = goDurationMs(value);
+  return typeof ms === 'number' && ms >= 0 && ms <= KEEP_MS_MAX ? ms : undefined;
+}
