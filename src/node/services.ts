@@ -154,6 +154,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     config.nodeName,
   );
   stops.add('liveness', async () => liveness.stop());
+  const objects = { verbs: local.ownVerbs, kinds: local.kinds, store };
   startControllers(context, {
     fleet: async () =>
       (await import('./fleet/fleet-ports.ts')).fleetPorts(context, {
@@ -161,8 +162,9 @@ export async function startServices(context: NodeContext): Promise<Services> {
         images,
         access: await api.siteRouter(),
         summary: { status, authorizer, kinds: local.kinds, findings: diagnostics.findings },
-        bundles: { verbs: local.ownVerbs, kinds: local.kinds, store, authorizer },
+        bundles: { ...objects, authorizer },
       }),
+    objects,
     backups,
     leaseRequests: leases.requests,
     liveness: watchWorkers(context, gateway, liveness),

@@ -116,7 +116,8 @@ async function startServices(context: NodeContext): Promise<Client> {
   stops.add('liveness', async () => replicas.stop());
   const liveness = watchWorkers(context, gateway, replicas);
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };
-  startControllers(context, { ...api, ...sources, actors, client, authorizer });
+  const objects = { verbs: local.ownVerbs, kinds: local.kinds, store: core.store };
+  startControllers(context, { ...api, ...sources, actors, client, authorizer, objects });
   serveWorkerRequests(context, { gateway, api }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const routes = controlRoutes({

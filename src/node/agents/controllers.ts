@@ -40,6 +40,7 @@ import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
 import { certificateSigner } from '../serving/certificates.ts';
 import { helmHost } from './helm-host.ts';
+import { type ObjectApiComponents, objectApiPort } from './object-api-port.ts';
 import { rebootPorts } from './reboots.ts';
 import { restorersOf } from './restorers.ts';
 import { upgradePorts } from './upgrade-ports.ts';
@@ -49,6 +50,7 @@ export type ControllerComponents = {
   readonly aggregator: Aggregator;
   readonly client: Client;
   readonly authorizer: Authorizer;
+  readonly objects: ObjectApiComponents;
   readonly journal: Journal;
   /** Absent: the verdicts of GameDays have no cause. */
   readonly explain?: Explain;
@@ -105,6 +107,7 @@ export function startControllers(
     charts: config.helmController
       ? {
           ...helmHost({ core, config }),
+          objectApiAs: (writer) => objectApiPort(components.objects, { ...writer, authorizer }),
           mayInstall: () => consensus.levels().level >= OWN_KINDS_LEVEL,
         }
       : undefined,

@@ -44,7 +44,7 @@ const set = (name: string, whenDeleted: string, more = {}) => ({
 });
 
 async function applied(t: Test, items: object[]) {
-  const cluster = await TestCluster.start({ controllers: [] });
+  const cluster = await TestCluster.start();
   t.teardown(() => cluster.stop());
   const { client, store, clock, random } = cluster;
   const verbs = createVerbs({ store, kinds: allKinds, clock, random, logger }, {});
