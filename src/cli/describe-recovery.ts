@@ -73,16 +73,23 @@ function describeStanding(standing: NonNullable<DataDirReport['log']['standing']
 const describeUncertain = (count: number): string =>
   count === 0 ? '' : `; ${plural(count, 'entry', 'entries')} behind it may have been acknowledged`;
 
-/** The lines of `skein restore` and `skein recover` about replicated volumes; none without any. */
-export function describeDoubt({ volumesInDoubt }: Pick<RecoveryPlan, 'volumesInDoubt'>): string[] {
-  if (volumesInDoubt === 0) return [];
-  return [
+/** The lines of `skein restore` and `skein recover` about what an operator must confirm afterwards. */
+export function describeDoubt({
+  volumesInDoubt,
+  isHub,
+}: Pick<RecoveryPlan, 'volumesInDoubt' | 'isHub'>): string[] {
+  const volumes = [
     line(
       'volumes',
       `${plural(volumesInDoubt, 'replicated volume')} will be in doubt until you choose a copy:`,
     ),
     line('', 'skein volume list, skein volume choose. Reset their nodes only with --keep-pods'),
   ];
+  const fleet = [
+    line('fleet', 'this hub may have lost revocations, and will refuse its sites:'),
+    line('', 'check kubectl get sites --show-labels, then run skein fleet accept --all'),
+  ];
+  return [...(volumesInDoubt > 0 ? volumes : []), ...(isHub ? fleet : [])];
 }
 
 /** The plan of `skein recover`, shown before it is executed. */

@@ -32,6 +32,7 @@ import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { joinHostPort } from '../lib/ip.ts';
 import { syncDirectory } from '../lib/private-file.ts';
+import { isHub } from '../membership/hub-key.ts';
 import { type SupersededRecord, supersededKey } from '../membership/joining/superseded.ts';
 import { memberKey, memberNameKey, putRecord, readMembers } from '../membership/members.ts';
 import { offerReturn, readReturnTokens, withdrawOffer } from '../membership/return-offer.ts';
@@ -42,6 +43,7 @@ import { REPLICATED_VOLUMES_PREFIX } from '../store/keys.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
 import { clearAttempt, edit, REVISION_JUMP, replacedDirectory, writeGroup } from './group-files.ts';
+import { markHub } from './mark-hub.ts';
 import {
   type LogStanding,
   type OfflineNode,
@@ -60,6 +62,8 @@ export type RecoveryPlan = {
   readonly objects: number;
   /** The number of replicated volumes, each of which needs `skein volume choose` afterwards. */
   readonly volumesInDoubt: number;
+  /** True for the hub of a fleet, whose sites need `skein fleet accept` afterwards. */
+  readonly isHub: boolean;
   /** Members that the new cluster will not include. The `api` of a witness is its mesh's port. */
   readonly others: readonly (MemberRecord & { readonly votes: boolean; readonly witness?: true })[];
   /** The node that may return by itself: the only other member, if there was no witness. */
@@ -131,6 +135,7 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
     const operations = [
       ...supersedeMembers(state, cluster, clusterId),
       ...(isFinal ? withdrawOffers(state) : offerToPartner(survivor, state)),
+      ...markHub(state),
     ];
     const position = edit(state, start, operations, clusterId);
     state.skipTo((state.revision() + REVISION_JUMP) as Revision);
@@ -205,6 +210,7 @@ function planOf(survivor: Survivor, state: StoreState): RecoveryPlan {
     revision: state.revision(),
     objects: state.count('/'),
     volumesInDoubt: state.count(REPLICATED_VOLUMES_PREFIX),
+    isHub: isHub(state),
     others: [...othersOf(state, cluster), ...readWitnesses(state).map(asOther)].map((member) => ({
       ...member,
       votes: standing.voters.includes(member.peer),

@@ -31,6 +31,7 @@ import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { temporaryOf } from '../lib/private-file.ts';
 import { VERSION } from '../lib/version.ts';
+import { isHub } from '../membership/hub-key.ts';
 import { JOIN_TOKENS_PREFIX } from '../membership/joining/join-tokens.ts';
 import { SUPERSEDED_PREFIX } from '../membership/joining/superseded.ts';
 import {
@@ -61,6 +62,7 @@ import {
   REVISION_JUMP,
   writeGroup,
 } from './group-files.ts';
+import { markHub } from './mark-hub.ts';
 import { holdsLostWrites } from './returning/findings.ts';
 
 export type RestoreOptions = {
@@ -98,6 +100,8 @@ export type Restored = {
   readonly objects: number;
   /** The number of replicated volumes, each of which needs `skein volume choose` afterwards. */
   readonly volumesInDoubt: number;
+  /** True for the hub of a fleet, whose sites need `skein fleet accept` afterwards. */
+  readonly isHub: boolean;
   /** Omitted nodes of the old cluster, and the number of their pods. */
   readonly nodesLeftOut: readonly string[];
   readonly podsLeftOut: number;
@@ -159,6 +163,7 @@ export async function restoreOpened(
       ...leftOut.operations,
       ...replaceMembers(state, self),
       ...deleteAll(state, ONE_TIME_PREFIXES),
+      ...markHub(state),
     ];
     if (!opened.kept && state.get(ROTATION_KEY))
       operations.push({ op: 'delete', key: ROTATION_KEY });
@@ -192,6 +197,7 @@ export async function restoreOpened(
       revision: state.revision(),
       objects: state.count('/'),
       volumesInDoubt: state.count(REPLICATED_VOLUMES_PREFIX),
+      isHub: isHub(state),
       nodesLeftOut: leftOut.nodes,
       podsLeftOut: leftOut.pods,
       podsLost: leftOut.lost,
