@@ -61,7 +61,8 @@ export function startStateCheck(components: StateCheckComponents): () => void {
 export async function compareStates(components: StateCheckComponents): Promise<void> {
   const { store, mesh, log } = components;
   const members = readMembers(store);
-  if (members.length < 2) return;
+  // The operator may have kept the side that was named, and given up the others.
+  if (members.length < 2) return saveVerdicts(store, [], [mesh.self]);
   const revision = store.revision();
   const asked = members.map(async ({ peer, node }): Promise<Answer[]> => {
     const checksum =

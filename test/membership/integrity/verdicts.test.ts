@@ -9,7 +9,7 @@ import {
   readVerdicts,
   refusalOfNode,
 } from '../../../src/membership/integrity/verdicts.ts';
-import { putMember } from '../../../src/membership/members.ts';
+import { deleteMember, putMember } from '../../../src/membership/members.ts';
 import { StoreState } from '../../../src/store/state.ts';
 import { TestCluster } from '../../support/consensus-cluster.ts';
 import { createLocalStore } from '../../support/local-store.ts';
@@ -76,6 +76,16 @@ t.test('state check: of two replicas neither is called right', async (t) => {
   cluster.kill('b');
   await compare();
   t.not(told(), '', 'and silence clears nobody');
+});
+
+t.test('state check: the only replica that is left differs from nobody', async (t) => {
+  const { store, flipBit, told, compare } = await replicas(t, ['a', 'b', 'c']);
+  flipBit('a');
+  await compare();
+  for (const peer of ['b', 'c']) await deleteMember(store, peer);
+  t.not(told(), '');
+  await compare();
+  t.equal(told(), '');
 });
 
 t.test(
