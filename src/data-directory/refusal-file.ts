@@ -13,11 +13,12 @@ type Identity = Pick<NodeFile, 'clusterId' | 'peer'>;
 
 export type RefusalFile = Identity & { readonly why: string; readonly atMs: number };
 
-const pathIn = (root: string): string => `${root}/refusal.json`;
+/** Returns the path of the file in the data directory `root`. */
+export const refusalPath = (root: string): string => `${root}/refusal.json`;
 
 /** Replaces the file durably. */
 export function writeRefusal(root: string, refusal: RefusalFile): Promise<void> {
-  return writePrivateFile(pathIn(root), `${JSON.stringify(refusal, null, 2)}\n`);
+  return writePrivateFile(refusalPath(root), `${JSON.stringify(refusal, null, 2)}\n`);
 }
 
 /** Returns the refusal of this identity, or undefined. A damaged file is a refusal too. */
@@ -25,12 +26,12 @@ export async function readRefusal(
   root: string,
   { clusterId, peer }: Identity,
 ): Promise<RefusalFile | undefined> {
-  const text = await readFile(pathIn(root), 'utf8').catch(ifMissing(undefined));
+  const text = await readFile(refusalPath(root), 'utf8').catch(ifMissing(undefined));
   if (text === undefined) return undefined;
   try {
     const refusal = JSON.parse(text) as RefusalFile;
     return refusal.clusterId === clusterId && refusal.peer === peer ? refusal : undefined;
   } catch {
-    return { clusterId, peer, why: `the reason in ${pathIn(root)} cannot be read`, atMs: 0 };
+    return { clusterId, peer, why: `the reason in ${refusalPath(root)} cannot be read`, atMs: 0 };
   }
 }

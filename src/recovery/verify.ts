@@ -4,6 +4,7 @@
 
 import type { Finding, SegmentReport } from '../consensus/inspect-storage.ts';
 import { shareDataDir } from '../data-directory/data-dir.ts';
+import { readRefusal, refusalPath } from '../data-directory/refusal-file.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { readMembers } from '../membership/members.ts';
 import type { StoreState } from '../store/state.ts';
@@ -67,6 +68,11 @@ async function reportOn(root: string, node: OfflineNode): Promise<DataDirReport>
     ...faults.map(({ file, what }) => ({ kind: 'damaged', file, what }) as const),
     ...storage.findings,
   ];
+  const refusal = cluster && (await readRefusal(root, cluster));
+  if (refusal !== undefined) {
+    const what = `this node is refused: ${refusal.why}`;
+    findings.push({ kind: 'damaged', file: refusalPath(root), what });
+  }
   const state = await describeState(node, findings);
   const { snapshot } = storage;
   return {

@@ -24,7 +24,9 @@ t.test('refusal: it ends every start until a recovery, and no other failure does
   await t.resolves(requireNoRefusal(await endedBy(t, 'disk-failed')));
   const root = await endedBy(t, 'rolled-back');
   await t.rejects(requireNoRefusal(root), /the cause.*reset --yes --keep-pods.*skein join/);
+  t.match(await verifyDataDir(root), { intact: false, findings: [{ what: /refused: the cause/ }] });
   await recoverNode(root, { nowMs: 0 });
+  t.ok((await verifyDataDir(root)).intact);
   await t.resolves(requireNoRefusal(root));
 });
 
