@@ -10,7 +10,7 @@ export type DeletedLocalVolume = Deletion & {
 
 export type LocalVolumeProblem = {
   readonly name: string;
-  readonly reason: 'VolumeDataMissing' | 'VolumeNotMounted';
+  readonly reason: 'VolumeDataMissing' | 'VolumeDiskFailed' | 'VolumeNotMounted';
   readonly message: string;
 };
 

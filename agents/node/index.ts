@@ -118,7 +118,8 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
   const first = [network, policy, proxy];
   const { objectApi } = deps;
-  const freeBytes = () => freeVolumeBytes(options.volumesDir, options.pods);
+  // A backup's temporary copies are not worth the data of a deleted volume.
+  const freeBytes = () => disk.freeBytes('spare');
   const backupHost = { freeBytes, containersOf: containerFinder(openPorts) };
   const common = { problems, pods, backupHost, podPaths: network.podPaths };
   if (objectApi === undefined) {
@@ -199,8 +200,12 @@ export function policyAround(
 function volumesOnDisk(deps: NodeAgentsDeps, options: NodeAgentsOptions) {
   const space: DeletedSpace = new DeletedSpace(
     {
-      kept: async () => [...(local.current?.kept() ?? []), ...((await deleted.current?.()) ?? [])],
+      kept: async () => [
+        ...(local.current?.kept() ?? []),
+        ...((await deleted.current?.kept()) ?? []),
+      ],
       freeBytes: () => freeVolumeBytes(options.volumesDir, options.pods),
+      onGivenUp: (volume) => deleted.current?.reportGivenUp(volume),
       log: deps.log,
     },
     options,

@@ -1,10 +1,13 @@
 /** `skein volume deleted` and `undelete`. They quote the reports of nodes, which may be untrusted. */
 
-import type { DeletedVolume, UndeleteOutcome, UndeleteRequest } from '../resources/storage/deleted-volumes.ts';
 import type { Command } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { humanDuration } from '../resources/common/human-duration.ts';
+import type {
+  DeletedVolume,
+  UndeleteOutcome,
+  UndeleteRequest,
+} from '../resources/storage/deleted-volumes.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { escapeControls, toJson } from './describe-why.ts';
@@ -18,7 +21,7 @@ type UndeleteFlags = {
   readonly yes?: true;
 };
 
-const COLUMNS = ['VOLUME', 'CLAIM', 'SIZE', 'CLASS', 'NODES', 'DELETED', 'LEFT'];
+const COLUMNS = ['VOLUME', 'CLAIM', 'SIZE', 'CLASS', 'NODES', 'DELETED', 'KEPT UNTIL'];
 /** Longer than the node's waits together. */
 const DEADLINE_MS = 400_000;
 
@@ -43,7 +46,7 @@ async function list({ dataDir, output }: ListFlags): Promise<void> {
   );
   if (output === 'json') return say(toJson(answer));
   const rows = answer.volumes.map(({ name, claim, storage, storageClass, nodes, ...times }) => {
-    const when = [times.deletedAt.replace(/\.\d+Z$/, 'Z'), humanDuration(times.remainingMs)];
+    const when = [times.deletedAt, times.keptUntil].map((time) => time.replace(/\.\d+Z$/, 'Z'));
     return [name, claim || '-', storage, storageClass || '-', nodes.join(), ...when].map(
       escapeControls,
     );

@@ -134,10 +134,11 @@ async function snapshots(t: Test, lab: VolumeLab): Promise<void> {
 async function reclaim(t: Test, lab: VolumeLab): Promise<void> {
   await lab.apply(
     storageClass('kept', { provisioner: REPLICATED_DRIVER, reclaimPolicy: 'Retain' }),
+    storageClass('final', { provisioner: REPLICATED_DRIVER, parameters: { keepDeletedFor: '0s' } }),
   );
   const [kept, deleted] = await Promise.all([
     Workload.start(lab, 'kept', { claim: { storageClassName: 'kept' } }),
-    Workload.start(lab, 'deleted'),
+    Workload.start(lab, 'deleted', { claim: { storageClassName: 'final' } }),
   ]);
   await kept.exec('echo kept > /data/word');
   await Promise.all([kept.delete(), deleted.delete()]);
@@ -146,7 +147,7 @@ async function reclaim(t: Test, lab: VolumeLab): Promise<void> {
     async () => !(await volumeNames(lab)).includes(deleted.volume),
   );
   await waitFor('the copies to go', async () => deleted.hostsWithImage().length === 0);
-  t.same(await deleted.processes(), [], 'Delete leaves nothing');
+  t.same(await deleted.processes(), [], 'Delete with keepDeletedFor: 0s leaves nothing');
 
   await untilField(lab, `pv/${kept.volume}`, '{.status.phase}=Released');
   t.same(kept.hostsWithImage(), lab.hosts, 'Retain keeps both copies');

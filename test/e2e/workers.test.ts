@@ -248,7 +248,10 @@ t.test('a removed worker ends its pods and stops', async (t) => {
   await cluster.kubectl(['delete', 'pvc', 'data']);
   await waitFor('the volume to be reclaimed', async () => {
     const left = await readdir(`${dataOf(UNTRUSTED)}/volumes`);
-    return left.every((name) => name === 'deleted') && (await cluster.kubectl(['get', 'pv', '-o', 'name'])) === '';
+    return (
+      left.every((name) => name === 'deleted') &&
+      (await cluster.kubectl(['get', 'pv', '-o', 'name'])) === ''
+    );
   });
   await cluster.apply(server('last', UNTRUSTED));
   await readyPod('last');

@@ -6,13 +6,13 @@
 
 import type { Client } from '../../../src/client/types.ts';
 import { canonicalQuantity } from '../../../src/resources/common/quantity.ts';
+import { KEEP_ANNOTATION, KEEP_PARAMETER } from '../../../src/resources/core/volumes/retention.ts';
 import {
   BIND_COMPLETED,
   BOUND_BY_CONTROLLER,
   nodeOfLocalVolume,
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
-import { KEEP_ANNOTATION, KEEP_PARAMETER } from '../../../src/resources/core/volumes/retention.ts';
 import { REPLICATED_DRIVER } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../common/kinds.ts';
 import { reserveVolume, sameStatus } from '../../common/writes.ts';

@@ -31,6 +31,15 @@ export function* listDeleted(client: Client): Steps<DeletedVolume[]> {
   return found.sort((a, b) => Date.parse(b.deletedAt) - Date.parse(a.deletedAt));
 }
 
+/** The members that have all the data of a replicated volume, and are not removing it. */
+export function nodesWithData(client: Client, { metadata, status }: ReplicatedVolume): string[] {
+  if (metadata.deletionTimestamp) return [];
+  return copiesInSync(status)
+    .filter(({ problem }) => problem !== GIVEN_UP)
+    .map(({ node }) => node)
+    .filter((name) => client.informer('Node').get({ name }));
+}
+
 /** Whatever a worker reports, the volume is tied to that worker. */
 function localOn(node: Node): DeletedVolume[] {
   const { name } = node.metadata;
@@ -40,14 +49,10 @@ function localOn(node: Node): DeletedVolume[] {
 }
 
 function replicated(client: Client, volume: ReplicatedVolume): DeletedVolume[] {
-  const { name, deletionTimestamp } = volume.metadata;
+  const { name } = volume.metadata;
   const deletion = deletionOf(volume);
-  if (deletion === undefined || deletionTimestamp) return [];
-  const nodes = copiesInSync(volume.status)
-    .filter(
-      ({ node, problem }) => problem !== GIVEN_UP && client.informer('Node').get({ name: node }),
-    )
-    .map(({ node }) => node);
+  if (deletion === undefined) return [];
+  const nodes = nodesWithData(client, volume);
   const { fsType, mountOptions } = volume.spec;
   const source = {
     csi: { driver: REPLICATED_DRIVER, volumeHandle: name, fsType },

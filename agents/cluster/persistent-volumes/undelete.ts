@@ -3,13 +3,13 @@
  * claim. The volume's node or controller sees the PersistentVolume, and ends the deletion.
  */
 
-import type { DeletedVolume, UndeleteOutcome, UndeleteRequest } from '../../../src/resources/storage/deleted-volumes.ts';
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { collect, runYielding } from '../../../src/lib/event-loop/time-budget.ts';
+import { awaitedRestore } from '../../../src/resources/backups/restore.ts';
 import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
 import {
   LOCAL_PROVISIONER,
@@ -17,15 +17,27 @@ import {
   PROVISIONER_FINALIZER,
   requestedStorage,
 } from '../../../src/resources/core/volumes/storage.ts';
+import {
+  DELETED_ANNOTATION,
+  type DeletedVolume,
+  UNDELETED_FOR,
+  type UndeleteOutcome,
+  type UndeleteRequest,
+} from '../../../src/resources/storage/deleted-volumes.ts';
+import {
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { isNodeReady } from '../../common/host-state.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
 import { localVolumesOf } from '../../common/local-volume-report.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { claimKeysOf } from '../common/volume-index.ts';
-import { listDeleted } from './list-deleted.ts';
+import { listDeleted, nodesWithData } from './list-deleted.ts';
 
 type Components = { readonly client: Client; readonly clock: Clock };
 
+const VOLUMES = REPLICATED_VOLUMES as KindName;
 const POLL_MS = 250;
 /** For each wait. The pods of a replaced claim take their grace period. */
 const WAIT_MS = 120_000;
@@ -56,14 +68,15 @@ export async function undelete(
     await deleteIfPresent(client, 'PersistentVolumeClaim', present);
   await client.create('PersistentVolume', volumeFor(deleted, key));
   try {
-    await until(components, 'its node has not put the data back', () => isInPlace(client, deleted));
+    await endDeletion(components, deleted);
     if (present) await removeClaim(components, present);
     await createClaim(components, claimFor(deleted, key, present), deleted.name);
-    return { kind: 'bound', ...names };
   } catch (cause) {
     const message = `the PersistentVolume ${deleted.name} exists again, but ${messageOf(cause)}. It is reserved for the next claim ${names.claim} that requests at most ${deleted.storage}`;
     throw new SkeinError('runtime-failed', message, { cause });
   }
+  await recordClaim(client, deleted, key);
+  return { kind: 'bound', ...names };
 }
 
 function choose(all: readonly DeletedVolume[], given: string): DeletedVolume {
@@ -109,10 +122,49 @@ function checkReplaceable(
   claim: PersistentVolumeClaim,
   { storage, accessModes }: DeletedVolume,
 ): void {
+  const restore = awaitedRestore(claim);
+  if (restore !== undefined) {
+    refuse(
+      `the claim ${claim.metadata.name} waits for the Restore ${restore}; delete both, or give --to <namespace>/<claim>`,
+    );
+  }
   const isLarger = compareQuantities(requestedStorage(claim), quantityOf(storage)) > 0;
-  if (!isLarger && claim.spec.accessModes?.every((mode) => accessModes.includes(mode))) return;
+  const hasModes = claim.spec.accessModes?.every((mode) => accessModes.includes(mode));
+  if (!isLarger && hasModes && claim.spec.volumeMode !== 'Block') return;
   refuse(
-    `the claim ${claim.metadata.name} exists, and asks for more than the volume's ${storage} and ${accessModes.join(', ')}; give another with --to <namespace>/<claim>`,
+    `the claim ${claim.metadata.name} exists, and asks for more than a file system of ${storage} with ${accessModes.join(', ')}; give another with --to <namespace>/<claim>`,
+  );
+}
+
+/** Resolves once no node can give the data up, and rejects if they just have. */
+async function endDeletion(components: Components, deleted: DeletedVolume): Promise<void> {
+  const { client } = components;
+  if (deleted.source.local) {
+    return until(components, 'its node has not put the data back', () =>
+      isInPlace(client, deleted),
+    );
+  }
+  // The controller does this too, unless the leader is of release 0.4.0.
+  const body = { metadata: { annotations: { [DELETED_ANNOTATION]: null } } };
+  const volume = await client.patch(VOLUMES, { name: deleted.name }, { type: 'merge', body });
+  if (nodesWithData(client, volume as ReplicatedVolume).length > 0) return;
+  throw new Error('its data has just been given up');
+}
+
+/** Makes the new claim count as the one that the volume was provisioned for. */
+async function recordClaim(
+  client: Client,
+  { name, source }: DeletedVolume,
+  claim: ObjectKey,
+): Promise<void> {
+  const { uid } = (await client.get('PersistentVolumeClaim', claim)).metadata;
+  const body = source.local
+    ? { metadata: { annotations: { [UNDELETED_FOR]: uid } } }
+    : { spec: { owner: { ...claim, uid } } };
+  await client.patch(
+    source.local ? 'PersistentVolume' : VOLUMES,
+    { name },
+    { type: 'merge', body },
   );
 }
 
@@ -166,20 +218,22 @@ function volumeFor(
   };
 }
 
-/** Helm, Bundles and backups know a replaced claim by its labels and annotations, so these stay. */
+/** A replaced claim keeps its labels, annotations and spec, so that its manifest still applies. */
 function claimFor(
   { storage, storageClass, accessModes }: DeletedVolume,
   key: ObjectKey,
   replaced: PersistentVolumeClaim | undefined,
 ): PersistentVolumeClaim {
   const { labels = {}, annotations = {} } = replaced?.metadata ?? {};
+  const { volumeName: _, ...spec } = replaced?.spec ?? {};
   const own = Object.entries(annotations).filter(([name]) => !OF_BINDING.test(name));
   return {
     metadata: { ...key, labels, annotations: Object.fromEntries(own) },
     spec: {
-      accessModes: replaced?.spec.accessModes ?? [...accessModes],
-      resources: replaced?.spec.resources ?? { requests: { storage } },
-      storageClassName: replaced?.spec.storageClassName ?? storageClass,
+      accessModes: [...accessModes],
+      resources: { requests: { storage } },
+      storageClassName: storageClass,
+      ...spec,
     },
   };
 }

@@ -20,6 +20,13 @@ import type { KeptData, VolumeDisk } from '../common/volume-disk.ts';
 import type { DeletedSpace } from './deleted-space.ts';
 import { removeTree } from './remove-tree.ts';
 
+export type DeletedSpaceApi = {
+  /** This node's copies of deleted replicated volumes. */
+  kept(): Promise<readonly KeptData[]>;
+  /** Records a local or replicated one in the log, and in an event of the Node. */
+  reportGivenUp(volume: KeptData): void;
+};
+
 type Deps = NodeAgentDeps & {
   readonly space: Pick<DeletedSpace, 'keepHeadroom'>;
   readonly disk: Pick<VolumeDisk, 'changed'> & { follow(changed: () => void): () => void };
@@ -32,11 +39,11 @@ const CHECK_MS = 2_000;
 /** An eviction waits this long for a quorum that allows giving up a copy. */
 const QUORUM_WAIT_MS = 3_000;
 
-/** The agent. It answers with this node's copies of deleted volumes. */
+/** Returns the agent. It has no timer while nothing is kept. */
 export function createDeletedSpaceAgent(
   deps: Deps,
   options: Options,
-): CallableAgent<() => Promise<readonly KeptData[]>> {
+): CallableAgent<DeletedSpaceApi> {
   const { space, disk, nodeName } = deps;
   return nodeAgent(deps, { name: 'deleted-space' }, (context) => {
     const dormant = new Map<string, ReplicatedVolume>();
@@ -61,12 +68,25 @@ export function createDeletedSpaceAgent(
     const keptOf = async ([name, volume]: [string, ReplicatedVolume]): Promise<KeptData[]> => {
       const path = join(options.root, name);
       const image = await stat(join(path, 'image')).catch(() => undefined);
-      const { deletedAt = '' } = deletionOf(volume) ?? {};
-      const giveUp = () => giveUpCopy(context, options, name).then(() => disk.changed());
-      return image ? [{ name, deletedAt, path, bytes: image.blocks * 512, giveUp }] : [];
+      const { claim = '', deletedAt = '' } = deletionOf(volume) ?? {};
+      const giveUp = () => giveUpCopy(context, options, name).finally(() => disk.changed());
+      return image ? [{ name, claim, deletedAt, path, bytes: image.blocks * 512, giveUp }] : [];
     };
-    return async () => (await Promise.all([...dormant].map(keptOf))).flat();
+    return {
+      kept: async () => (await Promise.all([...dormant].map(keptOf))).flat(),
+      reportGivenUp: (volume) => reportGivenUp(context, volume),
+    };
   });
+}
+
+function reportGivenUp(
+  { nodeName, events, log }: NodeAgentContext,
+  { name, claim }: KeptData,
+): void {
+  const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: nodeName, uid: nodeName } };
+  const message = `Removed the data of the deleted volume ${name} early, since its space was needed`;
+  events.event(node, 'Warning', 'DeletedVolumeGivenUp', message);
+  log.warn({ volume: name, claim }, 'gave up a deleted volume, since its space was needed');
 }
 
 /** The report comes first: it conflicts if the volume has been brought back meanwhile. */
@@ -74,14 +94,16 @@ async function giveUpCopy(
   context: NodeAgentContext,
   { clusterId, root }: Options,
   name: string,
-): Promise<void> {
+): Promise<boolean> {
   const { VolumeApi } = await import('./replicated/volume-api.ts');
   const api = new VolumeApi({ ...context, clusterId }, name);
   const deadline = AbortSignal.timeout(QUORUM_WAIT_MS);
   const volume = await abortableWait(api.read(), deadline);
-  if (volume === undefined || !isDormant(volume, clusterId)) return;
+  if (volume === undefined || !isDormant(volume, clusterId)) return false;
   const report = { kind: 'report', node: api.node, facts: { problem: GIVEN_UP } } as const;
   const outcome = await abortableWait(api.write(volume, report), deadline);
   if (outcome === 'conflict') return giveUpCopy(context, { clusterId, root }, name);
-  if (outcome === 'written') await removeTree(join(root, name), context.signal);
+  if (outcome === 'refused') return false;
+  await removeTree(join(root, name), context.signal);
+  return true;
 }

@@ -10,6 +10,7 @@ export type DeletedSpaceSources = {
   readonly kept: () => Promise<readonly KeptData[]>;
   /** What volumes may reserve while all deleted ones stay. */
   readonly freeBytes: () => Promise<number>;
+  readonly onGivenUp: (volume: KeptData) => void;
   readonly log: Logger;
 };
 
@@ -35,7 +36,8 @@ export class DeletedSpace {
   }
 
   /** As in VolumeDisk. Nothing is given up for a reservation that cannot succeed anyway. */
-  async freeBytes(wantedBytes = 0): Promise<number> {
+  async freeBytes(wantedBytes: number | 'spare' = 0): Promise<number> {
+    if (wantedBytes === 'spare') return this.#spareBytes();
     const { freeBytes } = this.#sources;
     const { volumesDir } = this.#options;
     const keptBytes = (await this.#keptBeside(volumesDir)).reduce((sum, one) => sum + one.bytes, 0);
@@ -46,13 +48,14 @@ export class DeletedSpace {
   }
 
   readonly giveUpWhile: GiveUpWhile = async (path, isShort) => {
-    const { log } = this.#sources;
-    for (const { name: volume, giveUp } of await this.#keptBeside(path)) {
+    const { log, onGivenUp } = this.#sources;
+    for (const kept of await this.#keptBeside(path)) {
       if (!(await isShort())) return;
-      log.info({ volume }, 'giving up a deleted volume, since its space is needed');
-      await giveUp().catch((error: unknown) => {
-        log.warn({ volume, error: messageOf(error) }, 'cannot give up a deleted volume');
-      });
+      try {
+        if (await kept.giveUp()) onGivenUp(kept);
+      } catch (error) {
+        log.warn({ volume: kept.name, error: messageOf(error) }, 'cannot give up a deleted volume');
+      }
     }
   };
 
@@ -63,10 +66,18 @@ export class DeletedSpace {
     const { dataDir, logReserveBytes } = this.#options;
     const reserves = new Map(kept.map(({ path }) => [dirname(path), 0]));
     for (const [path, reserveBytes] of reserves.set(dataDir, logReserveBytes)) {
-      const isShort = () => lacksHeadroom(path, reserveBytes);
+      const isShort = async () => (await beyondHeadroom(path)) < reserveBytes;
       if (await isShort()) await this.giveUpWhile(path, isShort);
     }
     return true;
+  }
+
+  async #spareBytes(): Promise<number> {
+    const { volumesDir, dataDir, logReserveBytes } = this.#options;
+    const freeBytes = await this.#sources.freeBytes();
+    if ((await this.#keptBeside(volumesDir)).length === 0) return freeBytes;
+    const reserveBytes = (await this.#keptBeside(dataDir)).length > 0 ? logReserveBytes : 0;
+    return Math.max(0, Math.min(freeBytes, (await beyondHeadroom(volumesDir)) - reserveBytes));
   }
 
   async #keptBeside(path: string): Promise<readonly KeptData[]> {
@@ -83,8 +94,9 @@ async function deviceOf({ path }: { readonly path: string }): Promise<number | u
   return (await stat(path).catch(() => undefined))?.dev;
 }
 
-async function lacksHeadroom(path: string, reserveBytes: number): Promise<boolean> {
+/** The free bytes less the headroom. Negative also if inodes run out. */
+async function beyondHeadroom(path: string): Promise<number> {
   const { bavail, blocks, bsize, ffree, files } = await statfs(path);
   const headroomBytes = Math.min(blocks * bsize * HEADROOM.share, HEADROOM.bytesMax);
-  return bavail * bsize < reserveBytes + headroomBytes || ffree < files * HEADROOM.share;
+  return ffree < files * HEADROOM.share ? -1 : bavail * bsize - headroomBytes;
 }

@@ -1,7 +1,7 @@
 /** File systems in files: reserving their space, making, mounting and growing them. */
 
-import { open, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { access, constants, open, readFile, readlink, stat, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { findProgram, searchPath } from '../../../src/lib/linux/find-program.ts';
 import { readMounts } from '../../../src/lib/linux/mounts.ts';
@@ -110,6 +110,22 @@ export async function checkMountable(fsType: FileSystemType): Promise<void> {
 /** The loop device that is mounted at `mountPoint`, such as /dev/loop3. It reads only the mount table. */
 export async function deviceAt(mountPoint: string): Promise<string | undefined> {
   return (await readMounts()).find(({ point }) => point === mountPoint)?.source;
+}
+
+/** True if the file system of `path` is read-only, or has shut down after an error. It writes nothing. */
+export async function refusesWrites(path: string): Promise<boolean> {
+  try {
+    await access(path, constants.W_OK);
+    // After an error, newer kernels leave the mount of ext4 `rw`.
+    const { dev } = await stat(path);
+    const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 20) << 8)];
+    const device = basename(await readlink(`/sys/dev/block/${major}:${minor}`));
+    const options = await readFile(`/proc/fs/ext4/${device}/options`, 'utf8');
+    return /^(ro|emergency_ro|shutdown)$/m.test(options);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    return code === 'EROFS' || code === 'EIO';
+  }
 }
 
 /**

@@ -11,6 +11,8 @@ export type Deletion = {
   readonly claim: string;
   /** For display and order only: no clock's date ends the retention. */
   readonly deletedAt: string;
+  /** For display: the earliest end of the retention. */
+  readonly keptUntil: string;
   /** Counted down while Skein runs. */
   readonly remainingMs: number;
   readonly storageClass: string;
@@ -43,6 +45,8 @@ export type UndeleteOutcome = { readonly volume: string; readonly claim: string 
 
 /** On a ReplicatedVolume: its Deletion in JSON. */
 export const DELETED_ANNOTATION = 'skein.io/deleted';
+/** On a local PersistentVolume that was brought back: the uid of the claim that got it. */
+export const UNDELETED_FOR = 'skein.io/undeleted-for';
 /** The problem of a copy of a deleted volume whose space was needed. */
 export const GIVEN_UP = 'its node needed the space after the volume was deleted';
 
@@ -55,6 +59,7 @@ export function deletionFor(volume: PersistentVolume, nowMs: number): Deletion |
   return {
     claim: claimRef ? `${claimRef.namespace}/${claimRef.name}` : '',
     deletedAt: new Date(nowMs).toISOString(),
+    keptUntil: new Date(nowMs + remainingMs).toISOString(),
     remainingMs,
     storageClass: storageClassOf(volume) ?? '',
     storage: capacity?.['storage'] ?? '',
@@ -64,9 +69,10 @@ export function deletionFor(volume: PersistentVolume, nowMs: number): Deletion |
 
 /** Checks a record from a disk or from a worker. */
 export function isDeletion(value: unknown): value is Deletion {
-  const { claim, deletedAt, remainingMs, storageClass, storage, accessModes } = Object(value);
+  const { claim, deletedAt, keptUntil, remainingMs, storageClass, storage, accessModes } =
+    Object(value);
   if (!Number.isFinite(remainingMs) || !Array.isArray(accessModes)) return false;
-  const texts = [claim, deletedAt, storageClass, storage, ...accessModes];
+  const texts = [claim, deletedAt, keptUntil, storageClass, storage, ...accessModes];
   return texts.every((text) => typeof text === 'string' && /^[ -~]*$/.test(text));
 }
 

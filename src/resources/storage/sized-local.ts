@@ -1,8 +1,8 @@
 /** Local volumes whose size is enforced: the StorageClass parameter `enforceSize`. Pure. */
 
+import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../core/volumes/retention.ts';
 import { nodeOfLocalVolume } from '../core/volumes/storage.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../generated/kinds.ts';
-import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../core/volumes/retention.ts';
 import {
   defaultFsType,
   FILE_SYSTEMS,

@@ -34,7 +34,7 @@ export class VolumeSpaceReporter implements VolumeDisk {
     this.#sources = sources;
   }
 
-  freeBytes(wantedBytes?: number): Promise<number> {
+  freeBytes(wantedBytes?: number | 'spare'): Promise<number> {
     return this.#sources.freeBytes(wantedBytes);
   }
 

@@ -1,18 +1,16 @@
 /** Keeps the data of deleted local volumes: <parent>/<name> becomes <parent>/deleted/<name>. */
 
-import { KEEP_MS_DEFAULT } from '../../../../src/resources/core/volumes/retention.ts';
 import { mkdir, opendir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { Reconciler } from '../../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../../src/client/types.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../../src/lib/private-file.ts';
-import {
-  deletionFor,
-  parseDeletion,
-} from '../../../../src/resources/storage/deleted-volumes.ts';
+import { KEEP_MS_DEFAULT } from '../../../../src/resources/core/volumes/retention.ts';
+import { deletionFor, parseDeletion } from '../../../../src/resources/storage/deleted-volumes.ts';
 import { Countdown } from '../../../common/countdown.ts';
 import type { PersistentVolume } from '../../../common/kinds.ts';
 import type { DeletedLocalVolume } from '../../../common/local-volume-report.ts';
@@ -29,6 +27,7 @@ type Entry = DeletedLocalVolume & { readonly bytes?: number };
 /** Ends the name of a directory that is being removed, and must not come back. */
 const PARTIAL = '.partial';
 const COUNT_DEADLINE_MS = 60_000;
+/** An operator may remove the data by hand. */
 const RECHECK_MS = 60_000;
 
 /** The deleted volumes of one parent directory, which may be a disk of its own. */
@@ -58,8 +57,8 @@ export class DeletedVolumes {
   }
 
   kept(): readonly KeptData[] {
-    return [...this.#entries.values()].map(({ name, deletedAt, bytes = 0 }) => ({
-      ...{ name, deletedAt, bytes, path: this.#pathOf(name) },
+    return [...this.#entries.values()].map(({ name, claim, deletedAt, bytes = 0 }) => ({
+      ...{ name, claim, deletedAt, bytes, path: this.#pathOf(name) },
       giveUp: () =>
         this.#locked(name, () => this.#maybeRemove(name)).finally(() => this.#follow(name)),
     }));
@@ -118,35 +117,40 @@ export class DeletedVolumes {
       return { kind: 'done' };
     }
     const entry = await this.#read(name);
+    const isKnown = isDeepStrictEqual(entry, this.#entries.get(name));
     this.#entries.set(name, entry);
-    disk.changed();
+    if (!isKnown) disk.changed();
     const step = this.#countdown.next(name, entry.remainingMs);
     if (step.kind === 'expired') {
-      await this.#maybeRemove(name);
-      if (this.#entries.has(name)) return { kind: 'again', afterMs: RECHECK_MS };
-    } else if (step.kind === 'store') await this.#save({ ...entry, remainingMs: step.remainingMs });
-    else if (entry.bytes !== undefined) return { kind: 'again', afterMs: step.afterMs };
-    else await this.#save({ ...entry, bytes: await countBytes(path, signal) });
+      if (!(await this.#maybeRemove(name))) return { kind: 'again', afterMs: RECHECK_MS };
+    } else if (step.kind === 'store') {
+      await this.#save({ ...entry, remainingMs: step.remainingMs });
+    } else if (entry.bytes === undefined) {
+      await this.#save({ ...entry, bytes: await countBytes(path, signal) });
+    } else {
+      return { kind: 'again', afterMs: Math.min(step.afterMs, RECHECK_MS) };
+    }
     return { kind: 'again', afterMs: 0 };
   }
 
   /** It needs no quorum: no pod has used the data since its deletion. */
-  async #maybeRemove(name: string): Promise<void> {
+  async #maybeRemove(name: string): Promise<boolean> {
     const { client, nodeName, signal, log } = this.#deps;
     const path = this.#pathOf(name);
     const volume = client.informer('PersistentVolume').get({ name });
-    if (needsData(volume, nodeName) || !(await exists(path))) return;
+    if (needsData(volume, nodeName) || !(await exists(path))) return false;
     await move(path, path + PARTIAL);
     this.#entries.delete(name);
     await removeTree(path + PARTIAL, signal);
     log.info({ volume: name }, 'removed the data of a deleted volume');
+    return true;
   }
 
   /** Data whose record is damaged gets the default time anew. */
   async #read(name: string): Promise<Entry> {
     const text = await readFile(`${this.#pathOf(name)}.json`, 'utf8').catch(ifMissing(undefined));
     const deletion = parseDeletion(text) ?? {
-      ...{ claim: '', storageClass: '', storage: '', accessModes: [] },
+      ...{ claim: '', keptUntil: '', storageClass: '', storage: '', accessModes: [] },
       deletedAt: new Date(this.#deps.clock.nowMs()).toISOString(),
       remainingMs: KEEP_MS_DEFAULT,
     };

@@ -20,6 +20,7 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
 } from '../../../../src/resources/generated/kinds.ts';
+import { UNDELETED_FOR } from '../../../../src/resources/storage/deleted-volumes.ts';
 import {
   enforcesSize,
   isSizedLocal,
@@ -259,7 +260,9 @@ class LocalProvisioner {
   async #isOffered({ metadata, spec }: PersistentVolume): Promise<boolean> {
     const { namespace, name = '', uid = '' } = spec.claimRef ?? {};
     // The first claim's name may have passed to a claim that a worker is not allowed to read.
-    const isOfFirstClaim = volumeNameOf({ metadata: { name, uid } }) === metadata.name;
+    const isOfFirstClaim =
+      volumeNameOf({ metadata: { name, uid } }) === metadata.name ||
+      metadata.annotations?.[UNDELETED_FOR] === uid;
     if (isOfFirstClaim || metadata.deletionTimestamp !== undefined) return false;
     const claim = await this.#current('PersistentVolumeClaim', { namespace, name });
     if (claim?.metadata.uid !== uid) return false;

@@ -10,6 +10,7 @@ import type { PersistentVolume } from '../../../common/kinds.ts';
 import type { LocalVolumeProblem } from '../../../common/local-volume-report.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
+import { refusesWrites } from '../file-system.ts';
 import type { DeletedVolumes } from './deleted-volumes.ts';
 import { needsData } from './provisioning.ts';
 import type { SizedVolumes } from './sized-volumes.ts';
@@ -74,9 +75,18 @@ async function findProblem(
   if (await kept.has(name)) {
     // The cache may still show the volume from before its deletion.
     if (!needsData(await client.get('PersistentVolume', { name }), nodeName)) return undefined;
-    await kept.bringBack(name);
+    try {
+      await kept.bringBack(name);
+    } catch (error) {
+      const message = `its deleted data cannot be put back: ${messageOf(error)}`;
+      return { name, reason: 'VolumeDataMissing', message };
+    }
   }
   const path = isSized ? `${root}/sized/${name}/image` : `${root}/${name}`;
+  if (await refusesWrites(path)) {
+    const message = `the disk of ${path} is read-only or has failed`;
+    return { name, reason: 'VolumeDiskFailed', message };
+  }
   if (!(await exists(path))) {
     return { name, reason: 'VolumeDataMissing', message: `${path} is missing` };
   }

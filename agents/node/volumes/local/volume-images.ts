@@ -1,7 +1,7 @@
 /** The data of local volumes whose size is enforced: <root>/<name>/{image,volume.json,mount}. */
 
 import { mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { ObjectKey } from '../../../../src/client/types.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
@@ -17,6 +17,7 @@ import {
   growFileSystem,
   makeFileSystem,
   mountFileSystem,
+  refusesWrites,
 } from '../file-system.ts';
 import { isOwnName, storageText } from './provisioning.ts';
 
@@ -121,15 +122,7 @@ export class VolumeImages {
   /** True if the mounted file system has met an error: ext4 turns read-only, and XFS shuts down. */
   async hasFailed(name: string): Promise<boolean> {
     const { mountPoint } = await this.#filesOf(name);
-    const device = await deviceAt(mountPoint);
-    if (device === undefined) return false;
-    const path = `/proc/fs/ext4/${basename(device)}/options`;
-    const options = await readFile(path, 'utf8').catch(ifMissing(''));
-    if (/^(ro|emergency_ro|shutdown)$/m.test(options)) return true;
-    return stat(mountPoint).then(
-      () => false,
-      (error: NodeJS.ErrnoException) => error.code === 'EIO',
-    );
+    return (await deviceAt(mountPoint)) !== undefined && refusesWrites(mountPoint);
   }
 
   /** Rejects while a process of the host uses the volume. Containers keep their own mounts. */

@@ -148,13 +148,20 @@ function* adviseOn(
     };
     return { reason, remedies: [mount, giveUp] };
   }
+  const kernel = { text: "On that node, read the kernel's reason", command: 'journalctl -k -n 50' };
+  if (reason === 'VolumeDiskFailed') {
+    const reboot = {
+      text: 'Reboot it, to check and mount the disk anew',
+      command: 'systemctl reboot',
+    };
+    return { reason, remedies: [kernel, reboot] };
+  }
   const restarts = (yield* readable(world, 'Pod', claim.metadata.namespace))
     .filter((pod) => pod.status?.phase === 'Running' && claimKeysOf(pod).includes(keyOf(claim)))
     .map((pod) => ({
       text: 'Delete the pod that holds the old mount',
       command: kubectl('delete', refOf(pod)),
     }));
-  const kernel = { text: "On that node, read the kernel's reason", command: 'journalctl -k -n 50' };
   return { reason: 'VolumeNotMounted', remedies: [...restarts, kernel] };
 }
 

@@ -1,8 +1,10 @@
 /** PersistentVolumes: storage with a lifecycle independent of pods. */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../../common/declare-kind.ts';
 import type { PersistentVolume } from '../../generated/kinds.ts';
 import { defaultStorage } from './defaults.ts';
+import { keepWarnings } from './retention.ts';
 import { accessModesCell, phaseCell, storageClassCell } from './storage.ts';
 import {
   validatePersistentVolume,
@@ -47,6 +49,7 @@ export const persistentVolumeKind = declareKind<PersistentVolume>({
   validateUpdate: validatePersistentVolumeUpdate,
   warnings: ({ metadata, spec }) => [
     ...classWarnings(metadata),
+    ...keepWarnings(metadata.annotations),
     ...sourceWarnings(spec ?? {}, 'spec'),
     ...(spec?.persistentVolumeReclaimPolicy === 'Recycle'
       ? [

@@ -16,3 +16,10 @@ export function parseKeepMs(value: string): number | undefined {
   const ms = goDurationMs(value);
   return typeof ms === 'number' && ms >= 0 && ms <= KEEP_MS_MAX ? ms : undefined;
 }
+
+/** The warning about a KEEP_ANNOTATION that breaks KEEP_RULE. */
+export function keepWarnings(annotations: Readonly<Record<string, string>> | undefined): string[] {
+  const value = annotations?.[KEEP_ANNOTATION];
+  if (value === undefined || parseKeepMs(value) !== undefined) return [];
+  return [`metadata.annotations[${KEEP_ANNOTATION}]: has no effect; set it to ${KEEP_RULE}`];
+}

@@ -3,10 +3,10 @@
 import { fieldErrorsMessage, forbidden, invalid, notSupported } from '../../common/field-errors.ts';
 import { goDurationMs } from '../../common/go-duration.ts';
 import { parseQuantity, unitsOf } from '../../common/quantity.ts';
+import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../../core/volumes/retention.ts';
 import { requestedStorage } from '../../core/volumes/storage.ts';
 import type { PersistentVolumeClaim, StorageClass } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
-import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../../core/volumes/retention.ts';
 import { type FileSystemType, SIZE_UNIT_BYTES, type VolumeSpec } from './replicated-volume.ts';
 
 export type SpecOutcome =
@@ -22,7 +22,14 @@ export const SIZE_BYTES_MIN: Readonly<Record<FileSystemType, number>> = {
 export const FILE_SYSTEMS: readonly FileSystemType[] = ['xfs', 'ext4'];
 
 const CSI_FS_TYPE = 'csi.storage.k8s.io/fstype';
-const PARAMETERS = ['fsType', CSI_FS_TYPE, 'rebuildRate', 'replaceAfter', 'scrubInterval', KEEP_PARAMETER];
+const PARAMETERS = [
+  'fsType',
+  CSI_FS_TYPE,
+  'rebuildRate',
+  'replaceAfter',
+  'scrubInterval',
+  KEEP_PARAMETER,
+];
 const DURATION_SECONDS_MAX = 8760 * 3600;
 /** With these, fsync returns before the copies have flushed. */
 const WITHOUT_FLUSHES = /(^|,)(nobarrier|barrier=0)(,|$)/;

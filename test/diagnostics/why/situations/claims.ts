@@ -1,5 +1,9 @@
 /** Claims that get no volume. */
 
+import {
+  LOCAL_VOLUMES,
+  type LocalVolumeProblem,
+} from '../../../../agents/common/local-volume-report.ts';
 import { LOCAL_PROVISIONER } from '../../../../src/resources/core/volumes/storage.ts';
 import { node } from '../../../agents/cluster/support.ts';
 import { inDefault, type Scene, type Situation } from './harness.ts';
@@ -27,24 +31,50 @@ function addVolume(scene: Scene, name: string, storage: string, storageClassName
   return create(scene, 'PersistentVolume', name, { spec });
 }
 
+/** With its claim. Its node is c. */
+async function addLocalVolume(scene: Scene) {
+  const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['c'] }];
+  await scene.client.create('PersistentVolume', {
+    metadata: {
+      name: 'disk',
+      annotations: { 'pv.kubernetes.io/provisioned-by': LOCAL_PROVISIONER },
+    },
+    spec: {
+      ...{ accessModes, capacity: { storage: '2Gi' }, local: { path: '/data' } },
+      nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+    },
+  });
+  await addClaim(scene, '');
+}
+
+function reportProblems(scene: Scene, problems: readonly LocalVolumeProblem[]) {
+  const annotations = { [LOCAL_VOLUMES]: JSON.stringify({ deleted: [], problems }) };
+  return scene.client.patch(
+    'Node',
+    { name: 'c' },
+    { type: 'merge', body: { metadata: { annotations } } },
+  );
+}
+
 export const CLAIMS: readonly Situation[] = [
+  ...(['VolumeDataMissing', 'VolumeDiskFailed', 'VolumeNotMounted'] as const).map(
+    (reason): Situation => ({
+      ...common,
+      name: `the node of a claim's local volume reports ${reason}`,
+      async setUp(scene) {
+        await scene.nodes.register(node('c'));
+        await addLocalVolume(scene);
+        await reportProblems(scene, [{ name: 'disk', reason, message: 'what it has seen' }]);
+      },
+      reason,
+      cause: /which node c cannot use: what it has seen/,
+      mend: (scene) => reportProblems(scene, []),
+    }),
+  ),
   {
     ...common,
     name: "the node of a claim's local volume was removed",
-    async setUp(scene) {
-      const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['c'] }];
-      await scene.client.create('PersistentVolume', {
-        metadata: {
-          name: 'disk',
-          annotations: { 'pv.kubernetes.io/provisioned-by': LOCAL_PROVISIONER },
-        },
-        spec: {
-          ...{ accessModes, capacity: { storage: '2Gi' }, local: { path: '/data' } },
-          nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
-        },
-      });
-      await addClaim(scene, '');
-    },
+    setUp: addLocalVolume,
     reason: 'VolumeNodeGone',
     cause: /is bound to volume disk, whose node c is no longer in the cluster/,
     mend: (scene) => scene.nodes.register(node('c')),

@@ -157,10 +157,20 @@ t.test('eviction: a pod over its own limit goes although the node has room', asy
   t.same(world.shown, []);
 });
 
-t.test('eviction: deleted volumes go before images and pods, and without DiskPressure', async (t) => {
-  const world = Object.assign(new World(), { unusedImages: 100, deletedVolumes: 3, shown: ['unknown'] });
-  world.add('large', { diskMib: 550 });
-  start(t, world);
-  await until('the node has looked', 5_000, () => !world.shown.includes('unknown'));
-  t.same([world.deletedVolumes, world.unusedImages, world.shown, world.evicted], [2, 100, [], []]);
-});
+t.test(
+  'eviction: deleted volumes go before images and pods, and without DiskPressure',
+  async (t) => {
+    const world = Object.assign(new World(), {
+      unusedImages: 100,
+      deletedVolumes: 3,
+      shown: ['unknown'],
+    });
+    world.add('large', { diskMib: 550 });
+    start(t, world);
+    await until('the node has looked', 5_000, () => !world.shown.includes('unknown'));
+    t.same(
+      [world.deletedVolumes, world.unusedImages, world.shown, world.evicted],
+      [2, 100, [], []],
+    );
+  },
+);

@@ -1,8 +1,7 @@
 /** When a node deletes the data of a local volume: real files, and an API that differs from the cache. */
 
-import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import t, { type Test } from 'tap';
-import { KEEP_ANNOTATION } from '../../../../../src/resources/core/volumes/retention.ts';
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
 import { createVolumesAgent } from '../../../../../agents/node/volumes/local/local-provisioner.ts';
 import { SizedVolumes } from '../../../../../agents/node/volumes/local/sized-volumes.ts';
@@ -11,12 +10,14 @@ import { VolumeImages } from '../../../../../agents/node/volumes/local/volume-im
 import { alreadyExists, notFound } from '../../../../../src/api/status.ts';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
 import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
+import { KEEP_ANNOTATION } from '../../../../../src/resources/core/volumes/retention.ts';
 import {
   affinityTo,
   LOCAL_PROVISIONER,
   PROVISIONED_BY,
   STORAGE_PROVISIONER,
 } from '../../../../../src/resources/core/volumes/storage.ts';
+import { UNDELETED_FOR } from '../../../../../src/resources/storage/deleted-volumes.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
@@ -78,6 +79,10 @@ t.test(
       released('c', offerTo('waiting', 'former')),
       released('d', offerTo('bound')),
       deleted(released('e', offerTo('waiting'))),
+      released('f', {
+        ...offerTo('unreadable'),
+        annotations: { [PROVISIONED_BY]: LOCAL_PROVISIONER, [UNDELETED_FOR]: 'uid-unreadable' },
+      }),
     ];
     const api = apiWith([
       ...kept,
@@ -85,14 +90,20 @@ t.test(
       claim('waiting'),
       claim('bound', { volumeName: 'pvc-5' }),
     ]);
-    const uids = [...'0123456abcde'];
+    const uids = [...'0123456abcdef'];
     const root = t.testdir(Object.fromEntries(uids.map((uid) => [`pvc-${uid}`, { rows: '' }])));
-    const left = () => readdirSync(root).filter((name) => name !== 'deleted').sort().join('').replaceAll('pvc-', '');
+    const left = () =>
+      readdirSync(root)
+        .filter((name) => name !== 'deleted')
+        .sort()
+        .join('')
+        .replaceAll('pvc-', '');
     const cache = new FakeInformers();
     for (const uid of uids) cache.put('PersistentVolume', released(uid));
     const node = { client: cache.clientWith(api), clock: new VirtualClock() };
-    await createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root).start();
-    await untilOnDisk(node, 'the deletions', () => !/[a-e]/.test(left()));
+    const agent = createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root);
+    await agent.start();
+    await untilOnDisk(node, 'the deletions', () => !/[a-f]/.test(left()));
     t.equal(left(), '0123456');
 
     api.stored.delete('waiting');
@@ -100,6 +111,7 @@ t.test(
     await untilOnDisk(node, 'the end of the offer', () => !api.stored.has('pvc-4'));
     t.equal(left(), '012356');
     t.ok(api.stored.has('pvc-1') && api.stored.has('pvc-2'), 'their objects stay too');
+    await agent.stop();
   },
 );
 
@@ -112,7 +124,8 @@ t.test(
     const volumes = [deleted(released('1', { local, ...RETAIN })), released('2', { local })];
     const [cache, api] = [new FakeInformers(), apiWith(volumes)];
     const node = { client: cache.clientWith(api), clock: new VirtualClock() };
-    await createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root).start();
+    const agent = createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root);
+    await agent.start();
     // The start would have mounted them.
     renameSync(`${root}/later`, `${root}/sized`);
     for (const one of volumes) cache.put('PersistentVolume', one);
@@ -123,6 +136,7 @@ t.test(
       async () => !api.stored.has('pvc-2') && !(await images.recordOf('pvc-1'))?.pendingFor,
     );
     t.strictSame(await images.names(), ['pvc-1']);
+    await agent.stop();
   },
 );
 
@@ -222,7 +236,11 @@ async function afterDeletion(t: Test) {
   const boot = async () => {
     const agent = createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root);
     await agent.start();
-    await untilOnDisk(node, 'it is kept', () => !api.stored.size && agent.current?.kept()[0]?.bytes);
+    await untilOnDisk(
+      node,
+      'it is kept',
+      () => !api.stored.size && agent.current?.kept()[0]?.bytes,
+    );
     return agent;
   };
   return { root, cache, api, node, boot, agent: await boot() };
@@ -230,7 +248,8 @@ async function afterDeletion(t: Test) {
 
 t.test('local volumes: deleted data stays for a day of running, whatever the date', async (t) => {
   const { root, node, boot, agent } = await afterDeletion(t);
-  const hoursLeft = ({ current }: typeof agent) => Math.round((current?.report().deleted[0]?.remainingMs ?? 0) / 3_600_000);
+  const hoursLeft = ({ current }: typeof agent) =>
+    Math.round((current?.report().deleted[0]?.remainingMs ?? 0) / 3_600_000);
   t.strictSame(readdirSync(`${root}/deleted`).sort(), ['pvc-1', 'pvc-1.json']);
   node.clock.advance(20 * 3_600_000);
   await untilOnDisk(node, 'the count', () => hoursLeft(agent) === 4);
@@ -255,4 +274,12 @@ t.test('local volumes: data that has a volume again is not given up, and returns
   await untilOnDisk(node, 'the report', problem);
   t.match(problem(), { name: 'pvc-2', reason: 'VolumeDataMissing' });
   t.notOk(existsSync(`${root}/pvc-2`), 'no empty directory replaces a missing one');
+});
+
+t.test('local volumes: deleted data that was removed by hand is no longer offered', async (t) => {
+  const { root, node, agent } = await afterDeletion(t);
+  rmSync(`${root}/deleted/pvc-1`, { recursive: true });
+  node.clock.advance(60_000);
+  await untilOnDisk(node, 'its record goes', () => readdirSync(`${root}/deleted`).length === 0);
+  t.strictSame(agent.current?.report().deleted, []);
 });

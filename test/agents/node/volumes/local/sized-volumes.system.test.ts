@@ -1,10 +1,20 @@
 /** Local volumes with `enforceSize` on real loop devices. The test does the binder's part. */
 
+import {
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rmdir,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { deviceAt } from '../../../../../agents/node/volumes/file-system.ts';
-import { mkdir, open, readdir, readFile, rename, rmdir, stat, statfs, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
+import { deviceAt } from '../../../../../agents/node/volumes/file-system.ts';
 import { createVolumesAgent } from '../../../../../agents/node/volumes/local/local-provisioner.ts';
 import { createVerbs } from '../../../../../src/api/verbs/index.ts';
 import { createLocalClient } from '../../../../../src/client/local-client.ts';
@@ -74,7 +84,8 @@ async function start(t: Test, size: string, reclaimPolicy = 'Delete') {
     path: `${root}/sized/${name}/mount/data`,
     problem: () => agent?.current?.report().problems[0],
     /** A change of the volume has it checked at once. */
-    check: (at: string) => client.patch('PersistentVolume', { name }, merge({ metadata: { labels: { at } } })),
+    check: (at: string) =>
+      client.patch('PersistentVolume', { name }, merge({ metadata: { labels: { at } } })),
     capacity: () => volume()?.spec.capacity?.['storage'],
     request: (storage: string) => patchClaim({ spec: { resources: { requests: { storage } } } }),
     release: () =>
@@ -226,25 +237,47 @@ t.test('sized volumes: a disk that comes late is waited for, and then mounted', 
   t.equal(await readFile(`${path}/kept`, 'utf8'), 'data');
 });
 
-for (const [fsType, size] of [['ext4', '20Mi'], ['xfs', '300Mi']] as const) {
-  t.test(`sized volumes: ${fsType} is mounted anew after an error, once its pod lets go`, async (t) => {
-    const { boot, bind, path, root, problem, check } = await start(t, size);
-    await boot();
-    await bind();
-    await writeFile(`${path}/kept`, 'data', { flush: true });
-    await runCommand('mount', ['--mkdir', '--bind', path, `${root}/pod`]);
-    const device = basename((await deviceAt(dirname(path))) ?? '');
-    if (fsType === 'xfs') await runCommand('/usr/sbin/xfs_io', ['-xc', 'shutdown', path]);
-    else await writeFile(`/sys/fs/ext4/${device}/trigger_fs_error`, 'test');
-    await check('failed');
-    await soon('it is reported', problem);
-    t.match(problem(), { reason: 'VolumeNotMounted', message: /read-only or shut down.*still in use/ });
-    await runCommand('umount', [`${root}/pod`]);
-    // As in `boot`.
-    for (const point of [`${root}/pod`, dirname(path)]) await rmdir(point);
-    await check('free');
-    await soon('it is sound', () => !problem());
-    await writeFile(`${path}/kept`, ' and more', { flag: 'a', flush: true });
-    t.equal(await readFile(`${path}/kept`, 'utf8'), 'data and more');
-  });
+for (const [fsType, size] of [
+  ['ext4', '20Mi'],
+  ['xfs', '300Mi'],
+] as const) {
+  t.test(
+    `sized volumes: ${fsType} is mounted anew after an error, once its pod lets go`,
+    async (t) => {
+      const { boot, bind, path, root, problem, check } = await start(t, size);
+      await boot();
+      await bind();
+      await writeFile(`${path}/kept`, 'data', { flush: true });
+      await runCommand('mount', ['--mkdir', '--bind', path, `${root}/pod`]);
+      const device = basename((await deviceAt(dirname(path))) ?? '');
+      if (fsType === 'xfs') await runCommand('/usr/sbin/xfs_io', ['-xc', 'shutdown', path]);
+      else await writeFile(`/sys/fs/ext4/${device}/trigger_fs_error`, 'test');
+      await check('failed');
+      await soon('it is reported', problem);
+      t.match(problem(), {
+        reason: 'VolumeNotMounted',
+        message: /read-only or shut down.*still in use/,
+      });
+      await runCommand('umount', [`${root}/pod`]);
+      // As in `boot`.
+      for (const point of [`${root}/pod`, dirname(path)]) await rmdir(point);
+      await check('free');
+      await soon('it is sound', () => !problem());
+      await writeFile(`${path}/kept`, ' and more', { flag: 'a', flush: true });
+      t.equal(await readFile(`${path}/kept`, 'utf8'), 'data and more');
+    },
+  );
 }
+
+t.test('sized volumes: a read-only disk is reported for as long as it lasts', async (t) => {
+  const { boot, bind, root, problem, check } = await start(t, '20Mi');
+  await boot();
+  await bind();
+  await runCommand('mount', ['--bind', '--read-only', `${root}/sized`, `${root}/sized`]);
+  await check('failed');
+  await soon('it is reported', problem);
+  t.equal(problem()?.reason, 'VolumeDiskFailed');
+  await runCommand('umount', ['--lazy', `${root}/sized`]);
+  await check('back');
+  await soon('it is sound', () => !problem());
+});
