@@ -21,6 +21,8 @@ export const DIGEST_LABEL = 'skein.io/chart-digest';
 export type ReleaseHook = {
   readonly manifest?: string;
   readonly events?: readonly string[];
+  /** The phase is empty until helm, having deleted the old object, begins to create it. */
+  readonly last_run?: { readonly phase?: string };
   readonly delete_policies?: readonly string[];
 };
 

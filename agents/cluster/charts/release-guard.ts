@@ -1,18 +1,15 @@
 /** Makes helm obey the pruner. Helm does the deleting, so each run is prepared by what helm reads. */
 
-import { splitDocuments } from '../../../src/lib/yaml-documents.ts';
-import type { KubeObject } from '../../../src/resources/types.ts';
 import type { ManifestObject } from '../../common/manifests/documents.ts';
 import { HELM_POLICY, holdersOfData, objectAt, type Reader } from '../../common/manifests/kept.ts';
 import { planRemoval, type RemovalPlan } from '../../common/manifests/pruner.ts';
 import type { History, ReleaseHook, ReleaseRecord, ReleaseRevision } from './history.ts';
+import { documentsOf } from './record-documents.ts';
 
 export type GuardComponents = Reader & { readonly history: History; readonly signal: AbortSignal };
 
-type Document = Partial<KubeObject> & { readonly items?: readonly Document[] | null };
-
 /** `key` is undefined for what helm cannot delete, so that a chart learns nothing beyond its rights. */
-type Entry = ManifestObject & { readonly key: string | undefined };
+type Entry = ManifestObject & { readonly key: string | undefined; readonly text: string };
 
 /** Of one release. Its `objectApi` has the rights of the chart, and methods reject as that does. */
 export class ReleaseGuard {
@@ -46,7 +43,7 @@ export class ReleaseGuard {
    * A rollback deletes what only the newest record has. It fails on an object that exists and that
    * only the target has, such as a claim that the upgrade has spared.
    */
-  async beforeRollback(newest: number, target: number): Promise<void> {
+  async beforeRollback(newest: number, target: number): Promise<undefined> {
     const [current, wanted] = [await this.#entriesAt(newest), await this.#entriesAt(target)];
     const [had, wants] = [new Set(keysOf(current)), new Set(keysOf(wanted))];
     const { kept } = await planRemoval(this.#components, { before: [...had.difference(wants)] });
@@ -80,6 +77,22 @@ export class ReleaseGuard {
     return found;
   }
 
+  /**
+   * The objects that the hooks of a failed installation have made, if it got no further. No
+   * application has used them, so the next try may replace them.
+   */
+  async unusedHookObjects(latest: ReleaseRevision | undefined): Promise<string[]> {
+    if (latest?.status !== 'failed') return [];
+    const record = await this.#components.history.record(latest.revision);
+    const begun = record.hooks?.filter((hook) => hook.last_run?.phase) ?? [];
+    const hasGoneOn =
+      begun.some(({ events }) => !events?.includes('pre-install')) ||
+      keysOf(await this.#entriesOf(record)).some((key) => this.exists(key));
+    if (hasGoneOn) return [];
+    const manifest = begun.map((hook) => hook.manifest).join('\n---\n');
+    return keysOf(await this.#entriesOf({ manifest }));
+  }
+
   /** True if an earlier installation may have left data that is, or belongs to, a hook. */
   mayMeetHookData(): boolean {
     const { objectApi } = this.#components;
@@ -109,7 +122,7 @@ export class ReleaseGuard {
 
   #rewrite(revision: number, entries: readonly Entry[], kept: readonly string[]): Promise<void> {
     const listed = entries.filter(({ key = '' }) => !kept.includes(key));
-    const manifest = listed.map(({ json }) => `---\n${json}\n`).join('');
+    const manifest = listed.map(({ text }) => `---\n${text.replace(/^---/, '')}\n`).join('');
     return this.#components.history.edit(revision, { manifest });
   }
 
@@ -117,30 +130,22 @@ export class ReleaseGuard {
     return this.#entriesOf(await this.#components.history.record(revision));
   }
 
-  /** As lenient as helm, which takes duplicate keys, and hooks without a name. */
+  /** A hook may have no name. */
   async #entriesOf({ manifest = '' }: { readonly manifest?: string }): Promise<Entry[]> {
     const { objectApi, timeBudget } = this.#components;
     const entries: Entry[] = [];
-    for (const { text } of splitDocuments(manifest)) {
-      for (const object of itemsOf((await objectApi.decode(text, 'Ignore')) as Document)) {
-        if (timeBudget.isSpent) await timeBudget.yieldNow();
-        await objectApi.pending;
-        const { apiVersion = '', kind = '', metadata } = object;
-        const namespace = metadata?.namespace || this.#namespace;
-        const id = { apiVersion, kind, namespace, name: metadata?.name ?? '' };
-        const target = id.name === '' ? undefined : objectApi.find(id);
-        const key = target?.allows('delete') ? target.key : undefined;
-        entries.push({ ...id, key, json: JSON.stringify(object) });
-      }
+    for await (const { object, text } of documentsOf(manifest, objectApi)) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      await objectApi.pending;
+      const { apiVersion = '', kind = '', metadata } = object;
+      const namespace = metadata?.namespace || this.#namespace;
+      const id = { apiVersion, kind, namespace, name: metadata?.name ?? '' };
+      const target = id.name === '' ? undefined : objectApi.find(id);
+      const key = target?.allows('delete') ? target.key : undefined;
+      entries.push({ ...id, key, text, json: JSON.stringify(object) });
     }
     return entries;
   }
 }
 
 const keysOf = (entries: readonly Entry[]): string[] => entries.flatMap(({ key }) => key ?? []);
-
-function itemsOf(document: Document): Document[] {
-  const { apiVersion = '', kind = '', items } = document;
-  if (!Array.isArray(items)) return kind === '' ? [] : [document];
-  return items.flatMap((item) => itemsOf({ apiVersion, kind: kind.replace(/List$/, ''), ...item }));
-}

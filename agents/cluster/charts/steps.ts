@@ -173,7 +173,8 @@ async function redeploy(running: Running, deployment: Deployment): Promise<void>
     return isFirst ? void (await change(running, deployment)) : failHelm(running, kind, next);
   }
   const hooks = [...(await guard.hooksOf(next, kind)).values()];
-  const endangered = hooks.flat();
+  const unused = kind === 'install' ? await guard.unusedHookObjects(revisions.at(-1)) : [];
+  const endangered = hooks.flat().filter((key) => !unused.includes(key));
   // Helm can skip only all hooks together.
   if (endangered.length > 0 && hooks.some((keys) => keys.length === 0)) {
     return fail(running, {
@@ -233,8 +234,11 @@ async function failHelm(
 
 async function rollBack(running: Running): Promise<void> {
   const { rollbackTo = 0, rollbackFailures = 0 } = running.attempt;
-  await running.guard.beforeRollback(running.revisions.at(-1)?.revision ?? 0, rollbackTo);
-  const rollbackError = await run(running, { kind: 'rollback', revision: rollbackTo });
+  const newest = running.revisions.at(-1)?.revision ?? 0;
+  // Only a counted failure lets a corrected HelmChart overtake the rollback.
+  const rollbackError =
+    (await orProblem(running, running.guard.beforeRollback(newest, rollbackTo))) ??
+    (await run(running, { kind: 'rollback', revision: rollbackTo }));
   if (rollbackError === undefined) return;
   const attempt = { ...running.attempt, rollbackError, rollbackFailures: rollbackFailures + 1 };
   await running.writer.report(attemptHealth(attempt), { attempt });

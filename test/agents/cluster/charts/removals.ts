@@ -10,6 +10,9 @@ import { type Site, startSite } from './site.ts';
 const SHOP = 'web/shop';
 const chartContent = (await archiveOf()).toString('base64');
 const PRUNED = { metadata: { annotations: { [PRUNED_ANNOTATION]: 'true' } } };
+/** Helm takes it, though it is not YAML 1.2. */
+const LOOSE_YAML =
+  'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: loose\ndata: {\nkey: one\n}\n';
 
 const map = (name: string, annotations = {}) => ({
   apiVersion: 'v1',
@@ -42,7 +45,8 @@ async function install(site: Site, spec: object): Promise<void> {
 export const REMOVAL_CASES: Record<string, (t: Test, helm: string) => Promise<void>> = {
   async 'an upgrade and its rollback spare data, and an explicit deletion does not'(t, helm) {
     const site = await startSite(t, helm);
-    await install(site, listing(claim('sales')));
+    const loose = await archiveOf({ 'templates/loose.yaml': LOOSE_YAML });
+    await install(site, { chartContent: loose.toString('base64'), ...listing(claim('sales')) });
     const before = await uidOf(site, 'sales');
     await site.patch(SHOP, { spec: { timeout: '2s', ...listing(claim('renamed'), map('new')) } });
     await site.until(() => site.chart(SHOP)?.status?.attempt?.phase === 'RolledBack');
@@ -76,6 +80,24 @@ export const REMOVAL_CASES: Record<string, (t: Test, helm: string) => Promise<vo
       'as a hook: persistentvolumeclaims web/hook',
     );
     t.strictSame(await uids(), before);
+  },
+
+  async 'the claim of a hook does not bar the next try of a first installation'(t, helm) {
+    const site = await startSite(t, helm);
+    const hook = { 'helm.sh/hook': 'pre-install' };
+    const files = { 'templates/hook.yaml': JSON.stringify(claim('hook', hook), null, 1) };
+    const archive = (await archiveOf(files)).toString('base64');
+    const values = (name: string) => ({
+      extra: map(name, { ...hook, 'helm.sh/hook-weight': '1' }),
+    });
+    await site.create(helmChart(SHOP, { chartContent: archive, values: values('Bad_Name') }));
+    await site.reaches(SHOP, 'InstallFailed');
+    // No controller here would release the claim.
+    const unprotect = { type: 'merge', body: { metadata: { finalizers: null } } } as const;
+    await site.client.patch('PersistentVolumeClaim', { namespace: 'web', name: 'hook' }, unprotect);
+    await site.patch(SHOP, { spec: { values: values('seed') } });
+    await site.reaches(SHOP, 'Deployed');
+    t.ok(await uidOf(site, 'seed'));
   },
 
   async 'values that drop most objects are held until the command in the message is run'(t, helm) {
