@@ -10,8 +10,9 @@ export const WORKLOAD_KEY =
 
 /** Each stands for whole applications. */
 const APPLICATION_KEY = /^\/(helm\.cattle\.io\/helmcharts|skein\.io\/bundles)\//;
-/** These run once, and get a new name for each run. */
-const RUN_KEY = /^\/(batch\/jobs|skein\.io\/(upgrades|backupruns|restores))\//;
+/** These get a new name for each run. Holding the removal of an experiment would prolong its fault. */
+const RUN_KEY =
+  /^\/(batch\/jobs|chaos-mesh\.org|skein\.io\/(upgrades|backupruns|restores|nodechaos|gamedays))\//;
 /** Named by a hash of their data, as kustomize does. */
 const GENERATED_KEY = /^(\/core\/(?:configmaps|secrets))\/[^/]+(\/.+)-[a-z0-9]{10}$/;
 const NAMES_SHOWN_MAX = 20;

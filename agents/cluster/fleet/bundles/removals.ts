@@ -38,10 +38,8 @@ export async function holdRelease(
   release: Release,
   next: ReleaseObjects,
 ): Promise<Verdict | undefined> {
-  const { objects = [], obsolete = [], adopted = [], formerRevision } = remover.progress;
-  // It removes only what the undone revision has brought.
-  if (remover.bundle.spec.assignment?.isUndo && release.revision === formerRevision)
-    return undefined;
+  const { objects = [], obsolete = [], adopted = [] } = remover.progress;
+  if (isUndo(remover, release)) return undefined;
   const after = await next.byKey();
   if (objects.every((key) => after.has(key))) return undefined;
   const before = [...new Set([...obsolete, ...objects]).difference(new Set(adopted))];
@@ -60,8 +58,9 @@ export async function confirmCharts(
     const held = status?.attempt?.held;
     if (!held || !metadata || isConfirmed(held.token, confirmationsOf(metadata))) continue;
     if (status.conditions?.[0]?.observedGeneration !== metadata.generation) continue;
-    // The return from a failed release must not wait for anybody.
-    const isReturn = progress.failure !== undefined && progress.phase !== 'Settled';
+    const isReturn =
+      isUndo(remover, applied) ||
+      (isSameVersion(applied, progress.lastGood) && progress.phase !== 'Settled');
     const verdict = isReturn ? undefined : unlessConfirmed(remover, applied, held);
     if (verdict !== undefined) return verdict;
     await objectApi.findByKey(key)?.annotate(CONFIRM_REMOVAL, held.token, signal);
@@ -88,6 +87,18 @@ export async function pruneObsolete(remover: Remover, chosen = /./): Promise<Pru
   );
   const owner = before.length > 0 ? await withHeirs(remover) : remover.owner;
   return prune(remover, { before, owner }, remover.signal);
+}
+
+/**
+ * A hub undoes a failed roll-out with nobody present to confirm. Its flag outlasts the undo, and must
+ * not cover a later change of the site's values.
+ */
+function isUndo({ bundle: { spec }, progress }: Remover, release: Release): boolean {
+  return (
+    spec.assignment?.isUndo === true &&
+    isSameVersion(spec.assignment.release, release) &&
+    release.revision !== progress.lastGood?.revision
+  );
 }
 
 /** The token is the same at all sites that would lose the same objects by this revision. */

@@ -130,6 +130,7 @@ t.test('pruner: a removal is large if it takes all or most of an application', a
     d: 'apps/deployments',
     j: 'batch/jobs',
     u: 'skein.io/upgrades',
+    c: 'chaos-mesh.org/networkchaos',
     h: 'helm.cattle.io/helmcharts',
   };
   const keys = (names: string) =>
@@ -142,6 +143,7 @@ t.test('pruner: a removal is large if it takes all or most of an application', a
     ['a renamed workload', 'd1', 'm1 m2', 'd2', false],
     ['one of many charts', 'h1', 'h2 h3', '', true],
     ['the next runs', 'j1 u1', '', 'j2 u2', false],
+    ['an experiment', 'c1', '', '', false],
     ['a generated successor', 'm-0123456789', '', 'm-9876543210', false],
     ['no successor', 'm-0123456789', '', '', true],
   ] as const)

@@ -81,18 +81,20 @@ async function start(
   return {
     ...{ ...site, status, until },
     /** Resolves with the report once it has this state. */
-    async assign(values: Record<string, unknown>, state: string) {
-      const revision = `shop-${++sequence}`;
+    async assign(values: Record<string, unknown>, state: string, undoTo?: string) {
+      sequence++;
+      const revision = undoTo ?? `shop-${sequence}`;
       await storeAssignment(context, store, {
         name,
         sequence,
         revision,
         values,
+        isUndo: undoTo !== undefined,
         digest: digestOfText(text),
         deadlineSeconds: 3600,
       });
       await until(
-        () => status()?.report?.revision === revision && status()?.report?.state === state,
+        () => status()?.report?.sequence === sequence && status()?.report?.state === state,
       );
       return status()?.report;
     },
@@ -216,7 +218,7 @@ t.test('bundles: an upgrade keeps the namespace and the definition that it drops
     t.equal((await site.client.get(kind, metadata)).metadata.deletionTimestamp, undefined, kind);
 });
 
-t.test('bundles: the held upgrade of a chart is confirmed by way of its Bundle', async (t) => {
+t.test('bundles: a chart that drops most objects is held, except in an undo', async (t) => {
   const site = await start(t);
   const items = ['a', 'b'].map((name) => ({
     apiVersion: 'v1',
@@ -225,8 +227,13 @@ t.test('bundles: the held upgrade of a chart is confirmed by way of its Bundle',
     data: { values: '1' },
   }));
   await grant(site.client);
-  await site.assign({ extra: { apiVersion: 'v1', kind: 'List', items } }, 'Ready');
-  const report = await site.assign({}, 'Held');
+  const large = { extra: { apiVersion: 'v1', kind: 'List', items } };
+  await site.assign(large, 'Ready');
+  await site.assign({}, 'Ready', 'shop-0');
+  t.equal(site.values('web/a'), null);
+  // The hub's flag stays while the values of the site change.
+  await site.assign(large, 'Ready', 'shop-0');
+  const report = await site.assign({}, 'Held', 'shop-0');
   t.match(report?.message, 'configmaps web/a');
   t.equal(site.values('web/a'), 1);
   const body = { metadata: { annotations: { [CONFIRM_REMOVAL]: report?.removalToken } } };

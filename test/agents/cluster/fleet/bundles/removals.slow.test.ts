@@ -3,7 +3,7 @@
 import t from 'tap';
 import { SITE_BUNDLE_KIND } from '../../../../../agents/cluster/fleet/bundles/bundle-store.ts';
 import { CONFIRM_REMOVAL } from '../../../../../src/resources/common/removal.ts';
-import { map, startBundles } from './support.ts';
+import { map, startBundles, workload } from './support.ts';
 
 t.setTimeout(0);
 
@@ -32,6 +32,15 @@ t.test(
     t.strictSame(site.maps(), { d: 'one' });
   },
 );
+
+t.test('bundles: an undo is not held at a site that has had only the bad revision', async (t) => {
+  const site = await startBundles(t);
+  await site.publish(workload('broken'));
+  await site.reaches('Progressing');
+  await site.publish(map('a'), { isUndo: true });
+  await site.reaches('Ready');
+  t.strictSame(site.north.list('Deployment'), []);
+});
 
 for (const isAtOnce of [false, true]) {
   t.test(
