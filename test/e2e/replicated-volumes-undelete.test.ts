@@ -37,7 +37,11 @@ async function undelete(t: Test, lab: VolumeLab): Promise<void> {
   await lab.skein('volume', 'undelete', 'default/replicated', '--to', 'default/heir');
   const heir = await Workload.start(lab, 'heir', { sizeMib: 16 });
   t.equal(await heir.exec('cat /data/word'), 'second', 'one copy is enough');
-  await heir.closeAndCheck();
+  await heir.healthy();
+  const typo = ['annotate', `pv/${heir.volume}`, 'skein.io/keep-deleted-for=1d'];
+  t.match((await lab.cluster.tryKubectl(typo)).stderr, 'has no effect; set it to a duration');
+  await heir.delete();
+  await waitFor('its second deletion', async () => /default.heir/.test(await listed()));
   t.match(await lab.kubectl('events'), 'DeletedVolumeGivenUp');
 
   await waitFor('full disks to lose deleted volumes', async () => {
