@@ -1,19 +1,18 @@
 /** Tells the hub of a fleet that its state may lack revocations. */
 
 import { encodeObject } from '../api/objects/encode.ts';
+import { HUB_KEY } from '../membership/hub-key.ts';
 import { secretKind } from '../resources/core/secret.ts';
-import { HUB_KEY_SECRET, HUB_RESTORED } from '../resources/fleet/site.ts';
+import { HUB_RESTORED } from '../resources/fleet/site.ts';
 import type { KubeObject } from '../resources/types.ts';
-import { objectKey } from '../store/keys.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation } from '../store/types.ts';
 
 /** Returns the change for a restored or recovered state; none if it is not that of a hub. */
 export function markHub(state: Pick<StoreState, 'get'>): Operation[] {
-  const key = objectKey({ group: '', plural: 'secrets', ...HUB_KEY_SECRET });
-  const secret = state.get(key)?.object as KubeObject | undefined;
+  const secret = state.get(HUB_KEY)?.object as KubeObject | undefined;
   if (secret === undefined) return [];
   const annotations = { ...secret.metadata.annotations, [HUB_RESTORED]: 'true' };
   const marked = { ...secret, metadata: { ...secret.metadata, annotations } };
-  return [{ op: 'put', key, ...encodeObject(secretKind, marked) }];
+  return [{ op: 'put', key: HUB_KEY, ...encodeObject(secretKind, marked) }];
 }
