@@ -66,6 +66,14 @@ t.test('pod sessions: they need create, or a rule that names them', async (t) =>
   }
 });
 
+t.test('pod sessions: the verb watch opens none', async (t) => {
+  const { server, userWith } = await withPod(t);
+  const as = await userWith('auditor', [READ, rule('watch', '*')]);
+  const path = `${PODS}/till/${SESSIONS[0]}`;
+  t.equal((await server.ask(`${path}&watch=true`, { as })).code, 403);
+  t.equal((await server.ask(path.replace('/v1/', '/v1/watch/'), { as })).code, 405);
+});
+
 t.test('pod sessions: only a user who may open them can name them in a role', async (t) => {
   const { server, userWith } = await withPod(t);
   const write = async (name: string, held: readonly object[], rules: readonly object[]) => {
