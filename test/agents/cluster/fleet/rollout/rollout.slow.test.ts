@@ -201,3 +201,43 @@ t.test(
     await reaches('NoSites', '0/0');
   },
 );
+
+for (const [when, overlapMs] of [
+  ['at once', 0],
+  ['later', 60_000],
+] as const) {
+  t.test(
+    `rollout: a renamed Bundle recreates nothing if the old one is deleted ${when}`,
+    async (t) => {
+      const names = ['a', 'b', 'c', 'd', 'e'];
+      const { fleet, client, create, reaches, until } = await startRollouts(t, names);
+      const uids = () =>
+        names.map((name) => fleet.cluster(name).list('Deployment')[0]?.metadata.uid);
+      await create({}, { name: 'former' });
+      await until(() => uids().every(Boolean));
+      const before = uids();
+      fleet.cut('e');
+      await create();
+      await fleet.pass(overlapMs);
+      await client.delete(BUNDLE_KIND, { name: 'former' });
+      await fleet.pass(10_000);
+      fleet.heal('e');
+      await reaches('Complete', '5/5');
+      t.strictSame(uids(), before);
+    },
+  );
+}
+
+t.test('rollout: a removal that a site holds is confirmed at the hub, for all', async (t) => {
+  const { create, change, confirm, reaches, until, images } = await startRollouts(t, ['a', 'b']);
+  await create();
+  await reaches('Complete', '2/2');
+  const text = '{ apiVersion: v1, kind: ConfigMap, metadata: { name: other } }';
+  await change({ content: { files: [{ name: 'web.yaml', text }] } });
+  const message = (await reaches('RemovalHeld', '0/2')) ?? '';
+  t.match(message, /the site [ab]: .*web; correct [^;]* bundle\/shop \S+=r\w+$/);
+  t.equal(images(), 'v1 v1');
+  await confirm(message.replace(/.*=/, ''));
+  await reaches('Complete', '2/2');
+  await until(() => images() === '- -');
+});
