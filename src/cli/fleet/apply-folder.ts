@@ -16,6 +16,7 @@ import { submitBundle } from './submit-bundle.ts';
 type ApplyFlags = ImageFlags & {
   readonly name?: string;
   readonly namespace?: string;
+  readonly releaseName?: string;
   readonly values?: readonly string[];
   readonly set?: readonly string[];
 };
@@ -32,11 +33,14 @@ export async function applyFolder(command: Command, path: string): Promise<void>
     sayAside(
       `warning: ${file} is neither used nor sent to the sites, since it may hold the values of all; settings are read only from the fleet.yaml of a folder`,
     );
-  const { name = nameOf(path), namespace } = { ...settings, ...flags };
+  const { name = nameOf(path), namespace, releaseName } = { ...settings, ...flags };
+  if (releaseName !== undefined && !chart)
+    throw invalid(`${path} is no chart; leave out --release-name, and releaseName in fleet.yaml`);
   const values = await valuesOf(settings, flags);
   const files = await Promise.all(manifests.entries().map((entry) => packFile(...entry)));
   const content = {
     ...(namespace !== undefined && { namespace }),
+    ...(releaseName !== undefined && { releaseName }),
     ...(chart ? { chart: chart.toString('base64') } : { files }),
     ...(await carryImages([...manifests.values()], flags)),
   };

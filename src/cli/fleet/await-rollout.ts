@@ -19,6 +19,8 @@ const POLL_MS = 1000;
 const TIMEOUT_SECONDS = 3600;
 /** A hub answers a new spec at once. */
 const ANSWER_MS = 60_000;
+/** A confirmation raises no generation, so a status may show the hold that it is about to end. */
+const CONFIRMATION_MS = 10_000;
 
 /** Rejects if the roll-out or a site fails, if it is paused, held or replaced, and after the timeout. */
 export async function awaitRollout(
@@ -47,6 +49,8 @@ export async function awaitRollout(
     if (status === undefined && performance.now() - startMs > ANSWER_MS)
       throw failure('this cluster is no hub; "skein fleet token" makes it one');
     if (status === undefined || status.observedGeneration !== metadata.generation) continue;
+    const isHeld = status.conditions?.[0]?.reason === REMOVAL_HELD;
+    if (isHeld && performance.now() - startMs < CONFIRMATION_MS) continue;
     if (hasSucceeded(status)) return say(`${revision}: ${describeCounts(status)}`);
     show(
       `${status.waveProgress ? `wave ${status.waveProgress}` : 'all sites'}: ${describeCounts(status)} (${status.conditions?.[0]?.reason})`,

@@ -48,6 +48,11 @@ export class BundleApi {
     return (await this.#call<{ items: Bundle[] }>('get', path)).items[0];
   }
 
+  /** All Bundles of the hub. */
+  async list(): Promise<Bundle[]> {
+    return (await this.#call<{ items: Bundle[] }>('get', 'bundles')).items;
+  }
+
   async get(): Promise<Bundle> {
     const bundle = await this.find();
     if (bundle === undefined)
@@ -123,8 +128,8 @@ function withConfirmations(
   given: readonly string[] | undefined,
 ): Bundle['metadata'] {
   const before = confirmationsOf(metadata);
-  const words = given ? [...before.filter(isForSites), ...given] : before;
-  if (words.join() === before.join()) return metadata;
+  const words = given ? [...new Set([...before.filter(isForSites), ...given])] : before;
+  if (words.toSorted().join() === before.toSorted().join()) return metadata;
   const { [CONFIRM_REMOVAL]: _, ...annotations } = metadata.annotations ?? {};
   if (words.length > 0) annotations[CONFIRM_REMOVAL] = words.join();
   return { ...metadata, annotations };

@@ -2,7 +2,7 @@
 
 import { objectNamesOf } from '../../node/fleet/bundle-preview.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
-import { REMOVAL_HELD } from '../../resources/common/removal.ts';
+import { confirmationsOf, isMost, REMOVAL_HELD } from '../../resources/common/removal.ts';
 import { canonicalName } from '../../resources/core/pod/image-name.ts';
 import type { CarriedImage } from '../../resources/fleet/artifacts.ts';
 import type { Bundle, BundleSpec } from '../../resources/fleet/bundle.ts';
@@ -13,7 +13,12 @@ import { labelChangesOf } from '../../resources/fleet/label-changes.ts';
 import type { Site } from '../../resources/fleet/site.ts';
 import { chartNameOf } from './pack-chart.ts';
 
-export type Loss = { readonly text: string; readonly needsConsent: boolean };
+export type Loss = {
+  readonly text: string;
+  readonly needsConsent: boolean;
+  /** It takes most of the objects. Default: false. */
+  readonly isLarge?: boolean;
+};
 
 type Change = {
   readonly spec: BundleSpec;
@@ -39,7 +44,7 @@ export function sitesWith(name: string, old: Bundle | undefined, sites: readonly
 }
 
 /** To lose all objects or all values is the mark of a wrong folder or a forgotten flag. */
-export async function lossesOf(old: BundleSpec, next: BundleSpec): Promise<Loss[]> {
+export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec): Promise<Loss[]> {
   // Content that cannot be read has reached no site, and must be replaceable.
   const before = await partsOf(old.content).catch(() => new Set<string>());
   const gone = [...before.difference(await partsOf(next.content))];
@@ -49,8 +54,16 @@ export async function lossesOf(old: BundleSpec, next: BundleSpec): Promise<Loss[
     const text = needsConsent
       ? `This drops all that the Bundle has: ${listSome(gone)}. For a second Bundle, give --name.`
       : `This drops ${listSome(gone)}.`;
-    losses.push({ text, needsConsent });
+    losses.push({ text, needsConsent, isLarge: isMost(gone.length, before.size) });
   }
+  const [from, to] = [old, next].map(
+    ({ content }) => content.chart && (content.releaseName ?? name),
+  );
+  if (from && to && from !== to)
+    losses.push({
+      text: `This uninstalls the release ${from}, and installs ${to} without its data.`,
+      needsConsent: true,
+    });
   const hasValues = ({ values, valuesByLabel }: BundleSpec) =>
     Object.keys({ ...values, ...valuesByLabel }).length > 0;
   // Manifests fail without a value, but a chart falls back on its defaults.
@@ -75,11 +88,16 @@ export function confirmationsFor(
   { spec, revision, dropped, hasConsent }: Change,
 ): string[] | undefined {
   const isSame = canonicalText(old?.spec) === canonicalText(spec);
-  const isHeld = old?.status?.conditions?.some(({ reason }) => reason === REMOVAL_HELD);
-  if (isSame && !(hasConsent && isHeld)) return undefined;
+  if (old && isSame) {
+    // Sites that are away or wait for their window have yet to hold anything.
+    const { conditions, sites } = old.status ?? {};
+    const mayHold =
+      sites?.ready !== sites?.selected || conditions?.some((one) => one.reason === REMOVAL_HELD);
+    return hasConsent && mayHold ? [...confirmationsOf(old.metadata), revision] : undefined;
+  }
   // A site that is late may yet have to prune for a revision that was confirmed earlier.
   if (!hasConsent) return old?.status?.request?.revision === revision ? undefined : [];
-  const generation = Number(old?.metadata.generation ?? 0) + (isSame ? 0 : 1);
+  const generation = Number(old?.metadata.generation ?? 0) + 1;
   const tokens = dropped.map((site) =>
     advanceToken(
       { name: site.metadata.name, labelChanges: labelChangesOf(site).count },
@@ -89,6 +107,12 @@ export function confirmationsFor(
   return [revision, ...tokens];
 }
 
+/** Such as `chart default/shop`; undefined without a chart. Rejects if that cannot be read. */
+export async function chartOf(content: BundleContent): Promise<string | undefined> {
+  const { chart, namespace = 'default' } = content;
+  return chart && `chart ${namespace}/${await chartNameOf(Buffer.from(chart, 'base64'))}`;
+}
+
 /** The first few, with commas. */
 export const listSome = (names: readonly string[]): string =>
   `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${names.length > NAMES_SHOWN_MAX ? ', ...' : ''}`;
@@ -96,11 +120,10 @@ export const listSome = (names: readonly string[]): string =>
 const repositoryOf = ({ name }: CarriedImage): string => canonicalName(name).replace(/:[^/]*$/, '');
 
 async function partsOf(content: BundleContent): Promise<Set<string>> {
-  const { chart, namespace = 'default' } = content;
   // A Namespace is never deleted, and each Upgrade has a name of its own.
   const parts = (await objectNamesOf(content))
     .filter(({ kind }) => kind !== 'Namespace' && kind !== 'Upgrade')
     .map((one) => `${one.kind} ${one.namespace}/${one.name}`);
-  if (chart) parts.push(`chart ${namespace}/${await chartNameOf(Buffer.from(chart, 'base64'))}`);
-  return new Set(parts);
+  const chart = await chartOf(content);
+  return new Set(chart ? [...parts, chart] : parts);
 }

@@ -27,11 +27,16 @@ import type { LabelSelector } from '../../resources/generated/kinds.ts';
 import { invalid } from './bundle-api.ts';
 import type { RolloutFlags } from './rollout-flags.ts';
 
-export type SettingsFile = Settings & { readonly name?: string; readonly namespace?: string };
+export type SettingsFile = Settings & {
+  readonly name?: string;
+  readonly namespace?: string;
+  readonly releaseName?: string;
+};
 
 const FILE_SCHEMA = object({
   name: text(1, 253),
   namespace: text(1, 63),
+  releaseName: text(1, 53),
   selector: SELECTOR,
   ...SETTINGS_FIELDS,
 });

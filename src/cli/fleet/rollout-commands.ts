@@ -19,6 +19,7 @@ export function addRolloutCommands(fleet: Command): void {
   )
     .option('--name <name>', "of the Bundle (default: the folder's)")
     .option('-n, --namespace <name>', 'of the chart, and of objects that name none')
+    .option('--release-name <name>', 'of the chart; keeps the release when a Bundle is renamed')
     .option('--values <file>', 'values for all sites; may be repeated', repeated)
     .option(
       '--set <key=value>',

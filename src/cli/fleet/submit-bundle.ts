@@ -16,6 +16,7 @@ import { awaitRollout } from './await-rollout.ts';
 import { BundleApi, invalid } from './bundle-api.ts';
 import { confirmationsFor, listSome, lossesOf, sitesWith } from './bundle-losses.ts';
 import { completeSpec, policyOf, selectorOf } from './bundle-settings.ts';
+import { checkReleaseName, secondReleases } from './release-name.ts';
 import type { RolloutFlags } from './rollout-flags.ts';
 
 export type Submission = Settings & { readonly content: BundleContent };
@@ -39,13 +40,15 @@ export async function submitBundle(
     throw invalid(
       `${formatLabelSelector(spec.selector)} matches no site, so all would remove ${name}; correct it, or use "kubectl delete bundle ${name}"`,
     );
+  checkReleaseName(name, spec.content, selected);
   const warnings = await previewBundle(name, spec, selected).catch(refuse);
+  if (!old) warnings.push(...(await secondReleases(api, spec.content, selected)));
   if (sites.length === 0)
     warnings.push('this cluster has no sites; "skein fleet token" invites one');
   else warnings.push(...unmatched(spec, selected));
   for (const warning of warnings) sayAside(`warning: ${escapeControls(warning)}`);
 
-  const losses = old ? await lossesOf(old.spec, spec) : [];
+  const losses = old ? await lossesOf(name, old.spec, spec) : [];
   if (dropped.length > 0)
     losses.push({
       text: `This removes ${name} from ${describeSites(dropped)}.`,
@@ -57,6 +60,8 @@ export async function submitBundle(
   else for (const line of lines) say(line);
 
   const hasConsent = needsConsent || flags.yes === true;
+  if (!hasConsent && losses.some((one) => one.isLarge))
+    sayAside('warning: sites may hold so large a removal; to confirm it, run this with --yes');
   const confirmations = confirmationsFor(old, { spec, revision, dropped, hasConsent });
   const written = await api.write(old, spec, { dryRun: flags.dryRun ?? false, confirmations });
   const outcome = written === old ? 'unchanged' : old ? 'configured' : 'created';
@@ -79,9 +84,10 @@ function specOf(submission: Submission, flags: RolloutFlags, old: Bundle | undef
   if (selector === undefined) throw invalid('choose the sites, with --to region=north or --to all');
   // At a restored hub even the spec that it has is news to the sites.
   const isRetry = flags.retry || Boolean(old?.status?.sites?.ahead);
+  const { namespace, releaseName } = old?.spec.content ?? {};
   return completeSpec({
     ...old?.spec,
-    content: { namespace: old?.spec.content.namespace, ...content },
+    content: { namespace, ...(content.chart && { releaseName }), ...content },
     selector,
     values,
     valuesByLabel,

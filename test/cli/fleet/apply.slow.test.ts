@@ -5,9 +5,10 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
-import { lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
+import { confirmationsFor, lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
 import { parseSettings, parseValue } from '../../../src/cli/fleet/bundle-settings.ts';
 import { readFolder } from '../../../src/cli/fleet/read-folder.ts';
+import { checkReleaseName } from '../../../src/cli/fleet/release-name.ts';
 import { CONFIRM_REMOVAL } from '../../../src/resources/common/removal.ts';
 import type { Bundle } from '../../../src/resources/fleet/bundle.ts';
 import { advanceToken } from '../../../src/resources/fleet/bundle-confirmations.ts';
@@ -183,6 +184,40 @@ t.test('fleet apply: asks before a slip takes everything away', async (t) => {
   await t.rejects(apply('one/deploy', '--name=till', '--to=region=north'), /removes till from 1/);
 });
 
+t.test('fleet apply: the name of a release stays until a change is confirmed', async (t) => {
+  const { fleet } = await startHub(t);
+  const root = t.testdir({ 'Chart.yaml': CHART, templates: { 'a.yaml': MAP } });
+  const apply = (...args: string[]) => fleet('apply', '--name=new', '--to=ring=none', ...args);
+  await apply(root, '--release-name=old');
+  t.match(await apply(root), 'unchanged');
+  await t.rejects(apply(root, '--release-name=odl'), /uninstalls the release old.*add --yes/s);
+  await t.rejects(apply(`${root}/templates`, '--release-name=old'), /is no chart/);
+  const sites = ['0.3.0', '0.5.0'].map((version, at) => ({
+    ...sampleSite(at),
+    status: { version },
+  }));
+  t.throws(() => checkReleaseName('new', { releaseName: 'old' }, sites), /first upgrade shop-0$/);
+});
+
+t.test(
+  'fleet apply: --yes confirms an unchanged revision that a site has yet to take',
+  async (t) => {
+    const words = (ready: number, hasConsent: boolean) => {
+      const metadata = { annotations: { [CONFIRM_REMOVAL]: 'wr1' } };
+      const old = {
+        metadata,
+        spec: {},
+        status: { sites: { selected: 2, ready } },
+      } as unknown as Bundle;
+      return confirmationsFor(old, { spec: old.spec, revision: 'shop-1', dropped: [], hasConsent });
+    };
+    t.strictSame(
+      [words(1, true), words(2, true), words(1, false)],
+      [['wr1', 'shop-1'], undefined, undefined],
+    );
+  },
+);
+
 t.test('fleet: a Bundle is not orphaned, nor deleted with its definition', async (t) => {
   const { kubectl } = await startHub(t);
   const remove = (...args: string[]) => kubectl('delete', '--wait=false', ...args);
@@ -197,6 +232,6 @@ t.test('fleet: a Bundle is not orphaned, nor deleted with its definition', async
 t.test('fleet apply: a forgotten --image is a loss, and another tag is none', async (t) => {
   const spec = (...names: string[]) =>
     ({ content: { images: names.map((name) => ({ name, id: '', keepName: true })) } }) as never;
-  t.match(await lossesOf(spec('shop:1'), spec()), [{ text: /shop:1/, needsConsent: true }]);
-  t.same(await lossesOf(spec('shop:1'), spec('shop:2')), []);
+  t.match(await lossesOf('shop', spec('shop:1'), spec()), [{ text: /shop:1/, needsConsent: true }]);
+  t.same(await lossesOf('shop', spec('shop:1'), spec('shop:2')), []);
 });
