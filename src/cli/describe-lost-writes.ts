@@ -3,7 +3,11 @@
 import { stringify } from 'yaml';
 import { atOnce } from '../lib/event-loop/time-budget.ts';
 import { stringifyJsonInSteps } from '../lib/exact-json.ts';
+import type { Manifest } from '../recovery/returning/lost-writes.ts';
 import type { KeptWrite, KeptWrites } from '../recovery/returning/lost-writes-file.ts';
+import { BIND_COMPLETED } from '../resources/core/volumes/storage.ts';
+import type { PersistentVolume } from '../resources/generated/kinds.ts';
+import { REPLICATED_DRIVER } from '../resources/storage/replicated/replicated-volume.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
 
@@ -12,8 +16,12 @@ const IN_CLUSTER = {
   unchanged: 'as before the recovery',
   changed: 'written since the recovery',
 } as const;
-/** Other objects need these to exist. */
-const FIRST = ['namespaces', 'customresourcedefinitions.apiextensions.k8s.io'];
+/** Other objects need these to exist; a StatefulSet would make empty claims. */
+const FIRST = [
+  'namespaces',
+  'customresourcedefinitions.apiextensions.k8s.io',
+  'persistentvolumeclaims',
+];
 const SET_BY_SERVER = [
   ...['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields'],
   'ownerReferences',
@@ -62,8 +70,12 @@ export function manifestsOf(writes: readonly KeptWrite[]): { yaml: string; remar
       remarks.push(`${named} was deleted; to repeat that: kubectl delete ${named}`);
     } else if (object === undefined) {
       remarks.push(`${named} is left out; --show-secrets prints it`);
+    } else if (isUnknownReplicated(write)) {
+      remarks.push(
+        `${named} is left out, since it would start empty; its data is the file system in volumes/replicated/${escapeControls(name)}/image of its nodes' data directories`,
+      );
     } else {
-      const { status: _, ...rest } = object;
+      const { status: _, ...rest } = unbound(resource, object);
       const kept = Object.entries(rest.metadata ?? {}).filter(
         ([key]) => !SET_BY_SERVER.includes(key),
       );
@@ -73,4 +85,26 @@ export function manifestsOf(writes: readonly KeptWrite[]): { yaml: string; remar
     }
   }
   return { yaml: documents.join(''), remarks };
+}
+
+/** Made anew, such a volume would have another uid, and its nodes would replace their copies. */
+function isUnknownReplicated({ resource, inCluster, object }: KeptWrite): boolean {
+  if (inCluster !== 'absent') return false;
+  if (resource !== 'persistentvolumes') return resource === 'replicatedvolumes.skein.io';
+  return (object as PersistentVolume).spec?.csi?.driver === REPLICATED_DRIVER;
+}
+
+/**
+ * Lets a claim and its volume find each other by name. The claim gets a new uid, so a volume with
+ * the former one would be released, and its data deleted.
+ */
+function unbound(resource: string, object: Manifest): Manifest & { readonly spec?: unknown } {
+  if (resource === 'persistentvolumeclaims') {
+    const { [BIND_COMPLETED]: _, ...annotations } = object.metadata?.annotations ?? {};
+    return { ...object, metadata: { ...object.metadata, annotations } };
+  }
+  const { spec } = object as PersistentVolume;
+  if (resource !== 'persistentvolumes' || spec?.claimRef === undefined) return object;
+  const { uid: _uid, resourceVersion: _version, ...claimRef } = spec.claimRef;
+  return { ...object, spec: { ...spec, claimRef } };
 }

@@ -1,15 +1,22 @@
 import { readFile, stat } from 'node:fs/promises';
 import t from 'tap';
 import { parseAllDocuments } from 'yaml';
+import { decideVolume } from '../../agents/cluster/persistent-volumes/volumes.ts';
 import { describeKeptWrites, manifestsOf } from '../../src/cli/describe-lost-writes.ts';
 import { Keyring } from '../../src/encryption/keyring.ts';
 import { atOnce } from '../../src/lib/event-loop/time-budget.ts';
 import { putRecord } from '../../src/membership/members.ts';
 import { REVISION_JUMP } from '../../src/recovery/group-files.ts';
 import { commonRevision, findLostWrites } from '../../src/recovery/returning/lost-writes.ts';
-import { readLostWrites, writeLostWrites } from '../../src/recovery/returning/lost-writes-file.ts';
+import {
+  type KeptWrite,
+  readLostWrites,
+  writeLostWrites,
+} from '../../src/recovery/returning/lost-writes-file.ts';
+import { REPLICATED_DRIVER } from '../../src/resources/storage/replicated/replicated-volume.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation, Revision } from '../../src/store/types.ts';
+import { claim, referenceTo, volume } from '../agents/cluster/persistent-volumes/objects.ts';
 import { nodeFiles } from '../support/data-dir.ts';
 
 const MAPS = '/core/configmaps/default/';
@@ -153,4 +160,38 @@ t.test('lost writes: the file hides Secrets, and its manifests can be applied', 
       { kind: 'Secret', metadata: { name: 'db', namespace: 'shop' }, data: { word: 'aHVudGVy' } },
     ],
   );
+});
+
+const created = (resource: string, object: object): KeptWrite => ({
+  ...{ key: '', resource, name: 'pvc-1', object, routine: false },
+  change: 'created',
+  inCluster: 'absent',
+});
+
+t.test('lost writes: a volume that is applied again waits for its claim', async (t) => {
+  const { yaml } = manifestsOf([
+    created('statefulsets.apps', {}),
+    created('persistentvolumeclaims', claim('data', { bound: true, volumeName: 'pvc-1' })),
+    created('persistentvolumes', volume('pvc-1', { claimRef: referenceTo('data', 'uid-data') })),
+  ]);
+  const [itsClaim, , itsVolume] = parseAllDocuments(yaml).map((one) => one.toJS());
+  t.strictSame([itsClaim.spec.volumeName, itsClaim.metadata.annotations], ['pvc-1', {}]);
+  t.strictSame(itsVolume.spec.claimRef, referenceTo('data'));
+  t.match(
+    decideVolume(itsVolume, undefined, () => true),
+    { phase: 'Available' },
+  );
+});
+
+t.test('lost writes: no manifest makes a replicated volume anew', async (t) => {
+  const csi = { driver: REPLICATED_DRIVER, volumeHandle: 'pvc-1' };
+  for (const write of [
+    created('persistentvolumes', volume('pvc-1', { csi })),
+    created('replicatedvolumes.skein.io', {}),
+  ]) {
+    const { yaml, remarks } = manifestsOf([write]);
+    t.equal(yaml, '');
+    t.match(remarks, [/volumes\/replicated\/pvc-1\/image/]);
+    t.not(manifestsOf([{ ...write, inCluster: 'unchanged' }]).yaml, '');
+  }
 });
