@@ -1,8 +1,10 @@
-/** The witness process on real files and sockets. Its clusters are one replica each, without Raft. */
+/** The witness process on real files and sockets. Its clusters are one replica each, without a log. */
 
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import t, { type Test } from 'tap';
+import { asIndex, asTerm } from '../../raft/types.ts';
+import { Transport } from '../../src/consensus/transport.ts';
 import { callControl, controlSocketPath } from '../../src/control/client.ts';
 import type { SiteReport, WitnessReport } from '../../src/control/witness-types.ts';
 import { waitUntil } from '../../src/lab/wait.ts';
@@ -20,7 +22,8 @@ import { createIdentity } from '../../src/mesh/identity.ts';
 import { checkClaim, UNINTRODUCED } from '../../src/mesh/introduction.ts';
 import { serveJoin } from '../../src/mesh/join.ts';
 import { encodeToken } from '../../src/mesh/join-token.ts';
-import { createMesh } from '../../src/mesh/mesh.ts';
+import { createMesh, type MeshNode } from '../../src/mesh/mesh.ts';
+import type { StoreReader } from '../../src/store/types.ts';
 import { startWitnessProcess } from '../../src/witness/process.ts';
 import { freePort } from '../support/free-port.ts';
 import { createLocalStore } from '../support/local-store.ts';
@@ -35,9 +38,24 @@ async function startMesh(t: Test) {
   return mesh;
 }
 
-async function startCluster(t: Test, clusterId: string) {
+/** Sends the heartbeats by which a witness knows its leader. */
+function lead(t: Test, { mesh, store }: { mesh: MeshNode; store: StoreReader }): void {
+  const transport = new Transport(
+    { mesh, clock, random: entropyRandom(), logger: log },
+    { onMessage: () => {}, onUnreachable: () => {} },
+  );
+  const heartbeat = { from: mesh.self, term: asTerm(1), commit: asIndex(0), readContext: 0 };
+  const timer = setInterval(() => {
+    for (const { peer } of readWitnesses(store))
+      transport.send({ type: 'heartbeat', to: peer, ...heartbeat });
+  }, 50);
+  t.teardown(() => [clearInterval(timer), transport.stop()]);
+}
+
+async function startCluster(t: Test, clusterId: string, { leads = true } = {}) {
   const mesh = await startMesh(t);
   const store = createLocalStore();
+  if (leads) lead(t, { mesh, store });
   const api = '127.0.0.1:1';
   await putMember(store, { peer: mesh.self, node: 'first', api, addresses: mesh.addresses() });
   const group = new Map<string, string | undefined>();
@@ -108,6 +126,7 @@ t.test(
     const inB = await witness.join(await b.token('witness'), { link: 'metered' });
     t.not(inA.peer, inB.peer, 'a key for each');
     t.strictSame([...a.group], [[inA.peer, 'witness']]);
+    await waitUntil('its first start', async () => b.records()[0]?.start);
     await witness.restart(() =>
       rm(`${witness.root}/sites/${inA.id}/consensus`, { recursive: true }),
     );
@@ -177,12 +196,25 @@ t.test('witness: an older copy of its files is refused', async (t) => {
   const cluster = await startCluster(t, 'a');
   const witness = await startWitness(t);
   await witness.join(await cluster.token('witness'));
+  await waitUntil('its first start', async () => cluster.records()[0]?.start);
   const [sites, copy] = [`${witness.root}/sites`, `${witness.root}/copy`];
   await witness.restart(() => cp(sites, copy, { recursive: true }));
   await waitUntil('its second start', async () => cluster.records()[0]?.start === 2);
   await witness.restart(() => cp(copy, sites, { recursive: true }));
   const ended = await witness.until('its end', ({ state }) => state === 'ended');
   t.match(ended.problem, /refused its files as a copy/);
+  await witness.restart(() => cluster.mesh.stop());
+  t.match(await witness.list(), [{ state: 'ended' }], 'also with nobody to tell it');
+});
+
+t.test('witness: a start without a leader does not count', async (t) => {
+  const cluster = await startCluster(t, 'a', { leads: false });
+  const witness = await startWitness(t);
+  await witness.join(await cluster.token('witness'));
+  await witness.restart();
+  await witness.until('the link', ({ connected }) => connected === 1);
+  lead(t, cluster);
+  t.equal(await waitUntil('its start', async () => cluster.records()[0]?.start), 1);
 });
 
 t.test('witness: it ends the site of a cluster that was recovered without it', async (t) => {
