@@ -7,7 +7,7 @@
 import { chmod, mkdir, readFile, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogIndex } from '../../raft/types.ts';
-import { SkeinError } from '../lib/errors.ts';
+import { REJOIN_REMEDY, SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
 import { readProcessStat } from '../lib/linux/process-stat.ts';
 import { SnapshotFiles } from './snapshot/files.ts';
@@ -85,7 +85,7 @@ export function complete(state: StoredState | undefined, directory: string): Sto
 function incomplete(directory: string, why: string): SkeinError {
   return new SkeinError(
     'data-damaged',
-    `the log in ${directory} is incomplete: ${why}. Remove the member from the cluster, delete the directory and join it anew`,
+    `the log in ${directory} is incomplete: ${why}; ${REJOIN_REMEDY}`,
   );
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { SkeinError } from '../lib/errors.ts';
+import { REJOIN_REMEDY, SkeinError } from '../lib/errors.ts';
 import { DataKey } from './data-key.ts';
 import { derive, KEY_BYTES, ValueCipher } from './value-cipher.ts';
 
@@ -87,7 +87,7 @@ export class ClusterKey {
     if (key.clusterKey !== this.id) {
       throw new SkeinError(
         'key-missing',
-        `secrets are encrypted under cluster key ${key.clusterKey}, and this node has cluster key ${this.id}; put the right one into its cluster.json as "secretsKey" (\`skein secrets key\` on a member prints it), or delete the data directory and join again`,
+        `secrets are encrypted under cluster key ${key.clusterKey}, and this node has cluster key ${this.id}; put the right one into its cluster.json as "secretsKey" (\`skein secrets key\` on a member prints it), or ${REJOIN_REMEDY}`,
       );
     }
     const bytes = this.#wrapper.decrypt(placeOf(key.id), Buffer.from(key.wrapped, 'base64'));

@@ -90,3 +90,7 @@ export function toSkeinError(code: string, message: string, retryable: boolean):
 function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(ERROR_CODES, code);
 }
+
+/** For a member whose log is unusable. Deleting its data directory would delete its volumes too. */
+export const REJOIN_REMEDY =
+  'remove the member from the cluster, and join it anew (a node after skein reset --yes --keep-pods, which keeps its volumes)';

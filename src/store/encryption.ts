@@ -9,7 +9,7 @@
 import type { DataKey } from '../encryption/data-key.ts';
 import type { KeySource } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, decodeRecord, type EncryptionRecord } from '../encryption/record.ts';
-import { SkeinError } from '../lib/errors.ts';
+import { REJOIN_REMEDY, SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { Command, CommandOrigin, CommandResult, EncryptedOperations } from './commands.ts';
 import { internalKey, resourcePrefix } from './keys.ts';
@@ -131,7 +131,7 @@ export class EncryptionInForce {
     if (value !== undefined) return { ...operation, value };
     throw new SkeinError(
       'data-damaged',
-      `the value of ${operation.key} in the log cannot be decrypted: it was changed after it was encrypted. Remove the member from the cluster, delete its data directory and join it anew`,
+      `the value of ${operation.key} in the log cannot be decrypted: it was changed after it was encrypted; ${REJOIN_REMEDY}`,
     );
   }
 }

@@ -101,7 +101,7 @@ t.test('data-dir: a corrupt file is refused with the reason and the remedy', asy
   for (const [text, message] of damaged) {
     await writeFile(cluster, text);
     await t.rejects(readClusterFile(cluster), { code: 'data-damaged', message }, text);
-    await t.rejects(readClusterFile(cluster), { message: /delete its data directory and join/ });
+    await t.rejects(readClusterFile(cluster), { message: /--keep-pods, .* and join/ });
   }
 });
 

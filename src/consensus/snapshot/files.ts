@@ -11,7 +11,7 @@ import { Packr } from 'msgpackr';
 import type { SnapshotMeta } from '../../../raft/types.ts';
 import { asIndex, asTerm } from '../../../raft/types.ts';
 import { crc32c } from '../../lib/crc32c.ts';
-import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { messageOf, REJOIN_REMEDY, SkeinError } from '../../lib/errors.ts';
 import { syncDirectory } from '../../lib/private-file.ts';
 import type { SnapshotIdentity, SnapshotReader, SnapshotWriter } from '../storage.ts';
 import { laterVersion } from '../versions.ts';
@@ -301,6 +301,6 @@ function ignoreMissing(error: NodeJS.ErrnoException): void {
 function damaged(path: string, why: string): SkeinError {
   return new SkeinError(
     'data-damaged',
-    `snapshot ${path} cannot be used: ${why}. Remove the member from the cluster, delete its data directory and join it anew`,
+    `snapshot ${path} cannot be used: ${why}; ${REJOIN_REMEDY}`,
   );
 }

@@ -1,7 +1,7 @@
 /** Reads one segment file: its records, and whether it ends cleanly, torn or corrupt. */
 
 import { basename } from 'node:path';
-import { SkeinError } from '../../lib/errors.ts';
+import { REJOIN_REMEDY, SkeinError } from '../../lib/errors.ts';
 import {
   decodeRecord,
   decodeSegmentHeader,
@@ -35,8 +35,7 @@ export class LogDamage extends SkeinError {
     super(
       'data-damaged',
       `log segment ${file} is damaged at byte ${offset}: ${why}. Entries that were acknowledged may be lost here, so this ` +
-        'member must not vote with it: remove the member from the cluster, delete its data directory and join it anew ' +
-        '(or restore the directory from a copy of this very machine)',
+        `member must not vote with it: ${REJOIN_REMEDY}`,
     );
     this.file = file;
     this.offset = offset;
