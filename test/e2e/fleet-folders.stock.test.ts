@@ -53,6 +53,17 @@ await t.test('fleet: a chart and a kustomization reach a site with their values'
   t.match(await apply('shop', '--set=region=north:c=label'), 'unchanged');
   await apply('shop');
   await until(texts, 'file at north chart file file');
+});
+
+await t.test('fleet: a renamed Bundle keeps the release of its chart', async (t) => {
+  const uid = () => north.kubectl(['get', '-n=shop', 'configmap/shop', '-o=jsonpath={..uid}']);
+  const before = await uid();
+  const slip = ['fleet', 'apply', `${root}/shop`, ...FLAGS, '--name=store', '--dry-run'];
+  t.match((await hub.trySkein(slip)).stderr, 'give --release-name shop');
+  await apply('shop', '--name=store', '--release-name=shop');
+  await hub.kubectl(['delete', 'bundle', 'shop']);
+  await until(phases, 'Complete Complete');
+  t.equal(await uid(), before);
   await hub.kubectl(['delete', 'bundles', '--all']);
   await until(texts, '');
 });
