@@ -202,7 +202,7 @@ async function showStatus(flags: StatusFlags, command: Command) {
   const status = await askStatus(flags, isRemote)
     .catch(noteNotRunning)
     .catch(async (error: unknown) => {
-      const { requireNoRefusal } = await import('../membership/integrity/lasting-refusal.ts');
+      const { requireNoRefusal } = await import('../data-directory/lasting-refusal.ts');
       if (!isRemote) await requireNoRefusal(flags.dataDir);
       throw error;
     });

@@ -176,7 +176,7 @@ async function showLostWrites(flags: LostWritesFlags): Promise<void> {
   const { readLostWrites } = await import('../recovery/returning/lost-writes-file.ts');
   const { describeKeptWrites, manifestsOf, toJson } = await import('./describe-lost-writes.ts');
   // Until it has joined again there is no list, which must not pass for an empty one.
-  const { requireNoRefusal } = await import('../membership/integrity/lasting-refusal.ts');
+  const { requireNoRefusal } = await import('../data-directory/lasting-refusal.ts');
   await requireNoRefusal(dataDir);
   const files = await readLostWrites(dataDir, showSecrets);
   if (output === 'text') return say(describeKeptWrites(files, all));

@@ -8,12 +8,11 @@ import {
   readNodeFile,
   takeDataDir,
 } from '../data-directory/data-dir.ts';
+import { holdsLostWrites, maybeKeepRefusedLog } from '../data-directory/former-files.ts';
 import { clearMachineRecord, readMachineRecord } from '../data-directory/machine-record.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { removeTree, unmountBelow } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
-import { holdsLostWrites } from '../recovery/returning/findings.ts';
-import { maybeKeepRefusedLog } from '../recovery/returning/former-files.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { cleanUpHost } from './cleanup.ts';
 import { removeFaults } from './end-faults.ts';

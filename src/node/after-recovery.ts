@@ -6,10 +6,10 @@
 import { readdir } from 'node:fs/promises';
 import { createEventRecorder } from '../client/events.ts';
 import type { Client } from '../client/types.ts';
+import { awaitsSearch } from '../data-directory/former-files.ts';
 import { sleep } from '../lib/async.ts';
 import { messageOf } from '../lib/errors.ts';
 import { readReturnTokens } from '../membership/return-offer.ts';
-import { awaitsSearch } from '../recovery/returning/findings.ts';
 import type { KeepComponents } from '../recovery/returning/keep-lost-writes.ts';
 import type { NodeContext } from './context.ts';
 

@@ -30,10 +30,6 @@ export const ATTEMPT = 'attempt';
 /** Returns the directory of a new cluster's log, relative to the data directory. */
 export const logName = (clusterId: string): string => `consensus-${clusterId.slice(0, 8)}`;
 
-/** Returns the directory for the files that were replaced at `atMs`. */
-export const replacedDirectory = (root: string, atMs: number): string =>
-  `${root}/replaced-${new Date(atMs).toISOString().replaceAll(/[:.]/g, '-')}`;
-
 /** The last log position of a rebuilt state. */
 export type Position = { readonly index: number; readonly term: number };
 

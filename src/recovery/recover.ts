@@ -28,6 +28,7 @@ import {
   type WitnessRecord,
   writeClusterFile,
 } from '../data-directory/data-dir.ts';
+import { replacedDirectory } from '../data-directory/former-files.ts';
 import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { joinHostPort } from '../lib/ip.ts';
@@ -42,7 +43,7 @@ import { splitHostPort } from '../settings/setting-readers.ts';
 import { REPLICATED_VOLUMES_PREFIX } from '../store/keys.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
-import { clearAttempt, edit, REVISION_JUMP, replacedDirectory, writeGroup } from './group-files.ts';
+import { clearAttempt, edit, REVISION_JUMP, writeGroup } from './group-files.ts';
 import { markHub } from './mark-hub.ts';
 import {
   type LogStanding,

@@ -24,6 +24,7 @@ import {
   takeDataDir,
   writeClusterFile,
 } from '../data-directory/data-dir.ts';
+import { holdsLostWrites } from '../data-directory/former-files.ts';
 import { writeMachineRecord } from '../data-directory/machine-record.ts';
 import { ClusterKey } from '../encryption/cluster-key.ts';
 import { clusterKeyOf } from '../encryption/key-set.ts';
@@ -63,7 +64,6 @@ import {
   writeGroup,
 } from './group-files.ts';
 import { markHub } from './mark-hub.ts';
-import { holdsLostWrites } from './returning/findings.ts';
 
 export type RestoreOptions = {
   readonly config: Pick<

@@ -5,6 +5,7 @@
  */
 
 import type { ClusterFile } from '../../data-directory/data-dir.ts';
+import { rejoinRemedy } from '../../data-directory/lasting-refusal.ts';
 import type { MachineRecord } from '../../data-directory/machine-record.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Refusal } from '../../mesh/introduction.ts';
@@ -28,10 +29,6 @@ export type IdentityFacts = {
   /** True if the node has a join token. */
   readonly joining: boolean;
 };
-
-/** The remedy: how a machine whose directory is unusable becomes a member again. */
-export const rejoinRemedy = (root: string): string =>
-  `run systemctl stop skein, skein reset --yes --keep-pods --data-dir ${root} (its volumes stay), then skein join with a token (of skein token create on a member): under the same node name it takes the place of its former self`;
 
 /** Returns why a node must not start with this directory, or undefined if it may. */
 export function identityFault(facts: IdentityFacts): SkeinError | undefined {

@@ -9,6 +9,7 @@ import type {
   MemberRecord,
   NodeFile,
 } from '../../data-directory/data-dir.ts';
+import { rejoinRemedy } from '../../data-directory/lasting-refusal.ts';
 import { writeMachineRecord } from '../../data-directory/machine-record.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,7 +17,6 @@ import type { JoinableMesh } from '../../mesh/mesh.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { refuseOtherCidrs } from '../second-family.ts';
-import { rejoinRemedy } from './own-identity.ts';
 
 export type RestartOptions = {
   readonly config: NodeConfig;

@@ -1,6 +1,5 @@
 /** What every replica says about returns, from the store: lost writes, and a second recovery. */
 
-import { existsSync } from 'node:fs';
 import { awaitedReturns, type ReturnToken } from '../../membership/return-offer.ts';
 import { internalKey } from '../../store/keys.ts';
 import type { Store, StoreReader } from '../../store/types.ts';
@@ -17,17 +16,6 @@ export type LostWritesRecord = {
   /** Why the former log could not be compared. */
   readonly error?: string;
 };
-
-/** In `replaced-<time>` until that log has been compared with the cluster's state. */
-export const FORK_FILE = 'fork.json';
-
-/** True for an entry of the data directory `root` with a former log that has yet to be compared. */
-export const awaitsSearch = (root: string, name: string): boolean =>
-  name.startsWith('replaced-') && existsSync(`${root}/${name}/${FORK_FILE}`);
-
-/** True for an entry that may hold the only copy of writes. It outlasts a cluster, as volumes do. */
-export const holdsLostWrites = (root: string, name: string): boolean =>
-  name.startsWith('lost-writes-') || awaitsSearch(root, name);
 
 const AREA = 'lost-writes';
 const PREFIX = `/skein/${AREA}/`;

@@ -2,6 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { FORK_FILE } from '../../data-directory/former-files.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
@@ -12,7 +13,7 @@ import { putRecord } from '../../membership/members.ts';
 import type { Fork } from '../../membership/return-offer.ts';
 import type { Store } from '../../store/types.ts';
 import { readOfflineNode, rebuildState } from '../offline-node.ts';
-import { describeLostWrites, FORK_FILE, type LostWritesRecord, lostWritesKey } from './findings.ts';
+import { describeLostWrites, type LostWritesRecord, lostWritesKey } from './findings.ts';
 import { commonRevision, findLostWrites, sharedRevision } from './lost-writes.ts';
 import { nameOf, writeLostWrites } from './lost-writes-file.ts';
 

@@ -8,6 +8,7 @@ import {
   readClusterFile,
   writeClusterFile,
 } from '../../data-directory/data-dir.ts';
+import { keepKeys, keepLog, replacedDirectory } from '../../data-directory/former-files.ts';
 import { clearMachineRecord } from '../../data-directory/machine-record.ts';
 import { type ReturnFile, returnFilePath } from '../../data-directory/return-file.ts';
 import { sleep } from '../../lib/async.ts';
@@ -16,8 +17,7 @@ import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { removePrivateFile, syncDirectory } from '../../lib/private-file.ts';
 import { parseOffer, type ReturnOffer } from '../../membership/return-offer.ts';
-import { logName, replacedDirectory } from '../group-files.ts';
-import { keepKeys, keepLog } from './former-files.ts';
+import { logName } from '../group-files.ts';
 
 /** The steps of a return, in order. */
 export type ReturnStep = 'join' | 'keep' | 'commit' | 'finish';

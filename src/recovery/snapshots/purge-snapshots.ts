@@ -3,13 +3,13 @@
 import { createReadStream } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import type { DataPaths } from '../../data-directory/data-dir.ts';
+import { awaitsSearch } from '../../data-directory/former-files.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { exists, ifMissing } from '../../lib/missing-files.ts';
 import { syncDirectory } from '../../lib/private-file.ts';
 import { ENCRYPTION_RECORD_KEY } from '../../store/encryption.ts';
 import type { BackupComponents } from '../backup.ts';
-import { awaitsSearch } from '../returning/findings.ts';
 import { listSnapshots, listUnverified } from './snapshot-files.ts';
 
 /** The paths of this node's snapshots, finished or not, from before the last change of encryption. */

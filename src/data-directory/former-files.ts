@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { syncDirectory, writePrivateFile } from '../lib/private-file.ts';
 import {
   type ClusterFile,
   type DataPaths,
@@ -10,12 +11,23 @@ import {
   logDirectory,
   readNodeFile,
   writeClusterFile,
-} from '../../data-directory/data-dir.ts';
-import { syncDirectory, writePrivateFile } from '../../lib/private-file.ts';
-import { findRefusal } from '../../membership/integrity/lasting-refusal.ts';
-import type { Fork } from '../../membership/return-offer.ts';
-import { replacedDirectory } from '../group-files.ts';
-import { FORK_FILE } from './findings.ts';
+} from './data-dir.ts';
+import { findRefusal } from './lasting-refusal.ts';
+
+/** In `replaced-<time>` until that log has been compared with the cluster's state. */
+export const FORK_FILE = 'fork.json';
+
+/** True for an entry of the data directory `root` with a former log that has yet to be compared. */
+export const awaitsSearch = (root: string, name: string): boolean =>
+  name.startsWith('replaced-') && existsSync(`${root}/${name}/${FORK_FILE}`);
+
+/** True for an entry that may hold the only copy of writes. It outlasts a cluster, as volumes do. */
+export const holdsLostWrites = (root: string, name: string): boolean =>
+  name.startsWith('lost-writes-') || awaitsSearch(root, name);
+
+/** Returns the directory for the files that were replaced at `atMs`. */
+export const replacedDirectory = (root: string, atMs: number): string =>
+  `${root}/replaced-${new Date(atMs).toISOString().replaceAll(/[:.]/g, '-')}`;
 
 /** Copies the node's key and `former` to `kept`. Can be repeated. */
 export async function keepKeys(paths: DataPaths, kept: string, former: ClusterFile): Promise<void> {
@@ -29,7 +41,7 @@ export async function keepKeys(paths: DataPaths, kept: string, former: ClusterFi
  * Moves the log beside its keys, to be searched for lost writes. `fork` is null if nobody has
  * recorded where the histories part. Can be repeated.
  */
-export async function keepLog(paths: DataPaths, kept: string, fork: Fork | null): Promise<void> {
+export async function keepLog(paths: DataPaths, kept: string, fork: object | null): Promise<void> {
   const former = await readNodeFile(dataPaths(kept).cluster);
   // Undefined if an operator has deleted the directory meanwhile.
   if (former !== undefined && former.role !== 'worker') {

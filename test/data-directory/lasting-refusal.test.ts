@@ -1,18 +1,14 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { dataPaths } from '../../../src/data-directory/data-dir.ts';
-import { systemClock as clock } from '../../../src/lib/clock.ts';
-import { SkeinError } from '../../../src/lib/errors.ts';
-import { silentLogger as log } from '../../../src/lib/logger.ts';
-import {
-  maybeSaveRefusal,
-  requireNoRefusal,
-} from '../../../src/membership/integrity/lasting-refusal.ts';
-import { recoverNode } from '../../../src/recovery/recover.ts';
-import { holdsLostWrites } from '../../../src/recovery/returning/findings.ts';
-import { maybeKeepRefusedLog } from '../../../src/recovery/returning/former-files.ts';
-import { verifyDataDir } from '../../../src/recovery/verify.ts';
-import { nodeFiles } from '../../support/data-dir.ts';
+import { dataPaths } from '../../src/data-directory/data-dir.ts';
+import { holdsLostWrites, maybeKeepRefusedLog } from '../../src/data-directory/former-files.ts';
+import { maybeSaveRefusal, requireNoRefusal } from '../../src/data-directory/lasting-refusal.ts';
+import { systemClock as clock } from '../../src/lib/clock.ts';
+import { SkeinError } from '../../src/lib/errors.ts';
+import { silentLogger as log } from '../../src/lib/logger.ts';
+import { recoverNode } from '../../src/recovery/recover.ts';
+import { verifyDataDir } from '../../src/recovery/verify.ts';
+import { nodeFiles } from '../support/data-dir.ts';
 
 async function endedBy(t: Test, code: 'rolled-back' | 'disk-failed'): Promise<string> {
   const { root } = await nodeFiles(t, { writes: 3 });

@@ -1,11 +1,14 @@
 /** A node's own side of a refusal: it is saved before the process ends, and ends every later start. */
 
-import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
-import { type RefusalFile, readRefusal, writeRefusal } from '../../data-directory/refusal-file.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { rejoinRemedy } from '../joining/own-identity.ts';
+import type { Clock } from '../lib/clock.ts';
+import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import { dataPaths, readNodeFile } from './data-dir.ts';
+import { type RefusalFile, readRefusal, writeRefusal } from './refusal-file.ts';
+
+/** The remedy: how a machine whose directory is unusable becomes a member again. */
+export const rejoinRemedy = (root: string): string =>
+  `run systemctl stop skein, skein reset --yes --keep-pods --data-dir ${root} (its volumes stay), then skein join with a token (of skein token create on a member): under the same node name it takes the place of its former self`;
 
 /** Returns the refusal of the node in data directory `root`; undefined if there is none. */
 export async function findRefusal(root: string): Promise<RefusalFile | undefined> {
