@@ -60,6 +60,7 @@ async function core(members: number, situation: Situation = {}): Promise<Cluster
     consensus: { status: () => status, levels: () => levels },
     store,
     quota: { quotaBytes: 1000, problem: () => undefined },
+    refusedPeers: { problem: () => undefined },
     freeSpace: { problem: () => undefined },
     votersFreeSpace: { problem: () => undefined },
     detectedAddresses: [],

@@ -255,7 +255,7 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         replication,
         '5.4.2: a new leader begins its term with an empty entry',
-        core('roles.ts', "  appendOwn(core, 'empty', [emptyData]);\n"),
+        core('roles.ts', "  appendOwn(core, 'empty', [core.settings.termNonce()]);\n"),
       ),
       play(
         'commit-own-term-only',
