@@ -3,6 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import t from 'tap';
+import { VOLUMES } from '../../agents/node/volumes/replicated/volume-api.ts';
 import { PROGRAM } from '../../src/cli/service-unit.ts';
 import { callControl, controlSocketPath } from '../../src/control/client.ts';
 import { serveControl } from '../../src/control/server.ts';
@@ -10,6 +11,7 @@ import { systemClock } from '../../src/lib/clock.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { controlRoutes } from '../../src/node/control/control-routes.ts';
+import { DELETED_ANNOTATION, type Deletion } from '../../src/resources/storage/deleted-volumes.ts';
 import { FakeNodes, node, TestCluster } from '../agents/cluster/support.ts';
 import { MemoryNetwork } from '../support/memory-mesh.ts';
 import {
@@ -108,4 +110,18 @@ t.test('skein volume choose: a copy that is half caught up needs --force', async
   await t.rejects(skein('volume choose default/data a --yes'), /half caught up.*--force/);
   await skein('volume choose default/data a --yes --force');
   t.strictSame(await states(), ['InSync', 'OutOfDate']);
+});
+
+t.test('skein volume scrub: it refuses a deleted volume, which nothing would open', async (t) => {
+  const deletion: Deletion = {
+    claim: 'default/data',
+    deletedAt: SINCE,
+    remainingMs: 1000,
+    storageClass: 'replicated',
+    storage: '1Gi',
+    accessModes: [],
+  };
+  const metadata = { annotations: { [DELETED_ANNOTATION]: JSON.stringify(deletion) } };
+  await client.patch(VOLUMES, { name: VOLUME }, { type: 'merge', body: { metadata } });
+  await t.rejects(skein(`volume scrub ${VOLUME}`), /is deleted; .*skein volume undelete pvc-/);
 });

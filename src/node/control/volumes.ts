@@ -38,7 +38,7 @@ const loadReport = () => import('../../resources/storage/replicated/report.ts');
 
 /** Returns the routes. Only those that change a volume need a quorum. */
 export function volumeRoutes(components: Components): ControlRoutes {
-  const { store, clock } = components;
+  const { clock } = components;
   const context = volumeContext(components);
   return {
     'GET /volumes': async () => {
@@ -47,7 +47,7 @@ export function volumeRoutes(components: Components): ControlRoutes {
       return { volumes: await runYielding(collect(reports), clock) };
     },
     'POST /volumes/find': async ({ name }) =>
-      (await loadReport()).reportVolume(findVolume(store, String(name)), context),
+      (await loadReport()).reportVolume(findVolume(components, String(name)), context),
     'POST /volumes/choose': (request) => choose(components, request),
     'POST /volumes/scrub': ({ name }) => requestScrub(components, String(name)),
   };
@@ -88,7 +88,7 @@ async function choose(
     `${name} has changed since it was shown, so no copy was chosen; repeat the command`,
   );
   await store.readBarrier();
-  const volume = findVolume(store, name);
+  const volume = findVolume(components, name);
   if (volume.metadata.resourceVersion !== request['resourceVersion']) throw changed;
   // A node may have come back meanwhile, which does not change the volume.
   const force = request['force'] === true;
@@ -111,7 +111,7 @@ async function requestScrub(components: Components, name: string): Promise<Volum
   const context = volumeContext(components);
   for (let conflicts = 0; ; conflicts++) {
     await store.readBarrier();
-    const volume = findVolume(store, name);
+    const volume = findVolume(components, name);
     const refusal = refuseScrub(reportVolume(volume, context));
     if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
     if (volume.status?.generations === undefined) {
@@ -134,10 +134,15 @@ async function requestScrub(components: Components, name: string): Promise<Volum
 }
 
 /** `name` is that of a volume, or `namespace/claim`. Throws config-invalid if there is none. */
-function findVolume(store: StoreReader, name: string): ReplicatedVolume {
+function findVolume({ store, cluster }: Reader, name: string): ReplicatedVolume {
   const isClaim = name.includes('/');
   const found = store.get(`${REPLICATED_VOLUMES_PREFIX}/${isClaim ? volumeOf(store, name) : name}`);
-  if (found) return found.object as ReplicatedVolume;
+  const volume = found?.object as ReplicatedVolume | undefined;
+  if (volume && isDeleted(volume, cluster.clusterId)) {
+    const remedy = `to bring it back: skein volume undelete ${volume.metadata.name}`;
+    throw new SkeinError('config-invalid', `${name} is deleted; ${remedy}`);
+  }
+  if (volume) return volume;
   const what = isClaim ? `claim "${name}" with a replicated volume` : `replicated volume "${name}"`;
   throw new SkeinError(
     'config-invalid',
