@@ -7,11 +7,7 @@ import {
   copyOn,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { isDisputed } from '../../../src/resources/storage/replicated/scrub.ts';
-import {
-  FILE_SYSTEM_FAILED,
-  failureOf,
-  isFailed,
-} from '../../../src/resources/storage/replicated/summary.ts';
+import { failureOf, isFailed } from '../../../src/resources/storage/replicated/summary.ts';
 import { transition } from '../../../src/resources/storage/replicated/transitions.ts';
 import {
   type Action,
@@ -31,6 +27,10 @@ import { chooseNode, describeShortage, rankBeside, whyUnfit } from './placement.
 
 /** How long a node is left alone after a failure. Each further one restarts the volume's pods. */
 const RETRY = { initialMs: 600_000, factor: 6, maxMs: 86_400_000 };
+/** The pause before a copy is repaired whose disk returned no error. */
+const REPAIR = { initialMs: 15_000, factor: 4, maxMs: RETRY.initialMs };
+/** A failed copy that had to serve counts as sound again when it has been mounted for this long. */
+const PROBATION_MS = 120_000;
 /** No rebuild begins on or from a node that takes part in this many catch-ups. */
 const REBUILDS_MAX = 2;
 const REBUILD_POLL_MS = 2000;
@@ -68,18 +68,7 @@ export function decideOrphan(situation: Situation): Action | undefined {
 
 /** Allows another attempt with a failed copy that has not been replaced. */
 export function decideRetry(situation: Situation): Action | undefined {
-  const { status, nodes, isDue } = situation;
-  const due = status.copies.find(({ node: name, state, failedAt, failure, retries = 0 }) => {
-    const node = nodes.get(name);
-    if (failedAt === undefined || node?.state !== 'ready') return false;
-    const isLastResort =
-      state === 'InSync' && (usableNodes(situation).length === 0 || whyNotOpened(situation));
-    const failedMs = msSince(situation, failedAt);
-    // Its disk may be sound, and the other copy has taken over and can repair it.
-    const isRepairable = failure === FILE_SYSTEM_FAILED && state === 'OutOfDate' && retries === 0;
-    if (isRepairable) return isDue(failedMs, PROBLEM_MS);
-    return isDue(failedMs, retryDelayMs(isLastResort ? 0 : retries, failedMs, node.stateMs));
-  });
+  const due = situation.status.copies.find((copy) => isRetryDue(situation, copy));
   if (due === undefined) return undefined;
   const note = normal('CopyRetried', `The failed copy on ${due.node} is tried again`);
   return write({ kind: 'retry', node: due.node }, note);
@@ -113,6 +102,28 @@ export function whyLost(situation: Situation, copy: Copy): string | undefined {
   const stallMs = Math.max(patienceMs, stallMsMax(situation, copy));
   const isStalled = isDue(Math.min(unchangedMs, node.stateMs), stallMs);
   return isStalled ? `the copy on ${copy.node} does not catch up` : undefined;
+}
+
+function isRetryDue(situation: Situation, copy: Copy): boolean {
+  const { status, nodes, pods, unchangedMs, isDue } = situation;
+  const { primary } = status;
+  const { state, failedAt, failure, retries = 0 } = copy;
+  const node = nodes.get(copy.node);
+  if (failedAt === undefined || node?.state !== 'ready') return false;
+  const failedMs = msSince(situation, failedAt);
+  const isDiskSound = failure !== undefined;
+  if (isDiskSound && primary?.node === copy.node) {
+    return primary.isMounted === true && isDue(Math.min(failedMs, unchangedMs), PROBATION_MS);
+  }
+  if (isDiskSound && state === 'OutOfDate') {
+    // A pod that has not moved may come back to this node, and fail there again.
+    const hasMoved = primary !== undefined && pods.some((pod) => pod.node === primary.node);
+    const pauseMs = REPAIR.initialMs * REPAIR.factor ** (hasMoved ? 0 : retries);
+    return isDue(failedMs, Math.min(pauseMs, REPAIR.maxMs));
+  }
+  const isLastResort =
+    state === 'InSync' && (usableNodes(situation).length === 0 || whyNotOpened(situation));
+  return isDue(failedMs, retryDelayMs(isLastResort ? 0 : retries, failedMs, node.stateMs));
 }
 
 /** For how long a catch-up that works may show no progress. */

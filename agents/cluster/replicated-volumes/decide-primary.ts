@@ -154,12 +154,12 @@ function mustWaitForPods(situation: Situation): boolean {
     .some(([node, pods]) => !isSilent(situation, node) || !isGivenUp(situation, node, pods));
 }
 
-/** A copy in sync whose file or node is gone needs a primary too: only that can put it out of date. */
+/** A copy in sync that is damaged or gone needs a primary too: only that can put it out of date. */
 function hasCopyingToDo(facts: VolumeFacts): boolean {
   const canCatchUp = facts.status.copies.some(
     (copy) =>
       isReady(facts, copy.node) &&
-      (copy.state === 'InSync' ? copy.problem !== undefined : !isFailed(copy)),
+      (copy.state === 'InSync' ? (copy.problem ?? copy.failure) !== undefined : !isFailed(copy)),
   );
   const hasOrphan = copiesInSync(facts.status).some(({ node }) => !facts.nodes.get(node));
   return canCatchUp || hasOrphan || facts.isBeingCloned === true || facts.isHeld === true;

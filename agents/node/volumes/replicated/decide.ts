@@ -244,7 +244,7 @@ function asSecondary({ status, copy, disk, receiver: running }: Situation): Step
   const primaryKey = status.primary?.key;
   const { node, link } = copy;
   const isOutOfDate = copy.state === 'OutOfDate';
-  const awaitsRetry = isOutOfDate && copy.failedAt && copy.reason !== REJECTED;
+  const awaitsRetry = isOutOfDate && copy.failedAt;
   if (primaryKey === undefined || disk === undefined || awaitsRetry) return IDLE;
   if (!running) return { kind: 'start-receiver', link, primaryKey, withDigests: isOutOfDate };
   const { receiver } = running;
@@ -287,8 +287,7 @@ function connect(situation: Situation, session: SessionState): Step | undefined 
     }
     if (copy.state === 'InSync') {
       if (problem) return write({ kind: 'drop', key, link, reason: problem });
-      const isSuspect = copy.failure !== undefined && !session.caughtUp.includes(link);
-      if (isSuspect && status.primary?.isMounted) {
+      if (copy.failure !== undefined && status.primary?.isMounted) {
         return write({ kind: 'drop', key, link, reason: REJECTED });
       }
       // The link monitor drops a copy that takes too long.

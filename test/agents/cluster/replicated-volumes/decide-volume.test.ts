@@ -43,6 +43,8 @@ const LONE_COPY = { copies: { b: undefined } };
 const UNOPENED = { status: { primary: { node: 'a' } }, copies: { a: { warning: 'no FUSE' } } };
 const LARGE = { sizeBytes: 500 * SIZE, unchangedMs: HOUR_MS };
 const RELAPSED = { retries: 1, failedAt: ago(900) };
+const UNMOUNTABLE = { failedAt: ago(15), failure: 'cannot mount', retries: 3 };
+const READ_ONLY = { failedAt: ago(9000), failure: FILE_SYSTEM_FAILED };
 const UNFINISHED = { ...LONE_COPY, nodes: { a: dead(10) }, status: { isProvisioned: false } };
 const WEEK_S = 7 * 24 * 3600;
 const scrubbed = (seconds: number, differingBytes = 0) => ({
@@ -122,6 +124,26 @@ const CASES: Record<string, readonly [Case, string]> = {
   'a copy whose file system failed is repaired soon': [
     { nodes: ALONE, copies: { b: { ...STALE, failedAt: ago(15), failure: FILE_SYSTEM_FAILED } } },
     'retry b',
+  ],
+  'so is one that could not be mounted, however often': [
+    { nodes: ALONE, copies: { b: { ...STALE, ...UNMOUNTABLE } } },
+    'retry b',
+  ],
+  'but ever later while the pod may come back to it': [
+    { nodes: ALONE, copies: { b: { ...STALE, ...UNMOUNTABLE } }, pods: [{ node: undefined }] },
+    'CopyNotPlaced',
+  ],
+  'a volume without pods is opened for that repair': [
+    { nodes: ALONE, copies: { a: UNMOUNTABLE }, status: { primary: { node: 'a' } }, pods: [] },
+    'promote b',
+  ],
+  'a file system that keeps failing does not count as sound': [
+    { nodes: ALONE, copies: { a: READ_ONLY, b: STALE }, unchangedMs: 119_000 },
+    'CopyNotPlaced',
+  ],
+  'one that stays mounted does': [
+    { nodes: ALONE, copies: { a: { ...READ_ONLY, retries: 3 }, b: STALE }, unchangedMs: 120_000 },
+    'retry a',
   ],
   'a short silence': [{ nodes: { a: dead(7) } }, 'wait 3'],
   'a dead primary': [{ nodes: { a: dead(10) } }, 'promote b'],
