@@ -10,7 +10,7 @@ const timeout = 200_000;
 const SMALL = { fsType: 'ext4', sizeBytes: 32 * MIB } as const;
 
 const put = (path: string, name: string) => sh('echo sold > "$1/$2"; sync -f "$1"', path, name);
-const save = (image: string) => sh('dd if="$1" of="$1.old" bs=1M iflag=direct', image);
+const save = (image: string) => sh('dd if="$1" of="$1.old" bs=1M iflag=direct conv=fsync', image);
 const putBack = (image: string) => sh('dd if="$1.old" of="$1" bs=1M conv=notrunc,fsync', image);
 
 t.test('volumes: an older image of a copy never wins', { timeout }, async (t) => {
@@ -19,8 +19,9 @@ t.test('volumes: an older image of a copy never wins', { timeout }, async (t) =>
   const path = await volume.create(SMALL);
   await save(volume.imageOn(a));
   await put(path, 'first');
-  const before = count();
-  await volume.until(() => count() > before);
+  // The image may have a generation that the status gets only now.
+  const line = await sh('grep -ao "skein-generation .*" "$1.old"', volume.imageOn(a));
+  await volume.until(() => count() > Number(line.split(' ').at(-1)));
   await a.cutPower();
   await a.boot(() => putBack(volume.imageOn(a)));
   await volume.until(() => copyOn(volume.status, 'a')?.problem === WENT_BACK);
