@@ -116,6 +116,7 @@ t.test('skein volume scrub: it refuses a deleted volume, which nothing would ope
   const deletion: Deletion = {
     claim: 'default/data',
     deletedAt: SINCE,
+    keptUntil: SINCE,
     remainingMs: 1000,
     storageClass: 'replicated',
     storage: '1Gi',

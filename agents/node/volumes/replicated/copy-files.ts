@@ -49,14 +49,15 @@ export class CopyFiles {
 
   /**
    * Makes a new copy. `fill` gets the path of its image, puts contents there, and resolves with
-   * their time. What it leaves out is zeros.
+   * their time. What it leaves out is zeros. No deleted volume gives way to one that `isTemporary`.
    */
   async create(
     facts: Pick<Disk, 'volumeUid' | 'cluster' | 'sizeBytes'>,
     fill: (image: string) => Promise<string>,
+    { isTemporary = false }: { readonly isTemporary?: boolean } = {},
   ): Promise<void> {
     await this.remove();
-    await this.#needRoom(facts.sizeBytes);
+    await this.#needRoom(facts.sizeBytes, isTemporary);
     await shareDirectory(this.#directory);
     await syncDirectory(dirname(this.#directory));
     await syncDirectory(dirname(dirname(this.#directory)));
@@ -122,8 +123,8 @@ export class CopyFiles {
     return generation;
   }
 
-  async #needRoom(bytes: number): Promise<void> {
-    if (bytes <= 0 || bytes <= (await this.#disk.freeBytes(bytes))) return;
+  async #needRoom(bytes: number, isTemporary = false): Promise<void> {
+    if (bytes <= 0 || bytes <= (await this.#disk.freeBytes(isTemporary ? 'spare' : bytes))) return;
     throw new Error(`the disk has no room for ${Math.ceil(bytes / 2 ** 20)} MiB more: free some`);
   }
 

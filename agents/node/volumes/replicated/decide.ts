@@ -129,7 +129,7 @@ type Situation = Local & {
 };
 
 export const MISSING = 'its file is missing, or is not the one that was in sync';
-const FOREIGN = 'a volume of this name from another cluster is in the way';
+const FOREIGN = 'a volume of this name from another cluster or history is in the way';
 const DISPUTED = 'it is kept as it is until a copy is chosen, since a scrub found a difference';
 const REJECTED = 'its node could not open it, so it is compared with the copy that works';
 const IDLE: Step = { kind: 'idle' };
@@ -154,9 +154,11 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
     if (local.session) return { kind: 'stop-session' };
     if (local.receiver) return { kind: 'stop-receiver' };
     // What a restored cluster does not know of may be the newest data.
-    if (disk?.cluster !== local.cluster) return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
-    // A machine that has joined again may bring a volume whose creation the cluster has lost.
-    if (!volume && disk.nodeUid !== undefined && disk.nodeUid !== local.nodeUid) return IDLE;
+    // So may a volume that a machine brings when it joins again: its creation may have been lost.
+    const isBrought = isOther && disk.nodeUid !== undefined && disk.nodeUid !== local.nodeUid;
+    if (disk?.cluster !== local.cluster || isBrought) {
+      return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
+    }
     const sound = copiesInSync(status).filter((one) => !isFailed(one));
     return isOther || sound.length >= COPIES_WANTED ? { kind: 'delete' } : IDLE;
   }

@@ -8,6 +8,7 @@ import {
   copyOn,
   type ReplicatedVolume,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { controllerOf } from '../../../common/owners.ts';
 import type { ManagedMount } from '../../common/managed-volumes.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { allocate, checkMountable, contentsOf, makeFileSystem } from '../file-system.ts';
@@ -192,9 +193,10 @@ export class VolumeKeeper {
         const { sizeBytes } = step;
         if (local.disk) return this.#files.extend(sizeBytes);
         const facts = { volumeUid: volume.metadata.uid ?? '', cluster: api.cluster, sizeBytes };
-        return this.#files.create(facts, async (image) =>
-          step.kind === 'seed' ? this.#seed(volume, image, signal) : api.now(),
-        );
+        const fill = async (image: string) =>
+          step.kind === 'seed' ? this.#seed(volume, image, signal) : api.now();
+        const isTemporary = controllerOf(volume)?.kind === 'BackupRun';
+        return this.#files.create(facts, fill, { isTemporary });
       }
       case 'stamp':
         return this.#files.stamp(step.stamp);

@@ -88,3 +88,13 @@ t.test('replicated volumes: the files of a daemon stay until it has been stopped
     t.equal(existsSync(`${root}/run/${name}`), stays, name);
   }
 });
+
+t.test('replicated volumes: a temporary copy takes no room from deleted volumes', async (t) => {
+  const freeBytes = async (wanted?: number | 'spare') => (wanted === 'spare' ? 0 : Infinity);
+  const files = new CopyFiles(`${t.testdir()}/copy`, { ...disk, freeBytes });
+  const facts = { volumeUid: 'uid', cluster: 'here', sizeBytes: 4096 };
+  await t.rejects(
+    files.create(facts, async () => '', { isTemporary: true }),
+    /has no room/,
+  );
+});

@@ -209,7 +209,10 @@ table('a file is deleted only when it cannot be needed', 'c', [
   ['its session ends before it', undefined, session(), 'stop-session'],
   [
     'a foreign file stays once it is reported',
-    after(three, broken('c', 'a volume of this name from another cluster is in the way')),
+    after(
+      three,
+      broken('c', 'a volume of this name from another cluster or history is in the way'),
+    ),
     { file: { volumeUid: 'old', cluster: 'former' } },
     'idle',
   ],
@@ -244,6 +247,12 @@ table('a copy is checked before it is used, overwritten or deleted', 'b', [
     undefined,
     { file: { nodeUid: 'old' }, nodeUid: 'new' },
     'idle',
+  ],
+  [
+    'even if its name was used again',
+    current,
+    { file: { nodeUid: 'old', volumeUid: 'lost' }, nodeUid: 'new' },
+    'write report',
   ],
   ['one from since is', undefined, { file: { nodeUid: 'new' }, nodeUid: 'new' }, 'delete'],
   ['a disputed one is kept', after(digested, scrubbed, drop), {}, 'write report'],
