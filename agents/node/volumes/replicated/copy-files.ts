@@ -12,9 +12,9 @@ import type {
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { allocate, runScript } from '../file-system.ts';
-import type { Disk, Stamp } from './decide.ts';
 import { readGeneration } from './generation-block.ts';
 import { shareDirectory, USER } from './run-files.ts';
+import type { Disk, Stamp } from './steps.ts';
 
 type CopyRecord = Omit<Disk, 'modifiedAt' | 'inode' | 'generation'>;
 /** The generation that the status records, and the id of the running cluster. */

@@ -7,9 +7,9 @@ import {
   type ReplicatedVolume,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { CopyFiles } from './copy-files.ts';
-import type { Disk } from './decide.ts';
 import type { MonitorDeps } from './link-monitor.ts';
 import type { Session } from './session.ts';
+import type { Disk } from './steps.ts';
 
 type WatchDeps = MonitorDeps & { readonly wake: () => void };
 

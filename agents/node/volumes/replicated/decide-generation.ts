@@ -9,7 +9,7 @@ import type {
   VolumeSpec,
   VolumeStatus,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import type { Local, SessionState, Step } from './decide.ts';
+import type { Local, SessionState, Step } from './steps.ts';
 
 type Situation = Pick<Local, 'postponed'> & {
   readonly spec: VolumeSpec;

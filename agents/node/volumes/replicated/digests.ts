@@ -8,9 +8,9 @@ import { systemClock, TIMEOUT_MS_MAX } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { Slots } from '../../../../src/lib/slots.ts';
 import { DIGESTS_EXPORT, SCRUB_EXPORT, SIZE_BYTES_MAX, sized } from './block-graph.ts';
-import type { Peer } from './decide.ts';
 import { digestsBytes } from './digest-format.ts';
 import { AS_USER, shareFile } from './run-files.ts';
+import type { Peer } from './steps.ts';
 
 export type Scan = {
   readonly image: string;

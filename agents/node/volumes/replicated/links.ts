@@ -16,8 +16,8 @@ import {
   nbdServer,
   SIZE_BYTES_MAX,
 } from './block-graph.ts';
-import type { Peer } from './decide.ts';
 import { AS_USER, Saved, type VolumePaths } from './run-files.ts';
+import type { Peer } from './steps.ts';
 import { daemonOf, StorageDaemon, untilListening } from './storage-daemon.ts';
 
 type Relayed = Connection &

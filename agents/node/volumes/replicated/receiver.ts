@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { RECEIVER_PORTS } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { exportName, fileNode, nbdExport, nbdServer, SCRUB_EXPORT } from './block-graph.ts';
 import { IMAGE, inodeOf, prepareImage } from './copy-files.ts';
-import type { ReceiverState, Step } from './decide.ts';
 import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts';
 import { newKeyPair, writeCredentials } from './keys.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
+import type { ReceiverState, Step } from './steps.ts';
 import { makeRunDirectory, StorageDaemon } from './storage-daemon.ts';
 import { trialEnded } from './trial-mount.ts';
 

@@ -12,11 +12,11 @@ import {
   isDigested,
   type ScrubProgress,
 } from '../../../../src/resources/storage/replicated/scrub.ts';
-import type { Peer } from './decide.ts';
 import type { ScrubScan } from './digests.ts';
 import type { MonitorDeps } from './link-monitor.ts';
 import type { ReceiverDaemon } from './receiver.ts';
 import type { Session } from './session.ts';
+import type { Peer } from './steps.ts';
 
 /** A task is abandoned when any of its fields changes. */
 type Task = { readonly epoch: number } & (

@@ -29,7 +29,6 @@ import {
   unwrittenBytes,
 } from './block-jobs.ts';
 import { IMAGE, inodeOf, MOUNT_POINT, prepareImage } from './copy-files.ts';
-import type { Advanced, Graph, Peer, SessionState, Step } from './decide.ts';
 import { Device } from './device.ts';
 import { type Chunks, findDifferences, findUsed, type ScrubScan } from './digests.ts';
 import { DiskErrors, type FailedDisk } from './disk-errors.ts';
@@ -37,6 +36,7 @@ import type { Owner } from './generation-block.ts';
 import { cipherPriority, type KeyPair, newKeyPair, writeCredentials } from './keys.ts';
 import { Links } from './links.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
+import type { Advanced, Graph, Peer, SessionState, Step } from './steps.ts';
 import { FUSE_DESCRIPTOR, makeRunDirectory, qemuVersion, StorageDaemon } from './storage-daemon.ts';
 
 type NamedGraph = Graph & { readonly node: string };

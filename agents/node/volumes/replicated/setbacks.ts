@@ -1,7 +1,7 @@
 /** Remembers which steps and links of a volume have failed, for `decide` and for the copy's warning. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
-import type { Local, Step } from './decide.ts';
+import type { Local, Step } from './steps.ts';
 
 /** A kind of step, or a link that could not be reached. */
 type Subject = Step['kind'] | number;

@@ -14,13 +14,14 @@ import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { allocate, checkMountable, contentsOf, makeFileSystem } from '../file-system.ts';
 import { CopyFiles } from './copy-files.ts';
 import { CopyWatch, LOOK_INTERVAL_MS } from './copy-watch.ts';
-import { decide, type Local, type Peer, type Step } from './decide.ts';
+import { decide } from './decide.ts';
 import { answers, IDLE_CHECK_MS, LinkMonitor, type MonitorDeps } from './link-monitor.ts';
 import { ReceiverDaemon } from './receiver.ts';
 import type { VolumePaths } from './run-files.ts';
 import { Scrubber } from './scrubber.ts';
 import { Session } from './session.ts';
 import { Setbacks } from './setbacks.ts';
+import type { Local, Peer, Step } from './steps.ts';
 import { tryMount } from './trial-mount.ts';
 
 export type KeeperDeps = MonitorDeps & {

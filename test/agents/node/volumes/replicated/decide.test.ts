@@ -1,13 +1,15 @@
 import t from 'tap';
 import {
-  type Disk,
   decide,
-  type Local,
   MISSING,
   mayRelease,
-  type ReceiverState,
-  type SessionState,
 } from '../../../../../agents/node/volumes/replicated/decide.ts';
+import type {
+  Disk,
+  Local,
+  ReceiverState,
+  SessionState,
+} from '../../../../../agents/node/volumes/replicated/steps.ts';
 import {
   copyOn,
   type ReplicatedVolume,
