@@ -5,7 +5,7 @@ import type { BackupOrder, BackupReport, BackupSource } from '../../../src/contr
 import { ifMissing } from '../../../src/lib/missing-files.ts';
 import { type NodeAgent, type NodeAgentDeps, nodeAgent } from '../common/node-agent.ts';
 import { type BackupPorts, type Bytes, hooksDirectory } from './ports.ts';
-import { listScratchVolumes, removeScratchVolume } from './scratch-volume.ts';
+import { removeLeftovers } from './scratch-volume.ts';
 import type { TaskRunner } from './task-runner.ts';
 
 export type BackupsAgent = {
@@ -20,9 +20,7 @@ export type BackupsAgent = {
 export function createBackupsAgent(deps: NodeAgentDeps, ports: BackupPorts): BackupsAgent {
   const agent = nodeAgent(deps, { name: 'backups' }, async (context) => {
     const owed = await readdir(hooksDirectory(ports)).catch(ifMissing([]));
-    // A failed disk of volumes must not keep the node from running the hooks that it owes.
-    const left = await listScratchVolumes(ports).catch(() => []);
-    context.background(Promise.allSettled(left.map(removeScratchVolume)));
+    context.background(removeLeftovers(ports));
     let runner: Promise<TaskRunner> | undefined;
     const load = (): Promise<TaskRunner> => {
       if (runner !== undefined) return runner;

@@ -1,10 +1,11 @@
 /** The commands that read and copy the files of a volume. None follows a link that a pod has made. */
 
 import { buffer } from 'node:stream/consumers';
+import { SkeinError } from '../../../src/lib/errors.ts';
 import { withoutLinks } from '../../../src/lib/linux/without-links.ts';
 import { EXTRACT } from '../common/fill-volume.ts';
-import { readLiveFiles } from '../common/live-files.ts';
-import type { Entry } from '../common/survey-files.ts';
+import { type LiveOptions, readLiveFiles } from '../common/live-files.ts';
+import { type Entry, surveyFiles } from '../common/survey-files.ts';
 
 type Paths = readonly Entry['path'][];
 export type Copying = { readonly from: string; readonly to: string; readonly signal: AbortSignal };
@@ -12,18 +13,21 @@ export type Copying = { readonly from: string; readonly to: string; readonly sig
 /** Unchanged files give the same bytes, which restic then does not upload. */
 const CREATE = [
   ...['tar', '--create', '--file=-', '--numeric-owner', '--xattrs', '--acls'],
-  ...['--sparse', '--sort=name', '--format=posix'],
+  ...['--sparse', '--sort=name', '--format=posix', '--quoting-style=literal'],
   '--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime',
 ];
 const LOW_PRIORITY = ['nice', '-n10', 'ionice', '-t', '-c2', '-n7'];
 const PATHS_PER_CHUNK = 1000;
 /** The kernel writes a dirty page back after half a minute. */
 const DIRTY_MS_MAX = 600_000;
+const SHRANK = /^tar: (.*): File shrank by /;
+/** The clock of file times lags by up to a tick of the kernel. */
+const TICK_MS = 20;
 
 /** Yields a directory as a tar archive. Throws command-failed if a file cannot be read. */
 export function archiveFiles(directory: string, signal: AbortSignal): AsyncGenerator<Buffer> {
   const command = [...LOW_PRIORITY, ...withoutLinks(directory, 'ro'), ...CREATE, '.'];
-  return readLiveFiles(command, { signal });
+  return readArchive(directory, command, { signal });
 }
 
 /** True for a file that `flushFiles` has to be given. */
@@ -48,6 +52,8 @@ export function cloneFiles({ from, to, signal }: Copying, paths: Paths): Promise
   const command = [
     ...[...withoutLinks(to, 'rw'), 'sh', '-c', 'exec "$@" 4<.', 'sh', ...withoutLinks(from, 'ro')],
     ...['xargs', '-0', 'cp', '--no-dereference', '--preserve=all', '--reflink=auto', '--parents'],
+    // A pipe or a device that has taken a file's place is then made anew, and not read.
+    '--recursive',
     '--target-directory=/proc/self/fd/4/',
   ];
   return forPaths(command, paths, signal);
@@ -57,9 +63,30 @@ export function cloneFiles({ from, to, signal }: Copying, paths: Paths): Promise
 export async function copyEntries({ from, to, signal }: Copying, paths: Paths): Promise<void> {
   const listed = ['--no-recursion', '--null', '--no-unquote', '--files-from=-'];
   const create = [...withoutLinks(from, 'ro'), ...CREATE, ...listed];
-  const input = readLiveFiles(create, { input: listOf(paths), signal });
+  const input = readArchive(from, create, { input: listOf(paths), signal });
   const extract = [...withoutLinks(to, 'rw'), ...EXTRACT, '--delay-directory-restore'];
   await buffer(readLiveFiles(extract, { input, signal }));
+}
+
+/** At a bad sector tar says that the file has shrunk, and fills the rest with zeros. */
+async function* readArchive(
+  directory: string,
+  command: string[],
+  options: LiveOptions,
+): AsyncGenerator<Buffer> {
+  const beganMs = Date.now() - TICK_MS;
+  const padded = new Set<string>();
+  const onChange = (line: string): void => {
+    const path = SHRANK.exec(line)?.[1];
+    if (path !== undefined) padded.add(path);
+  };
+  yield* readLiveFiles(command, { ...options, onChange });
+  if (padded.size === 0) return;
+  await surveyFiles(directory, options.signal, ({ path, changedMs }) => {
+    if (!padded.has(path) || changedMs >= beganMs) return;
+    const text = `${Buffer.from(path, 'latin1')} cannot be read to its end; check the node's disk`;
+    throw new SkeinError('command-failed', text);
+  });
 }
 
 async function forPaths(command: string[], paths: Paths, signal: AbortSignal): Promise<void> {

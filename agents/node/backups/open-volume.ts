@@ -1,20 +1,23 @@
 /** Chooses from where a volume of this node is read, and finds out if that stood still meanwhile. */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { VolumeSource } from '../../../src/contracts/backups.ts';
+import type { ClaimUser, VolumeSource } from '../../../src/contracts/backups.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { type Survey, surveyFiles } from '../common/survey-files.ts';
 import { volumeDirectory } from '../common/volume-directory.ts';
 import { archiveFiles, flushFiles, mayBeDirty } from './file-commands.ts';
 import { copyAtOneInstant } from './instant-copy.ts';
 import type { BackupPorts } from './ports.ts';
-import { createScratchVolume, type Disk, removeScratchVolume } from './scratch-volume.ts';
+import { createScratchVolume, type Disk, removeLeftovers } from './scratch-volume.ts';
 
 export type OpenVolume = {
   /** The volume's own, or that of a copy. */
   readonly directory: string;
   readonly survey: Survey;
-  /** files-changed if they have since the survey. It is retryable if a copy would help. */
+  /**
+   * Resolves with files-changed if the files differ from the survey; that is retryable if a copy
+   * would help. Rejects if a copy had to make room meanwhile.
+   */
   findChange(): Promise<SkeinError | undefined>;
   close(): Promise<void>;
 };
@@ -33,6 +36,8 @@ export async function openVolume(
   signal: AbortSignal,
 ): Promise<OpenVolume> {
   const from = await volumeDirectory(ports.volumesDir, volume);
+  // The disk may have been mounted after the agent's start.
+  await removeLeftovers(ports);
   if (pods === undefined) return openLive(from, signal, changed());
   if (!isBusy) {
     const live = await openLive(from, signal, changed({ retryable: true }));
@@ -40,16 +45,9 @@ export async function openVolume(
     if (!(await live.findChange())) return live;
   }
   const late = AbortSignal.timeout(COPY_MINUTES_MAX * 60_000);
-  const limited = AbortSignal.any([signal, late]);
-  let to: string | undefined;
-  const close = async () => (to === undefined ? undefined : removeScratchVolume(to));
   try {
-    to = await createScratchVolume(ports);
-    const writers = () => ports.containersOf(pods, limited);
-    const survey = await copyAtOneInstant({ from, to, disk: ports, writers, signal: limited });
-    return { directory: to, survey, findChange: async () => undefined, close };
+    return await openCopy(ports, { from, pods }, AbortSignal.any([signal, late]));
   } catch (error) {
-    await close();
     const why = late.aborted ? `it takes over ${COPY_MINUTES_MAX} minutes` : messageOf(error);
     return openLive(from, signal, changed({ why }));
   }
@@ -64,10 +62,31 @@ export async function* archiveVolume(
   const { directory, findChange, close } = await openVolume(ports, source, signal);
   try {
     yield* archiveFiles(directory, signal);
-    const change = source.instant && (await findChange());
-    if (change) throw change;
+    const change = await findChange();
+    if (change && source.instant) throw change;
   } finally {
     await close();
+  }
+}
+
+async function openCopy(
+  ports: Ports,
+  { from, pods }: { readonly from: string; readonly pods: readonly ClaimUser[] },
+  limit: AbortSignal,
+): Promise<OpenVolume> {
+  const { directory, shortage, remove } = await createScratchVolume(ports);
+  const signal = AbortSignal.any([limit, shortage]);
+  const writers = () => ports.containersOf(pods, signal);
+  try {
+    const survey = await copyAtOneInstant({ from, to: directory, disk: ports, writers, signal });
+    shortage.throwIfAborted();
+    // An upload can take hours, and the pods need the room now. `close` reports a failure.
+    shortage.addEventListener('abort', () => remove().catch(() => {}));
+    const findChange = async () => void shortage.throwIfAborted();
+    return { directory, survey, findChange, close: remove };
+  } catch (error) {
+    await remove();
+    throw error;
   }
 }
 

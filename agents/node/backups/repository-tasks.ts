@@ -20,6 +20,7 @@ import { Restic } from '../../../src/lib/restic/restic.ts';
 import type { AbandonedLocks } from './abandoned-locks.ts';
 import type { BackupPorts, Bytes, ClusterState } from './ports.ts';
 import { saveVolume } from './save-volume.ts';
+import { removeLeftovers } from './scratch-volume.ts';
 import { completeRun, pruneRuns, snapshotsOf } from './stored-runs.ts';
 import { trialRestore } from './trial-restore.ts';
 
@@ -89,6 +90,7 @@ async function perform(
       await completeRun(restic, { ...run, ...task.parts }, () => stateKeyOf(state, restic, task));
       return { kind: 'done' };
     case 'Verify':
+      await removeLeftovers(writer);
       return trialRestore({ ...writer, state, restic, task });
     case 'Prune':
       return { kind: 'done', ...(await pruneRuns(restic, task, writer.locks)) };

@@ -12,12 +12,7 @@ import {
 import type { Restic } from '../../../src/lib/restic/restic.ts';
 import { restoreVolume } from '../common/fill-volume.ts';
 import type { Bytes, ClusterState } from './ports.ts';
-import {
-  createScratchVolume,
-  type Disk,
-  hasRoomFor,
-  removeScratchVolume,
-} from './scratch-volume.ts';
+import { createScratchVolume, type Disk, hasRoomFor } from './scratch-volume.ts';
 import { missingRun } from './stored-runs.ts';
 
 type Trial = Disk & {
@@ -29,8 +24,6 @@ type Trial = Disk & {
 
 /** Its name among the failures of an index. */
 const TRIAL = 'the trial restore';
-const AFTER_DAMAGE =
-  'later runs share the damage, so set spec.repository.url to a new repository, or repair this one';
 
 /**
  * Rejects, naming the part. The verdict goes into the run's index, so that neither a restore nor
@@ -60,32 +53,43 @@ async function restoreParts(trial: Trial, index: RunIndex): Promise<string[]> {
   const { restic, state, task } = trial;
   await state
     .verify(readStream(restic, index.state, 'state'), passphrasesOf(index, task.access))
-    .catch(unreadable('the state'));
+    .catch(unreadable(task, 'the state'));
   const unwritten: string[] = [];
   for (const part of index.volumes) {
     const claim = `${part.namespace}/${part.claim}`;
-    const fits = await hasRoomFor(trial, part);
-    if (!fits) unwritten.push(claim);
-    const tried = fits
-      ? tryVolume(trial, part, task.claimBytes?.[claim])
-      : discard(readVolume(restic, part));
-    await tried.catch(unreadable(`claim ${claim}`));
+    const failed = unreadable(task, `claim ${claim}`);
+    if (await tryVolume(trial, part, task.claimBytes?.[claim]).catch(failed)) continue;
+    unwritten.push(claim);
+    await discard(readVolume(restic, part)).catch(failed);
   }
   for (const part of index.images) {
-    await discard(readStream(restic, part, 'image')).catch(unreadable(`image ${part.names[0]}`));
+    await discard(readStream(restic, part, 'image')).catch(
+      unreadable(task, `image ${part.names[0]}`),
+    );
   }
   return unwritten;
 }
 
-async function tryVolume(trial: Trial, part: StoredVolume, claimBytes = Infinity): Promise<void> {
-  const directory = await createScratchVolume(trial);
+/** False if this node's disk has no room for it, or runs short meanwhile. */
+async function tryVolume(
+  trial: Trial,
+  part: StoredVolume,
+  claimBytes = Infinity,
+): Promise<boolean> {
+  if (!(await hasRoomFor(trial, part))) return false;
+  const { directory, shortage, remove } = await createScratchVolume(trial);
+  const signal = AbortSignal.any([trial.signal, shortage]);
   try {
-    const { diskBytes } = await restoreVolume(directory, part, trial);
-    if (diskBytes <= claimBytes) return;
+    const restic = trial.restic.until(signal);
+    const { diskBytes } = await restoreVolume(directory, part, { restic, signal });
+    if (diskBytes <= claimBytes) return true;
     const text = `its files take ${diskBytes} bytes, and the claim has ${claimBytes}; expand the claim`;
     throw new SkeinError('store-full', text);
+  } catch (error) {
+    if (shortage.aborted) return false;
+    throw error;
   } finally {
-    await removeScratchVolume(directory);
+    await remove();
   }
 }
 
@@ -94,9 +98,12 @@ async function discard(bytes: Bytes): Promise<void> {
 }
 
 const unreadable =
-  (what: string) =>
+  ({ run }: RepositoryTask, what: string) =>
   (cause: unknown): never => {
-    const remedy = hasCode(cause, 'data-damaged') ? ` (${AFTER_DAMAGE})` : '';
+    const remedy = hasCode(cause, 'data-damaged') ? ` (${afterDamage(run.schedule)})` : '';
     const text = `${what} cannot be read back${remedy}: ${messageOf(cause)}`;
     throw new SkeinError('data-damaged', text, { cause });
   };
+
+const afterDamage = (schedule: string): string =>
+  `later runs share the damage, so repair it or begin a new repository: kubectl patch backupschedule/${schedule} --type=merge -p '{"spec":{"repository":{"url":"<the new address>"}}}'`;

@@ -9,18 +9,20 @@ import { startProgram } from '../../../src/lib/linux/program.ts';
 export type LiveOptions = {
   /** Default: none. */
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  /** Gets each line that blames a change, with one character for each byte. Default: nobody does. */
+  readonly onChange?: (line: string) => void;
   readonly signal: AbortSignal;
 };
 
 /** What these programs say of an entry that has changed under them. A survey finds such changes. */
 const CHANGED =
-  /(No such file or directory|Not a directory|levels of symbolic links|we read it|padding with zeros|while being copied|socket ignored|previous errors)$/;
+  /^(find|tar|cp|rm|sync): .*(No such file or directory|Not a directory|levels of symbolic links|we read it|padding with zeros|while being copied|socket ignored|previous errors)$/;
 const QUOTE_CHARACTERS_MAX = 500;
 
 /** Yields the command's output. Throws command-failed if it fails for another cause than a change. */
 export async function* readLiveFiles(
   command: readonly string[],
-  { input = [], signal }: LiveOptions,
+  { input = [], onChange = () => {}, signal }: LiveOptions,
 ): AsyncGenerator<Buffer> {
   signal.throwIfAborted();
   const options = { env: { PATH: searchPath() }, ownGroup: true, endsWithOutput: true };
@@ -32,7 +34,7 @@ export async function* readLiveFiles(
     source.destroy();
   };
   source.on('error', stop).pipe(running.stdin.on('error', () => {}));
-  const complaint = complaintIn(running.stderr);
+  const complaint = complaintIn(running.stderr, onChange);
   signal.addEventListener('abort', stop);
   try {
     yield* running.stdout;
@@ -50,11 +52,16 @@ export async function* readLiveFiles(
 }
 
 /** The first line that tells of no change. Undefined if there are lines, and all of them do. */
-async function complaintIn(stderr: Readable): Promise<string | undefined> {
+async function complaintIn(
+  stderr: Readable,
+  onChange: (line: string) => void,
+): Promise<string | undefined> {
   let [complaint, isExplained] = ['', false];
-  for await (const line of createInterface(stderr)) {
-    if (CHANGED.test(line)) isExplained = true;
-    else complaint ||= line.slice(-QUOTE_CHARACTERS_MAX);
+  for await (const line of createInterface(stderr.setEncoding('latin1'))) {
+    if (CHANGED.test(line)) {
+      isExplained = true;
+      onChange(line);
+    } else complaint ||= Buffer.from(line, 'latin1').toString().slice(-QUOTE_CHARACTERS_MAX);
   }
   return complaint || (isExplained ? undefined : 'a program has failed without a message');
 }

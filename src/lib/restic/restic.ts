@@ -62,6 +62,12 @@ export class Restic {
     this.#options = options;
   }
 
+  /** The same repository, with commands that also end at `signal`. */
+  until(signal: AbortSignal): Restic {
+    const both = AbortSignal.any([signal, this.#options.signal ?? signal]);
+    return new Restic(this.#access, { ...this.#options, signal: both });
+  }
+
   /** Creates the repository if the server says that none is there. True if it did. */
   async initIfAbsent(): Promise<boolean> {
     try {
@@ -81,7 +87,8 @@ export class Restic {
   ): Promise<SavedDirectory> {
     const { uid, gid, mode } = await stat(directory);
     const root = { uid, gid, mode: mode & 0o7777 };
-    const flags = [...tagFlags(tags), ...(parent === undefined ? [] : [`--parent=${parent}`])];
+    // restic's own search would find another directory, and fails at an unreadable snapshot.
+    const flags = [...tagFlags(tags), parent === undefined ? '--force' : `--parent=${parent}`];
     const args = [...BACKUP, ...flags, '.'];
     let output = '';
     try {

@@ -59,9 +59,7 @@ export async function startBackups(
       async *saveImage(id, signal) {
         const image = await images.imageStore.find(id, signal);
         if (image === undefined) throw new SkeinError('runtime-failed', 'it has been removed');
-        const { wholeArchive } = await import('../../lib/restic/tar-counter.ts');
-        // Docker has answered with 200 long before it fails to read a layer.
-        yield* wholeArchive(await images.imageStore.save(image.id, signal));
+        yield* await images.imageStore.save(image.id, signal);
       },
       archiveFrom: (node, request, signal): AsyncIterable<Uint8Array> =>
         node === nodeName

@@ -1,10 +1,12 @@
 /** What must hold with every version of restic when a repository is damaged or changed. */
 
+import assert from 'node:assert';
 import { globSync } from 'node:fs';
 import { readdir, rename, writeFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Test } from 'tap';
 import { fillVolume, restoreVolume } from '../../../../agents/node/common/fill-volume.ts';
+import { surveyFiles } from '../../../../agents/node/common/survey-files.ts';
 import { parseAccess } from '../../../../src/lib/restic/access.ts';
 import { chooseRun } from '../../../../src/lib/restic/choose-run.ts';
 import { listRuns, readIndex } from '../../../../src/lib/restic/layout.ts';
@@ -30,6 +32,7 @@ export function testDamage(t: Test): void {
   );
   t.test('backups: a run outlasts the listings that lack its index', slow, hiddenIndex);
   t.test('backups: runs outlast a new password', slow, newPassword);
+  t.test('backups: no kind of file makes a run of release 0.4.0 look damaged', slow, uncountedRun);
 }
 
 async function damagedFolder(t: Test): Promise<void> {
@@ -45,7 +48,6 @@ async function damagedFolder(t: Test): Promise<void> {
     (one: StoredVolume) => fillVolume(target, { archive: readVolume(restic, one) }, signal),
   ];
   for (const way of ways) {
-    t.has(await way(uncounted), { entries, bytes: 5 }, 'a run of release 0.4.0 has no count');
     await t.rejects(way({ ...part, entries: 5 }), /it has 4 of 5 entries/);
   }
 
@@ -84,6 +86,8 @@ async function hiddenIndex(t: Test): Promise<void> {
   const runs = await listRuns(writer.restic);
   t.throws(() => chooseRun(runs, {}), /may be the newest run/);
   t.equal(chooseRun(runs, { run: 'second' }).run, 'second');
+  const { saved } = await writer.saveVolume('second', { claim: 'shop/new' });
+  assert(saved, 'backups go on meanwhile');
   await invertByte(path);
 
   await rename(path, `${writer.root}/hidden`);
@@ -92,6 +96,11 @@ async function hiddenIndex(t: Test): Promise<void> {
   t.equal(await count(), 6);
   await prune(1);
   t.equal(await count(), 3);
+  await t.rejects(
+    buffer(readVolume(writer.restic, saved)),
+    { code: 'data-damaged' },
+    'a part that is gone',
+  );
 }
 
 async function newPassword(t: Test): Promise<void> {
@@ -124,4 +133,15 @@ async function newPassword(t: Test): Promise<void> {
     writer.perform('first', { action: 'Index', parts: old }),
     /changed during the run/,
   );
+}
+
+/** That release saved every local volume as files, and recorded only restic's count of bytes. */
+async function uncountedRun(t: Test): Promise<void> {
+  const script = 'seq 999 > a; ln a b; ln -s a c; mkdir d; truncate -s 3M e; touch f; mkfifo g';
+  const { restic, files } = await Writer.start(t, script);
+  const part = await restic.backupDirectory(files, { tags: [] });
+  const target = await scratch(t);
+  const { bytes } = await surveyFiles(files, signal);
+  t.has(await restoreVolume(target, part, { restic, signal }), { bytes, entries: 7 });
+  t.has(await fillVolume(target, { archive: readVolume(restic, part) }, signal), { bytes });
 }

@@ -6,14 +6,22 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rmdir, writeFile } from 'node:fs/promises';
 import { DatabaseSync } from 'node:sqlite';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { cloneFiles } from '../../../../agents/node/backups/file-commands.ts';
+import {
+  archiveFiles,
+  cloneFiles,
+  copyEntries,
+  flushFiles,
+} from '../../../../agents/node/backups/file-commands.ts';
 import { whileFrozen } from '../../../../agents/node/backups/freeze.ts';
 import { copyAtOneInstant } from '../../../../agents/node/backups/instant-copy.ts';
 import { openVolume } from '../../../../agents/node/backups/open-volume.ts';
 import { wasFrozen } from '../../../../agents/node/common/freeze-marks.ts';
+import { readLiveFiles } from '../../../../agents/node/common/live-files.ts';
 import { isFrozen } from '../../../../src/faults/pods/pod-failure.ts';
+import { unmountBelow } from '../../../../src/lib/linux/remove-tree.ts';
 import { scratch } from '../../../support/data-dir.ts';
 import { DESCRIBE_TREE, MAKE_TREE } from '../../../support/file-tree.ts';
 import { until } from '../../../support/until.ts';
@@ -98,6 +106,53 @@ t.test('instant copy: a link in the place of a folder leads nowhere, on either s
   await Promise.allSettled([cloneFiles({ from, to, signal }, ['./in/secret', './out/file'])]);
   t.notOk(existsSync(`${to}/in/secret`));
   t.strictSame(await readdir(outside), ['secret']);
+});
+
+t.test('instant copy: a device or a pipe in the place of a file is not opened', async (t) => {
+  const [from, to] = [await scratch(t), await scratch(t)];
+  await shell(from, 'mknod null c 1 3; mkfifo pipe');
+  await t.rejects(flushFiles(from, ['./null'], signal), /Permission denied/);
+  await cloneFiles({ from, to, signal: AbortSignal.timeout(20_000) }, ['./null', './pipe']);
+  await t.resolves(shell(to, 'test -c null; test -p pipe'));
+});
+
+t.test('instant copy: it makes room when the disk runs short, and is then not used', async (t) => {
+  const volumesDir = await scratch(t);
+  await shell(volumesDir, `mkdir -p .backups/crashed ${VOLUME.name}; seq 9 > ${VOLUME.name}/file`);
+  let free = 2 ** 30;
+  const ports = { volumesDir, freeBytes: async () => free, containersOf: async () => [] };
+  const source = { volume: VOLUME, instant: { pods: [], isBusy: true } };
+  const copy = await openVolume(ports, source, signal);
+  t.teardown(copy.close);
+  t.notOk(existsSync(`${volumesDir}/.backups/crashed`));
+  free = 2 ** 20;
+  await until(() => !existsSync(copy.directory), 'the copy is removed');
+  await t.rejects(copy.findChange(), /run out of room/);
+});
+
+t.test('live files: a bad sector or a missing program does not pass for a change', async (t) => {
+  const [root, to] = [await scratch(t), await scratch(t)];
+  t.teardown(() => unmountBelow(root));
+  // The device ends in the middle of the file.
+  await shell(
+    root,
+    `mkdir files; seq 900000 > 'files/a: é'; mkfs.ext4 -q -b 4096 -O ^has_journal -d files image 8M
+    mount -o loop,ro image files; ls -lR files; truncate -s 4M image
+    losetup --set-capacity $(findmnt -no SOURCE files)`,
+  );
+  const [from, unreadable] = [`${root}/files`, /a: é.*(read to its end|Input.output error)/];
+  await t.rejects(buffer(archiveFiles(from, signal)), unreadable);
+  await t.rejects(
+    copyEntries({ from, to, signal }, [Buffer.from('./a: é').toString('latin1')]),
+    unreadable,
+  );
+  await t.rejects(buffer(readLiveFiles(['env', 'absent-program'], { signal })), /absent-program/);
+
+  await shell(to, 'rm -f ./*; head -c 30M /dev/zero > log');
+  const archive = archiveFiles(to, signal);
+  await archive.next();
+  await shell(to, ': > log');
+  await t.resolves(buffer(archive), 'a file that does shrink');
 });
 
 t.test('freeze: it ends at its limit, also if its process is killed', async (t) => {

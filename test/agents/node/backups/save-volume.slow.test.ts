@@ -31,6 +31,11 @@ t.test('backups: holes and hard links fit into the room that they had', SLOW, as
   t.notOk((await trial(2 ** 20)).message);
   writer.freeBytes = 0;
   t.match((await trial(2 ** 20)).message, 'not written, for lack of room: shop/data');
+  // The trial asks if the volume fits, and then for the level against which it watches the disk.
+  const answers = [2 ** 30, 2 ** 30];
+  Object.defineProperty(writer, 'freeBytes', { get: () => answers.shift() ?? 0 });
+  const throttled = await writer.perform('links', { action: 'Verify', limitKiBps: 32 });
+  t.match(throttled.message, 'for lack of room', 'it gives way when the disk runs short');
 });
 
 t.test(

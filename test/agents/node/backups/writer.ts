@@ -88,7 +88,7 @@ export class Writer {
       },
     };
     const run = { site: 'here', schedule: 'nightly', run: name };
-    const task = { ...work, run, access: this.access, limitKiBps: 0 };
+    const task = { run, access: this.access, limitKiBps: 0, ...work };
     const report = await performInRepository(ports as never, task as RepositoryTask);
     assert(report.kind === 'done');
     return report;
