@@ -67,6 +67,8 @@ export type RepositoryWork =
       readonly timeZone: string;
       /** Runs that are being restored. */
       readonly inUse: readonly string[];
+      /** The runs that have an index by the cluster's records. Default: none. */
+      readonly indexed?: readonly string[];
       /** An earlier attempt may have forgotten runs, and left their data. */
       readonly isRepeated: boolean;
     };

@@ -2,7 +2,12 @@
 
 import type { Client, Informer, KindName } from '../../../src/client/types.ts';
 import type { BackupNodes } from '../../../src/contracts/backups.ts';
-import { BACKUP_RUNS, type BackupRun } from '../../../src/resources/backups/backup-run.ts';
+import {
+  BACKUP_RUNS,
+  type BackupRun,
+  hasDone,
+  isFinished,
+} from '../../../src/resources/backups/backup-run.ts';
 import {
   BACKUP_SCHEDULES,
   type BackupSchedule,
@@ -25,6 +30,13 @@ export function schedulesOf(client: Client): Informer<BackupSchedule> {
 export function runsOf(client: Client, schedule?: string): readonly BackupRun[] {
   const all = client.informer(RUNS).list() as readonly BackupRun[];
   return all.filter(({ spec }) => schedule === undefined || spec.schedule === schedule);
+}
+
+/** The finished runs of a schedule that have written their index. */
+export function indexedRuns(client: Client, schedule: string): BackupRun[] {
+  return runsOf(client, schedule).filter(
+    (run) => isFinished(run) && hasDone(run.status?.steps, 'Index'),
+  );
 }
 
 /** All Restores. */

@@ -8,8 +8,6 @@ import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import {
   type BackupRun,
   failedSteps,
-  hasDone,
-  isFinished,
   type Step,
   titleOf,
 } from '../../../src/resources/backups/backup-run.ts';
@@ -29,7 +27,7 @@ import {
 } from './decide-run.ts';
 import { conditionOf, isTrialDue, repositoryDigest } from './decide-schedule.ts';
 import { hasHooks } from './hooks.ts';
-import { type Context, RUNS, runsOf, schedulesOf, writeStatus } from './objects.ts';
+import { type Context, indexedRuns, RUNS, schedulesOf, writeStatus } from './objects.ts';
 import { type ChosenClaim, CLAIMS_MAX, isChosen, planRun } from './plan-run.ts';
 import {
   type Prepared,
@@ -135,9 +133,8 @@ export class RunDriver {
       );
     }
     if (step.action === 'Prune' && report.kind === 'done') {
-      for (const old of runsOf(client, run.spec.schedule).filter(isFinished)) {
+      for (const old of indexedRuns(client, run.spec.schedule)) {
         const { name } = old.metadata;
-        if (!hasDone(old.status?.steps, 'Index')) continue;
         const isLost = report.incomplete?.includes(name);
         if (isLost)
           events.event(

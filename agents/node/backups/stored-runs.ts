@@ -74,7 +74,10 @@ export async function pruneRuns(
     if (!hasIndex && wouldKeep({ run, timeMs }, kept, terms)) incomplete.push(run);
     else if (!task.inUse.includes(run)) spent.push(...parts);
   }
-  if (spent.length > 0 || task.isRepeated) {
+  // restic would prune the data of the snapshots that are missing, and they may only be late. The
+  // leader drops its record of such a run, so the next run prunes if they are still missing.
+  const isLossNew = incomplete.some((run) => task.indexed?.includes(run));
+  if (!isLossNew && (spent.length > 0 || task.isRepeated)) {
     const isIndex = (snapshot: Snapshot) => tagValue(snapshot, 'part') === 'index';
     await locks.remove(restic, task);
     await restic.forget(spent.filter(isIndex).map(({ id }) => id));

@@ -72,7 +72,13 @@ async function damagedFolder(t: Test): Promise<void> {
 async function hiddenIndex(t: Test): Promise<void> {
   const writer = await Writer.start(t, 'echo data > file');
   const prune = (last: number) =>
-    writer.perform('second', { action: 'Prune', retention: { last }, timeZone: 'UTC', inUse: [] });
+    writer.perform('second', {
+      action: 'Prune',
+      retention: { last },
+      timeZone: 'UTC',
+      inUse: [],
+      indexed: ['first'],
+    });
   const count = async () => (await readdir(`${writer.url}/snapshots`)).length;
   for (const run of ['first', 'second']) await writer.saveRun(run);
   const { index } = chooseRun(await listRuns(writer.restic), { run: 'first' });
@@ -93,7 +99,7 @@ async function hiddenIndex(t: Test): Promise<void> {
   await rename(path, `${writer.root}/hidden`);
   t.strictSame((await prune(2)).incomplete, ['first']);
   await rename(`${writer.root}/hidden`, path);
-  t.equal(await count(), 6);
+  t.equal(await count(), 7, 'not even the spare part is removed');
   await prune(1);
   t.equal(await count(), 3);
   await t.rejects(
