@@ -14,7 +14,7 @@ const WRITE = `cd /data; [ -e z ] && exec sleep 9000
   head -c 20000000 /dev/urandom > m
   while :; do echo >> a; echo >> m; echo >> z; sleep 0.01; done`;
 
-await runCases(t, { name: 'e2e-live-backups', nodes: 1, workers: 1 }, { oneInstant });
+await runCases(t, { name: 'e2e-instant', nodes: 1, workers: 1 }, { oneInstant });
 
 async function oneInstant(t: Test, lab: VolumeLab): Promise<void> {
   // No command can be started in a frozen container.

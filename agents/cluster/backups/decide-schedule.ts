@@ -175,7 +175,10 @@ function evaluate(
   }: { readonly cron: Schedule; readonly last: BackupRun | undefined; readonly nowMs: number },
 ): Verdict {
   const { metadata, spec, status: { lastSuccessfulTime: time, unreadableSince } = {} } = schedule;
-  const newest = time ? `The last whole backup is of ${time}` : 'There is no whole backup yet';
+  const doubt = unreadableSince === undefined ? '' : ', but may have been damaged since';
+  const newest = time
+    ? `The last whole backup is of ${time}${doubt}`
+    : 'There is no whole backup yet';
   if (last?.status && failedSteps(last.status.steps).length > 0) {
     const { phase, steps } = last.status;
     const message = `${newest}. Run ${last.metadata.name}: ${describeSteps(steps)}; correct that, and try again with "skein backups run ${metadata.name}"`;

@@ -82,7 +82,8 @@ function claimSteps(spec: ScheduleSpec, claims: readonly ChosenClaim[]): Step[] 
 function whyRefused({ claim, volume, pods }: ChosenClaim, podsLeft: number): string | undefined {
   const remedy = `label the claim ${EXCLUDE_LABEL}=true`;
   const restore = awaitedRestore(claim)?.slice(0, NAME_LENGTH_MAX);
-  if (restore !== undefined) return `it waits for its data; see "skein why restore/${restore}"`;
+  if (restore !== undefined)
+    return `it waits for its data; see "skein why restore/${restore}", or if that is gone, restore the claim again or delete it`;
   // A claim's own word is not enough: its author can name any volume.
   if (!volume || volume.spec.claimRef?.uid !== claim.metadata.uid) {
     return `it has lost its volume; restore it, or ${remedy}`;

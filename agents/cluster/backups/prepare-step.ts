@@ -21,7 +21,7 @@ import { holdReplicated, holdVolume, volumeRefOf } from '../common/volume-hold.t
 import { allUsersOf } from '../common/volume-index.ts';
 import { partsOf, readsSnapshot, siblingOf } from './decide-run.ts';
 import { hasPreHook, hooksOf } from './hooks.ts';
-import { type Context, runsBeingRestored } from './objects.ts';
+import { type Context, indexedRuns, runsBeingRestored } from './objects.ts';
 import { snapshotName, takeSnapshot } from './snapshots.ts';
 
 export type StepContext = Context & {
@@ -73,7 +73,17 @@ export async function prepareStep(context: StepContext): Promise<Prepared> {
     case 'Prune': {
       const { retention, timeZone = 'UTC' } = schedule.spec;
       const inUse = runsBeingRestored(context.client);
-      return atWriter(context, { action, retention, timeZone, inUse, isRepeated: failures > 0 });
+      const indexed = indexedRuns(context.client, run.spec.schedule).map(
+        (one) => one.metadata.name,
+      );
+      return atWriter(context, {
+        action,
+        retention,
+        timeZone,
+        inUse,
+        indexed,
+        isRepeated: failures > 0,
+      });
     }
     default:
       return unreachable(action);

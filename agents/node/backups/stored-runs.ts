@@ -4,7 +4,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { RepositoryTask } from '../../../src/contracts/backups.ts';
 import { hasCode, SkeinError } from '../../../src/lib/errors.ts';
 import {
-  type Part,
+  partsIn,
   type RunIndex,
   type RunName,
   readIndex,
@@ -68,6 +68,8 @@ export async function pruneRuns(
   const spent: Snapshot[] = [];
   for (const [run, parts] of unnamed) {
     await yieldToEventLoop();
+    // These may be what a repair has saved of the lost parts.
+    if (incomplete.includes(run)) continue;
     const timeMs = Math.max(...parts.map(({ time }) => Date.parse(time)));
     const hasIndex = runs.some((one) => one.run === run);
     // An interrupted run looks like a whole one whose index is missing from the listing.
@@ -123,8 +125,6 @@ async function readRuns(restic: Restic, snapshots: readonly Snapshot[]): Promise
 const shortId = (id: string): string => id.slice(0, 8);
 
 const idsOf = (snapshots: readonly Snapshot[]) => new Set(snapshots.map(({ id }) => shortId(id)));
-
-const partsIn = ({ state, volumes, images }: RunIndex): Part[] => [state, ...volumes, ...images];
 
 const hasAllParts = (index: RunIndex, stored: ReadonlySet<string>): boolean =>
   partsIn(index).every(({ snapshot }) => stored.has(shortId(snapshot)));

@@ -109,7 +109,7 @@ function faultOf(error: unknown): Fault {
   if (hasCode(error, 'prerequisite-missing')) return { reason: 'ProgramMissing', message };
   if (hasCode(error, 'data-damaged')) {
     const remedy =
-      'if that lasts, delete this Restore and name another of the runs that skein restore --list shows';
+      'if that lasts, delete this Restore and name another of the runs that skein restore --list shows, or delete its blocked claim too';
     return {
       reason: BACKUP_DAMAGED,
       message: `the backup cannot be read in full: ${message}; ${remedy}`,

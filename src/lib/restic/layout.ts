@@ -49,7 +49,7 @@ export type ListedRun = RunName & {
   /** The snapshot of the index. */
   readonly index: string;
   readonly timeMs: number;
-  /** No part has failed. */
+  /** No part has failed, and none of those that the run has written is missing. */
   readonly isComplete: boolean;
   /** A damaged snapshot, which may be the index of a run. Only `index` is known of it. */
   readonly isUnreadable?: true;
@@ -91,13 +91,27 @@ export function tagsOf(
 /** The value of a snapshot's tag `<key>=<value>`; empty without one. */
 export function tagValue(
   { tags = [] }: Snapshot,
-  key: keyof RunName | 'part' | 'name' | 'sequence',
+  key: keyof RunName | 'part' | 'name' | 'sequence' | 'parts',
 ): string {
   return tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1) ?? '';
 }
 
 /** Orders the indexes. By its time, one of a clock that was ahead would stay the newest for years. */
 const sequenceOf = (index: Snapshot): number => Number(tagValue(index, 'sequence')) || 0;
+
+/** The parts that a run names, some of which an earlier run may have written. */
+export const partsIn = ({ state, volumes, images }: RunIndex): Part[] => [
+  state,
+  ...volumes,
+  ...images,
+];
+
+const runOf = (snapshot: Snapshot): string =>
+  `${tagValue(snapshot, 'site')}/${tagValue(snapshot, 'run')}`;
+
+/** `restic repair` replaces a damaged snapshot by what is left of it, and tags that. */
+const isIntactPart = (snapshot: Snapshot): boolean =>
+  tagValue(snapshot, 'part') !== 'index' && !snapshot.tags?.includes('repaired');
 
 /** Completes a run. Resolves with the snapshot of its index. `known` is a fresh inventory. */
 export async function writeIndex(
@@ -108,9 +122,14 @@ export async function writeIndex(
   const text = `${JSON.stringify({ version: LAYOUT_VERSION, ...index }, null, 2)}\n`;
   const earlier = known ?? (await restic.inventory()).snapshots;
   const sequence = 1 + earlier.reduce((highest, one) => Math.max(highest, sequenceOf(one)), 0);
+  const own = earlier.filter((one) => runOf(one) === `${index.site}/${index.run}`);
+  const written = partsIn(index).filter(({ snapshot }) =>
+    own.some(({ id }) => id.startsWith(snapshot)),
+  );
   const tags = [
     ...tagsOf(index, 'index'),
     `sequence=${sequence}`,
+    `parts=${written.length}`,
     index.failed.length === 0 ? 'complete' : 'partial',
   ];
   const saved = await restic.backupStream([Buffer.from(text)], { tags, file: PART_FILES.index });
@@ -119,6 +138,9 @@ export async function writeIndex(
 
 /** The runs among `snapshots`, newest first. Of an index that was written twice the later counts. */
 export function runsIn(snapshots: readonly Snapshot[]): ListedRun[] {
+  const parts = Map.groupBy(snapshots.filter(isIntactPart), runOf);
+  const hasParts = (index: Snapshot): boolean =>
+    (parts.get(runOf(index))?.length ?? 0) >= Number(tagValue(index, 'parts'));
   const runs = snapshots
     .filter((snapshot) => tagValue(snapshot, 'part') === 'index')
     .sort((a, b) => sequenceOf(b) - sequenceOf(a) || Date.parse(b.time) - Date.parse(a.time))
@@ -128,7 +150,7 @@ export function runsIn(snapshots: readonly Snapshot[]): ListedRun[] {
       run: tagValue(snapshot, 'run'),
       index: snapshot.id,
       timeMs: Date.parse(snapshot.time),
-      isComplete: snapshot.tags?.includes('complete') ?? false,
+      isComplete: (snapshot.tags?.includes('complete') ?? false) && hasParts(snapshot),
     }));
   const byName = Map.groupBy(runs, ({ site, run }) => `${site}/${run}`);
   return [...byName.values()].flatMap((same) => same.slice(0, 1));

@@ -55,11 +55,12 @@ export async function roundTrip(t: Test, repository: TestRepository): Promise<vo
 
   const index = { ...RUN, state: saved, volumes: [], images: [], failed: [] };
   t.same(await readIndex(restic, await writeIndex(restic, index)), index);
+  t.match(await listRuns(restic), [{ ...RUN, isComplete: true }]);
   t.equal(await reasonOf(restic.forget([snapshot])), 'RepositoryLocked');
   await restic.unlock();
   await restic.forget([snapshot]);
   await restic.prune();
   await restic.check(100);
-  t.match(await listRuns(restic), [{ ...RUN, isComplete: true }]);
-  t.equal(await reasonOf(restic.read(snapshot, 'setuid')), 'ResticFailed');
+  t.match(await listRuns(restic), [{ ...RUN, isComplete: false }], 'it has lost its part');
+  t.equal(await reasonOf(restic.read(snapshot, 'setuid')), 'BackupDamaged');
 }

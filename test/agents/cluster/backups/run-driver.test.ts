@@ -59,9 +59,13 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
       status = next.status;
     },
   });
+  const orders: object[] = [];
   const nodes = {
     replicas: () => ['a'],
-    send: async () => report ?? Promise.reject(new Error('silence')),
+    async send(_node: string, order: object) {
+      orders.push(order);
+      return report ?? Promise.reject(new Error('silence'));
+    },
   };
   const [clock, { signal }] = [new VirtualClock(), new AbortController()];
   const driver = new RunDriver({ client, clock, nodes, signal, events: { event() {} } } as never);
@@ -71,7 +75,11 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
     await driver.advance(run);
   }
   const ended = status?.completionTime ? ' ended' : '';
-  return { deleted, verdict: `${status?.phase} ${status?.conditions?.[0]?.status}${ended}` };
+  return {
+    deleted,
+    orders,
+    verdict: `${status?.phase} ${status?.conditions?.[0]?.status}${ended}`,
+  };
 }
 
 t.test('backups: the record of a run goes only when its backup was pruned', async (t) => {
@@ -80,6 +88,13 @@ t.test('backups: the record of a run goes only when its backup was pruned', asyn
   t.strictSame(await deletedBy('Prune', DONE), ['pruned']);
   t.strictSame(await deletedBy('Prune', { kind: 'failed', message: 'it is locked' }), []);
   t.strictSame(await deletedBy('Verify', { kind: 'done' }), []);
+});
+
+t.test('backups: a lost run holds up pruning once, since its record then goes', async (t) => {
+  const report = { kind: 'done', kept: ['kept', 'pruned'], incomplete: ['kept'] };
+  const { orders, deleted } = await advance(running(INDEXED, pending('Prune')), report);
+  t.match(orders, [{ task: { indexed: ['kept', 'pruned'] } }]);
+  t.strictSame(deleted, ['kept']);
 });
 
 t.test(
