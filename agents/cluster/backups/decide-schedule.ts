@@ -87,6 +87,7 @@ export function withDamageFound(
   restores: readonly Restore[],
 ): BackupSchedule {
   const { metadata, spec, status } = schedule;
+  if (status?.unreadableSince !== undefined) return schedule;
   const readsIt = ({ spec: { repository, schedule: name = metadata.name } }: Restore) =>
     repository ? repository.url === spec.repository.url : name === metadata.name;
   const unreadableSince = restores
@@ -94,7 +95,7 @@ export function withDamageFound(
     .map((restore) => findCondition(restore, 'Healthy'))
     .flatMap((health) => (health?.reason === BACKUP_DAMAGED ? health.lastTransitionTime : []))
     .find((time) => time > (status?.lastVerifiedTime ?? ''));
-  return unreadableSince ? { ...schedule, status: { unreadableSince, ...status } } : schedule;
+  return unreadableSince ? { ...schedule, status: { ...status, unreadableSince } } : schedule;
 }
 
 /** True if the next run is to end with a trial restore. */

@@ -109,9 +109,9 @@ export const partsIn = ({ state, volumes, images }: RunIndex): Part[] => [
 const runOf = (snapshot: Snapshot): string =>
   `${tagValue(snapshot, 'site')}/${tagValue(snapshot, 'run')}`;
 
-/** `restic repair` replaces a damaged snapshot by what is left of it, and tags that. */
+/** `restic repair` replaces a damaged snapshot by what is left of it, which no index names. */
 const isIntactPart = (snapshot: Snapshot): boolean =>
-  tagValue(snapshot, 'part') !== 'index' && !snapshot.tags?.includes('repaired');
+  tagValue(snapshot, 'part') !== 'index' && snapshot.original === undefined;
 
 /** Completes a run. Resolves with the snapshot of its index. `known` is a fresh inventory. */
 export async function writeIndex(

@@ -12,6 +12,8 @@ export type Snapshot = {
   /** RFC 3339, by the writer's clock and in its zone. */
   readonly time: string;
   readonly tags?: readonly string[];
+  /** The id that it had before restic wrote it anew, as `repair` does. */
+  readonly original?: string;
 };
 
 export type Saved = {

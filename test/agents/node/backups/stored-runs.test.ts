@@ -176,19 +176,6 @@ t.test('stored runs: a run that has lost a part displaces no whole one', async (
   t.strictSame(await repository.prune(taskOf('c', { retention: { last: 2 } })), ['c', 'b', 'a']);
 });
 
-t.test('stored runs: a repaired run is partial, and keeps what the repair has saved', async (t) => {
-  const repository = await new Repository().saveRuns(...['a', 'b', 'c'].map(nameOf));
-  const tags = [...tagsOf(nameOf('b'), 'volume'), 'repaired'];
-  repository.stored.delete('7');
-  const { snapshot } = await repository.restic.backupStream([], { tags, file: '' });
-  t.strictSame(
-    (await listRuns(repository.restic)).map(({ isComplete }) => isComplete),
-    [true, false, true],
-  );
-  await repository.prune(taskOf('c', { retention: { last: 2 } }));
-  t.ok(repository.stored.has(snapshot));
-});
-
 t.test('stored runs: a repository that lacks the current run is not pruned', async (t) => {
   const repository = await new Repository().saveRuns(nameOf('a'), nameOf('b'));
   await t.rejects(repository.prune(taskOf('c')), /does not list run c/);

@@ -122,14 +122,18 @@ export class Writer {
   /** Runs restic as an operator does. */
   command(...args: string[]): Promise<string> {
     const env = { PATH: process.env['PATH'], RESTIC_PASSWORD: this.password };
-    return runCommand('restic', ['-q', '--no-cache', '-r', this.url, ...args], {
-      env,
-      deadlineMs: 300_000,
-    });
+    return runCommand(
+      'env',
+      [`--chdir=${this.root}`, 'restic', '-q', '--no-cache', '-r', this.url, ...args],
+      {
+        env,
+        deadlineMs: 300_000,
+      },
+    );
   }
 
-  /** Inverts a byte of the blob that lists a folder of a snapshot. */
-  async damageFolder(snapshot: string, folder: string): Promise<void> {
+  /** Inverts a byte of the blob that lists a folder of a snapshot. Resolves with its pack. */
+  async damageFolder(snapshot: string, folder: string): Promise<string> {
     const cat = async (...what: string[]) =>
       JSON.parse(await this.command('cat', '--no-lock', ...what));
     const { nodes } = await cat('blob', (await cat('snapshot', snapshot)).tree);
@@ -137,7 +141,9 @@ export class Writer {
     for (const index of await readdir(`${this.url}/index`)) {
       for (const { id, blobs } of (await cat('index', index)).packs as Pack[]) {
         const blob = blobs.find((one) => one.id === subtree);
-        if (blob) return invertByte(`${this.url}/data/${id.slice(0, 2)}/${id}`, blob.offset + 20);
+        if (blob === undefined) continue;
+        await invertByte(`${this.url}/data/${id.slice(0, 2)}/${id}`, blob.offset + 20);
+        return id;
       }
     }
     assert.fail(`no pack has ${folder}`);
