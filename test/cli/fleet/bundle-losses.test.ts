@@ -40,7 +40,7 @@ const CASES: Record<string, readonly [BundleSpec, BundleSpec, ...('tell' | 'ask'
 
 t.test('fleet apply: a loss is told, and one that looks like a slip needs consent', async (t) => {
   for (const [name, [old, next, ...expected]] of Object.entries(CASES)) {
-    const losses = await lossesOf(old, next);
+    const losses = await lossesOf('shop', old, next);
     t.strictSame(
       losses.map(({ needsConsent }) => (needsConsent ? 'ask' : 'tell')),
       expected,
