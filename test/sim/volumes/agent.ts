@@ -88,7 +88,8 @@ export class Agent {
         return;
       case 'write':
         if (yield* store.write(machine, volume, step.change)) return;
-        throw new Error(`decide asks for a transition that is refused: ${step.change.kind}`);
+        world.note(machine.name, 'refused', step.change);
+        return this.#cluster.laws.onRefusal();
       case 'seed':
       case 'allocate':
       case 'extend':
@@ -248,7 +249,9 @@ export class Agent {
 
   #diagnose(session: Session, copy: Copy, seenMs: number | undefined): 'fail' | 'drop' | undefined {
     const { world } = this.#cluster;
-    if (copy.node === this.#machine.name) return session.hasFailed ? 'fail' : undefined;
+    if (copy.node === this.#machine.name) {
+      return session.hasFailed && !copy.failedAt ? 'fail' : undefined;
+    }
     const link = session.links.find(({ peer }) => peer.link === copy.link);
     if (link?.hasFailed) return 'fail';
     const sinceMs = !link && copy.state === 'InSync' ? seenMs : link?.waitingSinceMs;

@@ -22,6 +22,7 @@ const LAWS = {
   'last copy': 'the last good copy is not removed, deleted or overwritten',
   'older image': 'an image that went back takes no write as a copy in sync',
   'no false alarm': 'no copy and no status is said to have gone back that did not',
+  'allowed step': 'a node asks for no transition that the status it has read refuses',
   size: 'a write lies within every copy that gets it',
 } as const;
 
@@ -82,6 +83,10 @@ export class Laws {
   /** From now on the last good copy may be lost through no fault of the product. */
   onWipe(): void {
     this.#hasLostDisk = true;
+  }
+
+  onRefusal(): void {
+    this.#require('allowed step', false);
   }
 
   onRollback({ name }: Machine): void {
