@@ -17,6 +17,8 @@ import {
   parseStep,
   type Step,
 } from '../test/reference-site/steps.ts';
+import { upgrade } from '../test/reference-site/upgrade.ts';
+import { installRelease } from '../test/e2e/support/releases.ts';
 
 type Flags = {
   name: string;
@@ -24,6 +26,7 @@ type Flags = {
   seed?: number;
   only?: EventKind[];
   steps?: Step[];
+  upgrade?: boolean;
   plan?: boolean;
   keep?: boolean;
 };
@@ -35,7 +38,7 @@ const HELP = `
 Events, and their targets:
 ${Object.entries<SiteEvent>(EVENTS)
   .map(([kind, { role, targets = [] }]) =>
-    `  ${kind.padEnd(14)}${role.padEnd(11)}${targets.join(' ')}`.trimEnd(),
+    `  ${kind.padEnd(16)}${role.padEnd(11)}${targets.join(' ')}`.trimEnd(),
   )
   .join('\n')}
 
@@ -63,6 +66,7 @@ const flags = new Command('scripts/chaos site')
       .argParser(listOf(parseStep))
       .conflicts(['seed', 'minutes', 'only']),
   )
+  .option('--upgrade', 'found the site with the last release, and upgrade it before the first step')
   .option('--plan', 'print the first steps, one for each minute, and do nothing')
   .option('--name <name>', 'the lab; one that exists is refused without --keep', 'site-chaos')
   .option('--keep', 'use the lab if it exists, and leave it running')
@@ -91,8 +95,9 @@ try {
 }
 
 async function run(): Promise<void> {
-  if (!flags.keep && (await readState(name))) {
-    const remedy = `add --keep to use it, or remove it: scripts/skein lab down --name ${name}`;
+  if ((flags.upgrade || !flags.keep) && (await readState(name))) {
+    const lead = flags.upgrade ? '--upgrade needs a new one, so' : 'add --keep to use it, or';
+    const remedy = `${lead} remove it: scripts/skein lab down --name ${name}`;
     throw new Error(`the lab "${name}" exists; ${remedy}`);
   }
   // A terminal that has hung up must not keep the lab from being removed.
@@ -113,7 +118,8 @@ async function run(): Promise<void> {
     process.exitCode = scene ? 1 : USAGE_EXIT_CODE;
     const where = played.length > 0 ? `in step ${played.length}` : 'before the first step';
     console.log(`FAILED with ${origin}, ${where}: ${messageOf(error)}`);
-    if (played.length > 0) console.log(`Replay: scripts/chaos site --steps ${played.join(',')}`);
+    const command = `scripts/chaos site${flags.upgrade ? ' --upgrade' : ''}`;
+    if (played.length > 0) console.log(`Replay: ${command} --steps ${played.join(',')}`);
     console.log(`The logs are in ${await keepEvidence(name)}.`);
   } finally {
     ending ??= end();
@@ -123,8 +129,13 @@ async function run(): Promise<void> {
 
 async function playAll(): Promise<void> {
   say(origin);
-  scene = await observe(await Site.up(name, say), (line) => say(`    ${line}`));
+  const release = flags.upgrade ? await installRelease('0.4.0') : undefined;
+  scene = await observe(await Site.up(name, say, release?.program), (line) => say(`    ${line}`));
   await scene.observer.calibrate();
+  if (release) {
+    say('upgrading machine by machine');
+    await upgrade(scene);
+  }
   const endMs = flags.steps ? Infinity : performance.now() + minutes * 60_000;
   for (const step of flags.steps ?? drawSteps(seed, flags.only)) {
     if (performance.now() > endMs) break;

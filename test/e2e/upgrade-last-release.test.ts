@@ -60,6 +60,7 @@ async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
     t.ok(await writer.verify(), `the volume is whole and can be read once ${host} is upgraded`);
   }
   t.strictSame(await shop.versions(), [VERSION], 'all machines run this version');
+  await shop.reachesOurLevel();
   t.strictSame(await containers(), before, 'no container was restarted');
   t.strictSame(await writer.disruptions(), [], 'no write has failed');
 

@@ -2,10 +2,7 @@
 
 import { fillDataDisk } from '../../src/lab/data-disk.ts';
 import { labKubeconfig } from '../../src/lab/index.ts';
-import { VERSION } from '../../src/lib/version.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
-import { SKEIN } from '../e2e/support/program.ts';
-import { installRelease } from '../e2e/support/releases.ts';
 import { backUp, beginBackup, expectGood, isCalledGood, rehearseRestore } from './backups.ts';
 import { EXPERIMENTS, runExperiment } from './experiments.ts';
 import { rebuild, recover, replace } from './losses.ts';
@@ -92,7 +89,6 @@ export const EVENTS = {
   'roll-out': { role: 'operation', begin: rollOut },
   'bad-roll-out': { role: 'operation', begin: rollOutBadly },
   experiment: { role: 'operation', targets: Object.keys(EXPERIMENTS), begin: runExperiment },
-  upgrade: { role: 'procedure', begin: simply(undoAndUpgrade) },
   replace: { role: 'procedure', targets: [...REPLICAS, WITNESS], begin: simply(replace) },
   recover: { role: 'procedure', targets: REPLICAS, begin: simply(recover) },
   rebuild: { role: 'procedure', begin: simply(rebuild) },
@@ -186,22 +182,4 @@ async function rollOutBadly({ site, shop, api }: Scene): Promise<Sequel> {
     if (after !== before) throw new Error(`the shop greets with "${after}", not "${before}"`);
   };
   return { verify };
-}
-
-/** By hand, since lab hosts have no dpkg: each machine goes to the last release, and then back. */
-async function undoAndUpgrade({ site, observer }: Scene): Promise<void> {
-  const releases = [await installRelease('0.4.0'), { program: SKEIN, version: VERSION }];
-  for (const { program, version } of releases) {
-    for (const machine of MACHINES) {
-      await site.cluster.stopHost(machine);
-      await site.cluster.startHost(machine, [], program);
-      await site.healthy();
-    }
-    for (const node of NODES) {
-      const { version: found } = await site.cluster.report(node);
-      if (found !== version) throw new Error(`${node} runs ${found}, not ${version}`);
-    }
-    await observer.answers();
-    await observer.kept();
-  }
 }

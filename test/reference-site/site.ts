@@ -10,7 +10,7 @@ import type { LabPlan } from '../../src/lab/plan.ts';
 import { onLab } from '../../src/lab/session.ts';
 import { loadLab } from '../../src/lab/state.ts';
 import { loopDevices, loopDevicesOf } from '../e2e/replicated-volumes/processes.ts';
-import { TestCluster, waitFor } from '../e2e/support/cluster.ts';
+import { type Output, TestCluster, waitFor } from '../e2e/support/cluster.ts';
 import { SKEIN } from '../e2e/support/program.ts';
 import { buildShopImages } from './images.ts';
 import { HUB, MACHINES, NODES, REPLICAS, SITE_NAME, TOPOLOGY } from './machines.ts';
@@ -50,9 +50,9 @@ export class Site {
   }
 
   /** Starts the lab `name`, or completes it. Resolves when the shop answers. */
-  static async up(name: string, report: Report): Promise<Site> {
+  static async up(name: string, report: Report, program = SKEIN): Promise<Site> {
     report('starting two replicas, a witness, a worker behind NAT and a hub');
-    await labUp({ ...TOPOLOGY, name, program: SKEIN, report: (line) => report(`  ${line}`) });
+    await labUp({ ...TOPOLOGY, name, program, report: (line) => report(`  ${line}`) });
     const { plan } = await loadLab(name);
     const site = new Site(await TestCluster.open(name), await TestCluster.open(name, 'hub'), plan);
     const office = await onLab(name, () => ensureOffice(plan));
@@ -82,10 +82,15 @@ export class Site {
     return ['fleet', 'apply', BUNDLE, '--values', `${this.directory}/values.json`, ...flags];
   }
 
+  /** Runs the `skein` that a machine has. */
+  async trySkein(machine: string, ...args: string[]): Promise<Output> {
+    const program = (await loadLab(this.cluster.name)).state.programs?.[machine] ?? SKEIN;
+    return this.cluster.tryOnHost(machine, [program, ...args], WORK_DEADLINE_MS);
+  }
+
   /** Runs `skein` on a machine; rejects with its output if it fails. */
   async skein(machine: string, ...args: string[]): Promise<string> {
-    const output = await this.cluster.tryOnHost(machine, [SKEIN, ...args], WORK_DEADLINE_MS);
-    const { code, stdout, stderr } = output;
+    const { code, stdout, stderr } = await this.trySkein(machine, ...args);
     if (code === 0) return stdout;
     throw new Error(`skein ${args.join(' ')} on ${machine}: exit ${code}\n${stdout}${stderr}`);
   }

@@ -1,6 +1,7 @@
 /** A cluster of a lab on its way from a release to this version, as a hub and as a site. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
+import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { DEADLINE_MS } from '../restore/support.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
@@ -47,6 +48,12 @@ export class MixedCluster {
       throw new Error(JSON.stringify(machines));
     });
     await waitFor('a cluster without faults', () => this.skein('status', '--check'), DEADLINE_MS);
+  }
+
+  /** Resolves when the cluster writes the formats of this version. */
+  async reachesOurLevel(): Promise<void> {
+    const hasRisen = async () => (await this.#cluster.report(this.#host)).level === OUR_LEVELS.max;
+    await waitFor('the feature level to rise', hasRisen, DEADLINE_MS);
   }
 
   /** Makes this cluster a site of `hub`. */

@@ -1,0 +1,33 @@
+/** Takes a site that the last release has founded to this version. No way leads back. */
+
+import { OUR_LEVELS } from '../../src/consensus/versions.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import { waitFor } from '../e2e/support/cluster.ts';
+import { SKEIN } from '../e2e/support/program.ts';
+import { HUB, MACHINES, NODES, REPLICAS } from './machines.ts';
+import { play } from './play.ts';
+import type { Scene } from './scene.ts';
+import { type Site, WORK_DEADLINE_MS } from './site.ts';
+
+/** Plays the upgrade as a step, with all checks after it. */
+export function upgrade(scene: Scene): Promise<void> {
+  return play(scene, { events: [], seconds: 0 }, () => upgradeByHand(scene.site));
+}
+
+/** docs/operate/upgrades.md, "Upgrade by hand": lab hosts have no dpkg. */
+async function upgradeByHand(site: Site): Promise<void> {
+  const { cluster } = site;
+  for (const machine of MACHINES) {
+    await cluster.stopHost(machine);
+    await cluster.startHost(machine, [], SKEIN);
+    await site.healthy();
+  }
+  for (const node of NODES) {
+    const { version } = await cluster.report(node);
+    if (version !== VERSION) throw new Error(`${node} runs ${version}, not ${VERSION}`);
+  }
+  for (const replica of [...REPLICAS, HUB]) {
+    const hasRisen = async () => (await cluster.report(replica)).level === OUR_LEVELS.max;
+    await waitFor(`the feature level of ${replica} to rise`, hasRisen, WORK_DEADLINE_MS);
+  }
+}
