@@ -6,6 +6,7 @@ import { labDown, readState } from '../src/lab/index.ts';
 import { checkLabName } from '../src/lab/plan.ts';
 import { messageOf } from '../src/lib/errors.ts';
 import { endOnSignal } from '../test/e2e/support/interruption.ts';
+import { installRelease } from '../test/e2e/support/releases.ts';
 import { EVENTS, type EventKind, type SiteEvent } from '../test/reference-site/events.ts';
 import { keepEvidence, play } from '../test/reference-site/play.ts';
 import { observe, type Scene } from '../test/reference-site/scene.ts';
@@ -18,7 +19,6 @@ import {
   type Step,
 } from '../test/reference-site/steps.ts';
 import { upgrade } from '../test/reference-site/upgrade.ts';
-import { installRelease } from '../test/e2e/support/releases.ts';
 
 type Flags = {
   name: string;

@@ -4,11 +4,13 @@ import { fillDataDisk } from '../../src/lab/data-disk.ts';
 import { labKubeconfig } from '../../src/lab/index.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
 import { backUp, beginBackup, expectGood, isCalledGood, rehearseRestore } from './backups.ts';
+import { breakCopy, loseCopy, rollCopyBack, rollDiskBack, rotBackup } from './damage.ts';
 import { EXPERIMENTS, runExperiment } from './experiments.ts';
 import { rebuild, recover, replace } from './losses.ts';
 import { HUB, MACHINES, NODES, REPLICAS, WITNESS, WORKER } from './machines.ts';
 import type { Scene } from './scene.ts';
 import { WORK_DEADLINE_MS } from './site.ts';
+import { CLAIMS, deleteClaim, emptyFiles, mistypeSelector } from './slips.ts';
 
 /** The rest of an event, after its step's time is over and the lab's faults have ended. */
 export type Sequel = {
@@ -21,9 +23,9 @@ export type Sequel = {
 export type SiteEvent = {
   /**
    * A `fault` lasts for its step. An `operation` is work that goes on by itself, which a fault may
-   * hit. A `procedure` of the manual has its step to itself.
+   * hit. A `procedure` of the manual has its step to itself, and so has `damage` to files.
    */
-  readonly role: 'fault' | 'operation' | 'procedure';
+  readonly role: 'fault' | 'operation' | 'procedure' | 'damage';
   /** Default: it takes none. */
   readonly targets?: readonly string[];
   /** The machines on which Skein may be down afterwards. Default: none. */
@@ -89,6 +91,14 @@ export const EVENTS = {
   'roll-out': { role: 'operation', begin: rollOut },
   'bad-roll-out': { role: 'operation', begin: rollOutBadly },
   experiment: { role: 'operation', targets: Object.keys(EXPERIMENTS), begin: runExperiment },
+  'wrong-selector': { role: 'operation', begin: mistypeSelector },
+  'empty-files': { role: 'operation', begin: emptyFiles },
+  'deleted-claim': { role: 'procedure', targets: Object.keys(CLAIMS), begin: deleteClaim },
+  'lost-copy': { role: 'damage', targets: REPLICAS, begin: loseCopy },
+  'broken-copy': { role: 'damage', stops: () => REPLICAS, targets: REPLICAS, begin: breakCopy },
+  'old-copy': { role: 'damage', stops: () => REPLICAS, targets: REPLICAS, begin: rollCopyBack },
+  'old-disk': { role: 'damage', stops: itsTarget, targets: REPLICAS, begin: rollDiskBack },
+  'rotten-backup': { role: 'damage', begin: rotBackup },
   replace: { role: 'procedure', targets: [...REPLICAS, WITNESS], begin: simply(replace) },
   recover: { role: 'procedure', targets: REPLICAS, begin: simply(recover) },
   rebuild: { role: 'procedure', begin: simply(rebuild) },

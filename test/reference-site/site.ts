@@ -21,7 +21,7 @@ import { ensureOffice } from './office.ts';
 export const WORK_DEADLINE_MS = 600_000;
 
 const inCheckout = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
-const BUNDLE = inCheckout('docs/start/reference-site');
+export const BUNDLE = inCheckout('docs/start/reference-site');
 const POOL_DEFINITION = inCheckout('agents/cluster/load-balancer/address-pool-definition.yaml');
 
 export class Site {

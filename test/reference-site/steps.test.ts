@@ -26,6 +26,7 @@ t.test('site steps: a wrong one is refused with what would be right', async (t) 
     'blackout@soon': /is no step: write one like/,
     'blackout+rotate': /only faults may follow/,
     'rebuild+blackout': /none may follow a procedure/,
+    'rotten-backup+blackout': /none may follow a procedure or damage/,
   })) {
     t.throws(() => parseStep(text), message, text);
   }

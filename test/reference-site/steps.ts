@@ -19,6 +19,7 @@ const FAULT_SECONDS = [2, 10, 10, 25, 25, 70];
 const PAIR_CHANCE = 0.5;
 
 const isFault = (kind: EventKind): boolean => eventOf(kind).role === 'fault';
+const isAlone = (kind: EventKind): boolean => ['procedure', 'damage'].includes(eventOf(kind).role);
 
 /** Yields steps without end. Each kind begins a step before any begins its second. */
 export function* drawSteps(seed: number, kinds = KINDS): Generator<Step, never> {
@@ -27,7 +28,7 @@ export function* drawSteps(seed: number, kinds = KINDS): Generator<Step, never> 
   for (;;) {
     const kind = random.pick(bag.length > 0 ? bag : kinds);
     bag = (bag.length > 0 ? bag : kinds).filter((other) => other !== kind);
-    const faults = eventOf(kind).role === 'procedure' ? [] : kinds.filter(isFault);
+    const faults = isAlone(kind) ? [] : kinds.filter(isFault);
     const isPair = faults.length > 0 && random.chance(PAIR_CHANCE);
     const drawn = isPair ? [kind, random.pick(faults)] : [kind];
     yield {
@@ -57,10 +58,12 @@ export function parseStep(text: string): Step {
     throw new Error(`"${name}": ${kind} takes ${choices}`);
   });
   const roles = events.map(({ kind }) => eventOf(kind).role).join(' ');
-  if (/^(procedure|(operation|fault)( fault)*)$/.test(roles)) {
+  if (/^(procedure|damage|(operation|fault)( fault)*)$/.test(roles)) {
     return { events, seconds: Number(seconds) };
   }
-  throw new Error(`"${text}": only faults may follow a "+", and none may follow a procedure`);
+  throw new Error(
+    `"${text}": only faults may follow a "+", and none may follow a procedure or damage`,
+  );
 }
 
 /** Throws with the valid kinds. */
