@@ -57,5 +57,6 @@ export async function rehearseRestore(scene: Scene, { name, beganMs }: Backup): 
   );
   await observer.restorable([...books, api.book(COPY)], beganMs);
   await site.noteLoopDevices();
+  await site.keepBriefly(COPY);
   await site.kubectl('delete', 'namespace', COPY);
 }

@@ -1,6 +1,7 @@
 /** Files that are damaged, missing or older than they should be. One good copy always remains. */
 
-import { glob, mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { globSync } from 'node:fs';
+import { mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import type { ReplicatedVolume } from '../../src/resources/storage/replicated/replicated-volume.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
@@ -77,11 +78,10 @@ export async function rollDiskBack(scene: Scene, node: string): Promise<Sequel> 
 /** Bytes of a backup rot, so its restore has to fail. The office then repairs the file. */
 export async function rotBackup(scene: Scene): Promise<Sequel> {
   const { site } = scene;
-  const packs = async () =>
-    new Set(await Array.fromAsync(glob(`${site.directory}/office/site/data/*/*`)));
-  const older = await packs();
+  const packs = () => new Set(globSync(`${site.directory}/office/site/data/*/*`));
+  const older = packs();
   const { name } = await backUp(scene);
-  const written = (await packs()).difference(older);
+  const written = packs().difference(older);
   const flip = async () => {
     for (const pack of written) {
       // The small ones hold the run's index and folders, without which no restore would begin.
@@ -96,6 +96,7 @@ export async function rotBackup(scene: Scene): Promise<Sequel> {
   if (code !== 1 || !/damage/i.test(stdout + stderr))
     throw new Violation('restorable', [`a rotten backup: exit ${code}`, stdout, stderr]);
   await site.noteLoopDevices();
+  await site.keepBriefly('rotten');
   await site.kubectl('delete', 'restores', '--all');
   await site.kubectl('delete', 'namespace', 'rotten', '--ignore-not-found');
   await flip();

@@ -105,6 +105,13 @@ export class Site {
     await this.cluster.apply(JSON.stringify(object), { host: await this.cluster.leader() });
   }
 
+  /** Lets the volumes of claims expire soon after their deletion, so that `clean` sees them go. */
+  async keepBriefly(namespace: string, ...claims: string[]): Promise<void> {
+    const get = ['get', '-n', namespace, 'pvc', ...claims, '-o=custom-columns=:.spec.volumeName'];
+    for (const volume of (await this.kubectl(...get)).match(/pvc-\S+/g) ?? [])
+      await this.kubectl('annotate', '--overwrite', `pv/${volume}`, 'skein.io/keep-deleted-for=5s');
+  }
+
   /** Switches a machine off and empties its disks. At its next start it joins as a new one. */
   async wipe(machine: string): Promise<void> {
     await this.cluster.kill(machine, true);

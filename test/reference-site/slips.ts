@@ -9,10 +9,10 @@ import { Violation } from './observer/observer.ts';
 import type { Scene } from './scene.ts';
 import { BUNDLE, WORK_DEADLINE_MS } from './site.ts';
 
-/** The claim of each application. */
-export const CLAIMS: Readonly<Record<string, string>> = {
-  database: 'data-database-0',
-  till: 'till',
+/** The claim of each application, and the observer's books in it. */
+export const CLAIMS = {
+  database: { claim: 'data-database-0', books: ['orders', 'invoices'] },
+  till: { claim: 'till', books: ['receipts'] },
 };
 
 const WATCHED = [
@@ -45,16 +45,17 @@ export function emptyFiles(scene: Scene): Promise<Sequel> {
 /** docs/guides/storage.md. Until the volume is back, the application writes to a new, empty one. */
 export async function deleteClaim({ site, observer }: Scene, app: string): Promise<Sequel> {
   const inShop = (...args: string[]) => site.kubectl('-n', 'shop', ...args);
-  const claim = `pvc/${CLAIMS[app]}`;
-  const volume = await inShop('get', claim, '-o=jsonpath={.spec.volumeName}');
-  await inShop('delete', claim, '--wait=false');
+  const { claim, books } = CLAIMS[app as keyof typeof CLAIMS];
+  const volume = await inShop('get', 'pvc', claim, '-o=jsonpath={.spec.volumeName}');
+  await inShop('delete', 'pvc', claim, '--wait=false');
   const deletedMs = performance.now();
   await inShop('delete', 'pods', '-l', `app=${app}`);
   await inShop('wait', '--for=delete', `pv/${volume}`, '--timeout=5m');
   await observer.answers();
   await site.noteLoopDevices();
+  await site.keepBriefly('shop', claim);
   await site.skein(await site.cluster.leader(), 'volume', 'undelete', volume, '--replace', '--yes');
-  observer.rollBack(deletedMs);
+  observer.rollBack(deletedMs, books);
   return {};
 }
 

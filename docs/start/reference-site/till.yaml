@@ -12,8 +12,7 @@ data:
     }
     if [ -n "$QUERY_STRING" ]; then
       id=$(printf %d "$QUERY_STRING")
-      sql "BEGIN IMMEDIATE;
-        INSERT INTO receipts VALUES (iif(readfile('/dev/shm/paused') IS NULL, $id, NULL)); COMMIT"
+      sql "INSERT INTO receipts VALUES ($id)"
     else
       sql 'SELECT id FROM receipts'
     fi
@@ -42,10 +41,6 @@ spec:
   template:
     metadata:
       labels: { app: till }
-      annotations: # a local volume is read live, so the till refuses receipts during its backup
-        pre.hook.backup.velero.io/command: >-
-          ["sh", "-ec", "echo > /dev/shm/paused; sqlite3 -cmd '.timeout 9000' /data/till.db 'BEGIN IMMEDIATE'"]
-        post.hook.backup.velero.io/command: '["rm", "-f", "/dev/shm/paused"]'
     spec:
       nodeSelector: { node-restriction.kubernetes.io/skein-role: untrusted-worker }
       securityContext: { runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534 }

@@ -140,9 +140,11 @@ export class Observer {
     );
   }
 
-  /** The operator returns to a backup, and so gives up what came after it. */
-  rollBack(backupBeganMs: number): void {
-    for (const ledger of this.#ledgers) ledger.rollBack(backupBeganMs);
+  /** The operator returns all books, or `only` some, to `atMs`, and gives up what came after. */
+  rollBack(atMs: number, only?: readonly string[]): void {
+    for (const ledger of this.#ledgers) {
+      if (only === undefined || only.includes(ledger.name)) ledger.rollBack(atMs);
+    }
   }
 
   /** Each book's entries, and its longest pause since the last call. */
