@@ -10,7 +10,7 @@ import { rebuild, recover, replace } from './losses.ts';
 import { HUB, MACHINES, NODES, REPLICAS, WITNESS, WORKER } from './machines.ts';
 import type { Scene } from './scene.ts';
 import { WORK_DEADLINE_MS } from './site.ts';
-import { CLAIMS, deleteClaim, emptyFiles, mistypeSelector } from './slips.ts';
+import { CLAIMS, deleteClaim, mistypeSelector, omitFiles } from './slips.ts';
 
 /** The rest of an event, after its step's time is over and the lab's faults have ended. */
 export type Sequel = {
@@ -92,7 +92,7 @@ export const EVENTS = {
   'bad-roll-out': { role: 'operation', begin: rollOutBadly },
   experiment: { role: 'operation', targets: Object.keys(EXPERIMENTS), begin: runExperiment },
   'wrong-selector': { role: 'operation', begin: mistypeSelector },
-  'empty-files': { role: 'operation', begin: emptyFiles },
+  'missing-files': { role: 'operation', begin: omitFiles },
   'deleted-claim': { role: 'procedure', targets: Object.keys(CLAIMS), begin: deleteClaim },
   'lost-copy': { role: 'damage', targets: REPLICAS, begin: loseCopy },
   'broken-copy': { role: 'damage', stops: () => REPLICAS, targets: REPLICAS, begin: breakCopy },

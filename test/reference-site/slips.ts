@@ -1,6 +1,6 @@
 /** Mistakes of an operator that would remove the shop or its data, and their correction. */
 
-import { cp, glob, rm, truncate } from 'node:fs/promises';
+import { cp, glob, rm } from 'node:fs/promises';
 import type { KubeObject } from '../../src/resources/types.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
 import type { Sequel } from './events.ts';
@@ -30,13 +30,13 @@ export function mistypeSelector(scene: Scene): Promise<Sequel> {
   );
 }
 
-/** The Bundle is applied from a checkout in which all files but the site's own are empty. */
-export function emptyFiles(scene: Scene): Promise<Sequel> {
+/** The Bundle is applied from a checkout that lacks all manifests but the site's own. */
+export function omitFiles(scene: Scene): Promise<Sequel> {
   const { site } = scene;
   const folder = `${site.directory}/checkout`;
   return slip(scene, async () => {
     await cp(BUNDLE, folder, { recursive: true });
-    for await (const file of glob(`${folder}/!(fleet|site).yaml`)) await truncate(file);
+    for await (const file of glob(`${folder}/!(fleet|site).yaml`)) await rm(file);
     await site.skein(HUB, ...site.rollOutArguments().map((one) => (one === BUNDLE ? folder : one)));
     await rm(folder, { recursive: true });
   });
