@@ -1,7 +1,7 @@
 /** Replicated volumes between a guest under systemd and a lab host, each with its own programs. */
 
 import { appendFile, link, readFile } from 'node:fs/promises';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { labDown } from '../../src/lab/lifecycle.ts';
 import { VolumeLab } from '../e2e/replicated-volumes/volume-lab.ts';
 import { MIB, XFS_MIB } from '../e2e/replicated-volumes/workload.ts';
@@ -57,12 +57,26 @@ async function grow(writer: Writer, sizeMib: number): Promise<number> {
   return (await size()) - before;
 }
 
+/** Debian's kernels allow writes to a mounted device, which leave the file's times alone. */
+async function checkGenerations(t: Test, writer: Writer): Promise<void> {
+  const file = `/var/lib/skein/volumes/replicated/${writer.volume}/mount/generation`;
+  const { count } = await writer.until('a generation', ({ generations }) => generations?.current);
+  const modified = await guest.run(`stat -c %y ${file}`);
+  await writer.until(
+    'two more',
+    ({ generations }) => (generations?.current?.count ?? 0) > count + 1,
+  );
+  t.equal(await guest.run(`stat -c %y ${file}`), modified, 'they were written on the device');
+  await t.resolves(lab.skein('volume', 'scrub', writer.volume), 'the copies are equal');
+}
+
 const ext4 = await startWriter('ext4', 64);
 
 await t.test('volumes: writes go on while Skein restarts and ext4 grows', SLOW, async (t) => {
   await guest.run('systemctl restart skein');
   await eventually('the node to serve again', () => ext4.exec('echo up'));
   t.ok((await grow(ext4, 128)) > 55);
+  await checkGenerations(t, ext4);
   t.equal(await ext4.writes(), GUEST);
   t.same(await ext4.disruptions(), []);
 });
@@ -78,6 +92,7 @@ await t.test('volumes: a power-off closes the volume, and the pod moves', SLOW, 
 
 await t.test('volumes: a power cut loses no acknowledged write', SLOW, async (t) => {
   const xfs = await startWriter('xfs', XFS_MIB);
+  await checkGenerations(t, xfs);
   await guest.cutPower();
   t.equal(await xfs.writes(), HOST);
   t.ok(await xfs.verify());
