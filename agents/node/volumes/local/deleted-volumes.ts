@@ -1,6 +1,6 @@
 /** Keeps the data of deleted local volumes: <parent>/<name> becomes <parent>/deleted/<name>. */
 
-import { mkdir, opendir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { chmod, mkdir, opendir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Reconciler } from '../../../../src/client/reconciler.ts';
@@ -26,6 +26,8 @@ type Entry = DeletedLocalVolume & { readonly bytes?: number };
 
 /** Ends the name of a directory that is being removed, and must not come back. */
 const PARTIAL = '.partial';
+/** Marks such a directory on a full disk, where even a new name may need a block. It has no other use. */
+const PARTIAL_MODE = 0o5700;
 const COUNT_DEADLINE_MS = 60_000;
 /** An operator may remove the data by hand. */
 const RECHECK_MS = 60_000;
@@ -49,7 +51,7 @@ export class DeletedVolumes {
   async load(): Promise<void> {
     const files = await readdir(this.#root).catch(ifMissing([]));
     const names = new Set(files.map((file) => file.replace(/\..*/, '')).filter(isOwnName));
-    for (const name of names) this.#follow(name);
+    for (const name of names) if (!this.#entries.has(name)) this.#follow(name);
   }
 
   list(): readonly DeletedLocalVolume[] {
@@ -70,6 +72,7 @@ export class DeletedVolumes {
     const deletion = deletionFor(volume, this.#deps.clock.nowMs());
     const home = this.#homeOf(name);
     if (deletion === undefined || (await isEmpty(home))) return;
+    if (((await stat(home)).mode & 0o7777) === PARTIAL_MODE) return;
     await requireUnmounted(home);
     await this.#locked(name, async () => {
       this.#countdown.forget(name);
@@ -77,8 +80,11 @@ export class DeletedVolumes {
       await mkdir(this.#root, { recursive: true, mode: 0o700 });
       await this.#save({ ...deletion, name, local: volume.spec.local });
       await move(home, this.#pathOf(name));
-    }).catch((error: NodeJS.ErrnoException) => {
+    }).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOSPC') throw error;
+      // The caller now removes it. If that is interrupted, there is room to keep the rest.
+      await chmod(home, PARTIAL_MODE);
+      await syncDirectory(home);
     });
   }
 

@@ -51,6 +51,8 @@ type Deps = NodeAgentDeps & { readonly disk: VolumeDisk };
 const HAND_BACK_MS = 1_000;
 /** A volume does not change when the claim that it is offered to is deleted. */
 const OFFER_RECHECK_MS = 60_000;
+/** No event tells of a disk that is mounted late and holds only deleted volumes. */
+const SCAN_MS = 60_000;
 /** The Node names this many problems, and this many deleted volumes: the newest. */
 const REPORTED_MAX = 100;
 
@@ -96,7 +98,14 @@ class LocalProvisioner {
 
   async start(): Promise<LocalVolumes> {
     const deleted = Object.values(this.#deleted);
-    for (const one of deleted) await one.load();
+    const scan = async (): Promise<ReconcileResult> => {
+      for (const one of deleted) await one.load();
+      return { kind: 'again', afterMs: SCAN_MS };
+    };
+    await scan();
+    this.#deps
+      .reconcile({ name: 'deleted-volume-scans', watches: [], reconcile: scan })
+      .add('disk');
     if (await exists(this.#sizedRoot)) await (await this.#sized()).restore();
     this.#deps.reconcile({
       name: 'local-volumes',

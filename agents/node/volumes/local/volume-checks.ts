@@ -27,7 +27,7 @@ const CHECK_MS = { sound: 30_000, failed: 5_000 };
 
 /** Starts the checks of the volumes below `root`. Returns their current problems by name. */
 export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, LocalVolumeProblem> {
-  const { client, nodeName, mutex, disk, log, deleted } = deps;
+  const { client, nodeName, mutex, disk, log } = deps;
   const problems = new Map<string, LocalVolumeProblem>();
   const check = async (name: string): Promise<ReconcileResult> => {
     const volume = client.informer('PersistentVolume').get({ name });
@@ -39,8 +39,6 @@ export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, Loca
         log.warn({ volume: name, error: problem.message }, 'a local volume cannot be used');
       } else {
         problems.delete(name);
-        // A disk that was mounted late has brought its deleted volumes too.
-        for (const one of Object.values(deleted)) await one.load();
       }
       disk.changed();
     }

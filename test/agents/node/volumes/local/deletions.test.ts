@@ -206,7 +206,9 @@ t.test("local volumes: a new directory goes only if the volume is another node's
     const node = { client, clock: new VirtualClock() };
     await createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root).start();
     await untilOnDisk(node, 'the end of the attempt', () =>
-      /work_duration_seconds_count.* 1/.test([...client.instruments.text()].join('')),
+      /work_duration_seconds_count.*"local_volumes".* 1/.test(
+        [...client.instruments.text()].join(''),
+      ),
     );
     t.strictSame(readdirSync(root), left, owner);
   }
@@ -282,4 +284,20 @@ t.test('local volumes: deleted data that was removed by hand is no longer offere
   node.clock.advance(60_000);
   await untilOnDisk(node, 'its record goes', () => readdirSync(`${root}/deleted`).length === 0);
   t.strictSame(agent.current?.report().deleted, []);
+});
+
+t.test('local volumes: a late disk with only deleted data has it listed and expired', async (t) => {
+  const { root, node, agent: first } = await afterDeletion(t);
+  await first.stop();
+  renameSync(`${root}/deleted`, `${root}/away`);
+  const agent = createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root);
+  await agent.start();
+  const lateMs = node.clock.monotonicMs() + 5_000;
+  await untilOnDisk(node, 'the start is over', () => node.clock.monotonicMs() > lateMs);
+  renameSync(`${root}/away`, `${root}/deleted`);
+  node.clock.advance(60_000);
+  await untilOnDisk(node, 'it is listed', () => agent.current?.report().deleted.length);
+  t.match(agent.current?.report().deleted, [{ name: 'pvc-1' }]);
+  node.clock.advance(24 * 3_600_000);
+  await untilOnDisk(node, 'its end', () => readdirSync(`${root}/deleted`).length === 0);
 });
