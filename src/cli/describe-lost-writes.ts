@@ -7,7 +7,10 @@ import type { Manifest } from '../recovery/returning/lost-writes.ts';
 import type { KeptWrite, KeptWrites } from '../recovery/returning/lost-writes-file.ts';
 import { BIND_COMPLETED } from '../resources/core/volumes/storage.ts';
 import type { PersistentVolume } from '../resources/generated/kinds.ts';
-import { REPLICATED_DRIVER } from '../resources/storage/replicated/replicated-volume.ts';
+import {
+  REGISTRATION_PREFIX,
+  REPLICATED_DRIVER,
+} from '../resources/storage/replicated/replicated-volume.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
 
@@ -96,9 +99,16 @@ function isUnknownReplicated({ resource, inCluster, object }: KeptWrite): boolea
 
 /**
  * Lets a claim and its volume find each other by name. The claim gets a new uid, so a volume with
- * the former one would be released, and its data deleted.
+ * the former one would be released, and its data deleted. So would the copies that a Node has
+ * registered, if their volumes were lost.
  */
 function unbound(resource: string, object: Manifest): Manifest & { readonly spec?: unknown } {
+  if (resource === 'nodes' && object.metadata?.annotations) {
+    const kept = Object.entries(object.metadata.annotations).filter(
+      ([key]) => !key.startsWith(REGISTRATION_PREFIX),
+    );
+    return { ...object, metadata: { ...object.metadata, annotations: Object.fromEntries(kept) } };
+  }
   if (resource === 'persistentvolumeclaims') {
     const { [BIND_COMPLETED]: _, ...annotations } = object.metadata?.annotations ?? {};
     return { ...object, metadata: { ...object.metadata, annotations } };

@@ -1,6 +1,7 @@
 /** An untrusted worker behind NAT as the primary of a replicated volume, and as the other copy's node. */
 
 import t, { type Test } from 'tap';
+import { until } from '../support/until.ts';
 import { runCases } from './replicated-volumes/cases.ts';
 import { loseOtherCopy } from './replicated-volumes/host-loss.ts';
 import type { VolumeLab } from './replicated-volumes/volume-lab.ts';
@@ -11,8 +12,17 @@ const on = (host: string) => ({ nodeSelector: { 'kubernetes.io/hostname': host }
 await runCases(
   t,
   { name: 'e2e-vol-work', nodes: 1, workers: 1, nats: [{ hosts: ['node2'] }] },
-  { worker },
+  { deletion, worker },
 );
+
+async function deletion(t: Test, lab: VolumeLab): Promise<void> {
+  const writer = await Writer.start(lab, 'deleted', { pod: on('node2') });
+  await writer.healthy();
+  t.same(writer.hostsWithImage(), ['node1', 'node2']);
+  await lab.kubectl('delete', 'statefulsets,pvc,replicatedvolumes', '--all');
+  const isGone = () => writer.hostsWithImage().length === 0;
+  await until(isGone, 'both copies are removed', { deadlineMs: 60_000, pollMs: 200 });
+}
 
 async function worker(t: Test, lab: VolumeLab): Promise<void> {
   const writer = await Writer.start(lab, 'worker', { pod: on('node2') });

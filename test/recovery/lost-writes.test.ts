@@ -93,13 +93,18 @@ t.test(
 t.test('lost writes: what the cluster writes by itself is routine', async (t) => {
   const deployment = (replicas: number, ready: number) =>
     putRecord('/apps/deployments/default/web', { spec: { replicas }, status: { ready } });
-  const node = (key: string) =>
-    putRecord('/core/nodes//node1', { kind: 'Node', spec: { taints: key ? [{ key }] : [] } });
+  const node = (key: string, annotations = {}) =>
+    putRecord('/core/nodes//node1', {
+      kind: 'Node',
+      metadata: { annotations },
+      spec: { taints: key ? [{ key }] : [] },
+    });
+  const ofVolumes = { 'copies.volumes.skein.io/pvc-1': 'uid', 'volumes.skein.io/local': '{}' };
   const both = [deployment(2, 2), node('')];
   const pod = (name: string, ownerReferences: object[]) =>
     putRecord(`/core/pods/default/${name}`, { metadata: { ownerReferences } });
   const routine = [
-    ...[deployment(2, 1), node('node.kubernetes.io/unreachable')],
+    ...[deployment(2, 1), node('node.kubernetes.io/unreachable', ofVolumes)],
     ...[pod('owned', [{ controller: true }]), putRecord('/core/events/default/e', {})],
     putRecord('/skein/members//peer', { start: 2 }),
   ];
@@ -194,4 +199,11 @@ t.test('lost writes: no manifest makes a replicated volume anew', async (t) => {
     t.match(remarks, [/volumes\/replicated\/pvc-1\/image/]);
     t.not(manifestsOf([{ ...write, inCluster: 'unchanged' }]).yaml, '');
   }
+});
+
+t.test('lost writes: applying a Node does not make its lost volumes look deleted', async (t) => {
+  const annotations = { 'copies.volumes.skein.io/pvc-1': 'uid', rack: 'left' };
+  const write = { resource: 'nodes', name: 'n1', object: { metadata: { annotations } } };
+  const [node] = parseAllDocuments(manifestsOf([write as never]).yaml);
+  t.strictSame(node?.toJS().metadata.annotations, { rack: 'left' });
 });

@@ -9,6 +9,7 @@ import { type ConditionState, writeCondition } from './node-condition.ts';
 
 /** The types that report a fault while they are True. Their messages are `cause; remedy`. */
 export const HOUSEKEEPING_FAULTS = {
+  copies: 'OrphanedCopies',
   images: 'ImageArchiveFailed',
   snapshots: 'SnapshotFailed',
 } as const;

@@ -46,7 +46,7 @@ const ROUTINE_KEYS =
 /** The internal records that an operator's command writes. */
 const OPERATOR_AREAS = /^\/skein\/(api|key-rotation|network|sealing|token-keys|workers)\//;
 const CONTROLLER_LABEL = 'endpoints.kubernetes.io/managed-by';
-const AUTOMATIC_NAME = /^(node\.kubernetes\.io|skein\.io)\//;
+const AUTOMATIC_NAME = /^(node\.kubernetes\.io|(volumes\.|copies\.volumes\.)?skein\.io)\//;
 
 /**
  * Returns a revision up to which both histories are certainly equal. `log` has the positions of the

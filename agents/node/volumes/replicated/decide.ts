@@ -61,10 +61,8 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
   if (!volume || !status || !copy || isOther) {
     if (local.session) return { kind: 'stop-session' };
     if (local.receiver) return { kind: 'stop-receiver' };
-    // What a restored cluster does not know of may be the newest data.
-    // So may a volume that a machine brings when it joins again: its creation may have been lost.
-    const isBrought = isOther && disk.nodeUid !== undefined && disk.nodeUid !== local.nodeUid;
-    if (disk?.cluster !== local.cluster || isBrought) {
+    // What a cluster that was restored or went back in time does not know of may be the newest data.
+    if (disk?.cluster !== local.cluster || (isOther && local.absence !== 'deleted')) {
       return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
     }
     const sound = copiesInSync(status).filter((one) => !isFailed(one));
@@ -121,7 +119,7 @@ function abandon({ status: { primary }, session, node }: Situation): Step | unde
 
 /** Undefined once the copy has a file that may be used. */
 function prepareDisk(situation: Situation): Step | undefined {
-  const { spec, status, copy, disk, node, cluster, nodeUid = disk?.nodeUid } = situation;
+  const { spec, status, copy, disk, node, cluster } = situation;
   const wasInSync = copy.state === 'InSync';
   const problem = problemOf(situation);
   const report = reportProblem(copy, problem);
@@ -137,12 +135,9 @@ function prepareDisk(situation: Situation): Step | undefined {
     return { kind: 'allocate', sizeBytes: status.deviceBytes };
   }
   const isStamped =
-    disk.cluster === cluster &&
-    disk.epoch === status.epoch &&
-    disk.wasInSync === wasInSync &&
-    disk.nodeUid === nodeUid;
+    disk.cluster === cluster && disk.epoch === status.epoch && disk.wasInSync === wasInSync;
   if (!isStamped && !situation.postponed.includes('stamp')) {
-    return { kind: 'stamp', stamp: { cluster, epoch: status.epoch, wasInSync, nodeUid } };
+    return { kind: 'stamp', stamp: { cluster, epoch: status.epoch, wasInSync } };
   }
   if (disk.sizeBytes < spec.sizeBytes && !situation.postponed.includes('extend')) {
     return { kind: 'extend', sizeBytes: spec.sizeBytes };

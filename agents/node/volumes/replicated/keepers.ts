@@ -11,6 +11,9 @@ import {
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
+import type { NoteOrphan } from './orphans.ts';
+import { VOLUME_NAME } from './prerequisites.ts';
+import { Registration } from './registration.ts';
 import { VOLUMES, VolumeApi } from './volume-api.ts';
 import { VolumeKeeper } from './volume-keeper.ts';
 
@@ -26,6 +29,7 @@ export type KeepersOptions = {
   readonly present: readonly string[];
   readonly disk: VolumeDisk;
   readonly notify: (name: string, event: 'mounted' | 'lost') => void;
+  readonly noteOrphan: NoteOrphan;
 };
 
 /** A step may wait for as long as a quorum is missing, and must not delay those of other volumes. */
@@ -33,7 +37,6 @@ const VOLUMES_MAX = 256;
 const LATER_MS = 3000;
 /** A stop waits this long for the steps, of which some cannot be interrupted. */
 const STOP_MS = 3000;
-const NAME = /^(pvc|snapshot)-[0-9a-f-]{1,40}$/;
 
 /** Resolves with the keepers by the name of their volume, without waiting for the cluster. */
 export async function runKeepers(
@@ -46,7 +49,7 @@ export async function runKeepers(
   const keepers = new Map<string, VolumeKeeper>();
   const underWay = new Set<Promise<unknown>>();
   const keys = ({ metadata: { name }, status }: ReplicatedVolume) =>
-    keepers.has(name) || (copyOn(status, agent.nodeName) && NAME.test(name)) ? [name] : [];
+    keepers.has(name) || (copyOn(status, agent.nodeName) && VOLUME_NAME.test(name)) ? [name] : [];
   const watches = [{ kind: VOLUMES, keys } as unknown as ReconcilerWatch];
   const common = { watches, concurrency: VOLUMES_MAX, timeoutMs: 'none' } as const;
 
@@ -82,12 +85,16 @@ export async function runKeepers(
 
   function addKeeper(name: string): VolumeKeeper {
     const { clusterId, daemons, runDirectory } = options;
+    const api = new VolumeApi({ ...agent, clusterId }, name);
+    const log = agent.log.child({ volume: name });
     const keeper = new VolumeKeeper(
       {
-        api: new VolumeApi({ ...agent, clusterId }, name),
+        api,
         clock: agent.clock,
         disk: options.disk,
-        log: agent.log.child({ volume: name }),
+        log,
+        registration: new Registration({ client: agent.client, api, log }, name),
+        noteOrphan: (isOrphan) => options.noteOrphan(name, isOrphan),
         keeperOf: (other) => keepers.get(other),
         notify: (event) => options.notify(name, event),
         wake: () => steps.add(name),
@@ -98,7 +105,7 @@ export async function runKeepers(
     return keeper;
   }
 
-  for (const name of new Set(options.present.filter((one) => NAME.test(one)))) {
+  for (const name of new Set(options.present)) {
     addKeeper(name);
     steps.add(name);
   }

@@ -10,6 +10,8 @@ export const STORAGE_DAEMON: WantedProgram = {
 
 /** The keys, sockets and FUSE mounts of sessions and receivers. */
 export const RUN_DIRECTORY = '/run/skein-volumes';
+/** Only volumes with such a name get files on a node. */
+export const VOLUME_NAME = /^(pvc|snapshot)-[0-9a-f-]{1,40}$/;
 
 const PROGRAMS: readonly WantedProgram[] = [
   STORAGE_DAEMON,

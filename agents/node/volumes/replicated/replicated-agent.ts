@@ -1,4 +1,4 @@
-/** The agent of replicated volumes. Until the node has a copy it is one subscription, and no more. */
+/** The agent of replicated volumes. Until the node has a copy it only watches. */
 
 import { readdir } from 'node:fs/promises';
 import type { KindName } from '../../../../src/client/types.ts';
@@ -11,7 +11,8 @@ import {
 import type { ManagedMount, ReplicatedMounts } from '../../common/managed-volumes.ts';
 import { type NodeAgent, type NodeAgentDeps, nodeAgent } from '../../common/node-agent.ts';
 import type { KeepersOptions, runKeepers } from './keepers.ts';
-import { RUN_DIRECTORY } from './prerequisites.ts';
+import { reportOrphans } from './orphans.ts';
+import { RUN_DIRECTORY, VOLUME_NAME } from './prerequisites.ts';
 
 /** `runDirectory` defaults to RUN_DIRECTORY. */
 export type ReplicatedOptions = Pick<KeepersOptions, 'clusterId' | 'root' | 'daemons' | 'disk'> & {
@@ -32,9 +33,10 @@ export function createReplicatedAgent(
   };
   const agent = nodeAgent(deps, { name: 'replicated-volumes' }, async (context) => {
     const present = [...(await namesIn(runDirectory)), ...(await namesIn(root))];
+    const noteOrphan = reportOrphans(context, root, present);
     let keepers: ReturnType<typeof runKeepers> | undefined;
     const load = (): void => {
-      const all = { ...options, runDirectory, present, notify };
+      const all = { ...options, runDirectory, present, notify, noteOrphan };
       keepers = import('./keepers.ts').then((module) => module.runKeepers(context, all));
       context.background(keepers);
     };
@@ -58,6 +60,6 @@ export function createReplicatedAgent(
   return { agent, mounts };
 }
 
-function namesIn(directory: string): Promise<readonly string[]> {
-  return readdir(directory).catch(ifMissing([]));
+async function namesIn(directory: string): Promise<readonly string[]> {
+  return (await readdir(directory).catch(ifMissing([]))).filter((name) => VOLUME_NAME.test(name));
 }

@@ -15,8 +15,6 @@ export type Stamp = {
   readonly cluster: string;
   readonly epoch: number;
   readonly wasInSync: boolean;
-  /** The uid of its Node, which is new when a machine joins again. Release 0.4 wrote none. */
-  readonly nodeUid?: string | undefined;
 };
 
 /** A copy's file. It counts as present only once it is complete and durable. */
@@ -68,9 +66,10 @@ export type ReceiverState = Peer &
 
 export type Local = {
   readonly node: string;
-  readonly nodeUid?: string | undefined;
   readonly cluster: string;
   readonly disk: Disk | undefined;
+  /** Set if the volume of `disk` does not exist: whether the cluster has deleted it, or never knew it. */
+  readonly absence?: 'deleted' | 'unknown' | undefined;
   readonly session: SessionState | undefined;
   readonly receiver: ReceiverState | undefined;
   /** Links whose receivers did not answer lately. No catch-up begins over them. */

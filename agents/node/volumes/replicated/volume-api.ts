@@ -36,11 +36,6 @@ export class VolumeApi {
     this.#key = { name };
   }
 
-  /** The uid of this node's Node; undefined until that is known. */
-  get nodeUid(): string | undefined {
-    return this.#deps.client.informer('Node').get({ name: this.node })?.metadata.uid;
-  }
-
   /** It may be old, but was committed. */
   cached(): ReplicatedVolume | undefined {
     return this.#deps.client.informer(VOLUMES).get(this.#key) as ReplicatedVolume | undefined;

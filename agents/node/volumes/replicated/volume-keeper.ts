@@ -17,6 +17,7 @@ import { CopyWatch, LOOK_INTERVAL_MS } from './copy-watch.ts';
 import { decide } from './decide.ts';
 import { answers, IDLE_CHECK_MS, LinkMonitor, type MonitorDeps } from './link-monitor.ts';
 import { ReceiverDaemon } from './receiver.ts';
+import type { Registration } from './registration.ts';
 import type { VolumePaths } from './run-files.ts';
 import { Scrubber } from './scrubber.ts';
 import { Session } from './session.ts';
@@ -26,6 +27,8 @@ import { tryMount } from './trial-mount.ts';
 
 export type KeeperDeps = MonitorDeps & {
   readonly disk: VolumeDisk;
+  readonly registration: Registration;
+  readonly noteOrphan: (isOrphan: boolean) => void;
   /** The keeper of another volume on this node. */
   readonly keeperOf: (name: string) => VolumeKeeper | undefined;
   readonly notify: (event: 'mounted' | 'lost') => void;
@@ -72,9 +75,14 @@ export class VolumeKeeper {
   async step(signal: AbortSignal): Promise<'more' | 'idle' | 'later' | 'gone'> {
     const volume = await this.#deps.api.read();
     const local = await this.#observe(volume);
+    const isRegistered = await this.#register(volume, local);
     signal.throwIfAborted();
+    this.#deps.noteOrphan(local.absence === 'unknown');
     const step = decide(volume, local);
-    if (step.kind === 'idle') return this.#rest(volume, local);
+    if (step.kind === 'idle') {
+      const outcome = await this.#rest(volume, local);
+      return isRegistered ? outcome : 'later';
+    }
     const abort = new AbortController();
     const stepSignal = AbortSignal.any([signal, abort.signal]);
     this.#running = { step, local, abort };
@@ -146,11 +154,28 @@ export class VolumeKeeper {
   }
 
   async #observe(volume: ReplicatedVolume | undefined): Promise<Local> {
-    const { node, nodeUid, cluster } = this.#deps.api;
+    const { node, cluster } = this.#deps.api;
     const disk = await this.#watch.observe(volume);
+    const absence = await this.#absence(volume, disk);
     const session = await this.#monitor?.session.observe();
     const receiver = this.#receiver.observe();
-    return { node, nodeUid, cluster, disk, session, receiver, ...this.#setbacks.current() };
+    return { node, cluster, disk, absence, session, receiver, ...this.#setbacks.current() };
+  }
+
+  async #absence(
+    volume: ReplicatedVolume | undefined,
+    disk: Local['disk'],
+  ): Promise<Local['absence']> {
+    const { api, registration } = this.#deps;
+    if (disk?.cluster !== api.cluster || disk.volumeUid === volume?.metadata.uid) return undefined;
+    return (await registration.has(disk.volumeUid)) ? 'deleted' : 'unknown';
+  }
+
+  /** Registers the copy that the node has, or is about to make. False if that failed. */
+  async #register(volume: ReplicatedVolume | undefined, { disk, node }: Local): Promise<boolean> {
+    const uid = volume?.metadata.uid;
+    const isOfVolume = disk ? disk.volumeUid === uid : copyOn(volume?.status, node);
+    return uid && isOfVolume ? this.#deps.registration.maybeAdd(uid) : true;
   }
 
   async #rest(volume: ReplicatedVolume | undefined, local: Local) {
@@ -159,10 +184,12 @@ export class VolumeKeeper {
       await rm(this.#paths.run, { recursive: true, force: true });
       if (!local.disk && !copyOn(volume?.status, local.node)) {
         await this.#files.removeIncomplete();
+        await this.#deps.registration.remove();
         return 'gone';
       }
     }
     await this.#reportWarning();
+    if (local.absence === 'unknown') return 'idle';
     // A worker gets no events of a volume once its copy is removed, but still has the file to delete.
     const isLeftOver = local.disk?.cluster === local.cluster && !copyOn(volume?.status, local.node);
     return isLeftOver || local.postponed.length + local.unreachable.length > 0 ? 'later' : 'idle';

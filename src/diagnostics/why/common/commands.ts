@@ -1,6 +1,7 @@
 /** Builds the commands of remedies. Users paste them into a shell, so every word is quoted. */
 
 import type { ObjectPatch, ObjectRef } from '../../../contracts/diagnostics.ts';
+import { shellQuote } from '../../../lib/shell-quote.ts';
 import { groupOf } from './refs.ts';
 
 /** Groups whose kinds kubectl finds by their bare names, whatever definitions a cluster has. */
@@ -9,7 +10,7 @@ const BUILT_IN_GROUP =
 
 /** Joins words to a command for a POSIX shell. */
 export function shell(...words: readonly string[]): string {
-  return words.map(quote).join(' ');
+  return words.map(shellQuote).join(' ');
 }
 
 /** `kubectl -n shop set image deployment/web ...`; `verb` may have several words. */
@@ -36,8 +37,4 @@ export function patching(
   type: ObjectPatch['type'] = 'merge',
 ): { readonly command: string; readonly patch: ObjectPatch } {
   return { command: kubectlPatch(object, body, type), patch: { object, type, body } };
-}
-
-function quote(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -150,6 +150,8 @@ export type ReplicatedVolume = KubeObject & {
 export const REPLICATED_VOLUMES = 'replicatedvolumes.skein.io';
 /** The provisioner of classes, and `spec.csi.driver` of PersistentVolumes. `volumeHandle` is the name. */
 export const REPLICATED_DRIVER = 'replicated.skein.io';
+/** With a volume's name, the annotation of a Node that has a copy of it. The value is the volume's uid. */
+export const REGISTRATION_PREFIX = 'copies.volumes.skein.io/';
 export const SIZE_UNIT_BYTES = 1024 * 1024;
 /** The TCP ports of receivers, at their node's address in the pod network. */
 export const RECEIVER_PORTS = { first: 27_000, last: 27_999 } as const;

@@ -200,13 +200,18 @@ table('a secondary runs a receiver for the current session and link only', 'b', 
 ]);
 
 table('a file is deleted only when it cannot be needed', 'c', [
-  ['the volume is gone', undefined, {}, 'delete'],
+  ['the volume was deleted', undefined, { absence: 'deleted' }, 'delete'],
   ['its daemon ends first', undefined, receiver(), 'stop-receiver'],
   ['two others are in sync', healthy, {}, 'delete'],
   ['only one is', dropped, {}, 'idle'],
   ['one of the two is broken', after(healthy, broken('b')), {}, 'idle'],
   ['a restored cluster does not know it', undefined, { file: { cluster: 'former' } }, 'idle'],
-  ['it is of an earlier volume', three, { file: { volumeUid: 'old' } }, 'delete'],
+  [
+    'it is of an earlier volume',
+    three,
+    { file: { volumeUid: 'old' }, absence: 'deleted' },
+    'delete',
+  ],
   ['of another cluster', three, { file: { volumeUid: 'old', cluster: 'former' } }, 'write report'],
   ['its session ends before it', undefined, session(), 'stop-session'],
   [
@@ -244,19 +249,13 @@ table('a copy is checked before it is used, overwritten or deleted', 'b', [
   ['an older one is not', advanced(current), { file: { generation } }, 'write report'],
   ['an unrecorded one is not overwritten', after(current, drop), foreign, 'write doubt'],
   ['nor deleted', current, { ...foreign, node: 'c' }, 'write doubt'],
-  [
-    'nor one from before the node joined',
-    undefined,
-    { file: { nodeUid: 'old' }, nodeUid: 'new' },
-    'idle',
-  ],
+  ['nor one that the cluster never knew', undefined, { absence: 'unknown' }, 'idle'],
   [
     'even if its name was used again',
     current,
-    { file: { nodeUid: 'old', volumeUid: 'lost' }, nodeUid: 'new' },
+    { file: { volumeUid: 'lost' }, absence: 'unknown' },
     'write report',
   ],
-  ['one from since is', undefined, { file: { nodeUid: 'new' }, nodeUid: 'new' }, 'delete'],
   ['a disputed one is kept', after(digested, scrubbed, drop), {}, 'write report'],
   [
     'a damaged one until another is mounted',

@@ -239,7 +239,7 @@ export async function setUp(t: Test) {
   }
   const [a, b, c] = nodes as [TestNode, TestNode, TestNode];
   const newVolume = () => new TestVolume(cluster, nodes);
-  return { a, b, c, volume: newVolume(), newVolume };
+  return { a, b, c, client: cluster.client, volume: newVolume(), newVolume };
 }
 
 async function unmountWithin(directory: string): Promise<void> {
