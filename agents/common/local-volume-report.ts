@@ -6,6 +6,10 @@ import type { Node, PersistentVolume } from './kinds.ts';
 export type DeletedLocalVolume = Deletion & {
   readonly name: string;
   readonly local: PersistentVolume['spec']['local'];
+  /** For an orphan, whose data stays in place for good: the node's directory of volumes. */
+  readonly orphanedIn?: string;
+  /** True for an orphan that had the reclaim policy Retain. */
+  readonly isRetained?: boolean;
 };
 
 export type LocalVolumeProblem = {
@@ -21,8 +25,15 @@ export type LocalVolumeReport = {
 
 /** A LocalVolumeReport in JSON. It names claims, and workers see all that starts with `skein.io/`. */
 export const LOCAL_VOLUMES = 'volumes.skein.io/local';
+/** In a node's directory of volumes. */
+export const RECORDS_DIRECTORY = 'records';
 
 const NAME = /^pvc-[0-9a-f-]{1,64}$/;
+
+/** The file by which a node knows that the volume `name` below `root` has not been reclaimed. */
+export function recordPathOf(root: string, name: string): string {
+  return `${root}/${RECORDS_DIRECTORY}/${name}.json`;
+}
 
 /** Undefined if the node has not said, as one of release 0.4.0. */
 export function localVolumesOf(node: Node | undefined): LocalVolumeReport | undefined {

@@ -21,7 +21,7 @@ type UndeleteFlags = {
   readonly yes?: true;
 };
 
-const COLUMNS = ['VOLUME', 'CLAIM', 'SIZE', 'CLASS', 'NODES', 'DELETED', 'KEPT UNTIL'];
+const COLUMNS = ['VOLUME', 'CLAIM', 'SIZE', 'CLASS', 'NODES', 'CREATED', 'DELETED', 'KEPT UNTIL'];
 /** Longer than the node's waits together. */
 const DEADLINE_MS = 400_000;
 
@@ -46,7 +46,9 @@ async function list({ dataDir, output }: ListFlags): Promise<void> {
   );
   if (output === 'json') return say(toJson(answer));
   const rows = answer.volumes.map(({ name, claim, storage, storageClass, nodes, ...times }) => {
-    const when = [times.deletedAt, times.keptUntil].map((time) => time.replace(/\.\d+Z$/, 'Z'));
+    const when = [times.createdAt || '-', times.deletedAt, times.keptUntil || 'no limit'].map(
+      (time) => time.replace(/\.\d+Z$/, 'Z'),
+    );
     return [name, claim || '-', storage, storageClass || '-', nodes.join(), ...when].map(
       escapeControls,
     );

@@ -249,7 +249,7 @@ t.test('a removed worker ends its pods and stops', async (t) => {
   await waitFor('the volume to be reclaimed', async () => {
     const left = await readdir(`${dataOf(UNTRUSTED)}/volumes`);
     return (
-      left.every((name) => name === 'deleted') &&
+      left.every((name) => !name.startsWith('pvc-')) &&
       (await cluster.kubectl(['get', 'pv', '-o', 'name'])) === ''
     );
   });

@@ -17,8 +17,10 @@ import {
 import type { Node } from '../../common/kinds.ts';
 import { localVolumesOf } from '../../common/local-volume-report.ts';
 
+type Replica = Pick<Client, 'informer'>;
+
 /** The newest first. It needs no quorum. */
-export function* listDeleted(client: Client): Steps<DeletedVolume[]> {
+export function* listDeleted(client: Replica): Steps<DeletedVolume[]> {
   const found: DeletedVolume[] = [];
   for (const node of client.informer('Node').scan()) {
     found.push(...localOn(node));
@@ -32,7 +34,7 @@ export function* listDeleted(client: Client): Steps<DeletedVolume[]> {
 }
 
 /** The members that have all the data of a replicated volume, and are not removing it. */
-export function nodesWithData(client: Client, { metadata, status }: ReplicatedVolume): string[] {
+export function nodesWithData(client: Replica, { metadata, status }: ReplicatedVolume): string[] {
   if (metadata.deletionTimestamp) return [];
   return copiesInSync(status)
     .filter(({ problem }) => problem !== GIVEN_UP)
@@ -43,12 +45,15 @@ export function nodesWithData(client: Client, { metadata, status }: ReplicatedVo
 /** Whatever a worker reports, the volume is tied to that worker. */
 function localOn(node: Node): DeletedVolume[] {
   const { name } = node.metadata;
-  return (localVolumesOf(node)?.deleted ?? []).flatMap(({ local, ...deletion }) =>
-    local ? { ...deletion, nodes: [name], source: { local, nodeAffinity: affinityTo(name) } } : [],
-  );
+  return (localVolumesOf(node)?.deleted ?? []).flatMap(({ local, ...deletion }) => {
+    if (!local) return [];
+    const policy = deletion.isRetained && ({ persistentVolumeReclaimPolicy: 'Retain' } as const);
+    const source = { local, nodeAffinity: affinityTo(name), ...policy };
+    return { ...deletion, nodes: [name], source };
+  });
 }
 
-function replicated(client: Client, volume: ReplicatedVolume): DeletedVolume[] {
+function replicated(client: Replica, volume: ReplicatedVolume): DeletedVolume[] {
   const { name } = volume.metadata;
   const deletion = deletionOf(volume);
   if (deletion === undefined) return [];

@@ -20,6 +20,8 @@ import {
 import {
   DELETED_ANNOTATION,
   type DeletedVolume,
+  hasAdoptedVolume,
+  timeInUse,
   UNDELETED_FOR,
   type UndeleteOutcome,
   type UndeleteRequest,
@@ -58,6 +60,16 @@ export async function undelete(
   const key = { namespace, name };
   await checkPossible(client, deleted, namespace);
   const present = await read(client, 'PersistentVolumeClaim', key);
+  // A repeated command would find the volume that its first run has replaced.
+  if (
+    request.volume === names.claim &&
+    present?.status?.phase === 'Bound' &&
+    hasAdoptedVolume(present)
+  ) {
+    refuse(
+      `the claim ${names.claim} already has an earlier volume, ${present.spec.volumeName}. To exchange it for the one used ${timeInUse(deleted)}, run: skein volume undelete ${deleted.name} --replace`,
+    );
+  }
   if (present) checkReplaceable(present, deleted);
   if (present && present.metadata.uid !== request.replaces) {
     const pods = (await podsOf(components, present)).map(({ metadata }) => metadata.name);
@@ -88,7 +100,7 @@ function choose(all: readonly DeletedVolume[], given: string): DeletedVolume {
   }
   if (found.length === 1) return found[0];
   const choices = found.map(
-    ({ name, deletedAt, nodes }) => `${name} (deleted ${deletedAt}, on ${nodes.join(' and ')})`,
+    (one) => `${one.name} (used ${timeInUse(one)}, on ${one.nodes.join(' and ')})`,
   );
   refuse(`"${given}" has had several volumes; name one of ${choices.join(', ')}`);
 }
@@ -212,7 +224,7 @@ function volumeFor(
       accessModes: [...accessModes],
       capacity: { storage },
       claimRef: { apiVersion: 'v1', kind: 'PersistentVolumeClaim', ...claim },
-      persistentVolumeReclaimPolicy: 'Delete',
+      persistentVolumeReclaimPolicy: source.persistentVolumeReclaimPolicy ?? 'Delete',
       storageClassName: storageClass,
     },
   };

@@ -92,7 +92,7 @@ const SPEC = checked(
     driver: checked(
       about('Where helm stores the release.', orElse('secret', choice('secret', 'configmap'))),
       rule(
-        'cannot change; delete the HelmChart, which uninstalls its release, and create it again',
+        'cannot change; undo the change, or delete the HelmChart, which deletes the claims of its release with their data, and create it again',
         'self == oldSelf',
       ),
     ),
@@ -155,7 +155,7 @@ const CHART = checked(
     'size(self.metadata.name) <= 53',
   ),
   rule(
-    'spec.targetNamespace cannot change, since helm cannot move a release; delete the HelmChart, which uninstalls it, and create it again',
+    'spec.targetNamespace cannot change, since helm cannot move a release; undo the change, or delete the HelmChart, which deletes the claims of its release with their data, and create it again',
     "!has(oldSelf.status) || !has(oldSelf.status.revision) || (has(self.spec.targetNamespace) ? self.spec.targetNamespace : '') == (has(oldSelf.spec.targetNamespace) ? oldSelf.spec.targetNamespace : '')",
   ),
 );

@@ -2,16 +2,18 @@
 
 import { KEEP_ANNOTATION, KEEP_MS_DEFAULT, parseKeepMs } from '../core/volumes/retention.ts';
 import { storageClassOf } from '../core/volumes/storage.ts';
-import type { PersistentVolume } from '../generated/kinds.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../generated/kinds.ts';
 import { isInDoubt, type ReplicatedVolume } from './replicated/replicated-volume.ts';
 
 /** What outlives a PersistentVolume. */
 export type Deletion = {
   /** The last claim, as namespace/name. */
   readonly claim: string;
+  /** For display: when its PersistentVolume was created. */
+  readonly createdAt?: string;
   /** For display and order only: no clock's date ends the retention. */
   readonly deletedAt: string;
-  /** For display: the earliest end of the retention. */
+  /** For display: the earliest end of the retention. Empty if there is none. */
   readonly keptUntil: string;
   /** Counted down while Skein runs. */
   readonly remainingMs: number;
@@ -52,27 +54,56 @@ export const GIVEN_UP = 'its node needed the space after the volume was deleted'
 
 /** The record for a volume that is deleted at `nowMs`; undefined if its data is not to be kept. */
 export function deletionFor(volume: PersistentVolume, nowMs: number): Deletion | undefined {
-  const { claimRef, capacity, accessModes = [] } = volume.spec;
   const value = volume.metadata.annotations?.[KEEP_ANNOTATION] ?? '';
   const remainingMs = parseKeepMs(value) ?? KEEP_MS_DEFAULT;
   if (remainingMs === 0) return undefined;
   return {
-    claim: claimRef ? `${claimRef.namespace}/${claimRef.name}` : '',
+    ...recordOf(volume),
     deletedAt: new Date(nowMs).toISOString(),
     keptUntil: new Date(nowMs + remainingMs).toISOString(),
     remainingMs,
+  };
+}
+
+/** The record of a volume that has not been deleted. */
+export function recordOf(volume: PersistentVolume): Deletion {
+  const { claimRef, capacity, accessModes = [] } = volume.spec;
+  return {
+    claim: claimRef ? `${claimRef.namespace}/${claimRef.name}` : '',
+    createdAt: volume.metadata.creationTimestamp ?? '',
+    deletedAt: '',
+    keptUntil: '',
+    remainingMs: 0,
     storageClass: storageClassOf(volume) ?? '',
     storage: capacity?.['storage'] ?? '',
     accessModes,
   };
 }
 
+/** `from <time> to <time>`, which tells the volumes of one claim apart. */
+export function timeInUse({ createdAt, deletedAt }: Deletion): string {
+  return `${createdAt ? `from ${createdAt} to` : 'until'} ${deletedAt.replace(/\.\d+Z$/, 'Z')}`;
+}
+
+/** True if the claim's volume was not provisioned for it, such as one that was brought back. */
+export function hasAdoptedVolume({ metadata, spec }: PersistentVolumeClaim): boolean {
+  return Boolean(spec.volumeName) && spec.volumeName !== `pvc-${metadata.uid}`;
+}
+
 /** Checks a record from a disk or from a worker. */
 export function isDeletion(value: unknown): value is Deletion {
-  const { claim, deletedAt, keptUntil, remainingMs, storageClass, storage, accessModes } =
-    Object(value);
+  const {
+    claim,
+    createdAt = '',
+    deletedAt,
+    keptUntil,
+    remainingMs,
+    storageClass,
+    storage,
+    accessModes,
+  } = Object(value);
   if (!Number.isFinite(remainingMs) || !Array.isArray(accessModes)) return false;
-  const texts = [claim, deletedAt, keptUntil, storageClass, storage, ...accessModes];
+  const texts = [claim, createdAt, deletedAt, keptUntil, storageClass, storage, ...accessModes];
   return texts.every((text) => typeof text === 'string' && /^[ -~]*$/.test(text));
 }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { PersistentVolumeDetails } from '../../../../src/contracts/node-details.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { RECORDS_DIRECTORY } from '../../../common/local-volume-report.ts';
 import {
   DELETED_DIRECTORY,
   IMAGE_DIRECTORIES,
@@ -33,7 +34,8 @@ export async function findVolumes(root: string | undefined): Promise<FoundVolume
   const directories = (await readdir(real, { withFileTypes: true }).catch(() => []))
     .filter(
       (entry) =>
-        entry.isDirectory() && ![...IMAGE_DIRECTORIES, DELETED_DIRECTORY].includes(entry.name),
+        entry.isDirectory() &&
+        ![...IMAGE_DIRECTORIES, DELETED_DIRECTORY, RECORDS_DIRECTORY].includes(entry.name),
     )
     .map(({ name }) => ({ name, path: join(real, name) }));
   return { directories, mounted };

@@ -186,7 +186,8 @@ async function move(from: string, to: string): Promise<void> {
   for (const parent of new Set([dirname(to), dirname(from)])) await syncDirectory(parent);
 }
 
-async function isEmpty(path: string): Promise<boolean> {
+/** True also for a missing directory. */
+export async function isEmpty(path: string): Promise<boolean> {
   const directory = await opendir(path).catch(ifMissing(undefined));
   return !(await directory?.read().finally(() => directory.close()));
 }

@@ -39,6 +39,7 @@ import { decideReclaim, needsProvisioning, volumeFor, volumeNameOf } from './pro
 import type { SizedVolumes } from './sized-volumes.ts';
 import { checkVolumes } from './volume-checks.ts';
 import { VolumeDirectories } from './volume-directories.ts';
+import { VolumeRecords } from './volume-records.ts';
 
 export type LocalVolumes = {
   report(): LocalVolumeReport;
@@ -51,8 +52,6 @@ type Deps = NodeAgentDeps & { readonly disk: VolumeDisk };
 const HAND_BACK_MS = 1_000;
 /** A volume does not change when the claim that it is offered to is deleted. */
 const OFFER_RECHECK_MS = 60_000;
-/** No event tells of a disk that is mounted late and holds only deleted volumes. */
-const SCAN_MS = 60_000;
 /** The Node names this many problems, and this many deleted volumes: the newest. */
 const REPORTED_MAX = 100;
 
@@ -75,6 +74,7 @@ class LocalProvisioner {
   readonly #deps: NodeAgentContext;
   readonly #node: string;
   readonly #directories: VolumeDirectories;
+  readonly #records: VolumeRecords;
   readonly #disk: VolumeDisk;
   readonly #root: string;
   readonly #sizedRoot: string;
@@ -90,6 +90,7 @@ class LocalProvisioner {
     this.#node = context.nodeName;
     this.#directories = new VolumeDirectories(root);
     this.#root = root;
+    this.#records = new VolumeRecords({ ...context, disk }, root);
     this.#deleted = {
       directories: new DeletedVolumes({ ...context, disk }, root),
       images: new DeletedVolumes({ ...context, disk }, this.#sizedRoot),
@@ -98,14 +99,7 @@ class LocalProvisioner {
 
   async start(): Promise<LocalVolumes> {
     const deleted = Object.values(this.#deleted);
-    const scan = async (): Promise<ReconcileResult> => {
-      for (const one of deleted) await one.load();
-      return { kind: 'again', afterMs: SCAN_MS };
-    };
-    await scan();
-    this.#deps
-      .reconcile({ name: 'deleted-volume-scans', watches: [], reconcile: scan })
-      .add('disk');
+    for (const one of deleted) await one.load();
     if (await exists(this.#sizedRoot)) await (await this.#sized()).restore();
     this.#deps.reconcile({
       name: 'local-volumes',
@@ -129,7 +123,7 @@ class LocalProvisioner {
     });
     const shared = { disk: this.#disk, mutex: this.#mutex, deleted: this.#deleted };
     const problems = checkVolumes(
-      { ...this.#deps, ...shared, sized: () => this.#sized() },
+      { ...this.#deps, ...shared, records: this.#records, sized: () => this.#sized() },
       this.#root,
     );
     return {
@@ -137,6 +131,7 @@ class LocalProvisioner {
       report: () => ({
         deleted: deleted
           .flatMap((one) => one.list())
+          .concat(this.#records.orphans())
           .sort((a, b) => Date.parse(b.deletedAt) - Date.parse(a.deletedAt))
           .slice(0, REPORTED_MAX),
         problems: [...problems.values()].slice(0, REPORTED_MAX),
@@ -257,6 +252,7 @@ class LocalProvisioner {
         throw error;
       }
     }
+    await this.#records.remove(name);
     await this.#deleteVolume(volume);
     this.#deps.log.info(
       { volume: name, data: action === 'delete' ? 'deleted' : 'kept' },

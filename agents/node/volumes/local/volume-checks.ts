@@ -14,20 +14,24 @@ import { refusesWrites } from '../file-system.ts';
 import type { DeletedVolumes } from './deleted-volumes.ts';
 import { needsData } from './provisioning.ts';
 import type { SizedVolumes } from './sized-volumes.ts';
+import type { VolumeRecords } from './volume-records.ts';
 
 type Deps = NodeAgentContext & {
   readonly disk: VolumeDisk;
   /** By the name of a volume. */
   readonly mutex: KeyedMutex;
   readonly deleted: Readonly<Record<'directories' | 'images', DeletedVolumes>>;
+  readonly records: VolumeRecords;
   readonly sized: () => Promise<SizedVolumes>;
 };
 
 const CHECK_MS = { sound: 30_000, failed: 5_000 };
+/** No event tells of data without a PersistentVolume, whose disk may be mounted late. */
+const SCAN_MS = 60_000;
 
 /** Starts the checks of the volumes below `root`. Returns their current problems by name. */
 export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, LocalVolumeProblem> {
-  const { client, nodeName, mutex, disk, log } = deps;
+  const { client, nodeName, mutex, disk, records, log } = deps;
   const problems = new Map<string, LocalVolumeProblem>();
   const check = async (name: string): Promise<ReconcileResult> => {
     const volume = client.informer('PersistentVolume').get({ name });
@@ -42,10 +46,12 @@ export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, Loca
       }
       disk.changed();
     }
+    await records.check(name);
     if (!isNeeded) return { kind: 'done' };
+    if (!problem) await records.maybeSave(volume);
     return { kind: 'again', afterMs: problem ? CHECK_MS.failed : CHECK_MS.sound };
   };
-  deps.reconcile({
+  const checks = deps.reconcile({
     name: 'local-volume-checks',
     watches: [
       {
@@ -59,6 +65,12 @@ export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, Loca
       return check(name).finally(end);
     },
   });
+  const scan = async (): Promise<ReconcileResult> => {
+    for (const one of Object.values(deps.deleted)) await one.load();
+    for (const name of await records.suspects()) checks.add(name);
+    return { kind: 'again', afterMs: SCAN_MS };
+  };
+  deps.reconcile({ name: 'local-volume-scans', watches: [], reconcile: scan }).add('disk');
   return problems;
 }
 

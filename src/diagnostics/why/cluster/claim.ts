@@ -32,6 +32,7 @@ import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnos
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf, lookUp, mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
+import { explainRecreated, keptFor, mayHaveKept, undeletions } from './kept-volumes.ts';
 import { explainCopies, explainTooFewNodes, replicatedNameOf } from './replicated-volume.ts';
 
 const VOLUMES_MAX = 5;
@@ -39,8 +40,10 @@ const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class=true';
 const LIST_VOLUMES = shell('kubectl', 'get', 'persistentvolumes');
 
 export const claimExplainer: Explainer<Claim> = {
-  mayHaveProblem({ spec, status }, { client }) {
-    if (status?.phase !== 'Bound') return true;
+  mayHaveProblem(claim, world) {
+    const { spec, status } = claim;
+    const { client } = world;
+    if (status?.phase !== 'Bound' || mayHaveKept(claim, world)) return true;
     const volume = client.informer('PersistentVolume').get({ name: spec.volumeName ?? '' });
     if (volume && replicatedNameOf(volume)) return true;
     const name = volume && nodeOfLocalVolume(volume);
@@ -49,11 +52,21 @@ export const claimExplainer: Explainer<Claim> = {
     return node === undefined || problemOn(node, spec.volumeName) !== undefined;
   },
   *explain(claim, world) {
-    const finding = yield* evaluate(claim, world);
+    const finding = yield* withKeptData(yield* evaluate(claim, world), claim, world);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, claim)];
     return diagnose(claim, { ...finding, evidence });
   },
 };
+
+/** Kept data expires, so it takes precedence over other warnings, and over other remedies. */
+function* withKeptData(finding: Finding, claim: Claim, world: World): Steps<Finding> {
+  const kept = yield* keptFor(claim, world);
+  if (claim.metadata.deletionTimestamp) return finding;
+  if (finding.severity === 'ok' || finding.severity === 'warning')
+    return (yield* explainRecreated(claim, kept, world)) ?? finding;
+  if (claim.status?.phase === 'Bound') return finding;
+  return { ...finding, remedies: [...undeletions(kept), ...(finding.remedies ?? [])] };
+}
 
 function* evaluate(claim: Claim, world: World): Steps<Finding> {
   const { volumeName } = claim.spec;
@@ -101,12 +114,16 @@ function* evaluateCopies(
 /** A local volume is out of reach with its node. */
 function* evaluateBound(claim: Claim, world: World): Steps<Finding> {
   const { volumeName: name = '' } = claim.spec;
-  const bound = `${titleOf(claim)} is bound to volume ${name}`;
   const volume = lookUp(world, 'PersistentVolume', { name });
+  const isTerminating = typeof volume !== 'string' && volume.metadata.deletionTimestamp;
+  const note = isTerminating
+    ? ' (the PersistentVolume is Terminating, and stays as long as the claim)'
+    : '';
+  const bound = `${titleOf(claim)} is bound to volume ${name}${note}`;
   if (typeof volume === 'string') return fine('Bound', bound);
   const ofCopies = yield* explainCopies(
     replicatedNameOf(volume),
-    `${titleOf(claim)} is bound`,
+    `${titleOf(claim)} is bound${note}`,
     world,
   );
   if (ofCopies) return ofCopies.severity === 'ok' ? { ...ofCopies, reason: 'Bound' } : ofCopies;

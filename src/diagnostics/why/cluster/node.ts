@@ -19,6 +19,7 @@ import {
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { refOf } from '../common/refs.ts';
+import { explainOrphans } from './kept-volumes.ts';
 
 const HISTORY_MAX = 3;
 
@@ -83,7 +84,7 @@ function evaluate(node: Node, world: World): Finding {
   const refused = refusedRulesOf(node);
   if (refused) return rulesRefused(name, refused);
   if (network) return networkFails(name, network);
-  const housekeeping = housekeepingFails(node);
+  const housekeeping = housekeepingFails(node) ?? explainOrphans(node);
   if (housekeeping) return housekeeping;
   if (!node.spec?.unschedulable) return fine('Ready', `Node ${name} is ready and takes pods`);
   if (isCordonedForReboot(node)) {

@@ -6,6 +6,7 @@ import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
+import { CLAIM_RECREATED } from '../cluster/kept-volumes.ts';
 import { isOfCopies } from '../cluster/replicated-volume.ts';
 import { patching } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
@@ -104,7 +105,7 @@ function* explainClaims(of: PodCase): Steps<Finding | undefined> {
 export function* explainClaimFailure({ world, pod, title }: PodCase): Steps<Finding | undefined> {
   for (const name of claimsOf(pod)) {
     const root = yield* world.explain(refTo('PersistentVolumeClaim', pod.metadata.namespace, name));
-    if (!root || root.severity === 'ok') continue;
+    if (!root || root.severity === 'ok' || root.reason === CLAIM_RECREATED) continue;
     // A volume with one usable copy holds up no pod.
     if (root.severity === 'warning' && isOfCopies(root)) continue;
     return { ...causedBy(root, `${title} waits for its volume`), severity: 'error' };

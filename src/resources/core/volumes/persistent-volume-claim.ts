@@ -4,6 +4,7 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../comm
 import { assignOptional, declareKind, PLAIN } from '../../common/declare-kind.ts';
 import { fractionWarnings } from '../../common/resources-validation.ts';
 import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../../generated/kinds.ts';
+import { misplacedKeepWarnings } from './retention.ts';
 import { accessModesCell, phaseCell, storageClassCell } from './storage.ts';
 import {
   validateClaimStatus,
@@ -43,6 +44,7 @@ export const persistentVolumeClaimKind = declareKind<PersistentVolumeClaim>({
   validate: validatePersistentVolumeClaim,
   warnings: (claim) => [
     ...classWarnings(claim.metadata),
+    ...misplacedKeepWarnings(claim.metadata.annotations),
     ...fractionWarnings(claim.spec?.resources, 'spec.resources'),
   ],
   validateUpdate: validatePersistentVolumeClaimUpdate,

@@ -4,7 +4,7 @@ import { goDurationMs } from '../../common/go-duration.ts';
 
 /** The parameter of a StorageClass. */
 export const KEEP_PARAMETER = 'keepDeletedFor';
-export const KEEP_RULE = 'a duration from 0s to 8760h, such as 24h';
+export const KEEP_RULE = 'a duration from 0s to 8760h, such as 24h, or 168h for a week';
 /** The same on a PersistentVolume, which may outlive its class. */
 export const KEEP_ANNOTATION = 'skein.io/keep-deleted-for';
 export const KEEP_MS_DEFAULT = 24 * 3_600_000;
@@ -22,4 +22,14 @@ export function keepWarnings(annotations: Readonly<Record<string, string>> | und
   const value = annotations?.[KEEP_ANNOTATION];
   if (value === undefined || parseKeepMs(value) !== undefined) return [];
   return [`metadata.annotations[${KEEP_ANNOTATION}]: has no effect; set it to ${KEEP_RULE}`];
+}
+
+/** The warning about a KEEP_ANNOTATION on a claim. */
+export function misplacedKeepWarnings(
+  annotations: Readonly<Record<string, string>> | undefined,
+): string[] {
+  if (annotations?.[KEEP_ANNOTATION] === undefined) return [];
+  return [
+    `metadata.annotations[${KEEP_ANNOTATION}]: has no effect on a claim; set it on the PersistentVolume, or ${KEEP_PARAMETER} in the StorageClass`,
+  ];
 }

@@ -94,7 +94,7 @@ t.test(
     const root = t.testdir(Object.fromEntries(uids.map((uid) => [`pvc-${uid}`, { rows: '' }])));
     const left = () =>
       readdirSync(root)
-        .filter((name) => name !== 'deleted')
+        .filter((name) => name.startsWith('pvc-'))
         .sort()
         .join('')
         .replaceAll('pvc-', '');

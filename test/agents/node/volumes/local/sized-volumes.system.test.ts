@@ -230,7 +230,11 @@ t.test('sized volumes: a disk that comes late is waited for, and then mounted', 
   await rename(`${root}/sized`, `${root}/away`);
   await boot();
   await soon('it is reported', () => problem()?.reason === 'VolumeDataMissing');
-  t.same(await readdir(root), ['away'], 'nothing is made in its place');
+  t.same(
+    (await readdir(root)).filter((name) => name !== 'records'),
+    ['away'],
+    'nothing is made in its place',
+  );
   await rename(`${root}/away`, `${root}/sized`);
   await check('back');
   await soon('it is sound', () => !problem());
