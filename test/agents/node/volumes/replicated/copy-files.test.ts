@@ -26,7 +26,9 @@ function stepOnC(root: string, status: object) {
   const volume = { metadata: { name: 'data', uid: 'uid' }, status };
   // By the cache the volume is gone, and with it the need for any copy.
   const api = { node: 'c', cluster: 'here', read: async () => volume, cached: () => undefined };
-  const deps = { api, disk, clock: new VirtualClock(), log: silentLogger };
+  const registration = { maybeAdd: async () => true, remove: async () => {} };
+  const clock = new VirtualClock();
+  const deps = { api, disk, registration, noteOrphan() {}, clock, log: silentLogger };
   const paths = { name: 'data', copy: `${root}/copy`, run: `${root}/run`, daemons: root };
   return new VolumeKeeper(deps as never, paths).step(signal);
 }
