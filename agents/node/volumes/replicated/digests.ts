@@ -7,9 +7,10 @@ import { fileURLToPath } from 'node:url';
 import { systemClock, TIMEOUT_MS_MAX } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { Slots } from '../../../../src/lib/slots.ts';
-import { DIGESTS_EXPORT, SCRUB_EXPORT, SIZE_BYTES_MAX, sized } from './block-graph.ts';
+import { DIGESTS_EXPORT, SCRUB_EXPORT, SIZE_BYTES_MAX } from './block-graph.ts';
 import { digestsBytes } from './digest-format.ts';
-import { AS_USER, shareFile } from './run-files.ts';
+import { fetchExport } from './fetch-export.ts';
+import { shareFile } from './run-files.ts';
 import type { Peer } from './steps.ts';
 
 export type Scan = {
@@ -52,16 +53,13 @@ export async function writeDigests(scan: Scan): Promise<string> {
 }
 
 /** Compares the image with the digests of `peer`. */
-export async function findDifferences(scan: Scan, { link, receiver }: Peer): Promise<Chunks> {
+export async function findDifferences(scan: Scan, peer: Peer): Promise<Chunks> {
   const { directory, sizeBytes, signal } = scan;
   const digests = join(directory, await newDigestFile(directory, sizeBytes));
-  const server = { type: 'inet', host: receiver.address, port: String(receiver.port) };
-  const nbd = { driver: 'nbd', server, export: exportOf(scan), 'tls-creds': 'key' };
-  const source = `json:${JSON.stringify(sized('digests', nbd, digestsBytes(sizeBytes)))}`;
-  const key = `tls-creds-psk,id=key,endpoint=client,dir=${directory}/link-${link}`;
-  const fetch = ['qemu-img', 'convert', '-n', '-O', 'raw', '--object', key, source, digests];
+  const range = { offset: 0, size: digestsBytes(sizeBytes) };
+  const source = { directory, exportName: exportOf(scan), range };
   try {
-    await runCommand('setpriv', [...AS_USER, ...fetch], { signal, deadlineMs: FETCH_DEADLINE_MS });
+    await fetchExport(peer, digests, { ...source, signal, deadlineMs: FETCH_DEADLINE_MS });
     return await inTurn(scan, () => listChunks(scan, 'compare', digests));
   } finally {
     await rm(digests, { force: true });

@@ -3,15 +3,25 @@
  * pods, so it is replicated and restored with the data, and is read from an image without a mount.
  */
 
+import { randomUUID } from 'node:crypto';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { GENERATION_BYTES } from '../../../../src/resources/storage/replicated/generations.ts';
 import type {
   Generation,
   PlacedGeneration,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { scriptOutput } from '../file-system.ts';
+import { exportName } from './block-graph.ts';
+import { fetchExport } from './fetch-export.ts';
+import { shareFile } from './run-files.ts';
+import type { Peer } from './steps.ts';
 
 /** A clone has the block of its source, and a restored cluster counts epochs anew. */
 export type Owner = { readonly volumeUid: string; readonly cluster: string };
+
+/** Where to look for a generation of this owner in another node's copy. */
+export type Lookup = Owner & { readonly offset: number; readonly signal: AbortSignal };
 
 type Target = Owner & { readonly mountPoint: string; readonly device: string };
 
@@ -64,6 +74,28 @@ export async function readGeneration(
 ): Promise<Generation | undefined> {
   const args = [image, String(offset / GENERATION_BYTES)];
   const text = await scriptOutput('read the generation', `${READ_BLOCK}\nread_block "$@"`, args);
+  return parse(text, owner);
+}
+
+/** What the copy of `peer` holds; rejects if it cannot be read. `directory` is the session's. */
+export async function fetchGeneration(
+  peer: Peer,
+  directory: string,
+  { offset, signal, ...owner }: Lookup,
+): Promise<Generation | undefined> {
+  const block = join(directory, `generation-${randomUUID()}`);
+  const range = { offset, size: GENERATION_BYTES };
+  const name = exportName('live', peer.receiver.sizeBytes);
+  try {
+    await shareFile(block, '\0'.repeat(GENERATION_BYTES));
+    await fetchExport(peer, block, { directory, exportName: name, range, signal });
+    return parse(await readFile(block, 'utf8'), owner);
+  } finally {
+    await rm(block, { force: true });
+  }
+}
+
+function parse(text: string, owner: Owner): Generation | undefined {
   const prefix = prefixOf(owner);
   const [, epoch, session, count] =
     /^(\d{1,9}) (\S+) (\d+)\n/.exec(text.slice(prefix.length)) ?? [];

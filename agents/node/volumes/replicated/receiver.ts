@@ -54,16 +54,20 @@ export class ReceiverDaemon {
     const port = randomInt(RECEIVER_PORTS.first, RECEIVER_PORTS.last + 1);
     const image = join(this.#paths.copy, IMAGE);
     await trialEnded(image);
-    const inode = inodeOf(await stat(image));
+    const before = await stat(image);
     await makeRunDirectory(this.#paths, directory);
     await writeCredentials(join(directory, `link-${link}`), keys, primaryKey);
     await this.#daemon.start(nbdServer(link, { type: 'inet', host: address, port: String(port) }));
     if (withDigests) await this.#offerDigests({ image, sizeBytes, directory, signal });
+    // An image that is still being put back would undo its repair.
+    if ((await stat(image)).mtimeMs !== before.mtimeMs) {
+      throw new Error(`another program writes to ${image}: end it, or let it finish`);
+    }
     await this.#export(sizeBytes);
     this.#saved().update({
       link,
       primaryKey,
-      inode,
+      inode: inodeOf(before),
       receiver: { key: keys.key, address, port, sizeBytes },
     });
   }

@@ -5,7 +5,10 @@ import { rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { exists } from '../../../../src/lib/missing-files.ts';
-import type { VolumeSpec } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
+import type {
+  Generation,
+  VolumeSpec,
+} from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { allocate, runScript } from '../file-system.ts';
 import {
   credentials,
@@ -32,7 +35,7 @@ import { IMAGE, inodeOf, MOUNT_POINT, prepareImage } from './copy-files.ts';
 import { Device } from './device.ts';
 import { type Chunks, findDifferences, findUsed, type ScrubScan } from './digests.ts';
 import { DiskErrors, type FailedDisk } from './disk-errors.ts';
-import type { Owner } from './generation-block.ts';
+import { fetchGeneration, type Lookup, type Owner } from './generation-block.ts';
 import { cipherPriority, type KeyPair, newKeyPair, writeCredentials } from './keys.ts';
 import { Links } from './links.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
@@ -142,11 +145,20 @@ export class Session {
     };
   }
 
+  /** Sends the copies all that the file system has buffered. */
+  flush(): Promise<void> {
+    return runScript('flush the volume', 'sync -f "$1"', [this.device.mountPoint]);
+  }
+
+  /** The generation in the image of a copy that is in the graph. */
+  generationOf(peer: Peer, lookup: Lookup): Promise<Generation | undefined> {
+    return fetchGeneration(peer, this.#directory, lookup);
+  }
+
   /** Writes a generation to all copies in the graph. */
   async advance(owner: Owner, step: Extract<Step, { kind: 'advance' }>): Promise<void> {
     const { device } = this;
     const { isLast } = step;
-    if (isLast) await runScript('flush', 'sync -f "$1"', [device.mountPoint]);
     const generation = await device.writeGeneration(owner, step.generation);
     this.#assertSound();
     this.#advanced = { generation, isLast, isOutdated: false, writes: device.activity().writes };
@@ -264,7 +276,7 @@ export class Session {
       await markChunks(this.daemon, used, { ...where, source, marks }).finally(() =>
         rm(used.commands),
       );
-      await runScript('flush the source', 'sync -f "$1"', [this.device.mountPoint]);
+      await this.flush();
       options.onStart();
       const error = await runBackup(this.daemon, { ...options, signal, source, target });
       if (error !== undefined) {

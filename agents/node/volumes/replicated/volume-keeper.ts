@@ -4,7 +4,9 @@ import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
+import { isBehind, WENT_BACK } from '../../../../src/resources/storage/replicated/generations.ts';
 import {
+  copiesInSync,
   copyOn,
   type ReplicatedVolume,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
@@ -118,6 +120,11 @@ export class VolumeKeeper {
       const hasLostFile = running.local.disk && this.#watch.hasChanged;
       if (isDead || hasLostFile || !isDeepStrictEqual(next, running.step)) running.abort.abort();
     }
+    if (running?.step.kind === 'advance') {
+      // It may wait for an answer from a copy that has been dropped.
+      const { epoch = 0 } = this.#deps.api.cached()?.status ?? {};
+      if (isDead || epoch > running.step.generation.epoch) running.abort.abort();
+    }
     if (isDead || (receiver?.isRunning === false && receiver.link > 0)) this.#deps.wake();
     if (monitor && !isDead) return monitor.check(running !== undefined);
     return monitor || receiver || running ? IDLE_CHECK_MS : LOOK_INTERVAL_MS;
@@ -134,8 +141,8 @@ export class VolumeKeeper {
       return { kind: 'mounted', path: contentsOf(session.device.mountPoint) };
     }
     const copy = copyOn(status, api.node);
-    const isBehind = copy?.state === 'OutOfDate';
-    const why = copy?.problem ?? copy?.warning ?? (isBehind ? 'it is out of date' : undefined);
+    const isOutOfDate = copy?.state === 'OutOfDate';
+    const why = copy?.problem ?? copy?.warning ?? (isOutOfDate ? 'it is out of date' : undefined);
     return why ? { kind: 'waiting', why: `the copy on this node: ${why}` } : { kind: 'waiting' };
   }
 
@@ -247,10 +254,8 @@ export class VolumeKeeper {
         return this.#connect(volume, step, signal);
       case 'mount':
         return this.#mount(volume);
-      case 'advance': {
-        const owner = { volumeUid: volume.metadata.uid ?? '', cluster: api.cluster };
-        return this.#session().advance(owner, step);
-      }
+      case 'advance':
+        return this.#advance(volume, step, signal);
       case 'grow-file-system':
         return this.#session().growFileSystem(volume.spec, step.sizeBytes);
       case 'unmount':
@@ -275,6 +280,38 @@ export class VolumeKeeper {
     this.#setbacks.succeeded('grow-file-system');
     this.#setbacks.succeeded('advance');
     if (status?.primary?.isMounted) this.#offerMount();
+  }
+
+  /** A new generation would make an older image pass for current, so each copy must show the last. */
+  async #advance(
+    volume: ReplicatedVolume,
+    step: Extract<Step, { kind: 'advance' }>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { api, log } = this.#deps;
+    const { status } = volume;
+    const session = this.#session();
+    const owner = { volumeUid: volume.metadata.uid ?? '', cluster: api.cluster };
+    const offset = status?.generations?.current?.offset;
+    if (step.isLast) await session.flush();
+    // Before the first generation of a session, each node has just checked its own copy.
+    if (offset === undefined || !status?.primary?.isMounted) return session.advance(owner, step);
+    for (const { node, link, receiver } of copiesInSync(status)) {
+      if (receiver === undefined) continue;
+      const held = await session
+        .generationOf({ link, receiver }, { ...owner, offset, signal })
+        .catch((cause: unknown) => {
+          if (!signal.aborted) log.warn({ error: messageOf(cause) }, 'a receiver does not answer');
+          throw new Error(`cannot read the generation of the copy on ${node}`, { cause });
+        });
+      if (!isBehind(status, held)) continue;
+      log.warn({ copy: node, held }, 'a copy lacks the last generation');
+      await api.write(volume, { kind: 'drop', key: session.key, link, reason: WENT_BACK });
+      return;
+    }
+    // If the own copy went back meanwhile, the next step reports that.
+    const own = await this.#watch.observe(volume);
+    if (!isBehind(status, own?.generation)) await session.advance(owner, step);
   }
 
   #offerMount(): void {
@@ -331,6 +368,7 @@ export class VolumeKeeper {
       throw error;
     });
     for (const { link } of joining) this.#setbacks.succeeded(link);
+    this.#setbacks.succeeded('advance');
   }
 
   async #catchUp({ spec }: ReplicatedVolume, peer: Peer, signal: AbortSignal): Promise<void> {

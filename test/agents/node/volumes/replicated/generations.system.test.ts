@@ -39,6 +39,43 @@ t.test('volumes: an older image of a copy never wins', { timeout }, async (t) =>
   await t.resolves(volume.closeAndCheck(a, b), "the other's, from just before the close");
 });
 
+t.test('volumes: the next generation does not hide an older image', { timeout }, async (t) => {
+  const { a, b, volume } = await setUp(t);
+  const count = () => volume.status.generations?.current?.count ?? 0;
+  const image = volume.imageOn(b);
+  await volume.create(SMALL);
+  for (const when of ['under writes', 'at the close']) {
+    await save(image);
+    await volume.close();
+    const path = await volume.promote(a);
+    await put(path, when);
+    // Its receiver runs on, and its node sees the image only with the next generation.
+    await b.stop();
+    await a.stop();
+    await sh('cp "$1.old" "$1"; sync "$1"', image);
+    const before = count();
+    if (when === 'at the close') await volume.apply({ kind: 'release' });
+    await a.start();
+    await volume.until(() => count() > before);
+    t.has(copyOn(volume.status, 'b'), { state: 'OutOfDate', reason: WENT_BACK }, when);
+    await b.start();
+    if (when === 'under writes') await volume.inSync(a, b);
+  }
+
+  // The image is still being written when its repair is due.
+  await volume.until(() => volume.status.primary === undefined);
+  const overwrite = 'dd if="$1.old" of="$1" bs=4k count=1 conv=notrunc,fsync status=none';
+  const writer = sh(`while [ -e "$1.old" ]; do ${overwrite} || true; done`, image);
+  await volume.promote(a);
+  const hasNoticed = () => b.logged.some(({ error }) => /another program/.test(String(error)));
+  await volume.until(() => hasNoticed() || copyOn(volume.status, 'b')?.receiver !== undefined);
+  t.ok(hasNoticed(), 'the repair waits');
+  await sh('rm "$1.old"', image);
+  await writer;
+  await volume.inSync(a, b);
+  await t.resolves(volume.closeAndCheck(a, b));
+});
+
 t.test('volumes: a copy with writes that the status has lost is kept', { timeout }, async (t) => {
   const { a, b, volume } = await setUp(t);
   await volume.create(SMALL);
