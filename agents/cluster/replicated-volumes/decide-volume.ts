@@ -51,7 +51,7 @@ function decideAction(situation: Situation): Action | undefined {
   if (isInDoubt(status, cluster)) {
     const remedy =
       status.copies.length > 0
-        ? 'Run "skein volume" to see the copies and choose one'
+        ? 'Run "skein volume choose <namespace>/<claim>" to see the copies and choose one'
         : 'The volume had no copy then: delete the claim and create it again';
     const cause =
       status.cluster === DIVERGED
@@ -84,7 +84,7 @@ function decideSeeded(situation: Situation): Action | undefined {
     const names = inSync.map(({ node }) => node).join(' or ');
     warn(
       'VolumeUnavailable',
-      `No copy that is in sync can be used. The volume waits for the copy on ${names}. If that is lost for good, run "skein volume" to choose another`,
+      `No copy that is in sync can be used. The volume waits for the copy on ${names}. If that is lost for good, run "skein volume choose <namespace>/<claim>"`,
     );
   }
   return decidePrimary(situation) ?? decideRetry(situation);

@@ -17,7 +17,7 @@ import {
   type VolumeSpec,
   type VolumeStatus,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import { isDisputed } from '../../../../src/resources/storage/replicated/scrub.ts';
+import { DISPUTED, isDisputed } from '../../../../src/resources/storage/replicated/scrub.ts';
 import {
   FILE_SYSTEM_FAILED,
   isFailed,
@@ -38,7 +38,6 @@ type Situation = Local & {
 
 export const MISSING = 'its file is missing, or is not the one that was in sync';
 const FOREIGN = 'a volume of this name from another cluster or history is in the way';
-const DISPUTED = 'it is kept as it is until a copy is chosen, since a scrub found a difference';
 const REJECTED = 'its node could not open it, so it is compared with the copy that works';
 const IDLE: Step = { kind: 'idle' };
 
@@ -65,6 +64,7 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
     if (disk?.cluster !== local.cluster || (isOther && local.absence !== 'deleted')) {
       return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
     }
+    if (status && !isOther && isDisputed(status, local)) return IDLE;
     const sound = copiesInSync(status).filter((one) => !isFailed(one));
     return isOther || sound.length >= COPIES_WANTED ? { kind: 'delete' } : IDLE;
   }
@@ -106,7 +106,11 @@ function hasLostFile(daemon: Opened | undefined, disk: Disk | undefined): boolea
 /** Why the copy must be neither used nor overwritten now. */
 function problemOf({ status, copy, disk, session }: Situation): string | undefined {
   const isSameFile = disk?.id === copy.diskId;
-  if (copy.state !== 'InSync') return isSameFile && isDisputed(status, copy) ? DISPUTED : undefined;
+  if (copy.state !== 'InSync') {
+    if (!isDisputed(status, copy)) return undefined;
+    // Its disk may only be mounted late.
+    return isSameFile ? DISPUTED : MISSING;
+  }
   if (!isSameFile || hasLostFile(session, disk)) return MISSING;
   return isBehind(status, disk?.generation) ? WENT_BACK : undefined;
 }

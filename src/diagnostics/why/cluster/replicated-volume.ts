@@ -179,14 +179,16 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
         reason: 'VolumeUnavailable',
         cause: `${title} has no usable copy in sync: ${copies.map(describeState).join(', ')}`,
         remedies: [
-          { text: 'Bring back the node or the disk of a copy in sync; nothing is lost then' },
+          {
+            text: 'Bring back the node or the disk of a copy in sync; if that is intact, nothing is lost',
+          },
           { text: 'If that is gone for good, see what another copy would lose', command },
         ],
       };
     case 'Degraded':
       if (!copiesDiffer(report)) return yield* evaluateDegraded(title, report, world);
       return {
-        severity: 'error',
+        severity: 'critical',
         reason: 'CopiesDiffer',
         cause: `${title} has a damaged copy: ${describeScrub(report.scrub)}`,
         remedies: [{ text: 'Neither is repaired from the other until you choose one', command }],

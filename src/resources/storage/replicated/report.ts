@@ -18,6 +18,7 @@ import {
   type CopyState,
   copyState,
   failureOf,
+  faultOf,
   isFailed,
   type SummaryContext,
   type VolumeHealth,
@@ -51,6 +52,8 @@ export type VolumeReport = Pick<VolumeSpec, 'owner' | 'sizeBytes'> & {
 };
 
 const HALF_CAUGHT_UP = 'half caught up, and so no valid file system';
+const CLONED = 'it was filled from the primary after the scrub, and shares any damage of that copy';
+const DIFFERING = 'the blocks that differ, if this is the damaged copy';
 
 /** The answer of `skein volume list -o json` for one volume. */
 export function reportVolume(volume: ReplicatedVolume, context: SummaryContext): VolumeReport {
@@ -60,7 +63,7 @@ export function reportVolume(volume: ReplicatedVolume, context: SummaryContext):
   const copies = status?.copies.map((copy): CopyReport => {
     const { node, since, progress, found } = copy;
     const isNodeUp = context.isNodeUp?.(node) ?? true;
-    const notes = health === 'InDoubt' ? notesInDoubt(copy) : notesOf(copy);
+    const notes = health === 'InDoubt' ? notesInDoubt(copy) : notesOf(copy, status);
     const assess = health === 'InDoubt' ? prospectInDoubt : prospectAfterLoss;
     return {
       ...{ node, state: copyState(status, copy, context), since, progress, found, isNodeUp },
@@ -95,7 +98,10 @@ export function isUsable({ state }: CopyReport): boolean {
 }
 
 /** Why the copies cannot be compared now, with the remedy; undefined if they can. */
-export function refuseScrub({ name, health, copies }: VolumeReport): string | undefined {
+export function refuseScrub({ name, health, copies, scrub }: VolumeReport): string | undefined {
+  if (copiesDiffer({ scrub })) {
+    return `${name}: ${describeScrub(scrub)}, which only a choice settles; see: skein volume choose ${name}`;
+  }
   if (copies.filter(isUsable).length >= COPIES_WANTED) return undefined;
   return `${name} is ${health}, and a scrub needs two copies in sync; see: skein why replicatedvolume/${name}`;
 }
@@ -149,11 +155,13 @@ export function dependsOn(
 
 const wordFor = (isInSync: boolean): string => (isInSync ? 'in sync' : 'out of date');
 
-function notesOf(copy: Copy): string[] {
+function notesOf(copy: Copy, status: VolumeStatus): string[] {
   const { state, since, problem, failedAt, reason, warning } = copy;
   const recorded = `it has been ${wordFor(state === 'InSync')} since ${since}`;
   const cause = failedAt ? `${failureOf(copy)} at ${failedAt}` : reason;
-  return [...new Set([recorded, cause, problem, warning])].filter((note) => note !== undefined);
+  const origin = copiesDiffer(status) && !isDisputed(status, copy) ? CLONED : undefined;
+  const notes = new Set([recorded, cause, problem, warning, origin]);
+  return [...notes].filter((note) => note !== undefined);
 }
 
 function notesInDoubt({ state, since, problem, found }: Copy): string[] {
@@ -169,10 +177,11 @@ function prospectAfterLoss(copy: Copy, status: VolumeStatus): Prospect {
   if (diskId === undefined) return { kind: 'impossible', why: 'it has never got any data' };
   if (copy.problem === WENT_BACK) return { kind: 'possible', loses: 'all writes since that state' };
   if (state === 'InSync' && copiesDiffer(status)) {
-    return { kind: 'possible', loses: 'the blocks that differ, if this is the damaged copy' };
+    return { kind: 'possible', loses: DIFFERING };
   }
   if (state === 'InSync') return { kind: 'possible', loses: 'nothing, if its file is intact' };
-  return prospectBehind(copy, `all writes since ${since}`);
+  const writes = `all writes since ${since}`;
+  return prospectBehind(copy, copiesDiffer(status) ? `${writes}, and ${DIFFERING}` : writes);
 }
 
 function prospectBehind({ progress }: Copy, loses: string): Prospect {
@@ -204,7 +213,7 @@ function prospectInDoubt(copy: Copy, status: VolumeStatus): Prospect {
 }
 
 function withFaults(prospect: Prospect, copy: Copy, isNodeUp: boolean): Prospect {
-  if (prospect.kind !== 'possible' || (isNodeUp && !isFailed(copy))) return prospect;
-  const why = copy.problem ?? failureOf(copy) ?? 'its node is down';
+  const why = faultOf(copy) ?? (isNodeUp ? undefined : 'its node is down');
+  if (prospect.kind !== 'possible' || why === undefined) return prospect;
   return { ...prospect, kind: 'risky', why };
 }

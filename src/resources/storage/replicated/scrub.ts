@@ -16,6 +16,9 @@ export type ScrubProgress = { readonly node: string; readonly run: string } & (
 );
 
 export const SCRUB_INTERVAL_SECONDS = 7 * 24 * 3600;
+/** The problem of a disputed copy that is out of date. It says nothing against its file. */
+export const DISPUTED =
+  'it is kept as it is until a copy is chosen, since a scrub found a difference';
 
 /** `status.scrub` after `change`; undefined if that is not allowed. */
 export function nextScrub(
@@ -26,6 +29,8 @@ export function nextScrub(
   const { scrub = {}, generations, primary } = status;
   const { requestedAt, digested = [], last } = scrub;
   if (change.kind === 'request-scrub') {
+    // It might compare a damaged copy with its clone, or leave out the chunks that differ.
+    if (copiesDiffer(status)) return undefined;
     return generations && !requestedAt ? { ...scrub, requestedAt: now } : undefined;
   }
   if (requestedAt === undefined) return undefined;
@@ -57,13 +62,12 @@ export function isDigested(status: VolumeStatus): boolean {
   return peers.length > 0 && peers.every(({ node }) => status.scrub?.digested?.includes(node));
 }
 
-/** True from a scrub that found a difference until a choice, or a scrub that finds none. */
+/** True from a scrub that found a difference until a choice. */
 export function copiesDiffer({ scrub }: { readonly scrub?: Scrub | undefined }): boolean {
   return (scrub?.last?.differingBytes ?? 0) > 0;
 }
 
-/** True if `copy` may have the only good version of some blocks. It is neither overwritten nor removed. */
-export function isDisputed(status: VolumeStatus, { node, diskId, progress }: Copy): boolean {
-  const isWhole = diskId !== undefined && progress === undefined;
-  return isWhole && copiesDiffer(status) && status.scrub?.last?.nodes.includes(node) === true;
+/** True if the copy on `node` may have the only good version of some blocks. It is neither overwritten nor removed. */
+export function isDisputed(status: VolumeStatus, { node }: Pick<Copy, 'node'>): boolean {
+  return copiesDiffer(status) && status.scrub?.last?.nodes.includes(node) === true;
 }

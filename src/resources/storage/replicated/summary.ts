@@ -7,7 +7,7 @@ import {
   isInDoubt,
   type VolumeStatus,
 } from './replicated-volume.ts';
-import { copiesDiffer } from './scrub.ts';
+import { copiesDiffer, DISPUTED, isDisputed } from './scrub.ts';
 
 export type CopyState =
   | 'Primary'
@@ -40,18 +40,22 @@ export const FILE_SYSTEM_FAILED = 'its file system met an error, and turned read
 /** The state of `copy` in one word. Unreachable is a copy in sync whose node is down. */
 export function copyState(status: VolumeStatus, copy: Copy, context: SummaryContext): CopyState {
   if (isInDoubt(status, context.cluster)) return 'InDoubt';
-  if (isFailed(copy) || cannotOpen(status, copy)) return 'Failed';
+  if (faultOf(copy) !== undefined || cannotOpen(status, copy)) return 'Failed';
   if (status.seededAt === undefined) return 'Creating';
-  const isUp = context.isNodeUp?.(copy.node) ?? true;
-  if (copy.state === 'OutOfDate') return isUp && copy.receiver ? 'CatchingUp' : 'OutOfDate';
-  if (!isUp) return 'Unreachable';
+  const isUp = ({ node }: Pick<Copy, 'node'>) => context.isNodeUp?.(node) ?? true;
+  if (copy.state === 'OutOfDate') {
+    const hasBegun = copy.receiver !== undefined && copy.progress !== undefined;
+    return hasBegun && isUp(copy) && isUp(status.primary ?? copy) ? 'CatchingUp' : 'OutOfDate';
+  }
+  if (!isUp(copy)) return 'Unreachable';
   return status.primary?.node === copy.node ? 'Primary' : 'InSync';
 }
 
-/** `copyState` with the progress of a catch-up, such as `CatchingUp(40%)`. */
+/** `copyState` with the progress of a catch-up, such as `CatchingUp(40%)`, or with `(differs)`. */
 function describeCopy(status: VolumeStatus, copy: Copy, context: SummaryContext): string {
   const state = copyState(status, copy, context);
-  return state === 'CatchingUp' ? `${state}(${copy.progress ?? 0}%)` : state;
+  if (isDisputed(status, copy)) return `${state}(differs)`;
+  return state === 'CatchingUp' ? `${state}(${copy.progress}%)` : state;
 }
 
 /** All copies, such as `node1:Primary,node2:CatchingUp(40%)`. */
@@ -85,6 +89,11 @@ export function failureOf({ failedAt, failure }: Copy): string | undefined {
   if (failedAt === undefined) return undefined;
   if (failure === FILE_SYSTEM_FAILED) return failure;
   return failure ? `its node could not open it (${failure})` : 'its disk returned an error';
+}
+
+/** What is wrong with the copy itself, as a clause; undefined if it is sound, or only kept for a choice. */
+export function faultOf(copy: Copy): string | undefined {
+  return (copy.problem === DISPUTED ? undefined : copy.problem) ?? failureOf(copy);
 }
 
 /** True if the copy's node cannot use it, or it has failed and waits for a retry. */

@@ -18,7 +18,13 @@ import {
   type Receiver,
   type VolumeStatus,
 } from './replicated-volume.ts';
-import { copiesDiffer, nextScrub, type ScrubProgress, type ScrubRequest } from './scrub.ts';
+import {
+  copiesDiffer,
+  isDisputed,
+  nextScrub,
+  type ScrubProgress,
+  type ScrubRequest,
+} from './scrub.ts';
 import { FILE_SYSTEM_FAILED, isFailed } from './summary.ts';
 
 /** The controller's. None can lose a write, whenever it is made. */
@@ -200,6 +206,7 @@ function byNode(
       const { link, diskId, receiver } = change;
       if (copy.link !== link || primary?.key === undefined) return undefined;
       if (copy.state === 'InSync' && copy.diskId !== diskId) return undefined;
+      if (copy.state === 'OutOfDate' && isDisputed(status, copy)) return undefined;
       // A new file holds only zeros. An operator must not take it for an older file system.
       const blank = copy.diskId === diskId ? {} : { progress: 0 };
       return edit(status, node, { diskId, receiver, ...blank });

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { VOLUME_SPACE } from '../../../../agents/common/volume-space.ts';
+import { outagesAmong } from '../../../../src/cli/status-verdict.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import {
@@ -181,4 +182,12 @@ t.test('why: a volume with one copy is evidence for its pod, but not the cause',
   t.match(scene.explain(db), { cause: /disk=fast/, evidence: [{ text: /only one usable copy/ }] });
   scene.mayRead = ({ kind }) => kind !== volume.kind;
   t.notMatch(JSON.stringify([scene.explain(db), scene.problems()]), /one usable copy|the copy on/);
+});
+
+t.test('why: copies that differ fail skein status --check', async (t) => {
+  const scene = await Scene.start(t, common);
+  const last = { at: SINCE, nodes: ['a', 'b'], differingBytes: 1 };
+  await having([inSync('a'), inSync('b')], { scrub: { last } })(scene);
+  await scene.settle(() => scene.explain(claim)?.reason === 'CopiesDiffer');
+  t.match(outagesAmong(scene.problems()).join(), /CopiesDiffer/);
 });

@@ -11,7 +11,7 @@ import {
   usableCopies,
   volumeHealth,
 } from '../../../../src/resources/storage/replicated/summary.ts';
-import { behind, found, inSync, volumeWith } from '../../../support/stored-volumes.ts';
+import { behind, catchingUp, found, inSync, volumeWith } from '../../../support/stored-volumes.ts';
 
 const isThere = (node: string) => node !== 'c';
 const problem = 'its file is missing';
@@ -96,4 +96,14 @@ t.test('volume report: a failed copy is not healthy, and is opened only as the l
     const usable = usableCopies(status).map(({ node }) => node);
     t.strictSame([volumeHealth(status, { cluster: 'test' }), ...usable], expected);
   }
+});
+
+t.test('volume report: a copy is catching up only while a primary sends to it', async (t) => {
+  const stateOf = (copy: Copy, node: string) => {
+    const volume = volumeWith([copy, inSync(node)], { primary: { node } });
+    return reportVolume(volume, { cluster: 'test', isNodeUp: isThere }).copies[0]?.state;
+  };
+  t.equal(stateOf(catchingUp('a', 0), 'b'), 'CatchingUp');
+  t.equal(stateOf(catchingUp('a', 40), 'c'), 'OutOfDate', 'the primary is down');
+  t.equal(stateOf({ ...catchingUp('a', 0), progress: undefined }, 'b'), 'OutOfDate', 'it is whole');
 });

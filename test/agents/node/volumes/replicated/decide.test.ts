@@ -256,6 +256,13 @@ table('a copy is checked before it is used, overwritten or deleted', 'b', [
     { file: { volumeUid: 'lost' }, absence: 'unknown' },
     'write report',
   ],
+  ['no new file replaces a disputed one', after(digested, scrubbed, drop), noDisk, 'write report'],
+  [
+    'a disputed one outlasts the removal of its node',
+    { ...after(three, { kind: 'remove', node: 'b' }), scrub: after(digested, scrubbed).scrub },
+    {},
+    'idle',
+  ],
   ['a disputed one is kept', after(digested, scrubbed, drop), {}, 'write report'],
   [
     'a damaged one until another is mounted',
