@@ -25,6 +25,7 @@ import type {
   PersistentVolume,
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
+import { deletionFor } from '../../../resources/storage/deleted-volumes.ts';
 import { specFor } from '../../../resources/storage/replicated/parameters.ts';
 import { REPLICATED_DRIVER } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { kubectl, shell } from '../common/commands.ts';
@@ -187,12 +188,30 @@ function* evaluateDeleted(claim: Claim, world: World): Steps<Finding> {
   const users = pods.filter((pod) => claimKeysOf(pod).includes(keyOf(claim)));
   const user = users.find(({ metadata }) => !metadata.deletionTimestamp);
   if (!user) return fine('Terminating', `${titleOf(claim)} is being deleted`);
+  const { volumeName: name = '' } = claim.spec;
+  const volume = lookUp(world, 'PersistentVolume', { name });
+  const isKept =
+    typeof volume !== 'string' &&
+    volume.spec.persistentVolumeReclaimPolicy === 'Delete' &&
+    (nodeOfLocalVolume(volume) || replicatedNameOf(volume)) &&
+    deletionFor(volume, world.nowMs);
   return {
     severity: 'warning',
     reason: 'ClaimInUse',
     cause: `${titleOf(claim)} cannot be deleted while pod ${listOf(users.map(keyOf))} uses it`,
     remedies: [
-      { text: 'Delete the pod; the claim follows', command: kubectl('delete', refOf(user)) },
+      {
+        text: 'The deletion cannot be cancelled, so copy what you need. Then delete the pod; the claim follows with its data, unless its volume is retained',
+        command: kubectl('delete', refOf(user)),
+      },
+      ...(isKept
+        ? [
+            {
+              text: 'If that was a mistake, then bring the data back while it is kept',
+              command: shell('skein', 'volume', 'undelete', name, '--replace'),
+            },
+          ]
+        : []),
     ],
   };
 }

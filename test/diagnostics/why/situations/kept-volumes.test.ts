@@ -155,6 +155,18 @@ t.test('why: a claim that names a kept volume is offered its undeletion', async 
   t.equal(site.commands()[0], `skein volume undelete ${site.first} --replace`);
 });
 
+t.test('why: a deleted claim that is in use tells of its data, and of the way back', async (t) => {
+  const { scene, first } = await start(t);
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: NAME } }];
+  const containers = [{ name: 'db', image: 'db' }];
+  await create(scene, 'Pod', 'db', { spec: { nodeName: 'a', containers, volumes } });
+  await scene.client.delete(CLAIM, key(NAME));
+  t.match(scene.explain(inDefault(CLAIM, NAME))?.remedies, [
+    { text: /with its data/ },
+    { command: `skein volume undelete ${first} --replace` },
+  ]);
+});
+
 t.test('why: retained data is no orphan', async (t) => {
   const { scene, first, root, ...site } = await start(t, 'Retain');
   await scene.client.delete('PersistentVolume', { name: first });
