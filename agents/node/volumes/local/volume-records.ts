@@ -54,9 +54,11 @@ export class VolumeRecords {
     const { local, persistentVolumeReclaimPolicy: policy } = volume.spec;
     const text = JSON.stringify({ ...recordOf(volume), local, isRetained: policy === 'Retain' });
     try {
-      if (text === (await this.#read(name))) return;
-      await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-      await writePrivateFile(recordPathOf(this.#root, name), text);
+      if (text === (await this.#read(name)) || this.#deps.signal.aborted) return;
+      const written = this.#write(name, text);
+      // A write that outlasted the agent could bring back a record that its next start has removed.
+      this.#deps.background(Promise.allSettled([written]));
+      await written;
     } catch (error) {
       this.#deps.log.warn({ volume: name, error: messageOf(error) }, 'cannot record the volume');
     }
@@ -93,6 +95,11 @@ export class VolumeRecords {
     if (volume) return undefined;
     const deletedAt = new Date(clock.nowMs()).toISOString();
     return { local: undefined, ...record, name, deletedAt, orphanedIn: this.#root };
+  }
+
+  async #write(name: string, text: string): Promise<void> {
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    await writePrivateFile(recordPathOf(this.#root, name), text);
   }
 
   #read(name: string): Promise<string | undefined> {
