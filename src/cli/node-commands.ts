@@ -202,9 +202,9 @@ async function showStatus(flags: StatusFlags, command: Command) {
   const status = await askStatus(flags, isRemote)
     .catch(noteNotRunning)
     .catch(async (error: unknown) => {
-      const { requireNoRefusal } = await import('../data-directory/lasting-refusal.ts');
-      if (!isRemote) await requireNoRefusal(flags.dataDir);
-      throw error;
+      if (isRemote) throw error;
+      const { explainRefusal } = await import('../data-directory/lasting-refusal.ts');
+      throw (await explainRefusal(flags.dataDir)) ?? error;
     });
   say(flags.output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
   const isUnwell = flags.check ? faultsIn(status).length > 0 : status.health.some(({ ok }) => !ok);

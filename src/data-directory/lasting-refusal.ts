@@ -4,6 +4,7 @@ import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { dataPaths, readNodeFile } from './data-dir.ts';
+import { type MachineRecord, readMachineRecord } from './machine-record.ts';
 import { type RefusalFile, readRefusal, writeRefusal } from './refusal-file.ts';
 
 /** The remedy: how a machine whose directory is unusable becomes a member again. */
@@ -21,6 +22,33 @@ export async function findRefusal(root: string): Promise<RefusalFile | undefined
 export async function requireNoRefusal(root: string): Promise<void> {
   const refusal = await findRefusal(root);
   if (refusal !== undefined) throw lastingError(root, refusal.why);
+}
+
+/**
+ * Returns the error of a directory that knows fewer starts than the machine's record of the same
+ * node. It needs no saving, since every start finds it again.
+ */
+export function olderCopyError(
+  root: string,
+  { peer, starts = 0 }: { readonly peer: string; readonly starts?: number | undefined },
+  machine: MachineRecord | undefined,
+): SkeinError | undefined {
+  if (machine?.peer !== peer || machine.start <= starts) return undefined;
+  return new SkeinError(
+    'data-damaged',
+    `${root} is an older copy of this node's data (it knows ${starts} starts of this node, and there have been ${machine.start}): it lacks what the node has acknowledged since. Put the newest one back, or ${rejoinRemedy(root)}`,
+  );
+}
+
+/** Returns why the stopped node in `root` is refused, by its peers or by its machine, if it is. */
+export async function explainRefusal(root: string): Promise<SkeinError | undefined> {
+  const paths = dataPaths(root);
+  const machine = await readMachineRecord(paths.machine);
+  const file = await readNodeFile(paths.cluster).catch(() => undefined);
+  if (file === undefined) return undefined;
+  const refusal = await readRefusal(root, file);
+  if (refusal !== undefined) return lastingError(root, refusal.why);
+  return file.role === 'worker' ? undefined : olderCopyError(root, file, machine);
 }
 
 /**

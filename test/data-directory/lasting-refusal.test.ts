@@ -1,8 +1,13 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { dataPaths } from '../../src/data-directory/data-dir.ts';
+import { dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
 import { holdsLostWrites, maybeKeepRefusedLog } from '../../src/data-directory/former-files.ts';
-import { maybeSaveRefusal, requireNoRefusal } from '../../src/data-directory/lasting-refusal.ts';
+import {
+  explainRefusal,
+  maybeSaveRefusal,
+  requireNoRefusal,
+} from '../../src/data-directory/lasting-refusal.ts';
+import { clearMachineRecord, writeMachineRecord } from '../../src/data-directory/machine-record.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
@@ -24,6 +29,22 @@ t.test('refusal: it ends every start until a recovery, and no other failure does
   await recoverNode(root, { nowMs: 0 });
   t.ok((await verifyDataDir(root)).intact);
   await t.resolves(requireNoRefusal(root));
+});
+
+t.test("refusal: it is explained also if only the machine's record shows it", async (t) => {
+  t.match(await explainRefusal(await endedBy(t, 'rolled-back')), { message: /the cause/ });
+  const { root, cluster, machine } = dataPaths(await endedBy(t, 'disk-failed'));
+  t.teardown(() => clearMachineRecord(machine));
+  const {
+    clusterId = '',
+    node = '',
+    peer = '',
+    starts = 0,
+  } = (await readClusterFile(cluster)) ?? {};
+  await writeMachineRecord(machine, { clusterId, node, peer, start: starts });
+  t.equal(await explainRefusal(root), undefined);
+  await writeMachineRecord(machine, { clusterId, node, peer, start: starts + 1 });
+  t.match(await explainRefusal(root), { message: /is an older copy/ });
 });
 
 t.test('refusal: damage to its file does not end it', async (t) => {

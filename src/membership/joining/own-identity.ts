@@ -5,7 +5,7 @@
  */
 
 import type { ClusterFile } from '../../data-directory/data-dir.ts';
-import { rejoinRemedy } from '../../data-directory/lasting-refusal.ts';
+import { olderCopyError, rejoinRemedy } from '../../data-directory/lasting-refusal.ts';
 import type { MachineRecord } from '../../data-directory/machine-record.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Refusal } from '../../mesh/introduction.ts';
@@ -48,13 +48,8 @@ export function identityFault(facts: IdentityFacts): SkeinError | undefined {
       `${root} belongs to node "${file.node}" (${file.peer}) of cluster ${file.clusterId}, but this machine is node "${machine.node}" (${machine.peer}) of cluster ${machine.clusterId}; two machines must not share an identity: put this machine's own directory back, or ${rejoinRemedy(root)}`,
     );
   }
-  const start = file.starts ?? 0;
-  if (machine !== undefined && machine.start > start) {
-    return olderCopy(
-      root,
-      `it knows ${start} starts of this node, and there have been ${machine.start}`,
-    );
-  }
+  const older = olderCopyError(root, file, machine);
+  if (older !== undefined) return older;
   if (file.settled && !hasLog) {
     return damaged(
       `the log in ${root} is gone, but this node was a member already, and has promised others what it does not know any more; ${rejoinRemedy(root)}`,
@@ -80,12 +75,6 @@ export function refusedError(root: string, by: string, refusal: Refusal): SkeinE
 function wiped(root: string, { node, clusterId }: MachineRecord): SkeinError {
   return damaged(
     `${root} is empty, but this machine was node "${node}" of cluster ${clusterId}; if the directory is on a disk of its own, mount it. If its data is lost: skein join with a token (of skein token create on a member) makes it a new node, which takes the place of its former self. To begin a new cluster here: skein reset --yes --data-dir ${root} first`,
-  );
-}
-
-function olderCopy(root: string, why: string): SkeinError {
-  return damaged(
-    `${root} is an older copy of this node's data (${why}): it lacks what the node has acknowledged since. Put the newest one back, or ${rejoinRemedy(root)}`,
   );
 }
 

@@ -107,6 +107,7 @@ export async function identitySuite(t: Test, cluster: TestCluster): Promise<void
       await refusal(cluster, host),
       /is an older copy of this node's data .*skein reset --yes/,
     );
+    t.match(await cluster.tryOnHost(host, [SKEIN, 'status']), { code: 3, stderr: /older copy/ });
     await wipe(machineOf(cluster, host));
     const said = await refusal(cluster, host);
     t.match(said, /is an older copy of this node's data \(.* refused it: .*\).*skein reset --yes/);
