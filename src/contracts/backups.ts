@@ -95,6 +95,8 @@ export type BackupReport =
       readonly kind: 'done';
       readonly saved?: Part & { readonly root?: Ownership };
       readonly message?: string;
+      /** After `Index`: the repository is damaged, though perhaps only in other runs. */
+      readonly isDamaged?: boolean;
       /** After `Prune`: the runs of the schedule that remain. */
       readonly kept?: readonly string[];
       /** After `Prune`: the runs of which the repository has parts, but not all. */

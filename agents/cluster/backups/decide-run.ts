@@ -23,6 +23,11 @@ const FAILURES_NAMED_MAX = 3;
 const ESSENTIAL: readonly Action[] = ['Open', 'State', 'Index', 'Verify'];
 /** After the failure of one of these the backup is whole all the same. */
 const AUXILIARY: readonly Action[] = ['Snapshot', 'PostHook', 'Prune'];
+/** The words that lead up to the message of a step that has succeeded. */
+const NOTES: Partial<Record<Action, string>> = {
+  Index: 'The check of the repository has failed:',
+  Verify: 'The trial restore has',
+};
 
 /** Undefined when the run is over. A snapshot is read only after the post hooks. */
 export function nextStep(steps: Steps): Step | undefined {
@@ -50,13 +55,20 @@ export function withChange(steps: Steps, step: Step, change: Partial<Step>): Ste
   return steps.map((one) => (one === step ? { ...one, ...change, ...message } : one));
 }
 
+/** The report on a claim's step. With a `doubt`, what it has saved counts as a torn copy. */
+export function withDoubt(report: BackupReport, doubt: string | undefined): BackupReport {
+  if (report.kind !== 'done' || doubt === undefined) return report;
+  const { saved } = report;
+  return { ...report, message: doubt, ...(saved && { saved: { ...saved, isTorn: true } }) };
+}
+
 /** The steps after a report on `step`. */
 export function afterReport(steps: Steps, step: Step, report: BackupReport): Steps {
   switch (report.kind) {
     case 'working':
       return steps;
     case 'done':
-      return withChange(steps, step, {
+      return withChange(report.isDamaged ? withTrial(steps, step) : steps, step, {
         // A torn copy is better than none, and another attempt would tear too.
         state: report.saved?.isTorn ? 'Failed' : 'Succeeded',
         saved: report.saved,
@@ -110,8 +122,10 @@ export function describeSteps(steps: Steps): string {
     named.push(`status.steps has ${failed.length - named.length} more`);
   const count = (action: Action) => steps.filter((step) => step.action === action).length;
   const saved = `Saved the state, ${count('Volume')} volume(s) and ${count('Image')} image(s)`;
-  const note = steps.find(({ action }) => action === 'Verify')?.message;
-  return named.join('. ') || (note ? `${saved}. The trial restore has ${note}` : saved);
+  const notes = steps.flatMap(({ action, message }) =>
+    message && NOTES[action] ? `${NOTES[action]} ${message}` : [],
+  );
+  return named.join('. ') || [saved, ...notes].join('. ');
 }
 
 /** What the run's index lists. */
@@ -135,6 +149,12 @@ export function partsOf(steps: Steps): Omit<RunIndex, keyof RunName> {
       }),
     ),
   };
+}
+
+/** Only a trial tells whether this run shares the damage of its repository. */
+function withTrial(steps: Steps, index: Step): Steps {
+  if (steps.some(({ action }) => action === 'Verify')) return steps;
+  return steps.toSpliced(steps.indexOf(index) + 1, 0, { action: 'Verify', state: 'Pending' });
 }
 
 function giveUp(steps: Steps, step: Step, message: string): Steps {

@@ -30,6 +30,9 @@ export type ScheduleDecision = {
   readonly againMs: number;
 };
 
+/** `missesAllClaims` is the result of the function of that name. Default false. */
+type ObservedSchedule = BackupSchedule & { readonly missesAllClaims?: boolean };
+
 type Verdict = Pick<Condition, 'status' | 'reason' | 'message'>;
 
 /** The pause before the first repetition of a run. Later ones are 45 minutes, 3 hours and so on. */
@@ -39,10 +42,11 @@ const RETRY_GROWTH = 3;
 const AGAIN_MS_MAX = 60_000;
 const FAILED_RECORDS_MAX = 3;
 const RECORDS_MAX = 100;
+const DAMAGED_RUNS_MAX = 100;
 
 /** `runs` are those of this schedule. */
 export function decideSchedule(
-  schedule: BackupSchedule,
+  schedule: ObservedSchedule,
   runs: readonly BackupRun[],
   nowMs: number,
 ): ScheduleDecision {
@@ -81,21 +85,27 @@ export function decideSchedule(
   };
 }
 
-/** The schedule, marked if a Restore has found damage in its repository since the last trial. */
+/** The schedule, with the damage that Restores have found in its repository. That outlasts them. */
 export function withDamageFound(
   schedule: BackupSchedule,
   restores: readonly Restore[],
 ): BackupSchedule {
   const { metadata, spec, status } = schedule;
-  if (status?.unreadableSince !== undefined) return schedule;
   const readsIt = ({ spec: { repository, schedule: name = metadata.name } }: Restore) =>
     repository ? repository.url === spec.repository.url : name === metadata.name;
-  const unreadableSince = restores
-    .filter(readsIt)
-    .map((restore) => findCondition(restore, 'Healthy'))
-    .flatMap((health) => (health?.reason === BACKUP_DAMAGED ? health.lastTransitionTime : []))
-    .find((time) => time > (status?.lastVerifiedTime ?? ''));
-  return unreadableSince ? { ...schedule, status: { ...status, unreadableSince } } : schedule;
+  const healthOf = (restore: Restore) => findCondition(restore, 'Healthy');
+  const failed = restores
+    .filter((one) => readsIt(one) && healthOf(one)?.reason === BACKUP_DAMAGED)
+    .slice(0, DAMAGED_RUNS_MAX);
+  if (failed.length === 0) return schedule;
+  const unreadableSince =
+    status?.unreadableSince ??
+    failed
+      .flatMap((one) => healthOf(one)?.lastTransitionTime ?? [])
+      .find((time) => time > (status?.lastVerifiedTime ?? ''));
+  const found = new Set(failed.flatMap((one) => one.status?.run?.index ?? []));
+  const damagedRuns = [...new Set(status?.damagedRuns).union(found)].slice(-DAMAGED_RUNS_MAX);
+  return { ...schedule, status: { ...status, unreadableSince, damagedRuns } };
 }
 
 /** True if the next run is to end with a trial restore. */
@@ -168,7 +178,7 @@ function retryTime(last: BackupRun, { failingSince }: ScheduleStatus, nowMs: num
 }
 
 function evaluate(
-  schedule: BackupSchedule,
+  schedule: ObservedSchedule,
   {
     cron,
     last,
@@ -206,6 +216,10 @@ function evaluate(
     };
   }
   if (spec.suspend) return { status: 'True', reason: 'Suspended', message: newest };
+  if (schedule.missesAllClaims) {
+    const message = `spec.volumes selects none of the cluster's claims, so no volume is saved; correct its namespaces and selector, or confirm that with: kubectl patch backupschedule/${metadata.name} --type=merge -p '{"spec":{"volumes":{"namespaces":[]}}}'`;
+    return { status: 'False', reason: 'NoClaimSelected', message };
+  }
   return time
     ? { status: 'True', reason: 'BackedUp', message: newest }
     : { status: 'Unknown', reason: 'FirstRun', message: newest };

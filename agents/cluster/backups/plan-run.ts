@@ -2,6 +2,7 @@
 
 import { keyOf } from '../../../src/client/keys.ts';
 import type { LoadedImages } from '../../../src/contracts/backups.ts';
+import type { Steps as Work } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Action, Step } from '../../../src/resources/backups/backup-run.ts';
 import type { ScheduleSpec } from '../../../src/resources/backups/backup-schedule.ts';
 import { awaitedRestore } from '../../../src/resources/backups/restore.ts';
@@ -33,10 +34,32 @@ const HOOKED_PODS_MAX = 250;
 const NAME_LENGTH_MAX = 253;
 
 /** True for a claim with data that the schedule selects. That of an ephemeral volume ends with its pod. */
-export function isChosen({ volumes }: ScheduleSpec, claim: PersistentVolumeClaim): boolean {
-  const { namespace = '', labels } = claim.metadata;
+export function isChosen(spec: ScheduleSpec, claim: PersistentVolumeClaim): boolean {
+  return isWorthSaving(claim) && selects(spec, claim);
+}
+
+/** True if there are claims to save and the schedule selects none, unless it asks for none. */
+export function* missesAllClaims(
+  spec: ScheduleSpec,
+  claims: Iterable<PersistentVolumeClaim>,
+): Work<boolean> {
+  if (spec.volumes.namespaces?.length === 0) return false;
+  let missesAny = false;
+  for (const claim of claims) {
+    yield;
+    if (selects(spec, claim)) return false;
+    missesAny ||= isWorthSaving(claim);
+  }
+  return missesAny;
+}
+
+function isWorthSaving(claim: PersistentVolumeClaim): boolean {
   if ((claim.status?.phase ?? 'Pending') === 'Pending' && !awaitedRestore(claim)) return false;
-  if (labels?.[EXCLUDE_LABEL] === 'true' || controllerOf(claim)?.kind === 'Pod') return false;
+  return claim.metadata.labels?.[EXCLUDE_LABEL] !== 'true' && controllerOf(claim)?.kind !== 'Pod';
+}
+
+function selects({ volumes }: ScheduleSpec, claim: PersistentVolumeClaim): boolean {
+  const { namespace = '', labels } = claim.metadata;
   return (
     (volumes.namespaces?.includes(namespace) ?? true) &&
     matchesLabelSelector(volumes.selector ?? {}, labels)

@@ -3,6 +3,7 @@
 import { type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindName } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { type BackupRun, isFinished } from '../../../src/resources/backups/backup-run.ts';
 import type { BackupSchedule } from '../../../src/resources/backups/backup-schedule.ts';
 import { RESTORES } from '../../../src/resources/backups/restore.ts';
@@ -19,6 +20,7 @@ import {
   schedulesOf,
   writeStatus,
 } from './objects.ts';
+import { missesAllClaims } from './plan-run.ts';
 import { RunDriver } from './run-driver.ts';
 import { releaseUnneeded, VOLUMES } from './snapshots.ts';
 
@@ -67,16 +69,16 @@ export async function reconcileBackups(context: Context): Promise<void> {
 }
 
 /** Resolves with the time until it has to be done again. */
-async function reconcileSchedule(
-  { client, clock, events }: Context,
-  schedule: BackupSchedule,
-): Promise<number> {
+async function reconcileSchedule(context: Context, schedule: BackupSchedule): Promise<number> {
+  const { client, clock, events } = context;
   const { name, uid, deletionTimestamp } = schedule.metadata;
   if (deletionTimestamp) return Infinity;
+  const claims = client.informer('PersistentVolumeClaim').scan();
+  const misses = await runInSharedBudget(context, missesAllClaims(schedule.spec, claims));
   // Those of a former schedule of this name are about to be collected.
   const runs = runsOf(client, name).filter((run) => (controllerOf(run)?.uid ?? uid) === uid);
   const marked = withDamageFound(schedule, restoresOf(client));
-  const decision = decideSchedule(marked, runs, clock.nowMs());
+  const decision = decideSchedule({ ...marked, missesAllClaims: misses }, runs, clock.nowMs());
   const ownerReferences = [controllerReference(schedule, 'skein.io/v1', 'BackupSchedule')];
   await writeStatus(client, schedule, decision.status);
   if (decision.start !== undefined) {

@@ -24,6 +24,7 @@ import {
   readsSnapshot,
   siblingOf,
   withChange,
+  withDoubt,
 } from './decide-run.ts';
 import { conditionOf, isTrialDue, repositoryDigest } from './decide-schedule.ts';
 import { hasHooks } from './hooks.ts';
@@ -36,6 +37,7 @@ import {
   type Waiting,
   windowOf,
 } from './prepare-step.ts';
+import { whyDoubtful } from './snapshots.ts';
 
 /** The longest wait for a node, a mount or a Secret. A fail-over of a volume takes less. */
 const WAIT_MS_MAX = 60_000;
@@ -146,7 +148,7 @@ export class RunDriver {
         if (isLost || !report.kept?.includes(name)) await deleteIfPresent(client, RUNS, old);
       }
     }
-    return afterReport(steps, step, report);
+    return afterReport(steps, step, withDoubt(report, whyDoubtful(client, steps, step)));
   }
 
   /** A renewal that is lost shows at the post hook. */

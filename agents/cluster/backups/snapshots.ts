@@ -10,6 +10,7 @@ import {
   REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { copiesDiffer } from '../../../src/resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../src/resources/storage/replicated/summary.ts';
 import { controllerOf, controllerReference } from '../../common/owners.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
@@ -60,6 +61,20 @@ export async function takeSnapshot(
   return { kind: 'waiting', why: `${why}. ${remedy}` };
 }
 
+/** Why what a claim's step has read may be damaged; undefined if nothing speaks for that. */
+export function whyDoubtful(
+  client: Client,
+  steps: readonly Step[],
+  step: Step,
+): string | undefined {
+  const { status } = volumesOf(client).get({ name: sourceOf(client, step) }) ?? {};
+  if (status && copiesDiffer(status)) {
+    return `its copies differ, and the one that is saved may be damaged; see "skein volume choose ${step.subject}"`;
+  }
+  // A choice does not mend a snapshot that was taken before it.
+  return readsSnapshot(steps, step) ? siblingOf(steps, step, 'Snapshot')?.message : undefined;
+}
+
 /** Deletes the snapshots, and ends the holds, that the current group of `run` does not need. */
 export async function releaseUnneeded(client: Client, run: BackupRun | undefined): Promise<void> {
   const needed = run ? neededVolumes(client, run) : [];
@@ -78,11 +93,15 @@ function neededVolumes(client: Client, run: BackupRun): string[] {
     .filter((step) => step.group === group && step.action === 'Volume' && step.state === 'Pending')
     .flatMap((step) => {
       if (readsSnapshot(steps, step)) return [snapshotName(run, step)];
-      const volume = client.informer('PersistentVolume').get({ name: step.volume ?? '' });
-      const source = (volume && volumeRefOf(volume)?.name) ?? '';
+      const source = sourceOf(client, step);
       const isBeingTaken = siblingOf(steps, step, 'Snapshot')?.state === 'Pending';
       return isBeingTaken ? [source, snapshotName(run, step)] : [source];
     });
+}
+
+function sourceOf(client: Client, step: Step): string {
+  const volume = client.informer('PersistentVolume').get({ name: step.volume ?? '' });
+  return (volume && volumeRefOf(volume)?.name) ?? '';
 }
 
 function volumesOf(client: Client): Informer<ReplicatedVolume> {

@@ -72,7 +72,7 @@ function tornVolumes({ run, volumes = [] }: RestoreStatus): Fault | undefined {
   if (claims === '') return undefined;
   return {
     reason: 'VolumesInconsistent',
-    message: `the files of ${claims} changed while run ${run?.name} read them; have the application check its data, or restore a complete run`,
+    message: `the files of ${claims} changed while run ${run?.name} read them, or their copies differed; have the application check its data, or restore a complete run`,
   };
 }
 

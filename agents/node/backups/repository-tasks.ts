@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BackupReport, RepositoryTask } from '../../../src/contracts/backups.ts';
-import { hasCode, SkeinError } from '../../../src/lib/errors.ts';
+import { hasCode, messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { exists } from '../../../src/lib/missing-files.ts';
 import { ResticError } from '../../../src/lib/restic/failure.ts';
@@ -88,7 +88,7 @@ async function perform(
       return saveImage(writer, restic, task);
     case 'Index':
       await completeRun(restic, { ...run, ...task.parts }, () => stateKeyOf(state, restic, task));
-      return { kind: 'done' };
+      return check(writer, restic);
     case 'Verify':
       await removeLeftovers(writer);
       return trialRestore({ ...writer, state, restic, task });
@@ -114,6 +114,20 @@ async function open({ locks }: Writer, restic: Restic, task: Task<'Open'>): Prom
   });
   if ((await listRuns(restic)).some((one) => one.site === run.site && one.run === run.run)) {
     throw new SkeinError('config-invalid', `${url} has a run ${run.run}; take another name`);
+  }
+}
+
+/** restic takes data for saved even if its pack is gone. The run stands, whatever this finds. */
+async function check({ directory, signal }: Writer, restic: Restic): Promise<BackupReport> {
+  try {
+    await restic.check();
+    return { kind: 'done' };
+  } catch (error) {
+    signal.throwIfAborted();
+    const isDamaged = hasCode(error, 'data-damaged');
+    // Damage to the cache alone must not cost every run a trial.
+    if (isDamaged) await rm(join(directory, 'cache'), { recursive: true, force: true });
+    return { kind: 'done', isDamaged, message: messageOf(error) };
   }
 }
 

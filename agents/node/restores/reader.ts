@@ -27,6 +27,10 @@ import {
 } from '../../../src/lib/restic/read-part.ts';
 import { Restic } from '../../../src/lib/restic/restic.ts';
 import {
+  BACKUP_SCHEDULES,
+  type BackupSchedule,
+} from '../../../src/resources/backups/backup-schedule.ts';
+import {
   awaitedRestore,
   RESTORES,
   type Restore,
@@ -74,9 +78,14 @@ export class Reader {
     this.#scratchDir = scratchDir;
   }
 
-  /** The runs in the repository of `spec`, newest first. */
-  runs(spec: RestoreSpec, signal: AbortSignal): Promise<ListedRun[]> {
-    return this.#with(spec, signal, ({ restic }) => listRuns(restic));
+  /** The runs in the repository of `spec`, newest first. None with known damage is complete. */
+  async runs(spec: RestoreSpec, signal: AbortSignal): Promise<ListedRun[]> {
+    const runs = await this.#with(spec, signal, ({ restic }) => listRuns(restic));
+    const { items } = await this.#components.client.list(BACKUP_SCHEDULES as KindName);
+    const damaged = (items as readonly BackupSchedule[]).flatMap(
+      ({ status }) => status?.damagedRuns ?? [],
+    );
+    return runs.map((run) => (damaged.includes(run.index) ? { ...run, isComplete: false } : run));
   }
 
   async chooseRun(name: string, signal: AbortSignal): Promise<RestoreStatus> {

@@ -56,7 +56,7 @@ const CAUSES = [
   {
     reason: 'BackupDamaged',
     words:
-      /ciphertext verification failed|invalid data returned|no matching ID found|not found in (repository|index)|<(data|snapshot)\/\w+>.*(does not exist|no such file)/,
+      /repository contains errors|ciphertext verification failed|invalid data returned|no matching ID found|not found in (repository|index)|<(data|snapshot)\/\w+>.*(does not exist|no such file)/,
     remedy: 'it is damaged; "restic check --read-data" shows where',
   },
 ] as const;

@@ -20,7 +20,7 @@ export type Part = {
   readonly bytes: number;
   /** The files, folders and links of a volume. Absent if the run has not counted them. */
   readonly entries?: number;
-  /** The files of a volume changed while they were read. Default false. */
+  /** The files of a volume changed while they were read, or its copies differed. Default false. */
   readonly isTorn?: boolean;
 };
 

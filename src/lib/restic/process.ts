@@ -19,7 +19,7 @@ export type ResticOptions = {
   /** Default: unlimited. */
   readonly uploadKiBps?: number | undefined;
   readonly downloadKiBps?: number | undefined;
-  /** Kills restic. It alone ends a backup, restore, prune or check whose link stalls. */
+  /** Kills restic. It alone ends a backup, restore or prune whose link stalls. */
   readonly signal?: AbortSignal | undefined;
 };
 

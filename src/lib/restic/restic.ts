@@ -182,10 +182,11 @@ export class Restic {
     await this.#text({ args: ['prune', '--quiet'] });
   }
 
-  /** Verifies the repository's structure, and reads `dataPercent` of its data. */
+  /** Verifies the structure, from the cache where it can, and reads `dataPercent` of the data. */
   async check(dataPercent = 0): Promise<void> {
     const subset = dataPercent > 0 ? [`--read-data-subset=${dataPercent}%`] : [];
-    await this.#text({ args: ['check', '--quiet', ...subset] });
+    const args = ['check', '--no-lock', '--with-cache', '--quiet', ...subset];
+    await this.#text({ args, silenceMsMax: READ_SILENCE_MS });
   }
 
   /** Removes the locks of this host's dead processes, and those not renewed for 30 minutes. */

@@ -41,6 +41,8 @@ export type ScheduleStatus = {
   readonly lastVerifiedTime?: string | undefined;
   /** A trial or a Restore has failed to read a run, and no trial has passed since. */
   readonly unreadableSince?: string | undefined;
+  /** The index snapshots of the last runs in which a Restore has found damage. */
+  readonly damagedRuns?: readonly string[];
   readonly failingSince?: string | undefined;
   /** A digest of the last `spec.repository` that was found or created. It is not created again. */
   readonly knownRepository?: string | undefined;

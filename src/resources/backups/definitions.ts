@@ -40,7 +40,7 @@ export const PART = object({
   snapshot: string,
   bytes: integer,
   entries: about('The files, folders and links of a volume.', integer),
-  isTorn: about('The files changed while they were read.', boolean),
+  isTorn: about('The files changed while they were read, or their copies differed.', boolean),
   root: map(integer),
 });
 
@@ -90,6 +90,7 @@ const SCHEDULE_STATUS = object({
   lastSuccessfulTime: about('The start of the last run that has all its parts.', time),
   lastVerifiedTime: about('The end of the last trial restore, unless one has failed since.', time),
   failingSince: about('Since then each run has had a step that failed in its attempts.', time),
+  damagedRuns: about('The ids of the last runs in which a Restore has found damage.', list(string)),
   unreadableSince: about('A run could not be read then. Each has a trial until one passes.', time),
   knownRepository: about('A digest of the repository that has been opened.', string),
   conditions: CONDITIONS_SCHEMA,

@@ -1,12 +1,15 @@
 /** Single turns of a run, with a node that answers as it is told. */
 
 import t from 'tap';
+import { partsOf } from '../../../../agents/cluster/backups/decide-run.ts';
 import { repositoryDigest } from '../../../../agents/cluster/backups/decide-schedule.ts';
 import { RUNS, SCHEDULES } from '../../../../agents/cluster/backups/objects.ts';
 import { RunDriver } from '../../../../agents/cluster/backups/run-driver.ts';
+import { snapshotName, VOLUMES } from '../../../../agents/cluster/backups/snapshots.ts';
 import type { ObjectKey } from '../../../../src/client/types.ts';
 import type { BackupRun, Step } from '../../../../src/resources/backups/backup-run.ts';
 import type { BackupSchedule } from '../../../../src/resources/backups/backup-schedule.ts';
+import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 
@@ -41,6 +44,19 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
   cache.put(SCHEDULES, SCHEDULE);
   cache.put('Node', { metadata: { name: 'a' } });
   cache.put('Namespace', { metadata: { name: 'kube-system', uid: 'site' } });
+  for (const [name, differingBytes] of Object.entries({ equal: 0, differing: 4096 })) {
+    const csi = { driver: REPLICATED_DRIVER, volumeHandle: name };
+    const metadata = { name, uid: name };
+    cache.put('PersistentVolumeClaim', { metadata });
+    cache.put('PersistentVolume', { metadata, spec: { csi, claimRef: metadata } } as never);
+    const status = { primary: { node: 'a', isMounted: true }, copies: [], seededAt: 'then' };
+    cache.put(VOLUMES, {
+      metadata,
+      status: { ...status, scrub: { last: { differingBytes } } },
+    } as never);
+    const snapshot = snapshotName(run, { ...pending('Snapshot'), subject: name });
+    cache.put(VOLUMES, { metadata: { name: snapshot }, status } as never);
+  }
   const failed = runOf('failed', { phase: 'Failed', steps: [] });
   for (const one of [
     run,
@@ -54,6 +70,7 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
   let { status } = run;
   const client = cache.clientWith({
     get: async () => ({ data: { RESTIC_PASSWORD: btoa('a long enough password') } }),
+    patch: async () => {},
     delete: async (_kind: string, { name }: ObjectKey) => deleted.push(name),
     async updateStatus(_kind: string, next: BackupRun) {
       status = next.status;
@@ -78,6 +95,7 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
   return {
     deleted,
     orders,
+    steps: status?.steps ?? [],
     verdict: `${status?.phase} ${status?.conditions?.[0]?.status}${ended}`,
   };
 }
@@ -123,3 +141,21 @@ t.test(
       t.equal((await advance(...given)).verdict, expected, name);
   },
 );
+
+t.test('backups: a volume whose copies differ is saved, but not as a good copy', async (t) => {
+  /** Takes the snapshot while the copies are as `before` says, and reads it while as `after`. */
+  const save = async (before: string, after: string) => {
+    const of = (name: string) => ({ subject: name, volume: name });
+    const taken = await advance(running({ ...pending('Snapshot'), ...of(before) }));
+    const steps = [...taken.steps.slice(1), pending('Volume')].map((one) => ({
+      ...one,
+      ...of(after),
+    }));
+    return partsOf((await advance(running(...steps), { kind: 'done', saved: SAVED.saved })).steps);
+  };
+  const doubtful = { volumes: [{ isTorn: true }], failed: [{ message: 'its copies differ' }] };
+  t.match(await save('equal', 'differing'), doubtful);
+  t.match(await save('differing', 'equal'), doubtful, 'a choice comes too late for the snapshot');
+  const { volumes, failed } = await save('equal', 'equal');
+  t.strictSame([volumes.length, failed], [1, []]);
+});

@@ -5,6 +5,7 @@ import {
   repositoryDigest,
   withDamageFound,
 } from '../../../../agents/cluster/backups/decide-schedule.ts';
+import { SCHEDULES } from '../../../../agents/cluster/backups/objects.ts';
 import type { BackupRun, Step } from '../../../../src/resources/backups/backup-run.ts';
 import type {
   BackupSchedule,
@@ -221,4 +222,33 @@ t.test('backups: damage that a Restore has found counts until a later trial pass
     'also once the Restore is deleted',
   );
   t.equal(reasonOf(decide(decide(marked, '02T06:00', {}), '02T06:00', {})), 'BackedUp');
+});
+
+t.test('backups: a schedule that misses all claims says so, unless it asks for none', async (t) => {
+  const site = await Site.start(t);
+  site.down.add('a');
+  await site.schedule();
+  const reasonWith = async (volumes: object) => {
+    const body = { spec: { volumes: { namespaces: null, selector: null, ...volumes } } };
+    await site.cluster.client.patch(SCHEDULES, { name: 'nightly' }, { type: 'merge', body });
+    await site.cluster.pass(1_000);
+    return site.status?.conditions?.[0]?.reason;
+  };
+  const selector = { matchLabels: { app: 'misspelt' } };
+  t.equal(await reasonWith({ selector }), 'FirstRun', 'there is nothing to miss');
+  await site.claim('db', 'a');
+  t.equal(await reasonWith({ namespaces: ['misspelt'] }), 'NoClaimSelected');
+  t.equal(await reasonWith({ namespaces: ['default'] }), 'FirstRun');
+  t.equal(await reasonWith({ selector }), 'NoClaimSelected');
+  t.equal(await reasonWith({ selector, namespaces: [] }), 'FirstRun');
+});
+
+t.test('backups: a schedule remembers each run in which a Restore has found damage', async (t) => {
+  const restore = (index: string, reason = 'BackupDamaged') => {
+    const conditions = [{ type: 'Healthy', reason, lastTransitionTime: time('02T03:00') }];
+    return { spec: {}, status: { run: { index }, conditions } } as never;
+  };
+  const turns = [[restore('a')], [restore('a'), restore('b', 'Running')], [restore('c')], []];
+  const marked = turns.reduce((one, restores) => withDamageFound(one, restores), schedule(RAN));
+  t.strictSame(decideSchedule(marked, [], ms('02T04:00')).status.damagedRuns, ['a', 'c']);
 });

@@ -174,3 +174,10 @@ t.test('backups: a run with a torn copy is not whole', async (t) => {
     },
   );
 });
+
+t.test('backups: in a damaged repository a trial decides whether a run is whole', async (t) => {
+  const damaged = { 'Index:': { kind: 'done', isDamaged: true, message: 'no pack' } } as const;
+  t.has(play({}, { ...damaged, 'Verify:': FAILED }), { phase: 'PartiallyFailed' });
+  t.match(play({}, damaged), { phase: 'Completed', message: 'has failed: no pack' });
+  t.has(play({}, { 'Verify:': FAILED }), { phase: 'Completed' }, 'an intact one costs no trial');
+});
