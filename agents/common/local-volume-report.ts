@@ -42,12 +42,18 @@ export function localVolumesOf(node: Node | undefined): LocalVolumeReport | unde
   try {
     const { deleted, problems }: LocalVolumeReport = JSON.parse(text);
     return {
-      deleted: deleted.filter(
-        (one) => isDeletion(one) && typeof one.name === 'string' && NAME.test(one.name),
-      ),
+      deleted: deleted.filter(isWellFormed),
       problems: problems.filter(({ message }) => typeof message === 'string'),
     };
   } catch {
     return undefined;
   }
+}
+
+/** Its name and its directory become words of commands, and a worker may be untrusted. */
+function isWellFormed(volume: DeletedLocalVolume): boolean {
+  if (!isDeletion(volume)) return false;
+  const { name, orphanedIn = '/' } = volume;
+  const isPath = typeof orphanedIn === 'string' && !/\p{C}/u.test(orphanedIn);
+  return isPath && typeof name === 'string' && NAME.test(name);
 }

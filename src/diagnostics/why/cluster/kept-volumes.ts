@@ -87,7 +87,7 @@ export function explainOrphans(node: Node): Finding | undefined {
     reason: 'OrphanedVolumes',
     cause: `Node ${host} keeps local volumes of which the cluster has no record: ${listOf(orphans.map(({ claim, name }) => claim || name))}`,
     remedies: [
-      ...undeletions(named),
+      ...undeletions(named.map((one) => ({ ...one, nodes: [host] }))),
       {
         text: `Or, on ${host}, forget them; their directories stay until you remove them`,
         command: shell('rm', '--', ...records),
@@ -96,10 +96,10 @@ export function explainOrphans(node: Node): Finding | undefined {
   };
 }
 
-/** The remedies that bring `volumes` back. The command asks before it replaces a claim. */
-export function undeletions(volumes: readonly Omit<DeletedVolume, 'nodes' | 'source'>[]): Remedy[] {
+/** The remedies that bring `volumes` back. Each names its nodes, since it rests on their word. */
+export function undeletions(volumes: readonly Omit<DeletedVolume, 'source'>[]): Remedy[] {
   return volumes.slice(0, OFFERS_MAX).map((one) => ({
-    text: `Bring back the data that ${one.claim || 'a claim'} had ${timeInUse(one)}`,
+    text: `Bring back the data that ${one.claim || 'a claim'} had on ${one.nodes.join(' and ')} ${timeInUse(one)}`,
     command: shell('skein', 'volume', 'undelete', one.name, '--replace'),
   }));
 }

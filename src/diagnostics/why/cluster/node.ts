@@ -84,9 +84,12 @@ function evaluate(node: Node, world: World): Finding {
   const refused = refusedRulesOf(node);
   if (refused) return rulesRefused(name, refused);
   if (network) return networkFails(name, network);
-  const housekeeping = housekeepingFails(node) ?? explainOrphans(node);
+  const housekeeping = housekeepingFails(node);
   if (housekeeping) return housekeeping;
-  if (!node.spec?.unschedulable) return fine('Ready', `Node ${name} is ready and takes pods`);
+  // Orphans may stay for months, and must not hide a cordon, for which pods wait.
+  if (!node.spec?.unschedulable) {
+    return explainOrphans(node) ?? fine('Ready', `Node ${name} is ready and takes pods`);
+  }
   if (isCordonedForReboot(node)) {
     return fine('Rebooting', `Node ${name} is cordoned until a RebootPolicy has rebooted it`);
   }

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { undelete } from '../../../../agents/cluster/persistent-volumes/undelete.ts';
-import { LOCAL_VOLUMES } from '../../../../agents/common/local-volume-report.ts';
+import { LOCAL_VOLUMES, localVolumesOf } from '../../../../agents/common/local-volume-report.ts';
 import { createVolumesAgent } from '../../../../agents/node/volumes/local/local-provisioner.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { ROOMY_DISK } from '../../../agents/cluster/persistent-volumes/local-nodes.ts';
@@ -193,4 +193,20 @@ t.test('why: an orphan is reported, is not given up, and returns with its policy
   site.scene.cluster.clock.advance(60_000);
   await site.until('it is forgotten', () => site.listed().length === 0);
   t.ok(existsSync(`${site.root}/${first}/rows`));
+});
+
+t.test('why: an orphan hides no cordon, and a malformed one gives no command', async (t) => {
+  const { scene, ...site } = await start(t);
+  await site.lose();
+  t.match(scene.problems()[0]?.remedies[0]?.text, ' had on a from ');
+  const cordon = (unschedulable: boolean) =>
+    scene.client.patch('Node', { name: 'a' }, { type: 'merge', body: { spec: { unschedulable } } });
+  await cordon(true);
+  t.same(site.reasons(), ['Cordoned']);
+  const [orphan] = localVolumesOf(await cordon(false))?.deleted ?? [];
+  for (const orphanedIn of ['/two\nlines', { toString: 0 }]) {
+    const report = JSON.stringify({ deleted: [{ ...orphan, orphanedIn }], problems: [] });
+    await site.patch('Node', 'a', { annotations: { [LOCAL_VOLUMES]: report } });
+    t.same(site.reasons(), []);
+  }
 });
