@@ -83,6 +83,12 @@ export class Applier {
     return found;
   }
 
+  /** The first of its objects that `byKey` has left out of `found`, if the API lacks its kind. */
+  unknownBeside(found: ReadonlyMap<string, ManifestObject>): ManifestObject | undefined {
+    const known = new Set(found.values());
+    return this.#objects.find((one) => !known.has(one) && !this.#components.objectApi.find(one));
+  }
+
   has(key: string): boolean {
     return this.#applied.has(key);
   }

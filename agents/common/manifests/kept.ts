@@ -42,6 +42,11 @@ export function asksToBeKept({ metadata: { annotations, labels } }: KubeObject):
   );
 }
 
+/** True for the name of a kind whose objects are never pruned. For messages: it ignores the group. */
+export function isDataKind(kind: string): boolean {
+  return DATA_PREFIXES.some((prefix) => prefix.endsWith(`/${kind.toLowerCase()}s/`));
+}
+
 /** Returns those of the keys whose deletion would destroy data, directly or through dependents. */
 export async function holdersOfData(reader: Reader, keys: readonly string[]): Promise<Set<string>> {
   if (keys.length === 0) return new Set();

@@ -80,9 +80,11 @@ export async function planRemoval(reader: Reader, change: Change): Promise<Remov
 
 /** What to tell of a held removal. `object` takes the confirmation, and is as kubectl names it. */
 export function heldFault({ token, objects }: HeldRemoval, object: string) {
+  const hasChart = objects.some((key) => key.startsWith(CHARTS_PREFIX));
+  const note = hasChart ? ' (under a new name, a chart may start with empty claims)' : '';
   return {
     reason: REMOVAL_HELD,
-    problem: `the change is held, since it would delete ${namesOf(objects)}`,
+    problem: `the change is held, since it would delete ${namesOf(objects)}${note}`,
     remedy: `undo it, or confirm it: ${confirmCommand(object, token)}`,
   };
 }

@@ -225,7 +225,11 @@ export class Deployer {
     if (large === undefined || isConfirmed(large.token, confirmationsOf(metadata)))
       return undefined;
     const { reason, problem, remedy } = heldFault(large, `manifest/${metadata.name}`);
-    return `${reason}: ${problem.slice(0, MESSAGE_CHARACTERS_MAX / 2)}; ${remedy}`;
+    const unknown = applier.unknownBeside(after);
+    const cause = unknown
+      ? `${unknown.apiVersion} has no kind ${unknown.kind}, and ${problem}`
+      : problem;
+    return `${reason}: ${cause.slice(0, MESSAGE_CHARACTERS_MAX / 2)}; ${remedy}`;
   }
 
   async #load(name: string, content: Buffer, checksum: string): Promise<Loaded> {

@@ -43,6 +43,21 @@ export function sitesWith(name: string, old: Bundle | undefined, sites: readonly
   );
 }
 
+/** True if a later revision is held, and all sites that run the Bundle still run `revision`. */
+export function undoesHeldChange(
+  name: string,
+  revision: string,
+  sites: readonly Site<{ bundles: readonly BundleReport[] }>[],
+): boolean {
+  const reports = sites
+    .flatMap(({ status }) => status?.bundles ?? [])
+    .filter((one) => one.name === name && one.applied !== undefined);
+  return (
+    reports.some(({ reason }) => reason === REMOVAL_HELD) &&
+    reports.every(({ applied }) => applied === revision)
+  );
+}
+
 /** To lose all objects or all values is the mark of a wrong folder or a forgotten flag. */
 export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec): Promise<Loss[]> {
   // Content that cannot be read has reached no site, and must be replaceable.

@@ -14,7 +14,13 @@ import { escapeControls } from '../describe-why.ts';
 import { say, sayAside } from '../output.ts';
 import { awaitRollout } from './await-rollout.ts';
 import { BundleApi, invalid } from './bundle-api.ts';
-import { confirmationsFor, listSome, lossesOf, sitesWith } from './bundle-losses.ts';
+import {
+  confirmationsFor,
+  listSome,
+  lossesOf,
+  sitesWith,
+  undoesHeldChange,
+} from './bundle-losses.ts';
 import { completeSpec, policyOf, selectorOf } from './bundle-settings.ts';
 import { checkReleaseName, secondReleases } from './release-name.ts';
 import type { RolloutFlags } from './rollout-flags.ts';
@@ -48,7 +54,8 @@ export async function submitBundle(
   else warnings.push(...unmatched(spec, selected));
   for (const warning of warnings) sayAside(`warning: ${escapeControls(warning)}`);
 
-  const losses = old ? await lossesOf(name, old.spec, spec) : [];
+  const isUndo = undoesHeldChange(name, revision, sites);
+  const losses = old && !isUndo ? await lossesOf(name, old.spec, spec) : [];
   if (dropped.length > 0)
     losses.push({
       text: `This removes ${name} from ${describeSites(dropped)}.`,

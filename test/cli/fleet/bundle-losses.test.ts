@@ -1,9 +1,10 @@
 /** Which changes of a Bundle take something from the sites, and which of those need consent. */
 
 import t from 'tap';
-import { lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
+import { lossesOf, undoesHeldChange } from '../../../src/cli/fleet/bundle-losses.ts';
 import { packChart } from '../../../src/cli/fleet/pack-chart.ts';
 import type { BundleSpec } from '../../../src/resources/fleet/bundle.ts';
+import type { Site } from '../../../src/resources/fleet/site.ts';
 
 /** A Bundle with one object of each kind. */
 function bundle(kinds: string, images: readonly object[] = []): BundleSpec {
@@ -48,3 +49,16 @@ t.test('fleet apply: a loss is told, and one that looks like a slip needs consen
     );
   }
 });
+
+t.test(
+  'fleet apply: the return from a held revision loses nothing, unless a site runs it',
+  async (t) => {
+    const site = (applied: string, reason: string) =>
+      ({ status: { bundles: [{ name: 'shop', applied, reason }] } }) as unknown as Site;
+    const held = site('good', 'RemovalHeld');
+    t.ok(undoesHeldChange('shop', 'good', [held, site('good', 'Staged')]));
+    t.notOk(undoesHeldChange('shop', 'good', [held, site('slip', 'Ready')]));
+    t.notOk(undoesHeldChange('shop', 'third', [held]));
+    t.notOk(undoesHeldChange('till', 'good', [held]));
+  },
+);

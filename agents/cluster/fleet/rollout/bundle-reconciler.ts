@@ -14,6 +14,7 @@ import {
 } from '../../../../src/resources/fleet/bundle.ts';
 import type { BundleContent } from '../../../../src/resources/fleet/bundle-content.ts';
 import { requestOf } from '../../../../src/resources/fleet/bundle-request.ts';
+import { isDataKind } from '../../../common/manifests/kept.ts';
 import type { ObjectName } from '../../../common/manifests/object-api.ts';
 import { sameStatus } from '../../../common/writes.ts';
 import { withTransitionTimes } from '../../common/transition-times.ts';
@@ -178,7 +179,9 @@ export class BundleReconciler {
     const { content, bundle } = this.#revisions.whole(revision)?.spec ?? {};
     if (content === undefined) return [];
     const objects = await this.#context.objectNamesOf(content).catch(() => []);
-    const names = objects.map(({ kind, name }) => `${kind} ${name}`);
+    const names = objects
+      .filter(({ kind }) => !isDataKind(kind))
+      .map(({ kind, name }) => `${kind} ${name}`);
     return content.chart ? [`the release of the chart in ${bundle}`, ...names] : names;
   }
 

@@ -99,7 +99,7 @@ function faultOf(
   if (sites?.ahead)
     return fault(
       'SitesAhead',
-      `${sites.ahead} of the sites got this Bundle from a later state of the hub, as after a restore, and keep what they run; check the Sites' labels, then run "skein fleet apply" with your newest files`,
+      `${sites.ahead} of the sites got this Bundle from a later state of the hub, as after a restore, and keep what they run; check the Sites' labels, then run "skein fleet apply" with your newest files, or "kubectl delete bundle ${name}" if you had deleted it`,
     );
   if (phase === 'Undone')
     return fault(

@@ -295,3 +295,12 @@ t.test('manifests: a crash restarts the agent alone, which undoes drift again', 
     t.strictSame(restartsOf(deps), { bystander: 0, manifests: 1 });
   }
 });
+
+t.test('manifests: a hold names the misspelt kind that causes it', async (t) => {
+  const { put, pass, status } = await setUp(t);
+  const text = map('a') + map('b') + map('c');
+  await put({ 'a.yaml': text });
+  await put({ 'a.yaml': text.replaceAll('ConfigMap', 'Configmap') });
+  await pass(6000);
+  t.match(status('a.yaml')?.message, /^RemovalHeld: v1 has no kind Configmap, and the change/);
+});
