@@ -1,6 +1,8 @@
+import { readFile } from 'node:fs/promises';
 import t from 'tap';
 import { copyDocuments } from '../../scripts/lib/package/documents.ts';
 import { withStage } from '../../scripts/lib/package/stage.ts';
+import { findTests } from '../../scripts/lib/test-runner/run-tests.ts';
 import { deadLinks, linksOf, pagesIn } from '../support/markdown.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
@@ -25,6 +27,17 @@ t.test('docs: the index links to every page of the manual', async (t) => {
   const listed = ['README.md', ...linksOf(`${ROOT}docs/README.md`)];
   t.strictSame(
     pagesIn(`${ROOT}docs`).filter((page) => !listed.includes(page)),
+    [],
+  );
+});
+
+t.test('docs: each promise about data names a test that exists', async (t) => {
+  const page = await readFile(`${ROOT}docs/concepts/data.md`, 'utf8');
+  const names = [...page.matchAll(/`(\S+)` +\|$/gm)].map(([, name]) => name);
+  const tests = await findTests(ROOT);
+  t.ok(names.length > 20, `${names.length} promises`);
+  t.strictSame(
+    names.filter((name) => !tests.some((file) => file.endsWith(`/${name}.test.ts`))),
     [],
   );
 });
