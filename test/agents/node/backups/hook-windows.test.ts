@@ -21,7 +21,11 @@ async function startNode(t: Test, directory: string, isDown?: () => boolean) {
   const cluster = await TestCluster.start();
   t.teardown(() => cluster.stop());
   const commands: string[] = [];
-  const ports = { directory, streams: fakeExec(commands, isDown) } as BackupPorts;
+  const ports = {
+    directory,
+    volumesDir: directory,
+    streams: fakeExec(commands, isDown),
+  } as BackupPorts;
   const { agent, obey } = createBackupsAgent(agentDeps(t, cluster, 'a'), ports);
   await agent.start();
   const order = (action: 'PreHook' | 'PostHook', window = 'w', term = 2) => {
