@@ -258,6 +258,8 @@ export class TestNode {
         hostIPs: ['192.0.2.1'],
         root: this.root,
         version: 'v1.32.0-skein.test',
+        // The default thresholds would evict pods when the disk of this machine is nearly full.
+        evictionHard: ['memory.available<100Mi'],
         ...agent,
       },
     );
