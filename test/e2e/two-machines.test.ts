@@ -77,7 +77,7 @@ t.test('the voter that worked on while cut off returns, and its writes are kept'
   await cluster.heal();
 
   await isReadyLearner('node1');
-  t.match((await finding('node2', 'lost-writes')).detail, /^node1 returned .* with 3 writes/);
+  t.match((await finding('node2', 'lost-writes')).detail, /^node1 has returned with 3 writes/);
   t.match(await eventOf('LostWrites'), /secrets default\/alone created/);
   t.strictSame(await cluster.containers('node1'), containers, 'its containers went on');
   t.match(await kubectl('node1', 'get configmaps -o name'), /deleted.*recovered/s);
@@ -101,7 +101,7 @@ t.test('the learner returns to the recovered voter after a power cut', async (t)
   await recover('node2');
   await cluster.startHost('node1');
   await isReadyLearner('node1');
-  t.match(await eventOf('Returned'), /node1 returned .* no writes that the cluster lacks/);
+  t.match(await eventOf('Returned'), /node1 has returned, with no writes that the cluster lacks/);
   await waitFor('the token to be deleted', async () => {
     return !(await skein('node2', 'token', 'list')).stdout.includes('return-');
   });
