@@ -50,7 +50,13 @@ const soon = (what: string, holds: () => unknown) =>
 /** An API with one claim that waits for the node n1, whose agent `boot` starts. */
 async function start(t: Test, size: string, reclaimPolicy = 'Delete') {
   const root = await directory();
-  t.teardown(() => systemMounter.unmountBelow(root));
+  let agent: ReturnType<typeof createVolumesAgent> | undefined;
+  // An agent that still runs would mount its volume again.
+  const powerOff = async () => {
+    await agent?.stop();
+    await systemMounter.unmountBelow(root);
+  };
+  t.teardown(powerOff);
   const common = {
     store: createLocalStore({ clock }),
     kinds,
@@ -77,7 +83,6 @@ async function start(t: Test, size: string, reclaimPolicy = 'Delete') {
   const volume = () => client.informer('PersistentVolume').get({ name });
   const patchClaim = (body: object, options = {}) =>
     client.patch('PersistentVolumeClaim', KEY, merge(body), options);
-  let agent: ReturnType<typeof createVolumesAgent> | undefined;
   return {
     ...{ client, root, name, disk, volume },
     image: `${root}/sized/${name}/image`,
@@ -98,8 +103,7 @@ async function start(t: Test, size: string, reclaimPolicy = 'Delete') {
           .some(({ message = '' }) => text.test(message)),
       ),
     async boot(through: Client = client) {
-      await agent?.stop();
-      await systemMounter.unmountBelow(root);
+      await powerOff();
       // This also unmounts it in the mount namespaces that other tests have made meanwhile.
       await rmdir(`${root}/sized/${name}/mount`).catch(ifMissing(undefined));
       agent = createVolumesAgent({ ...agentDeps(t, { client: through, clock }, 'n1'), disk }, root);
