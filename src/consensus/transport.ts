@@ -289,11 +289,12 @@ class Channel {
       await Promise.resolve();
       while (this.#queue.length + this.#lingering.size > 0 && !this.#shutdown.signal.aborted) {
         const stream = this.#openStream ?? (await this.#connect());
-        const telling = this.#maybeTellLineage(stream);
-        if (telling !== undefined) await telling;
         const batch = this.#takeBatch();
         if (batch.length === 0) break;
-        await stream.send(encodeMessages(batch, this.#components.anonymous?.()));
+        const frame = encodeMessages(batch, this.#components.anonymous?.());
+        // The lineage changes with each election, whose first writes must not wait for it.
+        const telling = this.#maybeTellLineage(stream);
+        await (telling ? Promise.all([telling, stream.send(frame)]) : stream.send(frame));
         this.#failures = 0;
       }
     } catch (error) {
