@@ -17,6 +17,7 @@ t.setTimeout(0);
 const { url, credentials } = await directoryRepository(t);
 const writer = {
   directory: await scratch(t),
+  volumesDir: await scratch(t),
   locks: new AbandonedLocks(new VirtualClock()),
   signal: new AbortController().signal,
   state: { read: () => [Buffer.from('state')], keyOf: async () => 'key', verify: async () => {} },
