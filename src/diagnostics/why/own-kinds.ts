@@ -32,7 +32,13 @@ export const healthExplainer: Explainer<KubeObject> = {
     const evidence = [...conditions.map(conditionEvidence), ...events.map(eventEvidence)];
     const fault = conditions.find(hasVerdict ? isUnhealthy : isFailedRun);
     const finding = fault ? failure(object, fault) : progress(object, conditions);
-    return diagnose(object, { ...finding, evidence });
+    // Another fault must not hide the command that confirms.
+    const holds = conditions.filter(({ type }) => type === REMOVAL_HELD);
+    const remedies = [
+      ...holds.map(({ message = '' }) => ({ text: message })),
+      ...(finding.remedies ?? []),
+    ];
+    return diagnose(object, { ...finding, remedies, evidence });
   },
 };
 

@@ -7,8 +7,11 @@ import { Scene } from './harness.ts';
 
 const FAULT = { type: 'Healthy', status: 'False', reason: 'Stuck', message: 'a; b; mend it' };
 const EXPLAINED = { severity: 'error', cause: /one: a; b$/, remedies: [{ text: 'Mend it' }] };
+const HOLD = { type: 'RemovalHeld', status: 'True', message: 'Held; confirm it' };
+const HELD = { ...EXPLAINED, remedies: [{ text: HOLD.message }, { text: 'Mend it' }] };
 
-for (const [group, kind, condition, answer, problems] of [
+for (const [group, kind, condition, answer, problems, ...others] of [
+  ['skein.io', 'Bundle', FAULT, HELD, 1, HOLD],
   ['skein.io', 'Upgrade', FAULT, EXPLAINED, 1],
   ['helm.cattle.io', 'HelmChart', FAULT, EXPLAINED, 1],
   ['skein.io', 'Restore', { ...FAULT, status: 'True' }, { severity: 'ok', cause: /: a; b/ }, 0],
@@ -23,7 +26,7 @@ for (const [group, kind, condition, answer, problems] of [
     await putDefinitions(store, [{ metadata: { name: `${plural}.${group}` }, spec }]);
     const type = { apiVersion: `${group}/v1`, kind };
     const metadata = { name: 'one', creationTimestamp: '2000-01-01T00:00:00Z' };
-    const object = { ...type, metadata, status: { conditions: [condition] } };
+    const object = { ...type, metadata, status: { conditions: [condition, ...others] } };
     await store.transact({ checks: [], operations: [putObject(object, { group, plural })] });
     t.match(scene.explain({ ...type, name: 'one' }), answer);
     t.equal(scene.problems().length, problems);
