@@ -8,6 +8,7 @@ import { MIB, XFS_MIB } from '../e2e/replicated-volumes/workload.ts';
 import { Writer } from '../e2e/replicated-volumes/writer.ts';
 import { builtPackage } from '../e2e/support/built-package.ts';
 import { endOnSignal } from '../e2e/support/interruption.ts';
+import { SKEIN } from '../e2e/support/program.ts';
 import { GUEST_DEADLINE_MS, Guest } from './support/guest.ts';
 import { installSkein } from './support/install.ts';
 import { eventually } from './support/server.ts';
@@ -67,7 +68,11 @@ async function checkGenerations(t: Test, writer: Writer): Promise<void> {
     ({ generations }) => (generations?.current?.count ?? 0) > count + 1,
   );
   t.equal(await guest.run(`stat -c %y ${file}`), modified, 'they were written on the device');
-  await t.resolves(lab.skein('volume', 'scrub', writer.volume), 'the copies are equal');
+  const scrub = [SKEIN, 'volume', 'scrub', writer.volume];
+  t.match(await lab.cluster.tryOnHost(HOST, scrub, GUEST_DEADLINE_MS), {
+    code: 0,
+    stdout: /copies equal/,
+  });
 }
 
 const ext4 = await startWriter('ext4', 64);

@@ -1,7 +1,6 @@
 /** Files that are damaged, missing or older than they should be. One good copy always remains. */
 
-import { globSync } from 'node:fs';
-import { mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import type { ReplicatedVolume } from '../../src/resources/storage/replicated/replicated-volume.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
@@ -12,8 +11,10 @@ import { Violation } from './observer/observer.ts';
 import type { Scene } from './scene.ts';
 import { type Site, WORK_DEADLINE_MS } from './site.ts';
 
+type IndexFile = { packs: { id: string; blobs: { id: string; offset: number }[] }[] };
+
 const CLAIM = 'data-database-0';
-const ROTTEN_BYTES = 512;
+const ROTTEN_BYTES = 16;
 /** As many as systemd makes within seconds. */
 const RESTARTS = 3;
 
@@ -25,18 +26,18 @@ export async function loseCopy(scene: Scene, node: string): Promise<Sequel> {
   return { verify: () => expectEqualCopies(scene) };
 }
 
-/** A blackout destroys the superblock of a copy. */
-export async function breakCopy(scene: Scene, node: string): Promise<Sequel> {
-  const folder = await copyFolder(scene, node);
+/** A blackout destroys the superblock of the primary's copy. */
+export async function breakCopy(scene: Scene): Promise<Sequel> {
+  const folder = await copyFolder(scene);
   await cutPower(scene.site);
   await invert(`${folder}/image`, 0);
   return { verify: () => expectEqualCopies(scene) };
 }
 
-/** During a blackout the folder of a copy is put back to an image. The node's log stays. */
-export async function rollCopyBack(scene: Scene, node: string): Promise<Sequel> {
+/** During a blackout the folder of the primary's copy is put back to an image. The node's log stays. */
+export async function rollCopyBack(scene: Scene): Promise<Sequel> {
   const { site, observer } = scene;
-  const putBack = await takeImage(site, [await copyFolder(scene, node)]);
+  const putBack = await takeImage(site, [await copyFolder(scene)]);
   // One generation may have been on its way to the status, so it takes two to pass the image.
   for (let passed = 0; passed < 2; passed++) {
     const generation = async () => JSON.stringify((await volumeOf(scene)).status?.generations);
@@ -75,41 +76,36 @@ export async function rollDiskBack(scene: Scene, node: string): Promise<Sequel> 
   return { verify: () => expectEqualCopies(scene) };
 }
 
-/** Bytes of a backup rot, so its restore has to fail. The office then repairs the file. */
+/** Bytes of the database's backup rot, so its restore has to fail. The office then repairs the file. */
 export async function rotBackup(scene: Scene): Promise<Sequel> {
   const { site } = scene;
-  const packs = () => new Set(globSync(`${site.directory}/office/site/data/*/*`));
-  const older = packs();
   const { name } = await backUp(scene);
-  const written = packs().difference(older);
-  const flip = async () => {
-    for (const pack of written) {
-      // The small ones hold the run's index and folders, without which no restore would begin.
-      const { size } = await stat(pack);
-      if (size > 64 * 1024) await invert(pack, size >> 1);
-    }
-  };
+  const places = await findTopFolder(site, name);
+  const flip = () => Promise.all(places.map(({ pack, offset }) => invert(pack, offset)));
   await flip();
   const leader = await site.cluster.leader();
   const restore = ['restore', '--run', name, '--namespace', 'shop', '--as', 'rotten'];
   const { code, stdout, stderr } = await site.trySkein(leader, ...restore);
   if (code !== 1 || !/damage/i.test(stdout + stderr))
     throw new Violation('restorable', [`a rotten backup: exit ${code}`, stdout, stderr]);
+  await site.kubectl('wait', 'backupschedule/nightly', '--for=jsonpath={.status.unreadableSince}');
   await site.noteLoopDevices();
   await site.keepBriefly('rotten');
   await site.kubectl('delete', 'restores', '--all');
-  await site.kubectl('delete', 'namespace', 'rotten', '--ignore-not-found');
+  await site.kubectl('delete', 'namespace', 'rotten');
   await flip();
   await site.skein(leader, 'backups', 'run', 'nightly', '--verify');
   return {};
 }
 
-async function expectEqualCopies({ site, observer }: Scene): Promise<void> {
+/** Scrubs the database's volume, once the site reports no problem. */
+export async function expectEqualCopies({ site, observer }: Scene): Promise<void> {
   await observer.silent();
   await site.skein(await site.cluster.leader(), 'volume', 'scrub', `shop/${CLAIM}`);
 }
 
-async function volumeOf({ api }: Scene): Promise<ReplicatedVolume> {
+/** The database's volume. */
+export async function volumeOf({ api }: Scene): Promise<ReplicatedVolume> {
   const [claim] = await api.list<{ spec: { volumeName: string } }>(
     `/api/v1/namespaces/shop/persistentvolumeclaims?fieldSelector=metadata.name=${CLAIM}`,
   );
@@ -119,9 +115,36 @@ async function volumeOf({ api }: Scene): Promise<ReplicatedVolume> {
   return volume;
 }
 
-async function copyFolder(scene: Scene, node: string): Promise<string> {
-  const { name } = (await volumeOf(scene)).metadata;
-  return `${scene.site.cluster.directory(node)}/root/var/lib/skein/volumes/replicated/${name}`;
+/** Default: the primary's. After a blackout the other copy catches up from it, damaged or not. */
+async function copyFolder(scene: Scene, node?: string): Promise<string> {
+  const { metadata, status } = await volumeOf(scene);
+  const host = scene.site.cluster.directory(node ?? status?.primary?.node ?? '');
+  return `${host}/root/var/lib/skein/volumes/replicated/${metadata.name}`;
+}
+
+/** Where the repository has the listing of the database's top folder in a run. */
+async function findTopFolder(site: Site, run: string): Promise<{ pack: string; offset: number }[]> {
+  const office = `${site.directory}/office`;
+  const flags = [
+    '-r',
+    `${office}/site`,
+    '-p',
+    `${office}/backup-password`,
+    '--no-cache',
+    '--no-lock',
+  ];
+  const restic = (...args: string[]) => runCommand('restic', [...flags, '--json', ...args]);
+  const [{ tree }] = JSON.parse(await restic('snapshots', `--tag=run=${run},name=shop/${CLAIM}`));
+  const places = [];
+  for (const file of await readdir(`${office}/site/index`)) {
+    const index: IndexFile = JSON.parse(await restic('cat', 'index', file));
+    for (const { id, blobs } of index.packs) {
+      const blob = blobs.find((one) => one.id === tree);
+      if (blob)
+        places.push({ pack: `${office}/site/data/${id.slice(0, 2)}/${id}`, offset: blob.offset });
+    }
+  }
+  return places;
 }
 
 /** Without the witness, neither replica can put the other's copy out of date as they go. */

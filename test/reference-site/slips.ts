@@ -52,9 +52,13 @@ export async function deleteClaim({ site, observer }: Scene, app: string): Promi
   await inShop('delete', 'pods', '-l', `app=${app}`);
   await inShop('wait', '--for=delete', `pv/${volume}`, '--timeout=5m');
   await observer.answers();
+  const leader = await site.cluster.leader();
+  const isOffered = async () =>
+    (await site.trySkein(leader, 'why')).stdout.includes(`undelete ${volume}`);
+  await waitFor('skein why to offer the deleted data', isOffered);
   await site.noteLoopDevices();
   await site.keepBriefly('shop', claim);
-  await site.skein(await site.cluster.leader(), 'volume', 'undelete', volume, '--replace', '--yes');
+  await site.skein(leader, 'volume', 'undelete', volume, '--replace', '--yes');
   observer.rollBack(deletedMs, books);
   return {};
 }

@@ -4,6 +4,7 @@ import { OUR_LEVELS } from '../../src/consensus/versions.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
 import { SKEIN } from '../e2e/support/program.ts';
+import { expectEqualCopies, volumeOf } from './damage.ts';
 import { HUB, MACHINES, NODES, REPLICAS } from './machines.ts';
 import { play } from './play.ts';
 import type { Scene } from './scene.ts';
@@ -11,7 +12,14 @@ import { type Site, WORK_DEADLINE_MS } from './site.ts';
 
 /** Plays the upgrade as a step, with all checks after it. */
 export function upgrade(scene: Scene): Promise<void> {
-  return play(scene, { events: [], seconds: 0 }, () => upgradeByHand(scene.site));
+  return play(scene, { events: [], seconds: 0 }, async () => {
+    await upgradeByHand(scene.site);
+    const generation = async () => (await volumeOf(scene)).status?.generations?.current;
+    await waitFor("the first generation of the database's volume", generation, WORK_DEADLINE_MS);
+    await expectEqualCopies(scene);
+    // A checkout needs more memory than a release, which is bundled.
+    await scene.observer.calibrate();
+  });
 }
 
 /** docs/operate/upgrades.md, "Upgrade by hand": lab hosts have no dpkg. */
