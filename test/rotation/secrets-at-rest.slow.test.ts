@@ -234,7 +234,7 @@ t.test(
     world.keys.set(follower.name, ClusterKey.generate());
     await t.rejects(world.cluster.start(follower.name), {
       code: 'key-missing',
-      message: /cluster\.json.*join again/,
+      message: /cluster\.json.*join it anew.*--keep-pods/,
     });
     world.cluster.network.kill(follower.name);
     world.keys.set(follower.name, world.keys.get(leader.name) as ClusterKey);
