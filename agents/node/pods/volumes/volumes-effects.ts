@@ -3,8 +3,10 @@
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
+import type { Pod } from '../../../../src/resources/generated/kinds.ts';
 import { withTimeout } from '../common/deadlines.ts';
-import { uidOf } from '../common/pod-spec.ts';
+import { type EventRecorder, podSubject } from '../common/events.ts';
+import { containersOf, uidOf } from '../common/pod-spec.ts';
 import { fieldsOf, type PodSettings } from '../common/settings.ts';
 import type { Devices } from '../devices/devices.ts';
 import type { ControlGroups } from '../ports.ts';
@@ -17,6 +19,7 @@ type VolumesScope = EffectScope<{
   readonly devices: Devices;
   readonly groups: ControlGroups;
   readonly settings: PodSettings;
+  readonly events: EventRecorder;
   readonly clock: Clock;
   readonly log: Logger;
 }>;
@@ -28,6 +31,7 @@ export const VOLUME_EFFECTS: Effects<VolumesAction, VolumesScope> = {
   'mount-volumes'({ podIPs, lost = [] }, { services, context, record, terminating }) {
     const { volumes, clock, settings } = services;
     const fields = fieldsOf(settings, record.pod, podIPs);
+    for (const volume of lost) recordLoss(services.events, record.pod, volume);
     context.pipe(
       (stopped) => {
         const signal = AbortSignal.any([stopped, terminating]);
@@ -76,4 +80,13 @@ export function scheduleVolumeRefresh({ services, context, record }: VolumesScop
   if (!services.volumes.needsRefresh(record.pod)) return;
   const jitterMs = context.random.int(0, REFRESH_MS / 4);
   context.startTimer('refresh', REFRESH_MS + jitterMs, { kind: 'volumes-refresh-due' });
+}
+
+/** Also for a container that has died of the loss before it could be killed. */
+function recordLoss(events: EventRecorder, pod: Pod, volume: string): void {
+  for (const { spec } of containersOf(pod)) {
+    if (!spec.volumeMounts?.some(({ name }) => name === volume)) continue;
+    const message = `The mount of volume ${volume} in container ${spec.name} was lost`;
+    events.record(podSubject(pod, spec.name), { type: 'Warning', reason: 'VolumeLost', message });
+  }
 }

@@ -27,6 +27,8 @@ const RECOVERED_MS = 600_000;
 const LOOP_RESTARTS = 3;
 /** Exit codes of a process that was told to stop: it obeyed, got SIGKILL, or got SIGTERM. */
 const STOPPED_CODES = [0, 137, 143];
+/** A node notices within this time that a mount returns errors. */
+const LOSS_NOTICED_MS = 30_000;
 const MEANINGS: Readonly<Record<number, string>> = {
   126: 'a command is not executable',
   127: 'a command was not found',
@@ -90,8 +92,9 @@ function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
       remedies,
     };
   }
-  // A new image, a resize or a new sandbox: the node has stopped it on purpose.
-  if (killing !== undefined && of.pod.status?.phase !== 'Failed') return undefined;
+  // A new image, a resize, a new sandbox or a lost mount is no fault of the application.
+  const isOfNode = killing !== undefined || hasLostMount(of, exit);
+  if (isOfNode && of.pod.status?.phase !== 'Failed') return undefined;
   if (exitCode === 0) return completed(of);
   return failed(of, exit);
 }
@@ -119,6 +122,12 @@ function killingOf(of: ContainerCase, { startedAt, exitCode }: Exit): string | u
   if (lastTimestamp >= (startedAt ?? '')) return message;
   // Events are rate-limited, so in a long loop the last one is older than the last run.
   return /probe|Hook/.test(message) && STOPPED_CODES.includes(exitCode) ? message : undefined;
+}
+
+function hasLostMount(of: ContainerCase, { finishedAt }: Exit): boolean {
+  const lostAt = lastEvent(of, 'VolumeLost')?.lastTimestamp;
+  const afterMs = Date.parse(lostAt ?? '') - Date.parse(finishedAt ?? '');
+  return afterMs >= 0 && afterMs <= LOSS_NOTICED_MS;
 }
 
 function outOfMemory(of: ContainerCase): Reading {

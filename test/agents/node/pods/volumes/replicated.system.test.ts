@@ -135,6 +135,7 @@ t.test('replicated: only holders of a lost mount are killed, until the next one'
     async () => !(await runCommand('losetup', ['-j', image])),
   );
   t.notOk(await exists(mountPointOf('a')));
+  t.match(await node.eventUntil('db', 'VolumeLost'), /volume v in container/);
   await replicated.mount('a');
   await written('a');
   const pod = await node.podUntil('db', 'is ready', isReady);
