@@ -32,13 +32,7 @@ export const healthExplainer: Explainer<KubeObject> = {
     const evidence = [...conditions.map(conditionEvidence), ...events.map(eventEvidence)];
     const fault = conditions.find(hasVerdict ? isUnhealthy : isFailedRun);
     const finding = fault ? failure(object, fault) : progress(object, conditions);
-    // Another fault must not hide the command that confirms.
-    const holds = conditions.filter(({ type }) => type === REMOVAL_HELD);
-    const remedies = [
-      ...holds.map(({ message = '' }) => ({ text: message })),
-      ...(finding.remedies ?? []),
-    ];
-    return diagnose(object, { ...finding, remedies, evidence });
+    return diagnose(object, { ...withHold(finding, conditions), evidence });
   },
 };
 
@@ -96,6 +90,15 @@ function failure(object: KubeObject, condition: Condition): Finding {
       { text: 'Read its status and events', command: kubectl('describe', refOf(object)) },
     ],
   };
+}
+
+/** Another fault must not hide a held removal, and the overview prints only the first remedy. */
+function withHold(finding: Finding, conditions: readonly Condition[]): Finding {
+  const hold = conditions.find(({ type }) => type === REMOVAL_HELD);
+  const [first, ...rest] = finding.remedies ?? [];
+  if (hold === undefined || first === undefined) return finding;
+  const text = `${first.text}. Apart from that: ${hold.message}`;
+  return { ...finding, remedies: [{ ...first, text }, ...rest] };
 }
 
 function progress(object: KubeObject, conditions: readonly Condition[]): Finding {

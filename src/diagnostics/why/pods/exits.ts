@@ -80,6 +80,7 @@ function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
     return explainScript(of, message ?? '', exitCode) ?? cannotRun(of, message ?? '');
   // The node's runtime was restarted, which the node's explanation reports.
   if (reason === 'ContainerStatusUnknown' && of.status.state?.running) return undefined;
+  if (hasLostMount(of, exit) && of.status.state?.running) return undefined;
   const killing = killingOf(of, exit);
   const [, probe] = /failed (liveness|startup) probe/.exec(killing ?? '') ?? [];
   if (probe) return failedProbe(of, probe === 'startup' ? 'Startup' : 'Liveness');
@@ -92,9 +93,8 @@ function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
       remedies,
     };
   }
-  // A new image, a resize, a new sandbox or a lost mount is no fault of the application.
-  const isOfNode = killing !== undefined || hasLostMount(of, exit);
-  if (isOfNode && of.pod.status?.phase !== 'Failed') return undefined;
+  // A new image, a resize or a new sandbox: the node has stopped it on purpose.
+  if (killing !== undefined && of.pod.status?.phase !== 'Failed') return undefined;
   if (exitCode === 0) return completed(of);
   return failed(of, exit);
 }
@@ -124,6 +124,7 @@ function killingOf(of: ContainerCase, { startedAt, exitCode }: Exit): string | u
   return /probe|Hook/.test(message) && STOPPED_CODES.includes(exitCode) ? message : undefined;
 }
 
+/** True if the run has ended of the errors of a mount, before the node could kill it. */
 function hasLostMount(of: ContainerCase, { finishedAt }: Exit): boolean {
   const lostAt = lastEvent(of, 'VolumeLost')?.lastTimestamp;
   const afterMs = Date.parse(lostAt ?? '') - Date.parse(finishedAt ?? '');

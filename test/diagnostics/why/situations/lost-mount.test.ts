@@ -6,7 +6,8 @@ import { inDefault, Scene } from './harness.ts';
 import { key } from './steps.ts';
 import { podSpec } from './workload-support.ts';
 
-for (const [when, lostAfterMs, isBlamed] of [
+for (const [when, lostAfterMs, isBlamed, isDown] of [
+  ['for good before', 2_000, true, true],
   ['just before', 2_000, false],
   ['long before', 60_000, true],
   ['after', -5_000, true],
@@ -22,7 +23,9 @@ for (const [when, lostAfterMs, isBlamed] of [
     const pod = await client.get('Pod', key('db'));
     const restarted = {
       ...{ name: 'main', image: 'db', imageID: '', ready: true, restartCount: 1 },
-      state: { running: { startedAt: at(60_000) } },
+      state: isDown
+        ? { waiting: { reason: 'CrashLoopBackOff' } }
+        : { running: { startedAt: at(60_000) } },
       lastState: { terminated: { exitCode: 139, startedAt: at(-3_000), finishedAt: at(0) } },
     };
     await client.updateStatus('Pod', {

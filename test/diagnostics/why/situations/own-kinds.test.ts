@@ -8,7 +8,7 @@ import { Scene } from './harness.ts';
 const FAULT = { type: 'Healthy', status: 'False', reason: 'Stuck', message: 'a; b; mend it' };
 const EXPLAINED = { severity: 'error', cause: /one: a; b$/, remedies: [{ text: 'Mend it' }] };
 const HOLD = { type: 'RemovalHeld', status: 'True', message: 'Held; confirm it' };
-const HELD = { ...EXPLAINED, remedies: [{ text: HOLD.message }, { text: 'Mend it' }] };
+const HELD = { ...EXPLAINED, remedies: [{ text: /^Mend it.*Held; confirm it$/ }] };
 
 for (const [group, kind, condition, answer, problems, ...others] of [
   ['skein.io', 'Bundle', FAULT, HELD, 1, HOLD],
