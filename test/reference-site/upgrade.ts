@@ -18,7 +18,7 @@ export function upgrade(scene: Scene): Promise<void> {
     await waitFor("the first generation of the database's volume", generation, WORK_DEADLINE_MS);
     await expectEqualCopies(scene);
     // A checkout needs more memory than a release, which is bundled.
-    await scene.observer.calibrate();
+    await scene.observer.recalibrateMemory();
   });
 }
 

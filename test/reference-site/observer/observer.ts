@@ -5,7 +5,7 @@ import type { Book } from './books.ts';
 import { Ledger } from './ledger.ts';
 import { SIGNS, SILENCE_MS_MAX, type Sign, type Signs, Silences } from './signs.ts';
 import type { Terminal } from './terminal.ts';
-import { leaksBetween, type Usage } from './usage.ts';
+import { leaksBetween, MEMORY, type Usage } from './usage.ts';
 
 type Check = 'kept' | 'back' | 'told' | 'restorable' | 'clean';
 
@@ -73,6 +73,16 @@ export class Observer {
       this.#baseline = await this.#usageAtRest();
       return [];
     });
+  }
+
+  /** For nodes that now run another program. The baseline of all other resources stays. */
+  async recalibrateMemory(): Promise<void> {
+    const before = this.#baseline;
+    await this.calibrate();
+    this.#baseline = this.#baseline.map((now, at) => ({
+      ...before[at],
+      [MEMORY]: now[MEMORY] ?? 0,
+    }));
   }
 
   /** Every book answers, without a person. */

@@ -15,10 +15,12 @@ echo "pod addresses: $(find /var/lib/skein/network/ipam -type f -name '[0-9]*' |
 echo "disk use, MiB: $(du -xsmc /var/lib/skein /var/lib/docker /var/lib/kubelet | tail -n 1 | cut -f 1)"
 `;
 
+export const MEMORY = 'memory of the process after collection, MiB';
+
 /** Tolerated growth of the sum over all nodes: pods move, so one node's count may change. */
 const GROWTH_MAX: Usage = {
   // Code that is loaded on first use, and ten minutes of history for watches.
-  'memory of the process after collection, MiB': 60,
+  [MEMORY]: 60,
   // Connections that are kept alive to Docker and to clients.
   'open files of the process': 32,
   // The Raft log grows to its next snapshot, in segments of 16 MiB.
