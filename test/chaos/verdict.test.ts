@@ -2,6 +2,7 @@ import t from 'tap';
 import { AffectedHosts } from '../../src/chaos/affected-hosts.ts';
 import { Availability, Containers, Leaders } from '../../src/chaos/observers.ts';
 import { describeVerdict, LAWS, type Law, passed, type Verdict } from '../../src/chaos/verdict.ts';
+import { testdir } from '../support/testdir.ts';
 
 const operations = {
   writes: 10,
@@ -66,7 +67,7 @@ t.test('chaos: a term with two leaders is detected, a leader reported twice is n
   leaders.claim(1, 'node1');
   leaders.claim(2, 'node2');
   t.strictSame([leaders.terms, leaders.duplicates], [2, []]);
-  const log = t.testdir({
+  const log = testdir(t, {
     'skein.log': [
       '{"level":"info","node":"node3","kind":"gained","term":2,"msg":"leadership gained"}',
       '{"level":"info","node":"node3","kind":"lost","term":2,"msg":"leadership lost"}',

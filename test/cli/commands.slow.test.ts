@@ -11,6 +11,7 @@ import { type ControlRoutes, serveControl } from '../../src/control/server.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { flagOf, SETTING_KEYS, variableOf } from '../../src/settings/settings.ts';
+import { testdir } from '../support/testdir.ts';
 
 const MAIN = new URL('../../src/cli/main.ts', import.meta.url).pathname;
 
@@ -125,7 +126,7 @@ t.test('cli: --check fails if a replica cannot list the outages, and asks no wor
 });
 
 t.test('cli: status does not hide a stopped node behind KUBECONFIG', async (t) => {
-  const env = { SKEIN_DATA_DIR: t.testdir({ 'identity.json': '' }), KUBECONFIG: '/nowhere' };
+  const env = { SKEIN_DATA_DIR: testdir(t, { 'identity.json': '' }), KUBECONFIG: '/nowhere' };
   t.match(await skein(['status'], env), { code: 3, err: /no Skein process answers/ });
 });
 
@@ -254,7 +255,7 @@ t.test('cli: an invalid setting is refused with its name', async (t) => {
 });
 
 t.test('cli: up prints the warnings about its configuration file', async (t) => {
-  const file = `${t.testdir({ 'config.yaml': 'node-label: [a=b]' })}/config.yaml`;
+  const file = `${testdir(t, { 'config.yaml': 'node-label: [a=b]' })}/config.yaml`;
   // A service takes no other file, so nothing starts.
   const { code, err } = await skein(['up', '--service', '--config', file]);
   t.not(code, 0);
@@ -262,7 +263,7 @@ t.test('cli: up prints the warnings about its configuration file', async (t) => 
 });
 
 t.test('cli: reset deletes only a node’s directory', async (t) => {
-  const directory = t.testdir({ precious: 'data' });
+  const directory = testdir(t, { precious: 'data' });
   const { code, err } = await skein(['reset', '--yes', '--data-dir', directory]);
   t.equal(code, 1);
   t.match(err, /--data-dir: .* is no data directory of a node/);

@@ -1,10 +1,11 @@
 import t from 'tap';
 import { loadConfig } from '../../src/cli/settings-flags.ts';
+import { testdir } from '../support/testdir.ts';
 
 t.test(
   'settings: a warm-up that is asked for is warned of, by the name it was given',
   async (t) => {
-    const dataDir = t.testdir({ 'empty.yaml': '', 'warm.yaml': 'warm-up: true' });
+    const dataDir = testdir(t, { 'empty.yaml': '', 'warm.yaml': 'warm-up: true' });
     const warningsOf = async (file: string, flags = {}) =>
       (await loadConfig({ dataDir, config: `${dataDir}/${file}`, ...flags })).warnings;
     t.strictSame(await warningsOf('empty.yaml'), []);

@@ -10,6 +10,7 @@ import { seededRandom } from '../../src/lib/random.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { startServer } from '../api/http/harness.ts';
 import { FakeMember } from '../diagnostics/overview/support.ts';
+import { testdir } from '../support/testdir.ts';
 import { until } from '../support/until.ts';
 
 const MAIN = `${import.meta.dirname}/../../src/cli/main.ts`;
@@ -76,7 +77,7 @@ await t.test(
 );
 
 await t.test('cli: a stopped node is an error, also beside a kubeconfig', async (t) => {
-  const env = { KUBECONFIG, SKEIN_DATA_DIR: t.testdir({ 'node.json': '{}' }) };
+  const env = { KUBECONFIG, SKEIN_DATA_DIR: testdir(t, { 'node.json': '{}' }) };
   t.match(await skein(['why'], env), { code: 1, text: /no Skein process answers/ });
   t.match(await skein(['status'], env), { code: 3 });
 });

@@ -12,6 +12,7 @@ import { buildShim, shimEnvironment } from '../../src/lab/host-faults.ts';
 import { planLab } from '../../src/lab/plan.ts';
 import { loseFrom } from '../../src/lab/unsynced.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { testdir } from '../support/testdir.ts';
 
 const WRITER = new URL('../support/power-cut-writer.ts', import.meta.url).pathname;
 const CUTS = 25;
@@ -20,7 +21,7 @@ const seed = Number(process.env['SKEIN_SEED'] ?? Date.now() % 1_000_000);
 t.test('power cut: whatever a disk loses, every acknowledged entry is there again', async (t) => {
   t.comment(`SKEIN_SEED=${seed}`);
   const random = seededRandom(seed);
-  const root = t.testdir();
+  const root = testdir(t);
   const plan = planLab({ root, name: 'cut', index: 0, nodes: 1 });
   const host = plan.hosts[0];
   if (host === undefined) throw new Error('a plan has a host');

@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry } from '../../raft/types.ts';
 import { createFileStorage } from '../../src/consensus/file-storage.ts';
 import { DamagedCopy, sweepLog, sweepSnapshot } from '../support/power-loss.ts';
+import { testdir } from '../support/testdir.ts';
 
 const owner = { nodeId: 'node-a', clusterId: 'cluster-1' };
 const confState = {
@@ -28,7 +29,7 @@ const hard = (term: number, commit: number) => ({
 
 /** A closed member that took a snapshot, wrote more entries, and truncated its log. */
 async function member(t: Test, last: { entries: Entry[]; commit: number }): Promise<DamagedCopy> {
-  const directory = t.testdir();
+  const directory = testdir(t);
   const storage = createFileStorage({ ...owner, directory, segmentBytes: 8192 });
   await storage.open();
   await storage.append({ entries: [entry(1, 1), entry(2, 1)], hardState: hard(1, 2) });

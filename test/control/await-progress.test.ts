@@ -9,6 +9,7 @@ import {
   START_STEPS,
   STEP_FILE,
 } from '../../src/control/start-progress.ts';
+import { testdir } from '../support/testdir.ts';
 
 type Seen = Awaited<ReturnType<ProgressWait['observe']>>;
 
@@ -65,7 +66,7 @@ t.test('start wait: a slow start shows its steps, a quick one nothing', async (t
 });
 
 t.test('start progress: the step is that which this very process has recorded', async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = testdir(t);
   const observe = observeStart(dataDir, process.pid);
   await writeFile(`${dataDir}/${STEP_FILE}`, '1 controllers\n');
   t.match(await observe(), { step: START_STEPS.program }, 'not that of a killed one');
@@ -78,7 +79,7 @@ t.test('start progress: the step is that which this very process has recorded', 
 t.test('start progress: work is processor time, and ends with the process', async (t) => {
   const program = `while (process.cpuUsage().user < 200_000); console.log(); process.stdin.resume()`;
   const child = spawn(process.execPath, ['-e', program]);
-  const observe = observeStart(t.testdir(), child.pid ?? 0);
+  const observe = observeStart(testdir(t), child.pid ?? 0);
   await once(child.stdout, 'data');
   const workMs = (await observe())?.workMs ?? 0;
   child.stdin.end();

@@ -11,6 +11,7 @@ import {
   writeClusterFile,
 } from '../../src/data-directory/data-dir.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
+import { testdir } from '../support/testdir.ts';
 
 const CLUSTER: ClusterFile = {
   clusterId: 'c',
@@ -29,7 +30,7 @@ const CLUSTER: ClusterFile = {
 const modeOf = async (path: string) => (await stat(path)).mode & 0o777;
 
 t.test('data-dir: it is created with mode 0700, and restricted if it was open', async (t) => {
-  const dir = t.testdir();
+  const dir = testdir(t);
   const lock = await takeDataDir(`${dir}/a/b`);
   t.teardown(() => lock.release());
   t.equal(await modeOf(`${dir}/a/b`), 0o700);
@@ -43,7 +44,7 @@ t.test('data-dir: it is created with mode 0700, and restricted if it was open', 
 t.test(
   'data-dir: a second process is refused with who uses it; not after it has ended',
   async (t) => {
-    const dir = t.testdir();
+    const dir = testdir(t);
     const lock = await takeDataDir(dir);
     await t.rejects(takeDataDir(dir), {
       code: 'config-invalid',
@@ -55,7 +56,7 @@ t.test(
 );
 
 t.test('data-dir: an unwritable directory is refused with the remedy', async (t) => {
-  const dir = t.testdir({ file: 'x' });
+  const dir = testdir(t, { file: 'x' });
   await t.rejects(takeDataDir(`${dir}/file/below`), {
     code: 'disk-failed',
     message: /below cannot be written: a part of the path is a file.*--data-dir/,
@@ -82,14 +83,14 @@ t.test('data-dir: an unwritable directory is refused with the remedy', async (t)
 });
 
 t.test('data-dir: the cluster file is read as it was written', async (t) => {
-  const { cluster } = dataPaths(t.testdir());
+  const { cluster } = dataPaths(testdir(t));
   t.equal(await readClusterFile(cluster), undefined, 'before the first start there is none');
   await writeClusterFile(cluster, CLUSTER);
   t.strictSame(await readClusterFile(cluster), CLUSTER);
 });
 
 t.test('data-dir: a corrupt file is refused with the reason and the remedy', async (t) => {
-  const { cluster } = dataPaths(t.testdir());
+  const { cluster } = dataPaths(testdir(t));
   const damaged = [
     ['', /cluster\.json cannot be read/],
     ['{"clusterId": "c", ', /cluster\.json cannot be read/],
@@ -106,7 +107,7 @@ t.test('data-dir: a corrupt file is refused with the reason and the remedy', asy
 });
 
 t.test('data-dir: it says what the node is called, whatever its machine is called', async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = testdir(t);
   const { cluster } = dataPaths(dataDir);
   const nameNow = async (flags: object = {}) => {
     const { config } = await loadConfig({ dataDir, ...flags });

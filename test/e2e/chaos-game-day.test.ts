@@ -5,6 +5,7 @@ import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import t from 'tap';
 import type { Report } from '../../src/cli/game-day/report/report.ts';
 import { outputOf } from '../../src/lab/cluster.ts';
+import { testdir } from '../support/testdir.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { PageCommands } from './support/page-commands.ts';
 import { SKEIN } from './support/program.ts';
@@ -14,7 +15,7 @@ const FRONTEND = '/api/v1/namespaces/guestbook/services/frontend/proxy/';
 const DEADLINE_MS = 400_000;
 
 const text = readFileSync(new URL(`../../docs/${PAGE}`, import.meta.url), 'utf8');
-const cwd = t.testdir({ 'guestbook.yaml': /```yaml\n(.*?)```/s.exec(text)?.[1] ?? '', bin: {} });
+const cwd = testdir(t, { 'guestbook.yaml': /```yaml\n(.*?)```/s.exec(text)?.[1] ?? '', bin: {} });
 symlinkSync(SKEIN, `${cwd}/bin/skein`);
 const page = new PageCommands(PAGE);
 const cluster = await TestCluster.start(t, { name: 'game-day' });

@@ -9,6 +9,7 @@ import type { HelmChart } from '../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../src/resources/common/conditions.ts';
 import { archiveOf, helmChart } from '../agents/cluster/charts/objects.ts';
 import { stockProgram } from '../support/stock-program.ts';
+import { testdir } from '../support/testdir.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';
 
@@ -27,7 +28,7 @@ spec:
 const DEADLINE_MS = 120_000;
 
 const HELM = stockProgram('helm');
-const HOME = t.testdir();
+const HOME = testdir(t);
 await symlink(HELM, `${HOME}/helm`);
 process.env['PATH'] = `${HOME}:${process.env['PATH']}`;
 const cluster = await TestCluster.start(t, { name: 'chartfolder', images: false });

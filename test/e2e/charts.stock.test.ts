@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import { GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
 import { foreignDefinition } from '../agents/cluster/gateway-definitions/install.ts';
 import { stockProgram } from '../support/stock-program.ts';
+import { testdir } from '../support/testdir.ts';
 import { FIRST_PORT, loadStandIn, readCharts, tryChart } from './charts/try-chart.ts';
 import { type TestCluster, waitFor } from './support/cluster.ts';
 import { runSuites } from './support/suites.ts';
@@ -28,7 +29,7 @@ async function needsSuite(t: Test, cluster: TestCluster): Promise<void> {
 async function gatewayDefinitionsSuite(t: Test, cluster: TestCluster): Promise<void> {
   const { TLSRoute } = GATEWAY_KINDS;
   await waitFor('the preinstalled definition', () => cluster.get('crd', TLSRoute));
-  const HOME = t.testdir({
+  const HOME = testdir(t, {
     chart: {
       'Chart.yaml': '{apiVersion: v2, name: routes, version: 1.0.0}',
       crds: { 'tlsroutes.yaml': JSON.stringify(foreignDefinition(TLSRoute, 'v1alpha2')) },

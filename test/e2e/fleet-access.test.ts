@@ -4,11 +4,12 @@ import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { runCommand } from '../../src/lib/linux/command.ts';
+import { testdir } from '../support/testdir.ts';
 import { waitFor } from './support/cluster.ts';
 import { LabFleet } from './support/fleet.ts';
 import { SKEIN } from './support/program.ts';
 
-const directory = t.testdir();
+const directory = testdir(t);
 const fleet = await LabFleet.start(t, {
   name: 'fleet-access',
   hub: { nodes: 3 },

@@ -3,6 +3,7 @@
 import { symlink } from 'node:fs/promises';
 import t from 'tap';
 import { stockProgram } from '../support/stock-program.ts';
+import { testdir } from '../support/testdir.ts';
 import { waitFor } from './support/cluster.ts';
 import { LabFleet } from './support/fleet.ts';
 
@@ -12,7 +13,7 @@ const map = (name: string, text: string) =>
 
 t.setTimeout(0);
 t.beforeEach((t) => t.setTimeout(0));
-const root = t.testdir({
+const root = testdir(t, {
   shop: {
     'Chart.yaml': 'apiVersion: v2\nname: shop\nversion: 1.0.0\n',
     'values.yaml': '{ a: chart, b: chart, c: chart }',

@@ -6,6 +6,7 @@ import { loadIdentity } from '../../src/mesh/identity.ts';
 import { exchangeKeyOfPeer, readExchangeKey } from '../../src/mesh/identity-keys.ts';
 import { replacedKeys } from '../../src/rotation/next-keys.ts';
 import { firstKeys, identityOf } from '../rotation/support.ts';
+import { testdir } from '../support/testdir.ts';
 
 const [a, b, removed] = [identityOf('a'), identityOf('b'), identityOf('removed')];
 const first = await firstKeys();
@@ -26,7 +27,7 @@ t.test('envelope: only the key of a recipient opens it, and only unchanged', asy
 });
 
 t.test("envelope: one for a peer id opens with that node's key file", async (t) => {
-  const path = `${t.testdir()}/identity.key`;
+  const path = `${testdir(t)}/identity.key`;
   const { id: peer } = await loadIdentity(path);
   const recipient = { peer, publicKey: await exchangeKeyOfPeer(peer) };
   const envelope = createEnvelope(1, Buffer.from('keys'), [recipient]);

@@ -2,6 +2,7 @@ import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { findLeftovers } from '../../src/host/leftovers.ts';
+import { testdir } from '../support/testdir.ts';
 
 const SETTINGS = {
   privateRegistry: '/etc/skein/registries.yaml',
@@ -14,7 +15,7 @@ const K3S = '/var/lib/rancher/k3s';
 const FLANNEL = JSON.stringify({ cniVersion: '1.0.0', name: 'cbr0', type: 'flannel' });
 
 async function hostWith(t: Test, files: Record<string, string>) {
-  const root = t.testdir();
+  const root = testdir(t);
   for (const [path, text] of Object.entries(files)) {
     await mkdir(dirname(join(root, path)), { recursive: true });
     if (text.startsWith('-> ')) await symlink(text.slice(3), join(root, path));

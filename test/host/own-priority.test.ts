@@ -4,10 +4,11 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { OOM_SCORE_ADJUST, raiseOwnPriority } from '../../src/host/own-priority.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
+import { testdir } from '../support/testdir.ts';
 
 /** Creates /proc and /sys files of a machine; returns a function that reads them. */
 async function machine(t: Test, files: Record<string, string>) {
-  const root = t.testdir();
+  const root = testdir(t);
   const all = { 'proc/oom_score_adj': '0\n', 'proc/stat': '7 (a b) S 1 7 7 0 -1', ...files };
   for (const [name, text] of Object.entries(all)) {
     await mkdir(dirname(join(root, name)), { recursive: true });

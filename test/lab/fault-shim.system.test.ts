@@ -14,6 +14,7 @@ import { buildShim, readFaults, shimEnvironment, writeFaults } from '../../src/l
 import { planLab } from '../../src/lab/plan.ts';
 import { loseFrom } from '../../src/lab/unsynced.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { testdir } from '../support/testdir.ts';
 
 /** Runs file operations on command, one line each, and prints the error or the duration. */
 const WORKER = `
@@ -50,7 +51,7 @@ const WORKER = `
 type Answer = { readonly outcome?: string | number; readonly ms: number };
 
 async function startWorker(t: Test) {
-  const root = t.testdir();
+  const root = testdir(t);
   const plan = planLab({ root, name: 'shim', index: 0, nodes: 1 });
   const host = plan.hosts[0];
   if (host === undefined) throw new Error('a plan has a host');
@@ -145,7 +146,7 @@ const WRITER = `
 `;
 
 t.test('lab: a power cut loses some unsynced writes, and nothing else', async (t) => {
-  const root = t.testdir();
+  const root = testdir(t);
   const plan = planLab({ root, name: 'cut', index: 0, nodes: 1 });
   const host = plan.hosts[0];
   if (host === undefined) throw new Error('a plan has a host');

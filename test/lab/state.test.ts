@@ -15,12 +15,13 @@ import {
   writeState,
 } from '../../src/lab/state.ts';
 import { interruptionsOf } from '../support/interruptions.ts';
+import { testdir } from '../support/testdir.ts';
 
 const LOCK = new URL('../../src/lab/state.ts', import.meta.url).href;
 
 /** A directory for the labs of one test. */
 function ownRoot(t: Test): string {
-  const root = t.testdir();
+  const root = testdir(t);
   const before = process.env['SKEIN_LAB_DIR'];
   process.env['SKEIN_LAB_DIR'] = root;
   t.teardown(() => {
@@ -120,7 +121,7 @@ t.test('lab: one command at a time changes a lab; other labs do not wait', async
 });
 
 t.test('lab: a timeout names the process that holds the lock', async (t) => {
-  const directory = t.testdir();
+  const directory = testdir(t);
   const at = { directory, name: 'one' };
   await withLock(at, async () => {
     await t.rejects(
@@ -132,7 +133,7 @@ t.test('lab: a timeout names the process that holds the lock', async (t) => {
 });
 
 t.test('lab: failed work releases the lock', async (t) => {
-  const at = { directory: t.testdir(), name: 'one' };
+  const at = { directory: testdir(t), name: 'one' };
   await t.rejects(
     withLock(at, () => Promise.reject(new Error('oh'))),
     { message: 'oh' },
@@ -141,7 +142,7 @@ t.test('lab: failed work releases the lock', async (t) => {
 });
 
 t.test('lab: the lock of a command that was killed is free at once', async (t) => {
-  const directory = t.testdir();
+  const directory = testdir(t);
   const script = `import { withLock } from ${JSON.stringify(LOCK)};
     await withLock({ directory: ${JSON.stringify(directory)}, name: 'one' }, () => {
       console.log('holding');

@@ -8,6 +8,7 @@ import {
   signPackage,
   verifyPackage,
 } from '../../src/lib/package-signature.ts';
+import { testdir } from '../support/testdir.ts';
 
 const pemOf = (key: KeyObject): string =>
   String(key.export({ type: key.type === 'public' ? 'spki' : 'pkcs8', format: 'pem' }));
@@ -15,7 +16,7 @@ const [ours, theirs] = [generateKeyPairSync('ed25519'), generateKeyPairSync('ed2
 const [OURS, THEIRS] = [pemOf(ours.publicKey), pemOf(theirs.publicKey)];
 
 t.test('package signature: only a trusted key counts, and signing again replaces', async (t) => {
-  const path = `${t.testdir({ a: randomBytes(200_000) })}/a`;
+  const path = `${testdir(t, { a: randomBytes(200_000) })}/a`;
   await t.rejects(verifyPackage(path, [OURS]), /not signed/);
   await signPackage(path, ours.privateKey);
   const signed = await readFile(path);
@@ -28,7 +29,7 @@ t.test('package signature: only a trusted key counts, and signing again replaces
 });
 
 t.test('package signature: no byte can be changed, added or left out', async (t) => {
-  const path = `${t.testdir({ a: '!<arch>\n' })}/a`;
+  const path = `${testdir(t, { a: '!<arch>\n' })}/a`;
   await signPackage(path, ours.privateKey);
   const signed = await readFile(path);
   const flipped = [...signed].map((byte, at) => Buffer.from(signed).fill(byte ^ 1, at, at + 1));

@@ -1,11 +1,12 @@
 import { chmod, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { writePrivateFile } from '../../src/lib/private-file.ts';
+import { testdir } from '../support/testdir.ts';
 
 t.test(
   'private-file: a file is replaced whole, for its owner alone, and leaves nothing beside it',
   async (t) => {
-    const dir = t.testdir({ 'a.json': 'old' });
+    const dir = testdir(t, { 'a.json': 'old' });
     await chmod(`${dir}/a.json`, 0o644);
     await writeFile(`${dir}/a.json.new`, 'left by a crash');
     await writePrivateFile(`${dir}/a.json`, 'new');
@@ -18,7 +19,7 @@ t.test(
 t.test(
   'private-file: a file that cannot be replaced stays, and nothing is left beside it',
   async (t) => {
-    const dir = t.testdir({ 'a.json': {} });
+    const dir = testdir(t, { 'a.json': {} });
     await t.rejects(writePrivateFile(`${dir}/a.json`, 'new'));
     t.strictSame(await readdir(dir), ['a.json']);
   },

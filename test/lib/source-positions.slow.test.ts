@@ -7,6 +7,7 @@ import t from 'tap';
 import { positionRows } from '../../scripts/lib/package/position-rows.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { encodeTable, lookUp, TABLE_SUFFIX } from '../../src/lib/position-table.ts';
+import { testdir } from '../support/testdir.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
 
@@ -68,7 +69,7 @@ t.test("source positions: the table agrees with Node's reading of the source map
 t.test(
   'source positions: the loop runs on while the report of its stall waits for a disk',
   async (t) => {
-    const out = t.testdir({
+    const out = testdir(t, {
       'package.json': '{"type":"module"}',
       lib: {},
       test: { support: { 'watched-loops.ts': `import '../../lib/loops.js';` } },

@@ -1,9 +1,10 @@
 import t from 'tap';
 import { dormantSettings, unusedSettings } from '../../src/node/worker/unused-settings.ts';
 import { resolveConfig } from '../../src/settings/config.ts';
+import { testdir } from '../support/testdir.ts';
 
 function warningFor(flags: Record<string, unknown>): Promise<string | undefined> {
-  const manifestsDir = t.testdir();
+  const manifestsDir = testdir(t);
   const { config, given } = resolveConfig({ flags: { ...flags, manifestsDir }, environment: {} });
   return unusedSettings(config, given);
 }

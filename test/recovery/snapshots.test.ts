@@ -25,13 +25,14 @@ import { FakeNodes, node, TestCluster } from '../agents/cluster/support.ts';
 import { agentDeps } from '../agents/node/common/agent-deps.ts';
 import { conditionOf, untilOnDisk } from '../agents/node/common/housekeeping.ts';
 import { configOf, restoredState, SECRET, source, textsOf } from '../support/backup-source.ts';
+import { testdir } from '../support/testdir.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 const HOUR_MS = 3_600_000;
 const { signal } = new AbortController();
 
 async function setUp(t: Test, clock = new VirtualClock()) {
-  const paths = dataPaths(`${t.testdir({ data: {} })}/data`);
+  const paths = dataPaths(`${testdir(t, { data: {} })}/data`);
   const { state, cluster, clusterKey, apply } = source();
   const replica: BackupComponents = {
     ...{ state, cluster, clock, product: '1.2.3', keyring: { keys: cluster } },

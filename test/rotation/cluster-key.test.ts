@@ -9,6 +9,7 @@ import { acceptJoin } from '../../src/membership/joining/accept-join.ts';
 import { parseGrant } from '../../src/membership/joining/join-grant.ts';
 import { issueToken } from '../../src/membership/joining/join-tokens.ts';
 import { createLocalStore } from '../support/local-store.ts';
+import { testdir } from '../support/testdir.ts';
 
 const FIRST_RELEASE: ClusterFile = {
   clusterId: 'c',
@@ -70,7 +71,7 @@ t.test('cluster key: a joining node gets the members’ key', async (t) => {
 t.test(
   'cluster key: a mistyped one in cluster.json is refused at once, and not repeated',
   async (t) => {
-    const { cluster } = dataPaths(t.testdir());
+    const { cluster } = dataPaths(testdir(t));
     const text = ClusterKey.generate().toText();
     await writeFile(cluster, JSON.stringify({ ...FIRST_RELEASE, secretsKey: text.slice(0, -2) }));
     const refusal = await readClusterFile(cluster).then(

@@ -4,10 +4,11 @@ import t, { type Test } from 'tap';
 import { findTests, runTests } from '../../scripts/lib/test-runner/run-tests.ts';
 import { TestRun } from '../../scripts/lib/test-runner/test-run.ts';
 import { presenceOf, tierOf } from '../../scripts/lib/test-runner/tiers.ts';
+import { testdir } from '../support/testdir.ts';
 
 /** Runs one file of the given text and answers the tally and what was printed. */
 async function run(t: Test, text: string, deadlineMs = 120_000) {
-  const root = t.testdir();
+  const root = testdir(t);
   await writeFile(`${root}/one.test.mjs`, text);
   const lines: string[] = [];
   const tally = await runTests(['one.test.mjs'], {
@@ -118,7 +119,7 @@ t.test('run-tests: a program that a file leaves behind is not waited for', async
 });
 
 t.test('run-tests: files are found by their ending, and belong to a tier', async (t) => {
-  const root = t.testdir();
+  const root = testdir(t);
   await mkdir(`${root}/test/deep/er`, { recursive: true });
   for (const file of ['b.test.ts', 'deep/er/a.test.ts', 'deep/helper.ts', 'c.system.test.ts']) {
     await writeFile(`${root}/test/${file}`, '');
@@ -149,7 +150,7 @@ t.test('test run: earlier results count, failures too, and left-out files do not
   const text = `import { writeFileSync } from 'node:fs';
     writeFileSync(import.meta.filename + '.ran', '');
     ${tap('TAP version 14', 'ok 1 - fine', '1..1')}`;
-  const root = t.testdir(Object.fromEntries(names.map((name) => [name, text])));
+  const root = testdir(t, Object.fromEntries(names.map((name) => [name, text])));
   const earlier = new Map([
     [names[0], { passed: 5, failed: 0, skipped: 0, seconds: 1 }],
     [names[1], { passed: 2, failed: 1, skipped: 0, seconds: 1 }],
@@ -175,7 +176,7 @@ t.test('test run: earlier results count, failures too, and left-out files do not
 
 t.test('test run: a check that throws has failed, and the run has its last line', async (t) => {
   const lines: string[] = [];
-  const run = new TestRun(t.testdir(), { print: (line) => lines.push(line) });
+  const run = new TestRun(testdir(t), { print: (line) => lines.push(line) });
   await run.check('build', () => Promise.reject(new Error('a.ts: unexpected "}"')));
   t.equal(run.close(), 1);
   t.match(lines.join('\n'), 'a.ts: unexpected "}"');
@@ -183,7 +184,7 @@ t.test('test run: a check that throws has failed, and the run has its last line'
 });
 
 t.test('test run: a file that is removed before its turn fails, and the next runs', async (t) => {
-  const root = t.testdir({ 'b.system.test.ts': tap('TAP version 14', 'ok 1 - fine', '1..1') });
+  const root = testdir(t, { 'b.system.test.ts': tap('TAP version 14', 'ok 1 - fine', '1..1') });
   const lines: string[] = [];
   const run = new TestRun(root, { print: (line) => lines.push(line) });
   await run.files('all', ['a.test.ts', 'b.system.test.ts'], { jobs: 1 });
@@ -193,7 +194,7 @@ t.test('test run: a file that is removed before its turn fails, and the next run
 
 t.test('test run: a failure stands if there is no time to run its file again', async (t) => {
   const names = ['mended', 'failed', 'passed'].map((name) => `${name}.system.test.ts`);
-  const root = t.testdir({ 'mended.system.test.ts': tap('TAP version 14', 'ok 1', '1..1') });
+  const root = testdir(t, { 'mended.system.test.ts': tap('TAP version 14', 'ok 1', '1..1') });
   const lines: string[] = [];
   const run = new TestRun(root, {
     last: (file) => ({ passed: 1, failed: Number(file !== names[2]), skipped: 0, seconds: 1 }),

@@ -11,6 +11,7 @@ import { Budget, inTurnOrder } from '../../scripts/lib/test-runner/schedule.ts';
 import { FIXED_LABS, tierOf } from '../../scripts/lib/test-runner/tiers.ts';
 import { Times } from '../../scripts/lib/test-runner/times.ts';
 import { readImporters, touchedBy } from '../../scripts/lib/test-runner/touched.ts';
+import { testdir } from '../support/testdir.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -79,7 +80,7 @@ t.test('schedule: a file starts if it will end in time at the pace of the machin
 });
 
 t.test('schedule: times and results are read as they were written', async (t) => {
-  const root = t.testdir({ test: { 'times.tsv': 'test/e2e/a\t7\ntest/e2e/gone\t9\n' } });
+  const root = testdir(t, { test: { 'times.tsv': 'test/e2e/a\t7\ntest/e2e/gone\t9\n' } });
   const measured = new Map([
     ['test/e2e/b', 1.2],
     ['test/unit', 0.4],
@@ -96,7 +97,7 @@ t.test('schedule: times and results are read as they were written', async (t) =>
 });
 
 t.test("results: two runs in one checkout keep each other's results", async (t) => {
-  const root = t.testdir();
+  const root = testdir(t);
   new Results(root).keep('a', result('x', 1));
   const long = new Results(root);
   new Results(root).keep('a', result('x', 2, 1));
@@ -108,7 +109,7 @@ t.test("results: two runs in one checkout keep each other's results", async (t) 
 });
 
 t.test('changes: they count from the upstream, or from the last hours of commits', async (t) => {
-  const root = t.testdir();
+  const root = testdir(t);
   const commit = (file: string, hour: number): string => {
     writeFileSync(`${root}/${file}`, '');
     const env = { ...process.env, GIT_COMMITTER_DATE: `2020-01-01T${hour}:00:00Z` };
@@ -138,7 +139,7 @@ t.test('changes: they count from the upstream, or from the last hours of commits
 
 t.test('touched: a change reaches tests through imports and through the table', async (t) => {
   const importing = (path: string) => `import '${path}';`;
-  const root = t.testdir({
+  const root = testdir(t, {
     src: { store: { 'state.ts': '' } },
     test: {
       'a.slow.test.ts': importing('./helpers/one.ts'),

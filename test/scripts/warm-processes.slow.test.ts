@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap';
 import { runTests } from '../../scripts/lib/test-runner/run-tests.ts';
+import { testdir } from '../support/testdir.ts';
 
 const PRELUDE = `import t from 'tap';
   import { createServer } from 'node:net';
@@ -9,7 +10,7 @@ const PRELUDE = `import t from 'tap';
 /** Runs one file of each text, in order, as one job. Returns the verdicts and the whole report. */
 async function run(t: Test, texts: readonly string[], deadlineMs = 60_000) {
   const files = Object.fromEntries(texts.map((text, at) => [`${at}.mjs`, `${PRELUDE}\n${text}`]));
-  const root = t.testdir({
+  const root = testdir(t, {
     ...files,
     'part.test.ts': "import t from 'tap'; t.pass();",
     'shared.mjs': 'export const shared = { files: 0 };',

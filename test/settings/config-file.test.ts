@@ -4,8 +4,9 @@ import { resolveConfig } from '../../src/settings/config.ts';
 import { readConfigFile, withSettingsSaved } from '../../src/settings/config-file.ts';
 import { flagOf, SETTING_KEYS } from '../../src/settings/settings.ts';
 import { savedForms } from '../support/saved-forms.ts';
+import { testdir } from '../support/testdir.ts';
 
-const folder = t.testdir();
+const folder = testdir(t);
 const path = `${folder}/config.yaml`;
 
 /** The settings that the file gives, and its warnings without the path. */

@@ -10,6 +10,7 @@ import { readAuditPolicy } from '../../../src/api/audit/policy.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Registry } from '../../../src/lib/metrics.ts';
+import { testdir } from '../../support/testdir.ts';
 import { type Harness, startServer } from '../http/harness.ts';
 import { configMap, setUp } from '../verbs/harness.ts';
 
@@ -163,7 +164,7 @@ t.test('audit: a hanging disk does not block requests, and losses are counted', 
       write: () => new Promise(() => {}),
     },
     {
-      ...{ path: join(t.testdir(), 'audit.log'), queueBytesMax: 2_000 },
+      ...{ path: join(testdir(t), 'audit.log'), queueBytesMax: 2_000 },
       ...{ fileBytesMax: 1_000_000, backupsMax: 1, ageDaysMax: 1 },
     },
   );

@@ -12,6 +12,7 @@ import { readWebhookServer } from '../../../src/api/audit/webhook-config.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const GRACE_MS = 10_000;
 const limits = { fileBytesMax: 1_000, backupsMax: 2, ageDaysMax: 0 };
@@ -28,7 +29,7 @@ function components(write?: LogFileComponents['write']) {
 t.test(
   'audit file: one event a line, readable by root only, with a maximum of backups',
   async (t) => {
-    const path = join(t.testdir(), 'logs', 'audit.log');
+    const path = join(testdir(t), 'logs', 'audit.log');
     const { parts, lost } = components();
     const file = await openLogFile(parts, { path, ...limits });
     const line = (index: number) => JSON.stringify({ index, text: 'x'.repeat(300) });
@@ -74,7 +75,7 @@ t.test('audit file: backups are deleted by number and age, other files are not',
 });
 
 t.test('audit file: a hanging disk blocks nobody, and dropped events are counted', async (t) => {
-  const path = join(t.testdir(), 'audit.log');
+  const path = join(testdir(t), 'audit.log');
   const hung = Promise.withResolvers<void>();
   const written: string[] = [];
   const { parts, lost } = components(async (_fd, bytes) => {
@@ -94,7 +95,7 @@ t.test('audit file: a hanging disk blocks nobody, and dropped events are counted
 });
 
 t.test('audit file: a full disk loses events, and writing resumes', async (t) => {
-  const path = join(t.testdir(), 'audit.log');
+  const path = join(testdir(t), 'audit.log');
   let isFull = true;
   const written: string[] = [];
   const { parts, lost } = components(async (_fd, bytes) => {
@@ -133,7 +134,7 @@ async function receiver(t: Test, refusals: number) {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.teardown(() => server.close());
-  const config = join(t.testdir(), 'webhook.yaml');
+  const config = join(testdir(t), 'webhook.yaml');
   await writeFile(
     config,
     `
@@ -180,7 +181,7 @@ t.test('audit webhook: a permanently refused batch is lost and counted', async (
 });
 
 t.test('audit webhook: an invalid kubeconfig is reported with its path', async (t) => {
-  const path = join(t.testdir({ a: 'kind: Config' }), 'a');
+  const path = join(testdir(t, { a: 'kind: Config' }), 'a');
   await t.rejects(readWebhookServer(path), {
     code: 'config-invalid',
     message: /a: expected a kube/,
@@ -188,7 +189,7 @@ t.test('audit webhook: an invalid kubeconfig is reported with its path', async (
 });
 
 t.test('audit file: rotation goes on after the file was removed', async (t) => {
-  const path = join(t.testdir({ 'audit.log': 'x'.repeat(limits.fileBytesMax) }), 'audit.log');
+  const path = join(testdir(t, { 'audit.log': 'x'.repeat(limits.fileBytesMax) }), 'audit.log');
   const { parts, lost } = components();
   const file = await openLogFile(parts, { path, ...limits });
   await rm(path);

@@ -16,6 +16,7 @@ import { startServer } from '../../api/http/harness.ts';
 import { HUB_DEFINITIONS, sampleSite, storeFleet } from '../../support/sample-fleet.ts';
 import { savedForms } from '../../support/saved-forms.ts';
 import { putDefinitions } from '../../support/stored-definitions.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const ROOT = `${import.meta.dirname}/../../..`;
 const MAP = 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: shop\n';
@@ -28,7 +29,7 @@ t.setTimeout(0);
 t.beforeEach((t) => t.setTimeout(0));
 
 t.test('fleet apply: files read the same however they were saved', async (t) => {
-  const folder = t.testdir({ 'README.md': 'no manifest', '.old.yaml': MAP });
+  const folder = testdir(t, { 'README.md': 'no manifest', '.old.yaml': MAP });
   const text = settings + division;
   const expected = {
     settings: parseSettings(Buffer.from(text)),
@@ -58,12 +59,12 @@ for (const [files, problem] of [
   [{ 'fleet.yaml': 'selector:\n  matchLabels:' }, /selector.matchLabels: it is empty/],
 ] as const) {
   t.test(`fleet apply: says ${problem.source}`, async (t) => {
-    await t.rejects(readFolder(t.testdir(files), []), problem);
+    await t.rejects(readFolder(testdir(t, files), []), problem);
   });
 }
 
 t.test('fleet apply: builds a kustomization', async (t) => {
-  const folder = t.testdir({
+  const folder = testdir(t, {
     'a.yaml': MAP,
     'kustomization.yaml': 'resources: [a.yaml]\nnamePrefix: my-',
   });
@@ -71,7 +72,7 @@ t.test('fleet apply: builds a kustomization', async (t) => {
 });
 
 t.test('fleet apply: packs a chart without the values of other sites', async (t) => {
-  const folder = t.testdir({
+  const folder = testdir(t, {
     'Chart.yaml': CHART,
     'fleet.yaml': settings,
     '.helmignore': '*.bak\r\nci/\r\n',
@@ -118,7 +119,7 @@ async function startHub(t: Test) {
 
 t.test('fleet apply: writes only what is right and new', async (t) => {
   const { kubectl, fleet } = await startHub(t);
-  const root = t.testdir({
+  const root = testdir(t, {
     Shop: { 'a.yaml': `${MAP}data:\n  a: \${fleet.values.a}` },
     'motd.yaml': byHand,
     'large.yaml': `${MAP}data:\n${Array.from({ length: 10_000 }, (_, key) => `  k${key}: some value\n`).join('')}`,
@@ -164,7 +165,7 @@ t.test('fleet apply: asks before a slip takes everything away', async (t) => {
     'Chart.yaml': CHART.replace('shop', name),
     templates: { 'a.yaml': MAP },
   });
-  const root = t.testdir({
+  const root = testdir(t, {
     one: { deploy: { 'a.yaml': MAP, 'b.yaml': MAP.replace('shop', 'more') }, chart: chart('one') },
     two: { deploy: { 'a.yaml': MAP.replace('shop', 'other') }, chart: chart('two') },
     'deploy.yaml': MAP,
@@ -186,7 +187,7 @@ t.test('fleet apply: asks before a slip takes everything away', async (t) => {
 
 t.test('fleet apply: the name of a release stays until a change is confirmed', async (t) => {
   const { fleet } = await startHub(t);
-  const root = t.testdir({ 'Chart.yaml': CHART, templates: { 'a.yaml': MAP } });
+  const root = testdir(t, { 'Chart.yaml': CHART, templates: { 'a.yaml': MAP } });
   const apply = (...args: string[]) => fleet('apply', '--name=new', '--to=ring=none', ...args);
   await apply(root, '--release-name=old');
   t.match(await apply(root), 'unchanged');
@@ -221,7 +222,7 @@ t.test(
 t.test('fleet: a Bundle is not orphaned, nor deleted with its definition', async (t) => {
   const { kubectl } = await startHub(t);
   const remove = (...args: string[]) => kubectl('delete', '--wait=false', ...args);
-  await kubectl('create', '-f', t.testdir({ 'motd.yaml': byHand }));
+  await kubectl('create', '-f', testdir(t, { 'motd.yaml': byHand }));
   await t.rejects(remove('bundle/motd', '--cascade=orphan'), /cannot be orphaned/);
   await t.rejects(remove('crd/bundles.skein.io'), /first delete the Bundles/);
   await t.rejects(remove('crd/sites.skein.io'), /first delete the Sites/);

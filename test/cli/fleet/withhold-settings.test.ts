@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { readFolder } from '../../../src/cli/fleet/read-folder.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const SETTINGS = 'valuesByLabel:\n- { selector: ring=main, values: { key: secret } }\n';
 const CHART = {
@@ -28,7 +29,7 @@ const filesIn = (input: Buffer | undefined): string[] | undefined =>
     ?.sort();
 
 t.test('fleet apply: copies of the settings leave a folder and an archive', async (t) => {
-  const root = t.testdir({ pay: { ...CHART, ...COPIES } });
+  const root = testdir(t, { pay: { ...CHART, ...COPIES } });
   await writeFile(`${root}/pay.tgz`, archiveOf(root));
   for (const path of ['pay', 'pay.tgz']) {
     const { chart, withheld } = await readFolder(`${root}/${path}`, []);
@@ -38,7 +39,7 @@ t.test('fleet apply: copies of the settings leave a folder and an archive', asyn
 });
 
 t.test('fleet apply: the settings leave archives within the chart', async (t) => {
-  const root = t.testdir({ pay: { ...CHART, 'fleet.yaml': SETTINGS, charts: {} } });
+  const root = testdir(t, { pay: { ...CHART, 'fleet.yaml': SETTINGS, charts: {} } });
   const [archive, paths] = [archiveOf(root), ['charts/sub.tgz', 'pay-1.0.0.tgz']];
   for (const path of paths) await writeFile(`${root}/pay/${path}`, archive);
   const { chart: input } = await readFolder(`${root}/pay`, []);
@@ -47,7 +48,7 @@ t.test('fleet apply: the settings leave archives within the chart', async (t) =>
 });
 
 t.test('fleet apply: an archive without settings keeps its bytes', async (t) => {
-  const root = t.testdir({ pay: { ...CHART, 'data.tgz': 'no archive' } });
+  const root = testdir(t, { pay: { ...CHART, 'data.tgz': 'no archive' } });
   const path = `${root}/pay.tgz`;
   await writeFile(path, archiveOf(root));
   t.strictSame((await readFolder(path, [])).chart, await readFile(path));

@@ -9,6 +9,7 @@ import { kubeconfigText } from '../../../src/api/auth/kubeconfig.ts';
 import type { GameDay, GameDayStatus } from '../../../src/resources/chaos/game-day.ts';
 import { ALL_CHAOS_KINDS, preinstalled } from '../../agents/cluster/chaos-definitions/install.ts';
 import { type Harness, startServer } from '../../api/http/harness.ts';
+import { testdir } from '../../support/testdir.ts';
 import { deployment, failedStep, pod, SPEC, service, statusOf, step } from './support.ts';
 
 const MAIN = `${import.meta.dirname}/../../../src/cli/main.ts`;
@@ -25,7 +26,7 @@ const YAML = stringify(MANIFEST, { aliasDuplicateObjects: false });
 const RUNNING: GameDayStatus = { ...statusOf([]), phase: 'Running', verdict: undefined as never };
 
 t.setTimeout(0);
-const cwd = t.testdir({ 'game-day.yaml': YAML });
+const cwd = testdir(t, { 'game-day.yaml': YAML });
 const handlers = { servers: async () => ({ servers: [{ node: 'a', origin: api.url }] }) };
 const api: Harness = await startServer(t, { diagnostics: { handlers } });
 const merge = (path: string, body: object) =>

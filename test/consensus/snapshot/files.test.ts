@@ -5,9 +5,10 @@ import t from 'tap';
 import { emptyConfState } from '../../../raft/config-change.ts';
 import { asIndex, asTerm } from '../../../raft/types.ts';
 import { SnapshotFiles } from '../../../src/consensus/snapshot/files.ts';
+import { testdir } from '../../support/testdir.ts';
 
 t.test('snapshot files: an older one stays while it is read, and no other file goes', async (t) => {
-  const directory = t.testdir();
+  const directory = testdir(t);
   const files = new SnapshotFiles(directory, { nodeId: 'a', clusterId: 'c' });
   const take = async (index: number) => {
     const meta = { index: asIndex(index), term: asTerm(1), confState: emptyConfState };

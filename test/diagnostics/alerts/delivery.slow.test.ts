@@ -19,6 +19,7 @@ import { ALERT_RECEIVER_DEFINITION } from '../../../src/resources/alerts/definit
 import { FakeNodes, node, TestCluster } from '../../agents/cluster/support.ts';
 import { AlertHook } from '../../support/alert-hook.ts';
 import { freePort } from '../../support/free-port.ts';
+import { testdir } from '../../support/testdir.ts';
 import { until } from '../../support/until.ts';
 import { FakeMember } from '../overview/support.ts';
 
@@ -88,7 +89,7 @@ async function alertmanager(t: Test, hook: AlertHook) {
     route: { receiver: 'office', group_by: ['...'], group_wait: '1s', group_interval: '1s' },
     receivers: [{ name: 'office', webhook_configs: [{ url: hook.url }] }],
   });
-  const directory = t.testdir({ config });
+  const directory = testdir(t, { config });
   const address = `127.0.0.1:${await freePort()}`;
   const url = `http://${address}`;
   const alerts = () =>

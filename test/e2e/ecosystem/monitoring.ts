@@ -13,6 +13,7 @@ import type {
   HorizontalPodAutoscaler,
 } from '../../../src/resources/generated/kinds.ts';
 import { unlikeUpstream } from '../../api/upstream/metrics.ts';
+import { testdir } from '../../support/testdir.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 
 type Dashboard = {
@@ -147,7 +148,7 @@ async function scaleUpAndDown(t: Test, cluster: TestCluster): Promise<void> {
 
 /** Runs the commands of the README, then Prometheus with a short interval. */
 async function startPrometheus(t: Test, cluster: TestCluster): Promise<Prometheus> {
-  const cwd = t.testdir();
+  const cwd = testdir(t);
   await cp(DOCS, cwd, { recursive: true });
   const [, commands = ''] =
     /```sh\n(.*?)```/s.exec(await readFile(`${cwd}/README.md`, 'utf8')) ?? [];

@@ -12,9 +12,10 @@ import {
   evaluateVolumeSupport,
   evaluateWireguard,
 } from '../../../src/host/doctor/program-checks.ts';
+import { testdir } from '../../support/testdir.ts';
 
 t.test('doctor: a missing cgroup controller is an error', async (t) => {
-  const base = t.testdir({ 'cgroup.controllers': 'cpuset cpu io pids\n' });
+  const base = testdir(t, { 'cgroup.controllers': 'cpuset cpu io pids\n' });
   t.match(await checkCgroups(base), [{ level: 'error', remedy: 'cgroup_enable=memory' }]);
 });
 
@@ -46,7 +47,7 @@ t.test('doctor: clocks, routes and names', async (t) => {
   const vpn = [{ cidr: '10.0.0.0/8', kind: 'route' }] as const;
   t.match(evaluateRoutes(vpn, ['198.18.0.0/16']), [{ level: 'ok' }]);
   t.match(evaluateRoutes(vpn, ['10.244.0.0/16']), [{ level: 'warning', remedy: '--cluster-cidr' }]);
-  const resolvConf = `${t.testdir({ conf: '# nameserver ::1' })}/conf`;
+  const resolvConf = `${testdir(t, { conf: '# nameserver ::1' })}/conf`;
   t.match(await checkNames({ nodeName: 'debian', advertiseAddress: ['127.0.0.1'], resolvConf }), [
     { remedy: '--node-name' },
     { remedy: '--advertise-address' },

@@ -6,6 +6,7 @@ import t from 'tap';
 import { parse, stringify } from 'yaml';
 import { kubeconfigText } from '../../../src/api/auth/kubeconfig.ts';
 import { addToKubeconfig } from '../../../src/host/kubeconfig/kubeconfig-file.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const config = (cluster: string, server: string) => ({
   apiVersion: 'v1',
@@ -17,7 +18,7 @@ const config = (cluster: string, server: string) => ({
 });
 
 t.test('kubeconfig: goes beside those that are in the file, for its owner alone', async (t) => {
-  const file = join(t.testdir(), 'new', 'config');
+  const file = join(testdir(t), 'new', 'config');
   const add = (server: string) => addToKubeconfig(file, stringify(config('skein', server)));
   await add('https://one');
   t.same(parse(await readFile(file, 'utf8')), config('skein', 'https://one'));
@@ -33,7 +34,7 @@ t.test('kubeconfig: goes beside those that are in the file, for its owner alone'
 });
 
 t.test('kubeconfig: a file that holds something else is left as it is', async (t) => {
-  const file = join(t.testdir({ letter: 'Dear all' }), 'letter');
+  const file = join(testdir(t, { letter: 'Dear all' }), 'letter');
   await t.rejects(addToKubeconfig(file, stringify(config('skein', 'https://one'))), {
     code: 'config-invalid',
     message: /letter cannot be changed as a kubeconfig: expected kind Config/,
@@ -44,7 +45,7 @@ t.test('kubeconfig: a file that holds something else is left as it is', async (t
 t.test('kubeconfig: strings that kubectl would read as booleans stay quoted', async (t) => {
   const config =
     'kind: Config\nusers: [{name: a, user: {exec: {args: ["off"], provideClusterInfo: yes}}}]';
-  const path = `${t.testdir({ config })}/config`;
+  const path = `${testdir(t, { config })}/config`;
   const text = kubeconfigText({
     server: 'https://a',
     authorityPem: '',

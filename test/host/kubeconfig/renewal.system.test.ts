@@ -22,6 +22,7 @@ import {
 import { readWrittenContexts } from '../../../src/host/kubeconfig/written-contexts.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { maybeRenewKubeconfigs } from '../../../src/node/serving/kubeconfig-renewal.ts';
+import { testdir } from '../../support/testdir.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const DAY_MS = 86_400_000;
@@ -61,7 +62,7 @@ async function homeOfUser(t: Test): Promise<string> {
 }
 
 t.test('kubeconfig renewal: after a month the certificates change, and nothing else', async (t) => {
-  const [dataDir, home] = [t.testdir(), await homeOfUser(t)];
+  const [dataDir, home] = [testdir(t), await homeOfUser(t)];
   const { path } = await mergeForUser(dataDir, expired);
   const [named, temporary] = [`${home}/named`, `${home}/temporary`];
   for (const file of [named, temporary]) await mergeIntoFile(dataDir, file, expired);
@@ -78,7 +79,7 @@ t.test('kubeconfig renewal: after a month the certificates change, and nothing e
 });
 
 t.test('kubeconfig renewal: a context that 0.3.0 wrote is renewed at once', async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = testdir(t);
   await homeOfUser(t);
   const { path } = await mergeForUser(dataDir, expired);
   const former = (await readWrittenContexts(dataDir)).map(({ writtenAtMs: _, ...rest }) => rest);
@@ -88,7 +89,7 @@ t.test('kubeconfig renewal: a context that 0.3.0 wrote is renewed at once', asyn
 });
 
 t.test("kubeconfig renewal: a file without the administrator's key gets none", async (t) => {
-  const dataDir = t.testdir();
+  const dataDir = testdir(t);
   const path = `${dataDir}/named`;
   await mergeIntoFile(dataDir, path, expired);
   const jane = await issueClient(authority, { name: 'jane', groups: [] });
@@ -106,7 +107,7 @@ t.test("kubeconfig renewal: a file without the administrator's key gets none", a
 t.test(
   'kubeconfig renewal: a context follows its CA to the next one, and to no other',
   async (t) => {
-    const [dataDir, home] = [t.testdir(), await homeOfUser(t)];
+    const [dataDir, home] = [testdir(t), await homeOfUser(t)];
     const { path } = await mergeForUser(dataDir, textOf(authority, freshPair));
     const next = await createAuthority({ commonName: 'next' });
     const text = textOf(next, await issueClient(next, ADMIN));
@@ -129,7 +130,7 @@ t.test(
 );
 
 t.test('kubeconfig renewal: a group keeps its access to the file', async (t) => {
-  const [dataDir, home] = [t.testdir(), await homeOfUser(t)];
+  const [dataDir, home] = [testdir(t), await homeOfUser(t)];
   const { path } = await mergeForUser(dataDir, expired);
   const named = `${home}/named`;
   await mergeIntoFile(dataDir, named, expired);
@@ -144,7 +145,7 @@ t.test('kubeconfig renewal: a group keeps its access to the file', async (t) => 
 });
 
 t.test('kubeconfig renewal: the new key goes only to the file that had the old', async (t) => {
-  const root = t.testdir({ first: { config: expired }, second: { config: 'other' } });
+  const root = testdir(t, { first: { config: expired }, second: { config: 'other' } });
   await changeKubeconfig(`${root}/first/config`, () => {
     renameSync(`${root}/first`, `${root}/moved`);
     symlinkSync('second', `${root}/first`);

@@ -17,11 +17,12 @@ import {
   mergeForUser,
   removeMergedContexts,
 } from '../../../src/host/kubeconfig/user-kubeconfig.ts';
+import { testdir } from '../../support/testdir.ts';
 
 t.test("user kubeconfig: a link is followed with the user's rights, not root's", async (t) => {
   const home = await mkdtemp('/tmp/skein-home-');
   t.teardown(() => rm(home, { recursive: true }));
-  const [dataDir, target, config] = [t.testdir(), `${home}/target`, `${home}/.kube/config`];
+  const [dataDir, target, config] = [testdir(t), `${home}/target`, `${home}/.kube/config`];
   Object.assign(process.env, { HOME: home, SUDO_UID: '4242', SUDO_GID: '4242' });
   await mkdir(`${home}/.kube`);
   for (const path of [home, `${home}/.kube`]) await chown(path, 4242, 4242);

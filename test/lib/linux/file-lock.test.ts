@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { stat, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { type FileLock, lockFile } from '../../../src/lib/linux/file-lock.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const MODULE = new URL('../../../src/lib/linux/file-lock.ts', import.meta.url).href;
 
@@ -12,7 +13,7 @@ async function locked(path: string): Promise<FileLock> {
 }
 
 t.test('file-lock: one holder at a time; the next one gets it after a release', async (t) => {
-  const path = `${t.testdir()}/lock`;
+  const path = `${testdir(t)}/lock`;
   const first = await locked(path);
   t.strictSame(await lockFile(path), { kind: 'held', holder: process.pid });
   await first.release();
@@ -23,7 +24,7 @@ t.test('file-lock: one holder at a time; the next one gets it after a release', 
 });
 
 t.test('file-lock: the content of the file never decides who holds it', async (t) => {
-  const path = `${t.testdir()}/lock`;
+  const path = `${testdir(t)}/lock`;
   await writeFile(path, '1\n');
   const lock = await locked(path);
   await writeFile(path, 'garbage');
@@ -32,7 +33,7 @@ t.test('file-lock: the content of the file never decides who holds it', async (t
 });
 
 t.test('file-lock: the lock of a killed process is free', async (t) => {
-  const path = `${t.testdir()}/lock`;
+  const path = `${testdir(t)}/lock`;
   const script = `import { lockFile } from ${JSON.stringify(MODULE)};
     const outcome = await lockFile(${JSON.stringify(path)});
     console.log(outcome.kind);

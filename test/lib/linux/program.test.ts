@@ -6,6 +6,7 @@ import type { Readable } from 'node:stream';
 import t from 'tap';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { startProgram } from '../../../src/lib/linux/program.ts';
+import { testdir } from '../../support/testdir.ts';
 
 async function textOf(stream: Readable): Promise<string> {
   let text = '';
@@ -30,7 +31,7 @@ t.test('program: input, output, errors, environment and exit code', async (t) =>
 });
 
 t.test('program: it inherits no open file, and a broken pipe ends it', async (t) => {
-  const file = await open(t.testdir({ ours: '' }).concat('/ours'), 'r');
+  const file = await open(testdir(t, { ours: '' }).concat('/ours'), 'r');
   t.teardown(() => file.close());
   t.notMatch(await runCommand('ls', ['-l', '/proc/self/fd']), '/ours');
   t.equal(await runCommand('sh', ['-c', 'yes | head -n 1; echo done']), 'y\ndone\n');

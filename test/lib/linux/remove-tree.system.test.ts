@@ -2,6 +2,7 @@
 
 import t, { type Test } from 'tap';
 import { runCommand } from '../../../src/lib/linux/command.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const MODULE = new URL('../../../src/lib/linux/remove-tree.ts', import.meta.url).href;
 
@@ -9,7 +10,7 @@ const remove = (path: string) =>
   `"$2" -e "import('${MODULE}').then(({ removeTree }) => removeTree('${path}'))"`;
 
 function run(t: Test, script: string): Promise<string> {
-  const shell = ['sh', '-ec', `cd "$1"; ${script}`, 'sh', t.testdir(), process.execPath];
+  const shell = ['sh', '-ec', `cd "$1"; ${script}`, 'sh', testdir(t), process.execPath];
   return runCommand('unshare', ['--mount', ...shell]);
 }
 

@@ -2,8 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
 import { TarCounter, wholeArchive } from '../../../src/lib/restic/tar-counter.ts';
+import { testdir } from '../../support/testdir.ts';
 
-const cwd = t.testdir({
+const cwd = testdir(t, {
   ['long'.repeat(40)]: { 'a\n11 size=99\n': 'x'.repeat(513) },
   zeros: Buffer.alloc(2048),
   link: t.fixture('symlink', 'zeros'),

@@ -10,13 +10,14 @@ import { installersOf, serveInstaller } from '../../../src/node/agents/installer
 import { startCluster } from '../../mesh/support.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { put } from '../../support/store-values.ts';
+import { testdir } from '../../support/testdir.ts';
 import { until } from '../../support/until.ts';
 
 type Context = Parameters<typeof serveInstaller>[0];
 
 const never = new AbortController().signal;
 const store = createLocalStore();
-const directory = t.testdir();
+const directory = testdir(t);
 const meshes = await startCluster(t, 4);
 const [a, b, , witness] = meshes.map((mesh): unknown => ({
   core: { mesh, store },

@@ -5,6 +5,7 @@ import { Registry } from '../../../src/lib/metrics.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { auditLogOf } from '../../../src/node/serving/audit.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
+import { testdir } from '../../support/testdir.ts';
 
 const POLICY = `apiVersion: audit.k8s.io/v1
 kind: Policy
@@ -17,7 +18,7 @@ clusters: [{name: a, cluster: {server: "https://127.0.0.1:1"}}]
 `;
 
 t.test('audit: a value in Latin-1 gets a warning, and the node starts as 0.3.0 did', async (t) => {
-  const folder = t.testdir({
+  const folder = testdir(t, {
     policy: Buffer.from(POLICY, 'latin1'),
     webhook: Buffer.from(WEBHOOK, 'latin1'),
   });

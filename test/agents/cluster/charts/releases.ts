@@ -2,6 +2,7 @@
 
 import { rm, symlink, writeFile } from 'node:fs/promises';
 import type { Test } from 'tap';
+import { testdir } from '../../../support/testdir.ts';
 import { archiveOf, helmChart } from './objects.ts';
 import { type Site, startSite } from './site.ts';
 
@@ -269,7 +270,7 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
 
   async 'a chart reads no file of the host, and its errors show no secret'(t, helm) {
     const site = await startSite(t, helm);
-    const directory = t.testdir({ 'schema.json': '{}' });
+    const directory = testdir(t, { 'schema.json': '{}' });
     const archive = await archiveOf({
       'values.schema.json': JSON.stringify({ $ref: `file://${directory}/schema.json` }),
     });

@@ -8,6 +8,7 @@ import t from 'tap';
 import { findHelm } from '../../../../agents/cluster/charts/helm/helm.ts';
 import { runInSandbox } from '../../../../agents/cluster/charts/helm/sandbox.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const { signal } = new AbortController();
 const shell = (script: string) =>
@@ -42,7 +43,7 @@ t.test('chart sandbox: where mounts are shared, as under systemd, it changes non
 t.test(
   'chart sandbox: it has its files, and no rights, files or variables of the node',
   async (t) => {
-    const directory = t.testdir({ public: '' });
+    const directory = testdir(t, { public: '' });
     t.equal(await shell('cat given; id -u; id -G'), 'text2147480002\n2147480002\n');
     t.equal(await shell('env | cut -d= -f1 | grep -v "PWD\\|SHLVL\\|^_" | sort'), 'HOME\nPATH\n');
     await t.rejects(shell(`cat ${directory}/public`), { message: /^cat: .*No such file/ });
@@ -63,7 +64,7 @@ t.test("chart sandbox: its processes end with the node's", async (t) => {
 });
 
 t.test('chart sandbox: a helm that is too old or does not run is named', async (t) => {
-  const program = `${t.testdir()}/helm`;
+  const program = `${testdir(t)}/helm`;
   const host = { nodeName: 'a', chartsDir: '', program, kubeconfig: String };
   for (const [script, expected] of [
     ['echo v3.13.0+g825e86f', { major: 3 }],

@@ -9,6 +9,7 @@ import { isConflict } from '../../../../src/client/errors.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
 import { interceptClient } from '../../../support/intercept-client.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { agentDeps, restartsOf } from '../../node/common/agent-deps.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 import { ROOMY_DISK, startLocalNodes, WHILE_DELETING_MS } from './local-nodes.ts';
@@ -179,7 +180,7 @@ t.test('persistent volumes: a crash restarts the provisioner alone, which goes o
   );
   const deps = agentDeps(t, { client, clock: cluster.clock }, 'n1');
   await nodeAgent(deps, { name: 'bystander' }, () => {}).start();
-  await createVolumesAgent({ ...deps, disk: ROOMY_DISK }, t.testdir()).start();
+  await createVolumesAgent({ ...deps, disk: ROOMY_DISK }, testdir(t)).start();
   await cluster.client.create('StorageClass', storageClass('now'));
   await cluster.client.create('PersistentVolumeClaim', claim('a', { storageClassName: 'now' }));
   await cluster.until('it is bound', () => look(cluster).isBound('a'));

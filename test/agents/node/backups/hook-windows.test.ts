@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import { createBackupsAgent } from '../../../../agents/node/backups/backups-agent.ts';
 import type { BackupPorts } from '../../../../agents/node/backups/ports.ts';
 import { BACKUP_LEASE_MS, type Hook } from '../../../../src/contracts/backups.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { TestCluster } from '../../cluster/support.ts';
 import { agentDeps } from '../common/agent-deps.ts';
 import { fakeExec } from './fake-exec.ts';
@@ -42,7 +43,7 @@ async function startNode(t: Test, directory: string, isDown?: () => boolean) {
 t.test(
   'backup hooks: a window stays open while it is renewed, and each hook runs once',
   async (t) => {
-    const { clock, commands, obey, order } = await startNode(t, t.testdir());
+    const { clock, commands, obey, order } = await startNode(t, testdir(t));
     await order('PreHook');
     await order('PreHook');
     for (let round = 0; round < 3; round++) {
@@ -59,7 +60,7 @@ t.test(
 );
 
 t.test('backup hooks: without a leader the node runs the post hook, and says so', async (t) => {
-  const { commands, order, thawed } = await startNode(t, t.testdir());
+  const { commands, order, thawed } = await startNode(t, testdir(t));
   await order('PreHook');
   await thawed();
   t.equal((await order('PostHook')).kind, 'lapsed');
@@ -67,7 +68,7 @@ t.test('backup hooks: without a leader the node runs the post hook, and says so'
 });
 
 t.test('backup hooks: after a crash the post hook runs as soon as Docker does', async (t) => {
-  const root = t.testdir();
+  const root = testdir(t);
   await (await startNode(t, `${root}/before`)).order('PreHook');
   await cp(`${root}/before`, `${root}/after`, { recursive: true });
   let attempts = 0;
@@ -78,7 +79,7 @@ t.test('backup hooks: after a crash the post hook runs as soon as Docker does', 
 });
 
 t.test("backup hooks: a pod's earlier window is closed before the next opens", async (t) => {
-  const { commands, order } = await startNode(t, t.testdir());
+  const { commands, order } = await startNode(t, testdir(t));
   await order('PreHook', 'one');
   await order('PreHook', 'two');
   t.same(commands, ['freeze', 'thaw', 'freeze']);

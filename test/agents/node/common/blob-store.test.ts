@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdir, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { BlobStore } from '../../../../agents/node/common/blob-store.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 
 const CONTENT = Buffer.from('the content of a layer');
@@ -14,7 +15,7 @@ async function textOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 t.test('blobs: one that is written in parts counts when its digest is right', async (t) => {
-  const store = new BlobStore(t.testdir({}), new VirtualClock(Date.now()));
+  const store = new BlobStore(testdir(t, {}), new VirtualClock(Date.now()));
   const first = await store.write(DIGEST);
   await first.write(CONTENT.subarray(0, 5));
   t.equal(await first.finish(), false, 'it is not whole');
@@ -30,7 +31,7 @@ t.test('blobs: one that is written in parts counts when its digest is right', as
 });
 
 t.test('blobs: what was damaged on disk is found out, and written anew', async (t) => {
-  const directory = t.testdir({});
+  const directory = testdir(t, {});
   const store = new BlobStore(directory, new VirtualClock(Date.now()));
   await writeFile(`${directory}/${DIGEST.replace(':', '-')}.part`, 'tHe content');
   const writer = await store.write(DIGEST);
@@ -45,7 +46,7 @@ t.test('blobs: what was damaged on disk is found out, and written anew', async (
 t.test(
   'blobs: whole ones go after a quarter of an hour without use, parts after a day',
   async (t) => {
-    const directory = t.testdir({});
+    const directory = testdir(t, {});
     const clock = new VirtualClock(Date.now());
     const store = new BlobStore(directory, clock);
     const digest = await store.add([CONTENT] as unknown as AsyncIterable<Uint8Array>);
@@ -63,7 +64,7 @@ t.test(
 );
 
 t.test('blobs: a name that is no digest leads nowhere', async (t) => {
-  const store = new BlobStore(t.testdir({}), new VirtualClock());
+  const store = new BlobStore(testdir(t, {}), new VirtualClock());
   for (const name of ['../../etc/passwd', 'sha256:../x', '', `${DIGEST}/..`]) {
     await t.rejects(store.sizeOf(name), { code: 'data-damaged' }, name);
   }

@@ -8,6 +8,7 @@ import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { createImageFolderAgent } from '../../../../agents/node/image-folder/image-folder-agent.ts';
 import { readLedger } from '../../../../agents/node/image-folder/ledger.ts';
 import type { LoadedImages } from '../../../../agents/node/image-folder/ports.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { FakeNodes, node, TestCluster } from '../../cluster/support.ts';
 import { agentDeps } from '../common/agent-deps.ts';
 import { conditionOf, untilOnDisk } from '../common/housekeeping.ts';
@@ -28,7 +29,7 @@ function archiveOf(name: string, version = 1): Promise<Buffer> {
 }
 
 async function setUp(t: Test) {
-  const top = t.testdir({ images: {} });
+  const top = testdir(t, { images: {} });
   const cluster = await TestCluster.start();
   await new FakeNodes(cluster).register(node('n1'));
   const store = new MemoryImages();

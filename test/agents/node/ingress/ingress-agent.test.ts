@@ -17,6 +17,7 @@ import type {
 import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { node, TestCluster } from '../../cluster/support.ts';
 import { agentDeps, restartsOf } from '../common/agent-deps.ts';
 // Loaded ahead: virtual time does not wait for an import.
@@ -139,7 +140,7 @@ async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true
     },
     { enabled: true, accessLog: undefined, clusterRanges, enforcesPolicies },
     {
-      daemon: { directory: t.testdir(), stop: () => proxy.remove() },
+      daemon: { directory: testdir(t), stop: () => proxy.remove() },
       open: async () => ({ proxy, host, resetConnections }),
     },
   );

@@ -15,6 +15,7 @@ import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { CONFIRM_REMOVAL } from '../../../../src/resources/common/removal.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { FakeNodes, node, TestCluster } from '../../cluster/support.ts';
 import { agentDeps, restartsOf } from '../common/agent-deps.ts';
 
@@ -282,7 +283,7 @@ t.test('manifests: a crash restarts the agent alone, which undoes drift again', 
     return readBarrier(signal);
   };
   await nodeAgent(deps, { name: 'bystander' }, () => {}).start();
-  await createManifestsAgent({ ...deps, ...ports }, t.testdir({ 'a.yaml': map('a') })).start();
+  await createManifestsAgent({ ...deps, ...ports }, testdir(t, { 'a.yaml': map('a') })).start();
   // Long in virtual time, as the folder and the parser take real time.
   const until = (what: string, holds: () => unknown) =>
     cluster.until(what, () => !!holds(), 900_000);

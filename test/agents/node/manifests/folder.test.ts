@@ -8,12 +8,13 @@ import type { FolderFile } from '../../../../agents/node/manifests/folder-file.t
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { agentDeps } from '../common/agent-deps.ts';
 
 t.test(
   'manifests folder: follows its creation, links, .skip files and its replacement',
   async (t) => {
-    const top = t.testdir({
+    const top = testdir(t, {
       target: 'linked',
       first: { 'a.yaml': 'a', '.hidden.yaml': '', 'a.yaml~': '', sub: { 'b.json': 'b' } },
       second: { 'c.yml': 'c' },

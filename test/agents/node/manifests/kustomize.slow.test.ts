@@ -13,6 +13,7 @@ import { createVerbs } from '../../../../src/api/verbs/index.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { until } from '../../../support/until.ts';
 import { TestCluster } from '../../cluster/support.ts';
 import { agentDeps } from '../common/agent-deps.ts';
@@ -43,7 +44,7 @@ const config = JSON.stringify({
   'current-context': 'test',
 });
 const { KUBECONFIG } = process.env;
-process.env['KUBECONFIG'] = `${t.testdir({ config })}/config`;
+process.env['KUBECONFIG'] = `${testdir(t, { config })}/config`;
 t.teardown(() => {
   server.close();
   if (KUBECONFIG === undefined) delete process.env['KUBECONFIG'];
@@ -52,7 +53,7 @@ t.teardown(() => {
 
 async function setUp(t: Test, manifests: object, outside: object = {}) {
   t.setTimeout(0);
-  const root = `${t.testdir({ manifests, ...outside } as never)}/manifests`;
+  const root = `${testdir(t, { manifests, ...outside } as never)}/manifests`;
   const cluster = await TestCluster.start();
   const { client, store, clock, random } = cluster;
   const verbs = createVerbs({ store, kinds: allKinds, clock, random, logger }, {});

@@ -7,12 +7,13 @@ import {
   readConfig,
 } from '../../../../agents/node/network/cni.ts';
 import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const CONTAINER = { containerId: 'c1', netnsPath: '/run/netns/x', args: { K8S_POD_NAME: 'web' } };
 
 /** A directory of plugins, each a shell script that first notes its command and input. */
 async function plugins(t: Test, scripts: Readonly<Record<string, string>>) {
-  const directory = t.testdir();
+  const directory = testdir(t);
   const log = `${directory}/calls`;
   for (const [name, script] of Object.entries(scripts)) {
     const note = `echo "${name} $CNI_COMMAND $(cat)" >> ${log}`;
@@ -91,7 +92,7 @@ t.test('cni: a missing plugin is told with where it was sought and what installs
 });
 
 t.test('cni: the first directory that has a plugin is taken', async (t) => {
-  const one = t.testdir({ a: {}, b: {} });
+  const one = testdir(t, { a: {}, b: {} });
   for (const side of ['a', 'b']) {
     await writeFile(`${one}/${side}/p`, `#!/bin/sh\ncat >/dev/null; echo '{"side":"${side}"}'\n`);
     await chmod(`${one}/${side}/p`, 0o755);
@@ -167,7 +168,7 @@ t.test('cni: the caller’s signal ends a plugin, before it starts and while it 
 });
 
 t.test('cni: a plugin that cannot be run is told by name', async (t) => {
-  const directory = t.testdir({ text: 'no program' });
+  const directory = testdir(t, { text: 'no program' });
   await t.rejects(createCniRunner([directory]).add(configOf('text'), CONTAINER), {
     code: 'network-failed',
     message: /CNI plugin .*\/text: .*EACCES/,
@@ -185,7 +186,7 @@ t.test('cni: every plugin may release, whatever the others do', async (t) => {
 });
 
 t.test('cni: a configuration of the administrator is the first by name', async (t) => {
-  const directory = t.testdir({
+  const directory = testdir(t, {
     '20-b.conflist': JSON.stringify({ cniVersion: '1.0.0', name: 'b', plugins: [{ type: 'x' }] }),
     '10-a.conf': JSON.stringify({ cniVersion: '0.4.0', name: 'a', type: 'bridge', mtu: 1400 }),
     '00-notes.txt': 'not for us',
@@ -218,7 +219,7 @@ t.test("cni: a container engine's own network is not the pods'", async (t) => {
     'nerdctl-bridge.conflist': network('bridge', { bridge: 'nerdctl0' }),
     'nerdctl-shop.conflist': network('shop', { bridge: 'br-133034ba36d8' }, { nerdctlID: '1330' }),
   };
-  const root = t.testdir({
+  const root = testdir(t, {
     engines,
     own: { ...engines, 'site.conf': network('site', { bridge: 'br0' }) },
     edited: { '100-crio-bridge.conflist': crio('10.42.1.0/24') },
@@ -241,7 +242,7 @@ t.test('cni: a file that is no configuration is told by name and reason', async 
   ];
   for (const [value, message] of bad) {
     const text = typeof value === 'string' ? value : JSON.stringify(value);
-    const directory = t.testdir({ '00.conflist': text });
+    const directory = testdir(t, { '00.conflist': text });
     await t.rejects(readConfig(directory), { code: 'config-invalid', message }, text);
   }
 });

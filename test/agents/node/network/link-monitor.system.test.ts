@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { access, chmod, readFile } from 'node:fs/promises';
 import t from 'tap';
 import { until } from '../../../support/dockerd.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const ROOT = new URL('../../../../', import.meta.url).pathname;
 const PROGRAM = `
@@ -38,7 +39,7 @@ t.test('link-monitor: a node that is killed leaves no program behind', async (t)
 
 t.test('link-monitor: no loss is missed after the start, however slowly ip starts', async (t) => {
   const { PATH } = process.env;
-  const slow = t.testdir({ ip: `#!/bin/sh\nsleep 1\nPATH='${PATH}' exec ip "$@"\n` });
+  const slow = testdir(t, { ip: `#!/bin/sh\nsleep 1\nPATH='${PATH}' exec ip "$@"\n` });
   await chmod(`${slow}/ip`, 0o755);
   const program = [process.execPath, '--input-type=module-typescript', '-e', PROGRAM];
   const node = spawn('unshare', ['--net', ...program], {

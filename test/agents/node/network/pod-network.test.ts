@@ -12,6 +12,7 @@ import {
 } from '../../../../agents/node/network/pod-network.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const CONFIG: CniConfig = { cniVersion: '1.0.0', name: 'net', plugins: [{ type: 'ptp' }] };
 const PORT: PublishedPort = { containerPort: 80, hostPort: 8080, protocol: 'TCP' };
@@ -29,7 +30,7 @@ const target = (containerId: string, more: Partial<NetworkTarget> = {}): Network
 
 /** A CNI whose plugins refuse what real ones refuse: a second ADD of a container that was not deleted. */
 function world(t: Test) {
-  const stateDir = t.testdir();
+  const stateDir = testdir(t);
   const calls: string[] = [];
   const held = new Map<string, string>();
   const fault = { add: undefined as Error | undefined, del: undefined as Error | undefined };
@@ -217,7 +218,7 @@ t.test('pod-network: a result without an address is a failure that leaves nothin
     cni: { has: async () => true, add: async () => ({}), del: async () => {} },
     config: async () => CONFIG,
     publish: async () => {},
-    stateDir: t.testdir(),
+    stateDir: testdir(t),
     log: silentLogger,
   });
   await t.rejects(network.attach(target('c1'), signal), {
@@ -261,7 +262,7 @@ t.test('pod-network: a former address that is taken is no reason to fail', async
 });
 
 t.test('last-addresses: the latest pods are remembered, the oldest forgotten', async (t) => {
-  const path = `${t.testdir()}/state/addresses.json`;
+  const path = `${testdir(t)}/state/addresses.json`;
   const book = new LastAddresses(path);
   t.strictSame(await book.of('u0'), []);
   await Promise.all(

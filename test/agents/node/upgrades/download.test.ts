@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { download } from '../../../../agents/node/upgrades/download.ts';
 import { createAuthority, issueServing, type KeyPair } from '../../../../src/api/auth/pki.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 
 const authority = await createAuthority();
@@ -16,7 +17,7 @@ t.teardown(() => {
   Object.assign(process.env, environment);
 });
 // The machine's authorities, which Node reads once.
-process.env['SSL_CERT_FILE'] = `${t.testdir({ ca: authority.certificatePem })}/ca`;
+process.env['SSL_CERT_FILE'] = `${testdir(t, { ca: authority.certificatePem })}/ca`;
 t.beforeEach(() => {
   for (const name of Object.keys(process.env)) if (/_proxy$/i.test(name)) delete process.env[name];
 });

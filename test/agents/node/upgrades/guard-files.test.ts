@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { Guard } from '../../../../agents/node/upgrades/guard.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 /** An attempt from version 1 to 2. `found` is its state, and then the names of further files. */
 function attempt(t: Test, found: string, { version = '2', dataDir = '/data' } = {}) {
@@ -12,7 +13,7 @@ function attempt(t: Test, found: string, { version = '2', dataDir = '/data' } = 
     state,
     ...Object.fromEntries(names.map((name) => [name, ''])),
   };
-  const root = t.testdir({ var: { lib: { 'skein-upgrade': files } } });
+  const root = testdir(t, { var: { lib: { 'skein-upgrade': files } } });
   const node = { pid: 1, version, directory: root };
   return {
     guard: new Guard(dataDir, { root, node, architecture: 'amd64', run: async () => '' }),

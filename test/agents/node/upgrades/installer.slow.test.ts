@@ -10,6 +10,7 @@ import type { InstallerOrder } from '../../../../src/contracts/installer.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { checkConfigFile } from '../../../../src/settings/find-config-file.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { until } from '../../../support/until.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 import {
@@ -21,7 +22,7 @@ import {
   TRUSTED_KEY,
 } from './small-machine.ts';
 
-const CONFIG_FILE = `${t.testdir({ 'config.yaml': '' })}/config.yaml`;
+const CONFIG_FILE = `${testdir(t, { 'config.yaml': '' })}/config.yaml`;
 process.env['SKEIN_CONFIG'] = CONFIG_FILE;
 t.teardown(() => void delete process.env['SKEIN_CONFIG']);
 

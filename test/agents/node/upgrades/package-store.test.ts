@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import { PackageStore } from '../../../../agents/node/upgrades/package-store.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { until } from '../../../support/until.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 
@@ -31,7 +32,7 @@ async function setUp(t: Test, listener: RequestListener) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => server.close().closeAllConnections());
   const url = `http://me:s%40cret@127.0.0.1:${(server.address() as AddressInfo).port}/a?token=x`;
-  const directory = t.testdir({ own: {} });
+  const directory = testdir(t, { own: {} });
   const clock = new VirtualClock();
   const packagesOf = (node: string): PackageStore =>
     new PackageStore({ clock, packagesOf }, `${directory}/${node}`);

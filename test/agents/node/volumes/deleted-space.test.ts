@@ -1,12 +1,13 @@
 import t, { type Test } from 'tap';
 import { DeletedSpace } from '../../../../agents/node/volumes/deleted-space.ts';
 import { silentLogger as log } from '../../../../src/lib/logger.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const MIB = 1 << 20;
 
 /** 10 MiB are free. Each volume has 10 MiB and the name of its year; the oldest is on another disk. */
 function start(t: Test, logReserveBytes = 0) {
-  const root = t.testdir({ data: {} });
+  const root = testdir(t, { data: {} });
   const givenUp: string[] = [];
   const kept = async () =>
     ['2003', '2001', '2002', '2000']

@@ -2,6 +2,7 @@
 
 import t, { type Test } from 'tap';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const NODE = new URL('../../../../agents/node', import.meta.url).href;
 
@@ -17,7 +18,7 @@ function withMount(t: Test, program: string): Promise<string> {
     '-ec',
     script,
     'sh',
-    t.testdir(),
+    testdir(t),
     process.execPath,
     program,
   ]);

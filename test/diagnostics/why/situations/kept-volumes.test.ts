@@ -9,11 +9,12 @@ import type { KindName } from '../../../../src/client/types.ts';
 import { ROOMY_DISK } from '../../../agents/cluster/persistent-volumes/local-nodes.ts';
 import { agentDeps } from '../../../agents/node/common/agent-deps.ts';
 import { untilOnDisk } from '../../../agents/node/common/housekeeping.ts';
+import { testdir } from '../../../support/testdir.ts';
 import { inDefault, Scene } from './harness.ts';
 import { create, key } from './steps.ts';
 
 /** Outlives the agents, which write until they are stopped. */
-const ROOTS = t.testdir();
+const ROOTS = testdir(t);
 const CLAIM = 'PersistentVolumeClaim';
 const NAME = 'data-db-0';
 const SPEC = {

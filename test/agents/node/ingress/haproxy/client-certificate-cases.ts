@@ -11,6 +11,7 @@ import type { Test } from 'tap';
 import { createAuthority, issueClient, type KeyPair } from '../../../../../src/api/auth/pki.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { ask, type Call } from '../../../../e2e/ingress/clients.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import {
   type Item,
   ingress,
@@ -220,7 +221,7 @@ export function clientCertificateCases(t: Test): void {
   t.test(
     'client certificates: depth and revocations count, and a new host needs no reload',
     async (t) => {
-      t.testdir();
+      testdir(t);
       const { serve, reloads } = await setUp(t);
       const first = intermediate(t, OURS, 'first');
       const second = intermediate(t, first, 'second');
@@ -261,7 +262,7 @@ export function clientCertificateCases(t: Test): void {
   t.test(
     'client certificates: a backend is shown that of proxy-ssl-secret, and its renewal',
     async (t) => {
-      t.testdir();
+      testdir(t);
       const { certificatePem: cert, keyPem: key } = await keyPairFor('echo.default.svc');
       const backend = createServer(
         { cert, key, ca: OURS.certificatePem, requestCert: true },

@@ -5,6 +5,7 @@ import { KeyRecords } from '../../../../../agents/node/network/wireguard/records
 import { createIdentity, type Identity } from '../../../../../src/mesh/identity.ts';
 import { signText, verifyText } from '../../../../../src/mesh/signatures.ts';
 import type { Node } from '../../../../../src/resources/generated/kinds.ts';
+import { testdir } from '../../../../support/testdir.ts';
 
 t.test('wireguard: a record counts only if the member of its Node signed it', async (t) => {
   const [a, b] = [await createIdentity(), await createIdentity()];
@@ -47,6 +48,6 @@ t.test('wireguard: a record counts only if the member of its Node signed it', as
 
 t.test('wireguard: a corrupt key file holds no keys', async (t) => {
   const files = { cut: '[{"priv', object: '{}', short: '[{"privateKey":"AA=="}]' };
-  const directory = t.testdir(files);
+  const directory = testdir(t, files);
   for (const name of Object.keys(files)) t.strictSame(await readKeys(`${directory}/${name}`), []);
 });

@@ -10,6 +10,7 @@ import {
 } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { testdir } from '../../../../support/testdir.ts';
 
 const ROOT = `/skein-test-${process.pid}`;
 const OPTIONS = { podPidsMax: 50, hugePageSizes: [] };
@@ -73,7 +74,7 @@ t.test(
 );
 
 t.test('cgroups: version 2 delegates its controllers from the top down', async (t) => {
-  const base = t.testdir({});
+  const base = testdir(t, {});
   const levels = ['', 'kubepods', 'kubepods/burstable', 'kubepods/burstable/poda'];
   for (const level of levels) {
     mkdirSync(join(base, level), { recursive: true });
@@ -106,7 +107,7 @@ t.test('cgroups: version 2 delegates its controllers from the top down', async (
 t.test(
   'cgroups: a kill for want of memory takes a whole container and explains one end',
   async (t) => {
-    const base = t.testdir({
+    const base = testdir(t, {
       'cgroup.controllers': 'cpu memory pids',
       'cgroup.subtree_control': '',
       kubepods: {

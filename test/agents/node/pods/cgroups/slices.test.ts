@@ -10,6 +10,7 @@ import { CONTAINER_EFFECTS } from '../../../../../agents/node/pods/containers/co
 import type { PodScope } from '../../../../../agents/node/pods/deps.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { started } from '../support/records.ts';
 
 /** Keeps the last call for each slice in a file of its name, and fails while `down` exists. */
@@ -29,7 +30,7 @@ function pod(memory: string): Pod {
 }
 
 function systemd(t: Test) {
-  const base = t.testdir({
+  const base = testdir(t, {
     'cgroup.controllers': 'cpu memory pids',
     bin: { busctl: BUSCTL, systemctl: '#!/bin/sh\n' },
   });

@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import t from 'tap';
 import { resolveCdi } from '../../../../../agents/node/pods/devices/cdi.ts';
 import { withEdits } from '../../../../../agents/node/pods/devices/container-edits.ts';
+import { testdir } from '../../../../support/testdir.ts';
 
 const spec = (name: string, containerEdits: object = {}) =>
   JSON.stringify({ kind: 'x.io/gpu', devices: [{ name, containerEdits }] });
 
 t.test('cdi: resolves by directory, and names what it cannot apply', async (t) => {
-  const root = t.testdir({
+  const root = testdir(t, {
     etc: {
       'a.json': spec('a', { env: ['A=etc'] }),
       'broken.json': '{',

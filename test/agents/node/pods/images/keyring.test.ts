@@ -3,10 +3,11 @@ import t from 'tap';
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { savedForms } from '../../../../support/saved-forms.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { pod } from '../support/records.ts';
 
 t.test("keyring: the node's config.json is read as saved, or warned of", async (t) => {
-  const configPath = `${t.testdir()}/config.json`;
+  const configPath = `${testdir(t)}/config.json`;
   const warnings: object[] = [];
   const log = { ...silentLogger, warn: (facts: object) => void warnings.push(facts) };
   const keyring = new Keyring({ objects: {} as never, log }, { configPath });

@@ -13,6 +13,7 @@ import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { until } from '../../../../support/dockerd.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { MemoryImages } from '../memory-images.ts';
 
 const never = new AbortController().signal;
@@ -41,7 +42,7 @@ class Cluster {
   readonly #stopping = new AbortController();
 
   constructor(t: Test) {
-    this.#directory = t.testdir({});
+    this.#directory = testdir(t, {});
     t.teardown(() => this.#stopping.abort());
     const alive = setInterval(() => {}, 1_000);
     t.teardown(() => clearInterval(alive));

@@ -9,13 +9,14 @@ import { systemClock } from '../../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../../src/lib/logger.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { startRegistry } from '../../../../support/registry.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { pod } from '../support/records.ts';
 
 t.setTimeout(120_000);
 const ACCOUNT = 'me:secret-word';
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 const never = new AbortController().signal;
-const directory = t.testdir({});
+const directory = testdir(t, {});
 const configPath = `${directory}/config.json`;
 const dockerd = await startDockerd();
 t.teardown(() => dockerd.stop());

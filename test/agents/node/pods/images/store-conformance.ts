@@ -6,6 +6,7 @@ import { BlobStore } from '../../../../../agents/node/common/blob-store.ts';
 import { packArchive, unpackArchive } from '../../../../../agents/node/pods/images/archive.ts';
 import type { ImageStore } from '../../../../../agents/node/pods/images/store.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { MemoryImages } from '../memory-images.ts';
 import { tarOf } from './tar-of.ts';
 
@@ -17,7 +18,7 @@ export async function storeConformance(t: Test, store: ImageStore): Promise<void
   const contents = await Promise.all(['base', 'middle', 'top'].map((name) => tarOf(name)));
   const id = source.add('app:1', { contents });
   let made = 0;
-  const directory = t.testdir({});
+  const directory = testdir(t, {});
   const newBlobs = () => new BlobStore(`${directory}/${made++}`, systemClock);
   const blobsOf = async () => {
     const blobs = newBlobs();

@@ -23,6 +23,7 @@ import { seededRandom } from '../../../../../src/lib/random.ts';
 import { OPEN, pushImage, SECURE, startDistribution } from '../../../../support/distribution.ts';
 import { type DaemonName, startDockerd } from '../../../../support/dockerd.ts';
 import { startRegistry } from '../../../../support/registry.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { pod } from '../support/records.ts';
 import { tarOf } from './tar-of.ts';
 
@@ -34,7 +35,7 @@ if (process.argv[2] !== 'unshared') {
 
 t.setTimeout(240_000);
 const { signal } = new AbortController();
-const directory = t.testdir({});
+const directory = testdir(t, {});
 const path = `${directory}/registries.yaml`;
 const configure = (registries: object) =>
   writeFile(path, JSON.stringify(registries), { mode: 0o600 });

@@ -14,6 +14,7 @@ import {
   bandwidthOf,
   hostPortsOf,
 } from '../../../../../agents/node/pods/sandbox/sandbox-request.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { pod } from '../support/records.ts';
 
 const textOf = (...of: Parameters<typeof resolvConf>) => resolvConf(...of).text;
@@ -129,7 +130,7 @@ t.test('etc: the search domains of the node lose the root and trailing dots', as
 });
 
 t.test("etc: without a resolver a pod gets the host's servers and an event", async (t) => {
-  const root = t.testdir({ 'resolv.conf': 'nameserver 192.0.2.1\n' });
+  const root = testdir(t, { 'resolv.conf': 'nameserver 192.0.2.1\n' });
   const clusterDns = { servers: ['169.254.20.10'], missing: () => 'install unbound' };
   const events: unknown[] = [];
   const services = {
@@ -145,7 +146,7 @@ t.test("etc: without a resolver a pod gets the host's servers and an event", asy
 });
 
 t.test('etc: a pod keeps a resolver that does not run, and gets an event', async (t) => {
-  const root = t.testdir({ 'resolv.conf': 'nameserver 192.0.2.1\n' });
+  const root = testdir(t, { 'resolv.conf': 'nameserver 192.0.2.1\n' });
   let isDown = false;
   const clusterDns = { servers: ['169.254.20.10'], isDown: async () => isDown };
   const reasons: string[] = [];
@@ -164,7 +165,7 @@ t.test('etc: a pod keeps a resolver that does not run, and gets an event', async
 });
 
 t.test('etc: every user of a pod can read the files, whatever the umask', async (t) => {
-  const root = t.testdir();
+  const root = testdir(t);
   const before = process.umask(0o077);
   t.teardown(() => void process.umask(before));
   const services = { settings: { root, resolvConfPath: `${root}/none` } } as PodServices;

@@ -14,6 +14,7 @@ import { readManifests } from '../../../../../agents/node/pods/static/directory.
 import { readManifest } from '../../../../../agents/node/pods/static/manifest.ts';
 import { decideMirror, mirrorOf } from '../../../../../agents/node/pods/static/mirrors.ts';
 import { savedForms } from '../../../../support/saved-forms.ts';
+import { testdir } from '../../../../support/testdir.ts';
 
 const source = { path: '/m/web.yaml', nodeName: 'node-a', seenAt: '2026-01-01T00:00:00Z' };
 const YAML = `
@@ -170,7 +171,8 @@ t.test('manifest: every saved form is the same pod, and backup copies are none',
   ];
   const others = ['a', 'a.yaml.txt', 'a.json.yaml', 'old.yaml', 'bak'];
   const forms = savedForms(`${YAML}---\n`).map(([name, bytes]) => [`${name}.yaml`, bytes]);
-  const folder = t.testdir(
+  const folder = testdir(
+    t,
     Object.fromEntries([...forms, ...[...leftovers, ...others].map((name) => [name, YAML])]),
   );
   const files = await readManifests(folder);

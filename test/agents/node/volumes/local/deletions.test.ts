@@ -20,6 +20,7 @@ import {
 import { UNDELETED_FOR } from '../../../../../src/resources/storage/deleted-volumes.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import {
   claim,
@@ -91,7 +92,7 @@ t.test(
       claim('bound', { volumeName: 'pvc-5' }),
     ]);
     const uids = [...'0123456abcdef'];
-    const root = t.testdir(Object.fromEntries(uids.map((uid) => [`pvc-${uid}`, { rows: '' }])));
+    const root = testdir(t, Object.fromEntries(uids.map((uid) => [`pvc-${uid}`, { rows: '' }])));
     const left = () =>
       readdirSync(root)
         .filter((name) => name.startsWith('pvc-'))
@@ -119,7 +120,7 @@ t.test(
   'local volumes: an image follows the reclaim policy, also while it looks pending',
   async (t) => {
     const files = () => ({ 'volume.json': JSON.stringify({ pendingFor: { name: 'data' } }) });
-    const root = t.testdir({ later: { 'pvc-1': files(), 'pvc-2': files() } });
+    const root = testdir(t, { later: { 'pvc-1': files(), 'pvc-2': files() } });
     const local = { path: '', fsType: 'ext4' };
     const volumes = [deleted(released('1', { local, ...RETAIN })), released('2', { local })];
     const [cache, api] = [new FakeInformers(), apiWith(volumes)];
@@ -160,7 +161,7 @@ t.test(
       'another node has made the volume': ['gone', pending, apiWith([elsewhere])],
     };
     for (const [name, [expected, record, api, itsClaim]] of Object.entries(cases)) {
-      const root = t.testdir({ 'pvc-1': { 'volume.json': JSON.stringify(record) } });
+      const root = testdir(t, { 'pvc-1': { 'volume.json': JSON.stringify(record) } });
       const cache = new FakeInformers();
       if (itsClaim) cache.put('PersistentVolumeClaim', itsClaim);
       const started = Promise.withResolvers<{
@@ -193,7 +194,7 @@ t.test("local volumes: a new directory goes only if the volume is another node's
     ['n1', ['pvc-1']],
     ['n2', []],
   ] as const) {
-    const root = t.testdir();
+    const root = testdir(t);
     const made = released('1', { phase: 'Pending', nodeAffinity: affinityTo(owner) });
     // The cache does not have the volume yet.
     const cache = new FakeInformers();
@@ -215,7 +216,7 @@ t.test("local volumes: a new directory goes only if the volume is another node's
 });
 
 t.test('local volumes: no clean-up takes data, or what is no volume', async (t) => {
-  const root = t.testdir({ 'pvc-1': { image: '' }, 'pvc-2': {}, 'pvc-3.partial': {}, photos: {} });
+  const root = testdir(t, { 'pvc-1': { image: '' }, 'pvc-2': {}, 'pvc-3.partial': {}, photos: {} });
   const [directories, images] = [new VolumeDirectories(root), new VolumeImages(disk, root)];
   t.strictSame((await images.names()).toSorted(), ['pvc-1', 'pvc-2', 'pvc-3']);
   for (const name of await images.names()) await directories.discard(name);
@@ -229,7 +230,7 @@ t.test('local volumes: no clean-up takes data, or what is no volume', async (t) 
 
 /** A node that has reclaimed pvc-1 with the default retention, pvc-2 with none, and an empty pvc-3. */
 async function afterDeletion(t: Test) {
-  const root = t.testdir({ 'pvc-1': { rows: '1' }, 'pvc-2': { rows: '' }, 'pvc-3': {} });
+  const root = testdir(t, { 'pvc-1': { rows: '1' }, 'pvc-2': { rows: '' }, 'pvc-3': {} });
   const annotations = { [PROVISIONED_BY]: LOCAL_PROVISIONER, [KEEP_ANNOTATION]: '0s' };
   const volumes = [released('1'), released('2', { annotations }), released('3')];
   const [cache, api] = [new FakeInformers(), apiWith(volumes)];

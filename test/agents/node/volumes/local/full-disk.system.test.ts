@@ -6,12 +6,13 @@ import { DeletedVolumes } from '../../../../../agents/node/volumes/local/deleted
 import { VolumeDirectories } from '../../../../../agents/node/volumes/local/volume-directories.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { referenceTo, volume } from '../../../cluster/persistent-volumes/objects.ts';
 
 const { signal } = new AbortController();
 
 t.test('local volumes: the rest of an interrupted removal is not kept as a volume', async (t) => {
-  const directory = t.testdir({ disk: {} });
+  const directory = testdir(t, { disk: {} });
   const root = `${directory}/disk`;
   const sh = (script: string) => runCommand('sh', ['-ec', `cd "$1"; ${script}`, 'sh', directory]);
   const deps = { clock: systemClock, signal, reconcile: () => ({ add() {} }) };

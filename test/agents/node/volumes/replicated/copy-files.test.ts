@@ -13,6 +13,7 @@ import {
   restored,
   three,
 } from '../../../../resources/storage/replicated/histories.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 const { signal } = new AbortController();
@@ -43,7 +44,7 @@ t.test('replicated volumes: only a whole image with a whole record is a copy', a
     unrecorded: { image: 'rows' },
     imageless: { 'copy.json': record() },
   };
-  const root = t.testdir(copies);
+  const root = testdir(t, copies);
   const found: string[] = [];
   for (const name of Object.keys(copies))
     if (await new CopyFiles(`${root}/${name}`, disk).observe()) found.push(name);
@@ -61,7 +62,7 @@ t.test(
       'its record is damaged': ['{"id', healthy, 'gone, kept'],
     };
     for (const [name, [text, status, expected]] of Object.entries(cases)) {
-      const root = t.testdir({ copy: copy(text) });
+      const root = testdir(t, { copy: copy(text) });
       const next = await stepOnC(root, status);
       t.equal(`${next}, ${existsSync(`${root}/copy/image`) ? 'kept' : 'removed'}`, expected, name);
     }
@@ -69,7 +70,7 @@ t.test(
 );
 
 t.test('replicated volumes: nothing is cleared away of a copy that the API lists', async (t) => {
-  const root = t.testdir({ copy: copy('{}') });
+  const root = testdir(t, { copy: copy('{}') });
   const status = after(
     three,
     broken('c', 'its file is missing, or is not the one that was in sync'),
@@ -84,7 +85,7 @@ t.test('replicated volumes: the files of a daemon stay until it has been stopped
     ['receiver', true],
     ['other', false],
   ] as const) {
-    const root = t.testdir({ run: { [name]: {} } });
+    const root = testdir(t, { run: { [name]: {} } });
     // Nothing is stopped while the volume is in doubt.
     await stepOnC(root, restored);
     t.equal(existsSync(`${root}/run/${name}`), stays, name);
@@ -93,7 +94,7 @@ t.test('replicated volumes: the files of a daemon stay until it has been stopped
 
 t.test('replicated volumes: a temporary copy takes no room from deleted volumes', async (t) => {
   const freeBytes = async (wanted?: number | 'spare') => (wanted === 'spare' ? 0 : Infinity);
-  const files = new CopyFiles(`${t.testdir()}/copy`, { ...disk, freeBytes });
+  const files = new CopyFiles(`${testdir(t)}/copy`, { ...disk, freeBytes });
   const facts = { volumeUid: 'uid', cluster: 'here', sizeBytes: 4096 };
   await t.rejects(
     files.create(facts, async () => '', { isTemporary: true }),

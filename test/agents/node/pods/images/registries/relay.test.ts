@@ -10,6 +10,7 @@ import {
 } from '../../../../../../agents/node/pods/images/registries/mirrored-pull.ts';
 import { startRelay } from '../../../../../../agents/node/pods/images/registries/relay.ts';
 import { systemClock } from '../../../../../../src/lib/clock.ts';
+import { testdir } from '../../../../../support/testdir.ts';
 
 async function serve(t: Test, listener: RequestListener): Promise<string> {
   const server = createServer(listener);
@@ -75,7 +76,7 @@ t.test('endpoints: a rate limit or an outage of the registry is no refusal', asy
   });
   const { host } = new URL(registry);
   const mirrors = { [host]: { endpoint: [registry] } };
-  const path = `${t.testdir({ 'registries.yaml': JSON.stringify({ mirrors }) })}/registries.yaml`;
+  const path = `${testdir(t, { 'registries.yaml': JSON.stringify({ mirrors }) })}/registries.yaml`;
   const runtime = { pull: async () => ({ kind: 'unreachable', message: 'no TLS' }) as const };
   const deps = { path, runtime, clock: systemClock, store: {} as MirrorDeps['store'] };
   const attempt = { auths: [], onProgress: () => {}, signal: new AbortController().signal };

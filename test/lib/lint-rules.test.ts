@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { globSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,11 +46,18 @@ t.test('empty patterns: tap fails a length of 0 and an empty string on content',
   t.notMatch({ stderr: 'boom' }, { stderr: '' });
 });
 
+t.test('bare testdir: lint refuses the method of tap, and accepts the helper', async (t) => {
+  const bare = ['t.testdir();', "child.testdir({ rows: '' });"];
+  const { refused } = await lint(t, [...bare, 'testdir(t);']);
+  t.strictSame(refused, bare);
+});
+
 /** Lints `lines` as a test file, with the configuration of the repository. */
 async function lint(t: Test, lines: readonly string[]) {
-  const cwd = await mkdtemp(join(tmpdir(), 'skein-empty-patterns-'));
+  const cwd = await mkdtemp(join(tmpdir(), 'skein-lint-'));
   t.teardown(() => rm(cwd, { recursive: true }));
-  for (const file of ['biome.json', '.gitignore', 'scripts/lib/empty-patterns.grit']) {
+  const rules = globSync('scripts/lib/*.grit', { cwd: ROOT });
+  for (const file of ['biome.json', '.gitignore', ...rules]) {
     await cp(join(ROOT, file), join(cwd, file));
   }
   await mkdir(join(cwd, 'test'));
