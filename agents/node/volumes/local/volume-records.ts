@@ -54,11 +54,7 @@ export class VolumeRecords {
     const { local, persistentVolumeReclaimPolicy: policy } = volume.spec;
     const text = JSON.stringify({ ...recordOf(volume), local, isRetained: policy === 'Retain' });
     try {
-      if (text === (await this.#read(name)) || this.#deps.signal.aborted) return;
-      const written = this.#write(name, text);
-      // A write that outlasted the agent could bring back a record that its next start has removed.
-      this.#deps.background(Promise.allSettled([written]));
-      await written;
+      if (text !== (await this.#read(name))) await this.#write(name, text);
     } catch (error) {
       this.#deps.log.warn({ volume: name, error: messageOf(error) }, 'cannot record the volume');
     }

@@ -1,6 +1,9 @@
 /** When a node deletes the data of a local volume: real files, and an API that differs from the cache. */
 
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
 import { createVolumesAgent } from '../../../../../agents/node/volumes/local/local-provisioner.ts';
@@ -302,3 +305,20 @@ t.test('local volumes: a late disk with only deleted data has it listed and expi
   node.clock.advance(24 * 3_600_000);
   await untilOnDisk(node, 'its end', () => readdirSync(`${root}/deleted`).length === 0);
 });
+
+for (const folder of ['deleted', 'records']) {
+  t.test(`local volumes: the stop of the agent waits for its work in ${folder}/`, async (t) => {
+    const root = testdir(t, { [folder]: { 'pvc-1': {} } });
+    // The agent's read of a pipe lasts until the writer closes it.
+    const record = `${root}/${folder}/pvc-1.json`;
+    execFileSync('mkfifo', [record]);
+    const node = { client: new FakeInformers().clientWith(apiWith([])), clock: new VirtualClock() };
+    const agent = createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root);
+    await agent.start();
+    const writer = await open(record, 'w');
+    const stopped = agent.stop();
+    t.equal(await Promise.race([stopped, nextTurn('waits')]), 'waits');
+    await writer.close();
+    await stopped;
+  });
+}
