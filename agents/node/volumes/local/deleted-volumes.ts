@@ -106,8 +106,6 @@ export class DeletedVolumes {
     this.#reconciler ??= this.#deps.reconcile({
       name: `deleted-${basename(dirname(this.#root))}`,
       watches: [],
-      // An abandoned call would write a record beside the agent's next start.
-      timeoutMs: 'none',
       reconcile: (key) => this.#locked(key, () => this.#tend(key)),
     });
     this.#reconciler.add(name);

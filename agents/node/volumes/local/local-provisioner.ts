@@ -66,8 +66,27 @@ const AGENT = {
 /** The node's provisioner. `root` is the parent directory of the volumes' data. */
 export function createVolumesAgent(deps: Deps, root: string): CallableAgent<LocalVolumes> {
   return nodeAgent(deps, AGENT, (context) =>
-    new LocalProvisioner(context, deps.disk, root).start(),
+    new LocalProvisioner(withAwaitedCalls(context), deps.disk, root).start(),
   );
+}
+
+/**
+ * Makes the agent's end wait for the calls that its reconcilers abandon at a stop or a deadline.
+ * They could otherwise mount or record a volume that the agent's next start has removed.
+ */
+function withAwaitedCalls(context: NodeAgentContext): NodeAgentContext {
+  return {
+    ...context,
+    reconcile: (options) =>
+      context.reconcile({
+        ...options,
+        reconcile(key, signal) {
+          const call = options.reconcile(key, signal);
+          context.background(Promise.allSettled([call]));
+          return call;
+        },
+      }),
+  };
 }
 
 class LocalProvisioner {

@@ -60,8 +60,6 @@ export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, Loca
         filter: ({ object }) => nodeOfLocalVolume(object) === nodeName,
       },
     ],
-    // An abandoned check could mount or record a volume that the agent's next start has removed.
-    timeoutMs: 'none',
     async reconcile(name, signal) {
       const end = await mutex.take(name, signal);
       return check(name).finally(end);
