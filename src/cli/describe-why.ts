@@ -12,12 +12,12 @@ import type {
 const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 
 /** The cause, then the evidence, then the remedies. */
-export function describeExplanation({ cause, evidence, remedies }: Explanation): string {
+export function describeExplanation({ severity, cause, evidence, remedies }: Explanation): string {
   const facts = evidence.map(
     ({ text, time }) => `  ${time ? `${time.replace(/\.\d+/, '')}  ` : ''}${text}`,
   );
   return print([
-    cause,
+    severity === 'unknown' ? `Unknown: ${cause}` : cause,
     ...section('Evidence:', facts),
     ...section('Remedy:', remedies.flatMap(remedyLines)),
   ]);

@@ -1,6 +1,6 @@
 /** The last line of `skein status`: the faults of this node and of the members, and outages. Pure. */
 
-import type { Problem } from '../contracts/diagnostics.ts';
+import type { Overview, Problem } from '../contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../control/types.ts';
 import { describeObject } from './describe-why.ts';
 
@@ -43,6 +43,12 @@ export function outagesAmong(problems: readonly Problem[]): string[] {
     const isCritical = severity === 'critical' && subject.kind !== 'Node';
     return outage || isCritical ? `${describeObject(outage ?? subject)} fails (${reason})` : [];
   });
+}
+
+/** Why the overview may lack an outage. */
+export function unseenOutages({ hiddenKinds }: Pick<Overview, 'hiddenKinds'>): string[] {
+  if (!hiddenKinds) return [];
+  return [`the outages are unknown: you may not get every ${hiddenKinds.join(', ')}`];
 }
 
 /** One line, aligned with those of the checks. */

@@ -11,8 +11,11 @@ export type ObjectRef = {
   readonly name: string;
 };
 
-/** `ok`: nothing is wrong, and the cause says why things are as they are. */
-export type Severity = 'critical' | 'error' | 'warning' | 'ok';
+/**
+ * `ok`: nothing is wrong, and the cause says why things are as they are. `unknown`: no fault is
+ * known, but the observation behind `ok` is missing, and the cause says why. A Problem has neither.
+ */
+export type Severity = 'critical' | 'error' | 'warning' | 'unknown' | 'ok';
 
 export type Remedy = {
   readonly text: string;
@@ -120,6 +123,8 @@ export type Overview = {
   readonly problems: readonly Problem[];
   /** May exceed the length of `problems`. */
   readonly problemCount: number;
+  /** The kinds that show an outage, of which the user may not get all. Omitted without any. */
+  readonly hiddenKinds?: readonly string[];
   /** A risk in how the cluster is set up. It is not counted as a problem. */
   readonly advice?: Pick<Explanation, 'cause' | 'remedies'>;
   /** The last hour, the newest first, without the topic `scheduling`. */

@@ -31,6 +31,7 @@ export type ClusterState = {
 const TIMELINE_MAX = 100;
 /** The first is a problem in words of its own; the second may never have an effect. */
 const UNLISTED_CHECKS: ReadonlySet<string> = new Set(['quorum', 'priority']);
+const OUTAGE_KINDS = ['Service', 'Ingress', 'Pod'] as const;
 
 const nodeRef = (name: string) => refTo('Node', undefined, name);
 
@@ -49,12 +50,14 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     survey.problems,
   );
   const advice = access.mayRead(nodeRef('')) && twoMachinesAdvice(state.status);
+  const hiddenKinds = OUTAGE_KINDS.filter((kind) => !access.mayRead(refTo(kind, undefined, '')));
   const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
   return {
     ...{ node, quorum, term, members, workloads: survey.workloads, problems },
     ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
     problemCount: problems.length - survey.problems.length + survey.problemCount,
     ...(witnesses.length > 0 && { witnesses }),
+    ...(hiddenKinds.length > 0 && { hiddenKinds }),
     ...(advice && { advice }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),
   };

@@ -23,5 +23,7 @@ export function qualify(explanation: Explanation, { node, quorum, members }: Sta
   if (member?.role === 'voter' && !member.connected && !isReported)
     return { ...explanation, ...lostVoter(node, member.node) };
   if (quorum) return explanation;
-  return { ...explanation, cause: `${cause} (as last known: node ${node} has no quorum)` };
+  const lastKnown = `${cause} (as last known: node ${node} has no quorum)`;
+  if (severity !== 'ok') return { ...explanation, cause: lastKnown };
+  return { ...explanation, severity: 'unknown', reason: 'NoQuorum', cause: lastKnown };
 }

@@ -7,7 +7,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { allKinds } from '../../resources/registry.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import { diagnose } from './common/diagnosis.ts';
+import { diagnose, isFault } from './common/diagnosis.ts';
 import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { addWhyIndexes } from './common/lookups.ts';
 import { groupOf, identityOf, titleOf } from './common/refs.ts';
@@ -67,7 +67,7 @@ function* diagnoseObject(ref: ObjectRef, world: World): Steps<Diagnosis | undefi
   const object = metadataInformer(world.client as Client, kind).get(ref);
   if (!object) return undefined;
   const own = yield* runExplainer(kind, object, world);
-  const diagnosis = { ...own, ...(own.severity === 'ok' && heldByFinalizers(object, world)) };
+  const diagnosis = { ...own, ...(!isFault(own) && heldByFinalizers(object, world)) };
   const cut = (one: Evidence) => ({ ...one, text: toLine(one.text) });
   const evidence = diagnosis.evidence.slice(0, EVIDENCE_MAX).map(cut);
   return { ...diagnosis, cause: toLine(diagnosis.cause), evidence };

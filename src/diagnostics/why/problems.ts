@@ -4,6 +4,7 @@ import type { KindName } from '../../client/types.ts';
 import type { ObjectRef, Problem, Severity } from '../../contracts/diagnostics.ts';
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
+import { isFault } from './common/diagnosis.ts';
 import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { identityOf, refOf } from './common/refs.ts';
 import { createWorld } from './explain.ts';
@@ -23,7 +24,7 @@ type Group = {
 const AFFECTED_MAX = 10;
 /** Problems of one kind and reason that are listed singly, if they are `alike`. */
 const ALIKE_MAX = 5;
-const URGENCY: readonly Severity[] = ['critical', 'error', 'warning', 'ok'];
+const URGENCY: readonly Severity[] = ['critical', 'error', 'warning'];
 
 /**
  * The problems of the objects that the user may get: the most severe first, and among equals the
@@ -37,7 +38,7 @@ export function* findProblems(context: WhyContext): Steps<Problem[]> {
   for (const kind of kinds) {
     for (const subject of yield* findSuspects(kind, world)) {
       const diagnosis = yield* world.explain(subject);
-      if (diagnosis && diagnosis.severity !== 'ok') {
+      if (diagnosis && isFault(diagnosis)) {
         const group = addToGroup(groups, diagnosis, world);
         if (SERVING_KINDS.has(kind) && diagnosis.severity !== 'warning') group.outage ??= subject;
       }

@@ -117,7 +117,7 @@ await t.test('why: without a quorum a node out of reach is not called ready', as
   t.match(await ask('b'), { severity: 'ok', cause: /is ready and takes pods$/ });
   member.lost = ['b', 'c'];
   t.match(await ask('b'), { severity: 'error', reason: 'VoterUnreachable' });
-  t.match(await ask('a'), { severity: 'ok', cause: /as last known: node a has no quorum/ });
+  t.match(await ask('a'), { severity: 'unknown', cause: /as last known: node a has no quorum/ });
   member.lost = [];
 });
 

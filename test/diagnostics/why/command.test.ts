@@ -30,10 +30,11 @@ t.test(
       asked.push(body);
       return answer;
     };
+    const leader = { severity: 'ok', cause: 'a leads', evidence: [], remedies: [] };
     const routes = {
       'POST /why/object': recording(BROKEN),
       'POST /why/connection': recording({ allowed: true, reason: 'no policy' }),
-      'GET /why/leader': () => ({ severity: 'ok', cause: 'a leads', evidence: [], remedies: [] }),
+      'GET /why/leader': () => leader,
       'GET /overview': () => ({
         problems: [{ ...BROKEN, affected: [subject], affectedCount: 3 }],
         problemCount: 2,
@@ -93,6 +94,8 @@ t.test(
       { kind: 'po', name: 'web', namespace: 'default' },
       { from: 'shop/web', to: 'db:5432' },
     ]);
+    leader.severity = 'unknown';
+    t.strictSame(await why('leader'), { lines: ['Unknown: a leads'], code: 1 });
     for (const words of [['pod'], ['pod/a', 'b']])
       await t.rejects(why(...words), /expected <kind> <name>/);
   },

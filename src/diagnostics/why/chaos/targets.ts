@@ -7,6 +7,7 @@ import type { ExperimentRecord } from '../../../resources/chaos/experiment-recor
 import { CHAOS_KINDS, type ChaosKind } from '../../../resources/chaos/kinds.ts';
 import type { Node, Pod, Service } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+import { isFault } from '../common/diagnosis.ts';
 import type { Diagnosis, Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 import { type AnyExperiment, CHAOS_REASON, pauseRemedy, titleWithAction } from './experiment.ts';
@@ -58,13 +59,13 @@ function amend(
   const text = `${titleOf(own.subject)} ${relation} ${named}`;
   const isOver = experiment.status?.phase === 'Finished';
   const pause = isVisible && !isOver ? [pauseRemedy(experiment)] : [];
-  if (own.severity === 'ok' && isOver) return { ...own, evidence: [{ text }, ...own.evidence] };
-  if (own.severity !== 'ok' && !isCause) {
+  if (!isFault(own) && isOver) return { ...own, evidence: [{ text }, ...own.evidence] };
+  if (isFault(own) && !isCause) {
     return { ...own, cause: `${own.cause}; ${text}`, remedies: [...pause, ...own.remedies] };
   }
   return {
     subject: own.subject,
-    severity: own.severity === 'ok' ? 'warning' : own.severity,
+    severity: isFault(own) ? own.severity : 'warning',
     reason: CHAOS_REASON,
     cause: text,
     evidence: [{ text: own.cause }, ...own.evidence],

@@ -11,9 +11,11 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
   msSince,
   PATIENCE_MS,
   reasonOf,
+  unknown,
 } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
@@ -46,7 +48,7 @@ function* evaluate(autoscaler: Autoscaler, world: World): Steps<Finding> {
   const [able, active, limited] = ['AbleToScale', 'ScalingActive', 'ScalingLimited'].map((type) =>
     autoscaler.status?.conditions?.find((one) => one.type === type),
   );
-  if (!able) return fine('NotEvaluated', `${title} has not been evaluated yet`);
+  if (!able) return unknown('NotEvaluated', `${title} has not been evaluated yet`);
   if (able.status === 'False') return yield* unableToScale(autoscaler, able, world);
   if (active?.reason === 'ScalingDisabled') {
     const command = kubectl('scale', target, `--replicas=${autoscaler.spec.minReplicas ?? 1}`);
@@ -108,7 +110,7 @@ function* withoutMetrics(autoscaler: Autoscaler, active: Condition, world: World
     };
   }
   const workload = yield* world.explain(target);
-  if (workload && workload.severity !== 'ok') return causedBy(workload, `${title} gets no metrics`);
+  if (workload && isFault(workload)) return causedBy(workload, `${title} gets no metrics`);
   // New pods have no metrics for a while.
   if (msSince(world, active.lastTransitionTime) < 2 * PATIENCE_MS)
     return fine('WaitingForMetrics', `${title} waits for metrics: ${active.message}`);

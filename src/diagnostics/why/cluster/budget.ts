@@ -4,7 +4,14 @@ import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { PodDisruptionBudget as Budget, Pod } from '../../../resources/generated/kinds.ts';
 import { patching } from '../common/commands.ts';
-import { causedBy, conditionEvidence, diagnose, type Finding, fine } from '../common/diagnosis.ts';
+import {
+  causedBy,
+  conditionEvidence,
+  diagnose,
+  type Finding,
+  fine,
+  isFault,
+} from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable } from '../common/lookups.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
@@ -45,7 +52,7 @@ function* evaluate(budget: Budget, world: World): Steps<Finding> {
   const effect = `${title} ${drained ? `blocks the drain of node ${drained.metadata.name}` : 'allows no eviction'}`;
   const [first] = unready.sample;
   const root = first && (yield* world.explain(refOf(first)));
-  if (root && root.severity !== 'ok') return causedBy(root, effect);
+  if (root && isFault(root)) return causedBy(root, effect);
   if (currentHealthy < expectedPods) return fine('WaitingForPods', `${effect} for now: ${state}`);
   const change = patching(refOf(budget), { spec: { minAvailable: null, maxUnavailable: 1 } });
   return {

@@ -29,7 +29,7 @@ import { deletionFor } from '../../../resources/storage/deleted-volumes.ts';
 import { specFor } from '../../../resources/storage/replicated/parameters.ts';
 import { REPLICATED_DRIVER } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { kubectl, shell } from '../common/commands.ts';
-import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
+import { causedBy, diagnose, type Finding, fine, isFault, isNew } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf, lookUp, mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
@@ -313,11 +313,11 @@ function* evaluateProvisioning(
 ): Steps<Finding> {
   const selected = claim.metadata.annotations?.[SELECTED_NODE];
   const node = selected ? yield* world.explain(refTo('Node', undefined, selected)) : undefined;
-  if (node && node.severity !== 'ok' && node.severity !== 'warning')
+  if (node && isFault(node) && node.severity !== 'warning')
     return causedBy(node, `${titleOf(claim)} gets no volume`);
   const reported = evaluateByEvents(claim, world);
   const isBuiltIn = storageClass.provisioner === REPLICATED_DRIVER;
-  if (reported.severity !== 'ok' || isBuiltIn || isNew(world, claim)) return reported;
+  if (isFault(reported) || isBuiltIn || isNew(world, claim)) return reported;
   return {
     severity: 'error',
     reason: 'NoProvisioner',

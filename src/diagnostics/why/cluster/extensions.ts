@@ -7,6 +7,7 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
   isNew,
   reasonOf,
 } from '../common/diagnosis.ts';
@@ -29,7 +30,7 @@ export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
     const backend = name
       ? yield* evaluateBackend({ namespace, name, port }, effect, world)
       : undefined;
-    const finding = (backend?.severity === 'ok' ? undefined : backend) ?? {
+    const finding = (backend && isFault(backend) ? backend : undefined) ?? {
       severity: isNew(world, api) ? 'ok' : 'error',
       reason: reasonOf(available),
       cause: `${effect}: ${available.message}`,
@@ -64,8 +65,8 @@ export const webhookExplainer: Explainer<Webhooks> = {
         effect,
         world,
       );
-      if (finding?.severity === 'ok') starting ??= finding;
-      if (!finding || finding.severity === 'ok') continue;
+      if (finding && !isFault(finding)) starting ??= finding;
+      if (!finding || !isFault(finding)) continue;
       const removal = {
         text: 'If its server was uninstalled, delete the configuration; its checks end with it',
         command: kubectl('delete', refOf(configuration)),

@@ -12,6 +12,7 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
   msSince,
   PATIENCE_MS,
 } from '../common/diagnosis.ts';
@@ -65,7 +66,7 @@ function* findRemaining(namespace: string, world: World): Steps<Diagnosis | unde
     const deleted = objects.filter(({ metadata }) => metadata.deletionTimestamp);
     for (const object of deleted.slice(0, ASKED_MAX)) {
       const diagnosis = yield* world.explain(refOf(object));
-      if (diagnosis && diagnosis.severity !== 'ok') return diagnosis;
+      if (diagnosis && isFault(diagnosis)) return diagnosis;
     }
   }
   return undefined;

@@ -14,6 +14,7 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
   isNew,
 } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
@@ -43,7 +44,7 @@ const PRESSURES = {
 } as const;
 
 export const nodeExplainer: Explainer<Node> = {
-  mayHaveProblem: (node, world) => evaluate(node, world).severity !== 'ok',
+  mayHaveProblem: (node, world) => isFault(evaluate(node, world)),
   *explain(node, world) {
     yield;
     const history = world.journal.read({ topic: 'node', subject: refOf(node) });

@@ -40,6 +40,19 @@ export function fine(reason: string, cause: string): Finding {
 }
 
 /**
+ * The finding that the observation behind a verdict is missing. It is no success, but the overview
+ * and alerts leave it out: a lack that lasts, and that an operator can mend, is a warning instead.
+ */
+export function unknown(reason: string, cause: string): Finding {
+  return { severity: 'unknown', reason, cause };
+}
+
+/** True if something is known to be wrong. */
+export function isFault({ severity }: Pick<Finding, 'severity'>): boolean {
+  return severity !== 'ok' && severity !== 'unknown';
+}
+
+/**
  * The finding of an object that suffers from `root`: the overview counts both as one problem.
  * `effect` begins the cause: `Service shop/web has no ready pod`.
  */

@@ -8,7 +8,7 @@ import { claimsOf } from '../../../resources/common/protection.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
 import { lacksPodNetwork } from '../cluster/node.ts';
 import { isOfCopies } from '../cluster/replicated-volume.ts';
-import { causedBy, diagnose, type Finding, msSince } from '../common/diagnosis.ts';
+import { causedBy, diagnose, type Finding, isFault, msSince } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { refTo } from '../common/refs.ts';
@@ -133,7 +133,7 @@ function* explainNode(of: PodCase): Steps<Finding | undefined> {
     return undefined;
   }
   const root = yield* world.explain(ref);
-  if (root && root.severity !== 'ok') return causedBy(root, `${title} is on a failed node`);
+  if (root && isFault(root)) return causedBy(root, `${title} is on a failed node`);
   if (!node && world.mayRead(ref)) {
     const cause = `${title} is bound to node ${name}, which does not exist`;
     const remedies = [{ text: 'Correct or remove spec.nodeName', command: 'kubectl get nodes' }];

@@ -9,7 +9,15 @@ import { claimsOf } from '../../../resources/common/protection.ts';
 import { CLAIM_RECREATED } from '../cluster/kept-volumes.ts';
 import { isOfCopies } from '../cluster/replicated-volume.ts';
 import { patching } from '../common/commands.ts';
-import { causedBy, type Finding, fine, isNew, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
+import {
+  causedBy,
+  type Finding,
+  fine,
+  isFault,
+  isNew,
+  msSince,
+  PATIENCE_MS,
+} from '../common/diagnosis.ts';
 import { lookUp } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { similarName } from './config.ts';
@@ -105,7 +113,7 @@ function* explainClaims(of: PodCase): Steps<Finding | undefined> {
 export function* explainClaimFailure({ world, pod, title }: PodCase): Steps<Finding | undefined> {
   for (const name of claimsOf(pod)) {
     const root = yield* world.explain(refTo('PersistentVolumeClaim', pod.metadata.namespace, name));
-    if (!root || root.severity === 'ok' || root.reason === CLAIM_RECREATED) continue;
+    if (!root || !isFault(root) || root.reason === CLAIM_RECREATED) continue;
     // A volume with one usable copy holds up no pod.
     if (root.severity === 'warning' && isOfCopies(root)) continue;
     return { ...causedBy(root, `${title} waits for its volume`), severity: 'error' };
@@ -133,8 +141,7 @@ export function* explainVerdicts(of: PodCase): Steps<Finding | undefined> {
   const evidence = listVerdicts(of, info, visible);
   const effect = `${title} fits on no node`;
   const root = node && (yield* world.explain(refOf(node)));
-  if (root && root.severity !== 'ok')
-    return { ...causedBy(root, effect), severity: 'error', evidence };
+  if (root && isFault(root)) return { ...causedBy(root, effect), severity: 'error', evidence };
   const others = verdicts.length - alike.length;
   const rest = others > 0 ? `; ${countOf(others, 'other node')} ruled out for other reasons` : '';
   return { severity: 'error', reason, cause: `${effect}: ${text}${rest}`, evidence, remedies };

@@ -4,7 +4,7 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { parseSchedule } from '../../../resources/batch/schedule.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';
-import { causedBy, type Finding } from '../common/diagnosis.ts';
+import { causedBy, type Finding, isFault } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
@@ -50,7 +50,7 @@ function* findCause(cronJob: CronJob, world: World): Steps<Finding> {
   const ended = jobs.find((job) => endOf(job) && !isOutlived(job));
   for (const job of [active ?? [], ended ?? []].flat()) {
     const root = yield* world.explain(refOf(job));
-    if (root && root.severity !== 'ok') return causedBy(root, `${title} fails`);
+    if (root && isFault(root)) return causedBy(root, `${title} fails`);
   }
   const lastMs = Date.parse(status?.lastScheduleTime ?? metadata.creationTimestamp ?? '');
   const missedMs = schedule.latest(lastMs, world.nowMs - START_PATIENCE_MS);

@@ -12,6 +12,7 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
 } from '../common/diagnosis.ts';
 import type { Diagnosis, World } from '../common/explainer.ts';
 import { eventsOf } from '../common/lookups.ts';
@@ -96,7 +97,7 @@ export function* commonestCause(
   const found: Diagnosis[] = [];
   for (const pod of pods.slice(0, PODS_EXAMINED_MAX)) {
     const diagnosis = yield* world.explain(refOf(pod));
-    if (diagnosis && diagnosis.severity !== 'ok') found.push(diagnosis);
+    if (diagnosis && isFault(diagnosis)) found.push(diagnosis);
   }
   const isMild = (group: readonly Diagnosis[]) => Number(group[0]?.severity === 'warning');
   const groups = [...Map.groupBy(found, ({ reason }) => reason).values()].sort(
