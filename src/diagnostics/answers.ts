@@ -120,7 +120,7 @@ export function createAnswers(components: AnswerComponents): Answers {
     volume: (name) => findReport(name, { client, clusterId }),
     paths: (node) => gatherPaths(components, node),
     explainLeader: async () => leadership(components.status()),
-    overviews: (access, signal) => feed.lines(access, signal),
+    overviews: (access, signal, options) => feed.lines(access, signal, options),
     async findings(signal, mayRead = WITHOUT_LOGS.mayRead) {
       const { last, next } = await alertSurveys.get({ ...WITHOUT_LOGS, mayRead }, signal);
       const { problems = [] } = (await next) ?? last ?? {};

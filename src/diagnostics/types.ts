@@ -62,7 +62,11 @@ export interface Answers {
    * Yields the Overview as a line of JSON, and then the newest one whenever it differs. Ends when
    * `signal` fires.
    */
-  overviews(access: ReadAccess, signal: AbortSignal): AsyncIterable<Buffer>;
+  overviews(
+    access: ReadAccess,
+    signal: AbortSignal,
+    options?: OverviewOptions,
+  ): AsyncIterable<Buffer>;
   /**
    * The problems of all replicas, and of the objects that `mayRead` allows (default: all), without
    * containers' output. None without a quorum.
@@ -86,4 +90,9 @@ export type RouteSources = {
   readonly answers: () => Promise<Answers>;
   /** By the first segment after /skein/v1. */
   readonly handlers: Readonly<Record<string, RouteHandler>>;
+};
+
+export type OverviewOptions = {
+  /** Only the first line is read, so it waits for a current survey. Default false. */
+  readonly isSingle?: boolean;
 };

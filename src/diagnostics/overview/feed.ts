@@ -3,7 +3,7 @@
 import { abortableWait, sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { atOnce } from '../../lib/event-loop/time-budget.ts';
-import type { ReadAccess } from '../types.ts';
+import type { OverviewOptions, ReadAccess } from '../types.ts';
 import { type ClusterState, composeOverview } from './compose.ts';
 import { findShared, RecordedAccess } from './recorded-access.ts';
 import type { Survey, Surveys } from './surveys.ts';
@@ -39,12 +39,19 @@ export class OverviewFeed {
   }
 
   /** Yields a line of JSON, then each one that differs from the last. Ends when `signal` fires. */
-  async *lines(access: ReadAccess, signal: AbortSignal): AsyncGenerator<Buffer> {
+  async *lines(
+    access: ReadAccess,
+    signal: AbortSignal,
+    options: OverviewOptions = {},
+  ): AsyncGenerator<Buffer> {
     let last: Buffer | undefined;
     try {
       while (!signal.aborted) {
         const tick = this.#currentTick();
-        const line = await abortableWait(this.#lineOf(tick, access, signal), signal);
+        const line = await abortableWait(
+          this.#lineOf(tick, access, { ...options, signal }),
+          signal,
+        );
         if (!last?.equals(line)) yield line;
         last = line;
         await abortableWait(tick.ended, signal);
@@ -67,11 +74,15 @@ export class OverviewFeed {
     return this.#tick;
   }
 
-  async #lineOf(tick: Tick, access: ReadAccess, signal: AbortSignal): Promise<Buffer> {
+  async #lineOf(
+    tick: Tick,
+    access: ReadAccess,
+    { signal, ...options }: OverviewOptions & { readonly signal: AbortSignal },
+  ): Promise<Buffer> {
     const state = await tick.state;
-    const { last, next } = await this.#components.surveys.get(access, signal);
+    const { last, next } = await this.#components.surveys.get(access, signal, options);
     // Without any survey the overview would claim that all is well, unless it lacks a quorum.
-    const mayGoWithout = last !== undefined || !state.status.quorum;
+    const mayGoWithout = (last !== undefined && !options.isSingle) || !state.status.quorum;
     const newest = await (next && mayGoWithout ? Promise.race([next, tick.late]) : next);
     const survey = newest ?? last ?? NO_SURVEY;
     const lines = tick.lines.get(survey) ?? [];

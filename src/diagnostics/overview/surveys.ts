@@ -3,7 +3,7 @@
 import type { Problem, WorkloadCount } from '../../contracts/diagnostics.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
-import type { ReadAccess } from '../types.ts';
+import type { OverviewOptions, ReadAccess } from '../types.ts';
 import { findShared, RecordedAccess } from './recorded-access.ts';
 
 export type Survey = {
@@ -57,10 +57,14 @@ export class Surveys {
     this.#components = components;
   }
 
-  /** The last survey that `access` may have, and the next one if that is due. One of them is set. */
+  /**
+   * The last survey that `access` may have, and the next one if that is due. One of them is set.
+   * For a single question it is due whatever it costs: no later line corrects that answer.
+   */
   async get(
     access: ReadAccess,
     signal: AbortSignal,
+    { isSingle = false }: OverviewOptions = {},
   ): Promise<{ readonly last?: Survey; readonly next?: Promise<Survey> }> {
     const known = await this.#find(access);
     if (known === undefined) {
@@ -71,7 +75,8 @@ export class Surveys {
       return { next: this.#enqueue(first) };
     }
     known.isUsed = true;
-    if (!this.#isDue(known)) return { last: known.survey };
+    const pauseMs = isSingle ? PAUSE_MIN_MS : known.pauseMs;
+    if (!this.#isDue({ ...known, pauseMs })) return { last: known.survey };
     known.next ??= this.#enqueue(() => this.#compute(access, known));
     // It runs with another user's access, and may ask questions on which the two differ.
     const next = known.next.then(async () => (await this.#find(access))?.survey ?? known.survey);

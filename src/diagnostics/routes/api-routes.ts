@@ -55,7 +55,7 @@ export async function servePath(components: Components, exchange: Exchange): Pro
   }
   if (name === 'overview' && rest === '') {
     const isWatch = query.flag('watch');
-    const lines = (await answers()).overviews(access, signal);
+    const lines = (await answers()).overviews(access, signal, { isSingle: !isWatch });
     return isWatch ? sendEach(exchange, lines) : sendFirst(exchange, lines);
   }
   if (name === 'leader' && rest === 'why') {

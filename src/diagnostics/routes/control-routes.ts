@@ -25,7 +25,9 @@ export function controlRoutes(answers: () => Promise<Answers>): ControlRoutes {
     'GET /why/leader': async () => (await answers()).explainLeader(),
     'GET /overview': async () => {
       const signal = AbortSignal.timeout(OVERVIEW_DEADLINE_MS);
-      for await (const line of (await answers()).overviews(EVERYTHING, signal)) {
+      for await (const line of (await answers()).overviews(EVERYTHING, signal, {
+        isSingle: true,
+      })) {
         return JSON.parse(line.toString());
       }
       throw new SkeinError('deadline-exceeded', 'the overview took too long; try again');

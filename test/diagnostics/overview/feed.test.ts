@@ -19,14 +19,15 @@ const inNamespace = (own: string): ReadAccess => ({
 /** A store that changes all the time, with one pod in x and two in y. */
 function start(test: Test, costMs: number, objects = 100_000) {
   const clock = new VirtualClock();
-  const world = { surveys: 0, quorum: true, term: 1 };
+  const world = { surveys: 0, quorum: true, term: 1, problemCount: 0 };
   const survey = async (access: ReadAccess) => {
     world.surveys++;
+    const { problemCount } = world;
     await sleep(costMs, clock);
     const mayList = (namespace: string) =>
       access.mayList({ apiVersion: 'v1', kind: 'Pod', namespace });
     const total = ['x', 'y', 'y'].filter(mayList).length;
-    return { workloads: [{ kind: 'Pod', total, ready: 0 }], problems: [], problemCount: 0 };
+    return { workloads: [{ kind: 'Pod', total, ready: 0 }], problems: [], problemCount };
   };
   const observe = async () =>
     ({
@@ -42,7 +43,8 @@ function start(test: Test, costMs: number, objects = 100_000) {
   const feed = new OverviewFeed({ clock, surveys, observe });
   const stop = new AbortController();
   test.teardown(() => stop.abort());
-  const lines = (access: ReadAccess) => feed.lines(access, AbortSignal.any([stop.signal]));
+  const lines = (access: ReadAccess, options = {}) =>
+    feed.lines(access, AbortSignal.any([stop.signal]), options);
   return {
     ...{ world, stop, clock, lines },
     watch(access: ReadAccess): Overview[] {
@@ -108,4 +110,16 @@ t.test('overview: a slow reader gets only the newest state', async (t) => {
   await pass(1000);
   const [{ value }] = await Promise.all([slow.next(), pass(100)]);
   t.equal(JSON.parse(String(value)).term, 5);
+});
+
+t.test('overview: a single question is not answered from an old survey', async (t) => {
+  const { world, lines, watch, pass } = start(t, 2000);
+  const seen = watch(inNamespace('x'));
+  await pass(5000);
+  world.problemCount = 1;
+  await pass(2000);
+  t.equal(seen.at(-1)?.problemCount, 0, 'the next survey is not due for a watcher');
+  const single = lines(inNamespace('x'), { isSingle: true });
+  const [{ value }] = await Promise.all([single.next(), pass(2500)]);
+  t.equal(JSON.parse(String(value)).problemCount, 1);
 });
