@@ -1,6 +1,6 @@
 import { chmod, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { writePrivateFile } from '../../src/lib/private-file.ts';
+import { removePrivateFile, writePrivateFile } from '../../src/lib/private-file.ts';
 import { testdir } from '../support/testdir.ts';
 
 t.test(
@@ -22,5 +22,18 @@ t.test(
     const dir = testdir(t, { 'a.json': {} });
     await t.rejects(writePrivateFile(`${dir}/a.json`, 'new'));
     t.strictSame(await readdir(dir), ['a.json']);
+  },
+);
+
+t.test(
+  'private-file: concurrent writes and removals take effect in the order of the calls',
+  async (t) => {
+    const dir = testdir(t);
+    const path = `${dir}/token`;
+    const texts = ['long'.repeat(100_000), 'second', 'last'];
+    await Promise.all(texts.map((text) => writePrivateFile(path, text)));
+    t.equal(await readFile(path, 'utf8'), 'last');
+    await Promise.all([writePrivateFile(path, 'removed'), removePrivateFile(path)]);
+    t.strictSame(await readdir(dir), []);
   },
 );
