@@ -7,6 +7,8 @@ export type VolumeSpace = {
   readonly freeBytes: number;
   /** Why the node cannot hold copies of replicated volumes, with the remedy. */
   readonly lacks?: string;
+  /** It runs with `--link metered`, so copies avoid it. */
+  readonly metered?: true;
 };
 
 /** Its value is a VolumeSpace in JSON. */
@@ -15,9 +17,13 @@ export const VOLUME_SPACE = 'skein.io/volume-space';
 /** Undefined if the node has not said, as one of release 0.3.0. */
 export function volumeSpaceOf({ metadata }: Pick<Node, 'metadata'>): VolumeSpace | undefined {
   try {
-    const { freeBytes, lacks } = JSON.parse(metadata.annotations?.[VOLUME_SPACE] ?? '{}');
+    const { freeBytes, lacks, metered } = JSON.parse(metadata.annotations?.[VOLUME_SPACE] ?? '{}');
     if (!Number.isSafeInteger(freeBytes)) return undefined;
-    return typeof lacks === 'string' ? { freeBytes, lacks } : { freeBytes };
+    return {
+      freeBytes,
+      ...(typeof lacks === 'string' && { lacks }),
+      ...(metered === true && { metered }),
+    };
   } catch {
     return undefined;
   }

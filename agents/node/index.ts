@@ -214,6 +214,7 @@ function volumesOnDisk(deps: NodeAgentsDeps, options: NodeAgentsOptions) {
     freeBytes: (wantedBytes) => space.freeBytes(wantedBytes),
     localVolumes: () => local.current?.report(),
     lacks: missingPrerequisites,
+    isMetered: deps.members.isMetered(deps.nodeName),
   });
   const local = createVolumesAgent({ ...deps, disk }, options.volumesDir);
   const deleted = createDeletedSpaceAgent({ ...deps, disk, space }, options.replicated);

@@ -33,6 +33,7 @@ import {
   progressMark,
   type VolumeFacts,
 } from './facts.ts';
+import { meteredCopiesOf } from './notes.ts';
 import {
   type Context,
   PROVISIONING,
@@ -54,6 +55,8 @@ export type Outcome = {
   readonly againMs: number;
   /** The decision depends on nodes that have no copy. */
   readonly isWaiting?: boolean;
+  /** One for each copy on a metered link, which any other node may relieve. */
+  readonly metered?: readonly Note[];
 };
 
 /** What a leader remembers of a volume, in monotonic time. Without it every wait begins anew. */
@@ -106,7 +109,7 @@ export class CopyKeeper {
     memory.idleSinceMs = isNeeded ? undefined : (memory.idleSinceMs ?? context.clock.monotonicMs());
     const isWaiting =
       stuck !== undefined || facts.pods.some(({ node }) => node && !copyOn(status, node));
-    const outcome = { obstacles, againMs, isWaiting };
+    const outcome = { obstacles, againMs, isWaiting, metered: meteredCopiesOf(facts) };
     if (action === undefined) return outcome;
     const isDone = await this.#perform(subject, action, users);
     return isDone ? { ...outcome, done: action.note } : { ...outcome, againMs: PLACING_MS };

@@ -23,7 +23,7 @@ import {
   whyNotOpened,
   write,
 } from './facts.ts';
-import { chooseNode, describeShortage, rankBeside, whyUnfit } from './placement.ts';
+import { candidates, chooseNode, describeShortage, rankBeside, whyUnfit } from './placement.ts';
 
 /** How long a node is left alone after a failure. Each further one restarts the volume's pods. */
 const RETRY = { initialMs: 600_000, factor: 6, maxMs: 86_400_000 };
@@ -149,8 +149,23 @@ function whyLeaves(situation: Situation, copy: Copy, home: string | undefined): 
   if (lost !== undefined || copy.node === home || !situation.status.isProvisioned) return lost;
   const node = situation.nodes.get(copy.node);
   if (node?.isExcluded) return `the allowedTopologies of the StorageClass exclude ${copy.node}`;
+  if (node?.isMetered && canAvoidMetered(situation, home))
+    return `the link of ${copy.node} is metered`;
   const isDrained = node?.isCordoned && situation.pods.every((pod) => pod.node !== copy.node);
   return isDrained && !node.isRebooting ? `node ${copy.node} is cordoned` : undefined;
+}
+
+/**
+ * True if the volume can do without any metered link. One without a pod stays where it is: its next
+ * pod may need the metered node, and would fetch the whole volume again.
+ */
+function canAvoidMetered(situation: Situation, home: string | undefined): boolean {
+  const { status, nodes } = situation;
+  const unmetered = status.copies.filter(
+    (copy) => !nodes.get(copy.node)?.isMetered && whyLeaves(situation, copy, home) === undefined,
+  );
+  if (!unmetered.some((copy) => copy.node === home && isGood(situation, copy))) return false;
+  return unmetered.length >= COPIES_WANTED || candidates(situation).some((node) => !node.isMetered);
 }
 
 /** The two copies that the volume should end up with. */

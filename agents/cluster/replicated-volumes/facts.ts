@@ -26,6 +26,8 @@ export type NodeFacts = {
   /** Its cordon ends in minutes, so its copies are not rebuilt elsewhere. */
   readonly isRebooting?: boolean;
   readonly isUntrusted?: boolean;
+  /** It pays for its traffic, and a copy there gets every write. */
+  readonly isMetered?: boolean;
   /** The allowedTopologies of the volume's class exclude it. */
   readonly isExcluded?: boolean;
   /** The volume's pod could not run there. */

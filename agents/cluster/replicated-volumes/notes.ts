@@ -6,7 +6,7 @@ import {
   type VolumeStatus,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { failureOf } from '../../../src/resources/storage/replicated/summary.ts';
-import { type Note, normal, warning } from './facts.ts';
+import { type Note, normal, type VolumeFacts, warning } from './facts.ts';
 
 /** What the nodes report of their copies, for as long as it lasts. */
 export function troublesOf({ copies, isProvisioned }: VolumeStatus): readonly Note[] {
@@ -19,6 +19,18 @@ export function troublesOf({ copies, isProvisioned }: VolumeStatus): readonly No
       ...(copy.warning ? [note('CopyWarning', `reports: ${copy.warning}`)] : []),
     ];
   });
+}
+
+/** Names the copies whose traffic is paid for. */
+export function meteredCopiesOf({ status, nodes }: VolumeFacts): readonly Note[] {
+  return status.copies
+    .filter(({ node }) => nodes.get(node)?.isMetered)
+    .map(({ node }) =>
+      normal(
+        'CopyOnMeteredLink',
+        `Every write crosses the metered link of ${node}. The copy there moves when the volume's pod runs on an unmetered node and a second one can take it`,
+      ),
+    );
 }
 
 /** The drops and catch-ups between two statuses. A new leader has no `before`, and tells all drops. */

@@ -45,6 +45,7 @@ export function observeNodes(
       isCordoned: node.spec.unschedulable === true,
       isRebooting: isCordonedForReboot(node),
       isUntrusted: labels[ROLE_LABEL] === 'untrusted-worker',
+      isMetered: volumeSpaceOf(node)?.metered === true,
       isExcluded: storageClass !== undefined && !allowsNode(storageClass, node, () => false),
       rebuilds: others.filter((one) => isRebuilding(context, one)).length,
       ...more(node),

@@ -42,7 +42,7 @@ export function rankBeside(
   beside: readonly string[],
 ): readonly (boolean | undefined)[] {
   const isOtherZone = beside.every((name) => nodes.get(name)?.zone !== node?.zone);
-  return [!node?.repelsPod, isOtherZone, node?.hasSibling];
+  return [!node?.isMetered, !node?.repelsPod, isOtherZone, node?.hasSibling];
 }
 
 /** The best candidate for a copy beside those on the nodes `beside`. */

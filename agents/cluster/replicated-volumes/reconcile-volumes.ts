@@ -104,6 +104,7 @@ class VolumeReconciler {
     const obstacles = [...(outcome?.obstacles ?? []), ...this.#sourceObstacles(volume)];
     const notes = [
       ...obstacles,
+      ...(outcome?.metered ?? []),
       ...(volume?.status ? troublesOf(volume.status) : []),
       await this.#provision(name),
     ];
@@ -113,7 +114,7 @@ class VolumeReconciler {
     this.#tellOnce(name, lasting);
     await this.#annotate(name, obstacles[0]);
     const isWaiting = outcome?.isWaiting || lasting.some(({ type }) => type === 'Warning');
-    if (isWaiting) this.waiting.add(name);
+    if (isWaiting || outcome?.metered?.length) this.waiting.add(name);
     else this.waiting.delete(name);
     const afterMs = Math.min(outcome?.againMs ?? Infinity, isWaiting ? POLL_MS : Infinity);
     if (afterMs === Infinity) return { kind: 'done' };

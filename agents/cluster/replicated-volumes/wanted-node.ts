@@ -55,8 +55,8 @@ export function* wantedNode(
     const seen = missing.map(({ nodes }) => nodes.get(name));
     if (copies.some(isFailed) || seen.some((one) => one?.isExcluded || whyUnable(one, bytes)))
       continue;
-    // An untrusted worker gets the data only if the pod can run nowhere else.
-    const penalty = seen.some((one) => one?.isUntrusted) ? volumes.length : 0;
+    // An untrusted worker or a metered node gets the data only if the pod can run nowhere else.
+    const penalty = Math.max(0, ...seen.map(penaltyOf)) * volumes.length;
     options.push({ node, cost: missing.length + penalty });
   }
   options.sort((a, b) => a.cost - b.cost || (a.node.metadata.name < b.node.metadata.name ? -1 : 1));
@@ -65,6 +65,10 @@ export function* wantedNode(
   }
   return undefined;
 }
+
+/** Keeping data from an untrusted worker is worth the traffic. */
+const penaltyOf = (node: NodeFacts | undefined): number =>
+  (node?.isUntrusted ? 2 : 0) + (node?.isMetered ? 1 : 0);
 
 function* hasRoom(client: Client, { metadata, status }: Node, pod: Pod): Steps<boolean> {
   const allocatable = readAmounts(status?.allocatable);

@@ -13,7 +13,7 @@ import type { ClusterView, ScorePlugin } from '../plugin.ts';
 import type { PodInfo } from '../requests.ts';
 import { interPodAffinityScore } from './pod-affinity.ts';
 import { topologySpreadScore } from './topology-spread.ts';
-import { volumePrimary, volumeSpace } from './volume-scores.ts';
+import { volumeLink, volumePrimary, volumeSpace } from './volume-scores.ts';
 
 const IMAGE_BYTES_MIN = 23 * 1024 * 1024;
 const IMAGE_BYTES_MAX = 1000 * 1024 * 1024;
@@ -124,6 +124,7 @@ export const SCORES: readonly ScorePlugin[] = [
   imageLocality,
   volumeSpace,
   volumePrimary,
+  volumeLink,
 ];
 
 const cpuShare = (info: PodInfo, node: NodeInfo): number =>

@@ -1,5 +1,6 @@
-/** Scores on a pod's claims: free space for new volumes, and the primaries of replicated ones. */
+/** Scores on a pod's claims: free space for new volumes, and primaries and links for replicated ones. */
 
+import { volumeSpaceOf } from '../../../common/volume-space.ts';
 import { freeBytesAmong } from '../../common/volume-room.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import { needOfClaim, replicatedVolumeOfClaim } from '../storage.ts';
@@ -28,5 +29,19 @@ export const volumePrimary: ScorePlugin = {
     });
     if (primaries.length === 0) return undefined;
     return ({ name }) => primaries.filter(({ node }) => node === name).length;
+  },
+};
+
+/** Keeps a pod with a replicated volume off metered nodes, as a PreferNoSchedule taint would. */
+export const volumeLink: ScorePlugin = {
+  name: 'VolumeLink',
+  weight: 3,
+  scale: 'highest',
+  begin({ claims }, { storage }) {
+    const isReplicated = (key: string) =>
+      needOfClaim(key, storage)?.isReplicated ??
+      replicatedVolumeOfClaim(key, storage) !== undefined;
+    if (!claims.some(isReplicated)) return undefined;
+    return ({ node }) => (volumeSpaceOf(node)?.metered ? 0 : 1);
   },
 };

@@ -16,6 +16,8 @@ export type SpaceSources = {
   readonly localVolumes?: () => LocalVolumeReport | undefined;
   /** What the node lacks for replicated volumes. */
   readonly lacks: () => readonly string[];
+  /** True with `--link metered`. Default false. */
+  readonly isMetered?: boolean;
 };
 
 const MIB = 1024 * 1024;
@@ -65,7 +67,11 @@ export class VolumeSpaceReporter implements VolumeDisk {
     this.#driftsSinceMs = drifts && !isDue ? sinceMs : undefined;
     this.#reportedBytes = isDue ? measured : before;
     const lacks = this.#sources.lacks().join('; ');
-    return { freeBytes: this.#reportedBytes, ...(lacks && { lacks }) };
+    return {
+      freeBytes: this.#reportedBytes,
+      ...(lacks && { lacks }),
+      ...(this.#sources.isMetered && { metered: true }),
+    };
   }
 }
 

@@ -39,6 +39,7 @@ const CLOSED = { primary: undefined, isDirty: false };
 const STALE = { state: 'OutOfDate' } as const;
 const BROKEN = { ...STALE, failedAt: ago(1) };
 const ALONE = { c: undefined, d: undefined };
+const METERED = { isMetered: true };
 const LONE_COPY = { copies: { b: undefined } };
 const UNOPENED = { status: { primary: { node: 'a' } }, copies: { a: { warning: 'no FUSE' } } };
 const LARGE = { sizeBytes: 500 * SIZE, unchangedMs: HOUR_MS };
@@ -279,6 +280,26 @@ const CASES: Record<string, readonly [Case, string]> = {
     { ...LONE_COPY, nodes: { b: { zone: 'z', repelsPod: true } } },
     'add c',
   ],
+  'an unmetered link before the zone': [
+    { ...LONE_COPY, nodes: { b: { ...METERED, zone: 'z' } } },
+    'add c',
+  ],
+  'a metered link before a single copy': [
+    { ...LONE_COPY, nodes: { ...ALONE, b: METERED } },
+    'add b',
+  ],
+  'a copy leaves a metered node': [{ nodes: { b: METERED, c: METERED } }, 'add d'],
+  'it stays while the new one catches up': [
+    { nodes: { b: METERED, d: undefined }, copies: { c: STALE } },
+    'wait 600',
+  ],
+  'and goes afterwards': [{ nodes: { b: METERED, d: undefined }, copies: { c: {} } }, 'remove b'],
+  'it does not move to another metered node': [
+    { nodes: { b: METERED, c: METERED, d: undefined } },
+    'rest',
+  ],
+  "nor over the metered link of its pod's node": [{ nodes: { a: METERED, b: METERED } }, 'rest'],
+  'nor without a pod': [{ nodes: { b: METERED }, pods: [], status: CLOSED }, 'rest'],
   'no unfit node': [
     {
       ...LONE_COPY,

@@ -249,3 +249,16 @@ t.test(
     t.same(c.claimOf('data')?.status?.capacity, capacity);
   },
 );
+
+t.test(
+  'copies: a new volume begins on a metered node only if its pod must run there',
+  async (t) => {
+    const c = await start(t, { n1: { ...free(900), metered: true }, n2: free(9), n3: free(4) });
+    await c.addClaim('data');
+    await c.addPod('free', ['data']);
+    t.equal(c.selected('data'), 'n2');
+    await c.addClaim('pinned');
+    await c.addPod('pinned', ['pinned'], on('n1'));
+    t.equal(c.selected('pinned'), 'n1');
+  },
+);
