@@ -109,6 +109,7 @@ export function describePlan(plan: RecoveryPlan, answering: readonly string[]): 
     ...describeStanding(standing),
     line('state', `revision ${plan.revision}, ${plural(plan.objects, 'object')}`),
     line('others', described.join(', ') || 'none'),
+    ...(plan.workers.length > 0 ? [line('workers', plan.workers.join(', '))] : []),
     ...describeDoubt(plan),
     '',
     ...(others.some(({ witness, votes }) => witness && votes) ? [WITNESS_CAUTION] : []),

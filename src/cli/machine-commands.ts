@@ -125,6 +125,10 @@ async function runUninstall(flags: UninstallFlags): Promise<void> {
     isDefaultNode: !(settings.dataDir || settings.config || SKEIN_DATA_DIR || SKEIN_CONFIG),
     confirm: async (consequences) => (yes ? undefined : askToGoOn(consequences)),
     report: sayAside,
+    async workersOnDisk() {
+      const { planRecovery } = await import('../recovery/recover.ts');
+      return (await planRecovery(config.dataDir)).workers;
+    },
   });
   if (!found) say(`There is no node in ${config.dataDir}; if it is elsewhere, give --data-dir.`);
   else if (keepData) say(`The node is stopped; skein up brings it back from ${config.dataDir}.`);

@@ -62,7 +62,7 @@ function addRecover(program: Command): void {
   localCommand(
     program,
     'recover',
-    'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; the other of two machines returns by itself, any others must join again',
+    'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; workers and the other of two replicas return by themselves, any others must join again',
   )
     .option('--dry-run', 'only show how new the log is and what would be done')
     .option('--yes', 'confirm that the other nodes are lost for good')
@@ -106,13 +106,14 @@ async function recover({ dataDir, output, ...flags }: RecoverFlags): Promise<voi
   say(`\n${node} is the only member of the new cluster ${clusterId}, at revision ${revision}`);
   say(`the old log and cluster.json are kept in ${kept}; delete them when all is well`);
   if (returning === undefined) {
-    say('next: skein up here; then skein token create, and on every other machine that');
+    say('next: skein up here; then skein token create, and on every other replica that');
     say('survived: skein reset --yes --keep-pods, skein join <token>');
     say('machines that are gone: skein remove <node> here, for each');
   } else {
     say(`next: skein up here. ${returning} returns by itself as a learner when it comes back`);
     say(`if it must never return: skein remove ${returning} here`);
   }
+  if (plan.workers.length > 0) say('workers follow by themselves: do not reset them');
   if (volumesInDoubt > 0) say('for each replicated volume: skein volume choose <volume> here');
 }
 

@@ -2,6 +2,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
+import type { NodeStatusReport } from '../control/types.ts';
 import { dataPaths, type NodeFile, readNodeFile } from '../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { silentLogger } from '../lib/logger.ts';
@@ -25,8 +26,16 @@ export type UninstallOptions = {
   /** Gets the consequences before anything is changed; rejects to cancel. */
   readonly confirm: (consequences: readonly string[]) => Promise<void>;
   readonly report: (line: string) => void;
+  /** The names of the workers in the log of a stopped replica. Rejects if that cannot be read. */
+  readonly workersOnDisk: () => Promise<readonly string[]>;
 };
 
+/** This node's role, and the other nodes that matter for it. Workers are undefined if unknown. */
+type Cluster =
+  | { readonly role: 'replica' | 'worker'; readonly replicas: readonly string[] }
+  | { readonly role: 'only-replica'; readonly workers: readonly string[] | undefined };
+
+const NAMED_MAX = 10;
 const LEAVE_DEADLINE_MS = 40_000;
 
 /**
@@ -37,7 +46,7 @@ export async function uninstall(config: NodeConfig, options: UninstallOptions): 
   const { keepData, force, report } = options;
   const { dataDir } = config;
   const node = await installedNode(config);
-  if (node !== undefined) await options.confirm(await consequencesOf(node, dataDir, keepData));
+  if (node !== undefined) await options.confirm(await consequencesOf(node, dataDir, options));
   const [pid, servicePid] = [await nodeProcess(dataDir), await serviceProcess()];
   if (node !== undefined && !keepData) await leaveCluster({ node, dataDir, pid }, options);
   if (servicePid !== undefined && (servicePid === pid || options.isDefaultNode)) {
@@ -65,27 +74,58 @@ export async function uninstall(config: NodeConfig, options: UninstallOptions): 
 const clusterFileOf = (dataDir: string): Promise<NodeFile | undefined> =>
   readNodeFile(dataPaths(dataDir).cluster).catch(() => undefined);
 
-/** The names of the other members; undefined if this node is no member any more. */
-function otherMembers(file: NodeFile | undefined): string[] | undefined {
+/** Undefined if this node belongs to no cluster any more. */
+async function observeCluster(
+  dataDir: string,
+  { workersOnDisk }: UninstallOptions,
+): Promise<Cluster | undefined> {
+  const file = await clusterFileOf(dataDir);
   if (file === undefined || file.removed || file.supersededBy !== undefined) return undefined;
-  return file.members.filter(({ peer }) => peer !== file.peer).map(({ node }) => node);
+  const replicas = file.members.filter(({ peer }) => peer !== file.peer).map(({ node }) => node);
+  if (file.role === 'worker') return { role: 'worker', replicas };
+  if (replicas.length > 0) return { role: 'replica', replicas };
+  const request = { method: 'GET', path: '/status' } as const;
+  const workers = await callControl<NodeStatusReport>(dataPaths(dataDir).socket, request).then(
+    ({ members }) => members.flatMap(({ node, role }) => (role.endsWith('worker') ? node : [])),
+    () => workersOnDisk().catch(() => undefined),
+  );
+  return { role: 'only-replica', workers };
 }
 
-async function consequencesOf(node: string, dataDir: string, keepData: boolean): Promise<string[]> {
-  const others = otherMembers(await clusterFileOf(dataDir));
-  const lines = [`All pods of ${node} end; its network, rules, mounts and daemons are removed.`];
-  if (keepData) {
-    const absent = `${node} stays a member: the others need a majority of the voters without it.`;
-    return others?.length ? [...lines, absent] : lines;
+function describeWorkers(workers: readonly string[] | undefined): string {
+  if (workers === undefined) return 'any workers';
+  const more = workers.length > NAMED_MAX ? ` and ${workers.length - NAMED_MAX} more` : '';
+  return `its workers (${workers.slice(0, NAMED_MAX).join(', ')}${more})`;
+}
+
+function effectsOnCluster(node: string, cluster: Cluster, keepData: boolean): string[] {
+  if (cluster.role === 'only-replica') {
+    const lost = 'the cluster and all its objects are lost (skein backup)';
+    if (cluster.workers?.length === 0)
+      return keepData ? [] : [`${node} is the only node: ${lost}.`];
+    const cutOff = `${describeWorkers(cluster.workers)} are cut off`;
+    const effect = keepData ? `${cutOff} until it returns` : `${lost}, and ${cutOff} for good`;
+    return [`${node} is the only replica: ${effect}.`];
   }
-  if (others?.length === 0) {
-    lines.push(
-      `${node} is the only node: the cluster and all its objects are lost (skein backup).`,
-    );
-  } else if (others !== undefined) {
-    lines.push(`${node} leaves the cluster; to move its pods first: kubectl drain ${node}`);
-    if (others.length < 3) lines.push('With fewer than three nodes, one failure can stop writes.');
-  }
+  const leaves = `${node} leaves the cluster; to move its pods first: kubectl drain ${node}`;
+  if (cluster.role === 'worker') return [keepData ? `${node} stays a worker, NotReady.` : leaves];
+  if (keepData)
+    return [`${node} stays a member: the others need a majority of the voters without it.`];
+  const fragile = 'With fewer than three replicas, one failure can stop writes.';
+  return cluster.replicas.length < 3 ? [leaves, fragile] : [leaves];
+}
+
+async function consequencesOf(
+  node: string,
+  dataDir: string,
+  options: UninstallOptions,
+): Promise<string[]> {
+  const cluster = await observeCluster(dataDir, options);
+  const lines = [
+    `All pods of ${node} end; its network, rules, mounts and daemons are removed.`,
+    ...(cluster ? effectsOnCluster(node, cluster, options.keepData) : []),
+  ];
+  if (options.keepData) return lines;
   const volumes = await readdir(dataPaths(dataDir).volumes).catch(() => []);
   const withVolumes =
     volumes.length > 0
@@ -101,13 +141,35 @@ async function volumesAtRisk(dataDir: string): Promise<string | undefined> {
   return (await asked.catch(() => undefined))?.risk;
 }
 
+/** Workers cannot leave, or take over, once their last replica is gone. */
+function requireNoWorkers(
+  node: string,
+  workers: readonly string[] | undefined,
+  { force, report }: UninstallOptions,
+): void {
+  if (workers?.length === 0) return;
+  const problem = `${node} is the only replica, and ${describeWorkers(workers)} cannot go on without one`;
+  // Neither the node nor its log answers, so it serves no worker now either.
+  if (force || workers === undefined) {
+    report(`${problem}; run "skein uninstall --force" on each`);
+    return;
+  }
+  throw new SkeinError(
+    'config-invalid',
+    `${problem}; nothing was deleted. Uninstall or remove the workers first, or add a second replica; --force ends the cluster all the same`,
+  );
+}
+
 /** A member that merely disappears would count against the quorum of the others. */
 async function leaveCluster(
   { node, dataDir, pid }: { node: string; dataDir: string; pid: number | undefined },
-  { force, report }: UninstallOptions,
+  options: UninstallOptions,
 ): Promise<void> {
-  const others = otherMembers(await clusterFileOf(dataDir)) ?? [];
-  if (others.length === 0) return;
+  const { force, report } = options;
+  const cluster = await observeCluster(dataDir, options);
+  if (cluster === undefined) return;
+  if (cluster.role === 'only-replica') return requireNoWorkers(node, cluster.workers, options);
+  const others = cluster.replicas;
   const risk = await volumesAtRisk(dataDir);
   if (risk !== undefined && !force) {
     throw new SkeinError(
@@ -128,8 +190,8 @@ async function leaveCluster(
     return;
   }
   const problem = `${node} cannot leave the cluster: ${why}`;
-  // Of two nodes only one votes.
-  const isPair = others.length === 1;
+  // Of two replicas only one votes.
+  const isPair = cluster.role === 'replica' && others.length === 1;
   const recovery = isPair ? ' ("skein recover" if that has no quorum)' : '';
   const removal = `run "skein remove ${node}" on ${others.join(' or ')}${recovery}`;
   if (force) return report(`${problem}; ${removal}`);

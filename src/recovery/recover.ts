@@ -39,6 +39,7 @@ import { memberKey, memberNameKey, putRecord, readMembers } from '../membership/
 import { offerReturn, readReturnTokens, withdrawOffer } from '../membership/return-offer.ts';
 import { currentCidrs } from '../membership/second-family.ts';
 import { readWitnesses, witnessAddresses, witnessKey } from '../membership/witness-records.ts';
+import { readWorkers } from '../membership/worker-records.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
 import { REPLICATED_VOLUMES_PREFIX } from '../store/keys.ts';
 import type { StoreState } from '../store/state.ts';
@@ -67,6 +68,8 @@ export type RecoveryPlan = {
   readonly isHub: boolean;
   /** Members that the new cluster will not include. The `api` of a witness is its mesh's port. */
   readonly others: readonly (MemberRecord & { readonly votes: boolean; readonly witness?: true })[];
+  /** Their names. They follow the survivor by themselves. */
+  readonly workers: readonly string[];
   /** The node that may return by itself: the only other member, if there was no witness. */
   readonly partner?: string;
 };
@@ -216,6 +219,7 @@ function planOf(survivor: Survivor, state: StoreState): RecoveryPlan {
       ...member,
       votes: standing.voters.includes(member.peer),
     })),
+    workers: readWorkers(state).map(({ node }) => node),
     ...(partner && { partner }),
   };
 }

@@ -6,6 +6,7 @@ import { registerHooks } from 'node:module';
 import t, { type Test } from 'tap';
 import { serveControl } from '../../src/control/server.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import type { UninstallOptions } from '../../src/host/uninstall.ts';
 import { messageOf } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
@@ -22,6 +23,8 @@ type Case = Partial<UninstallOptions> & {
     readonly leftovers?: string[];
   };
   readonly risk?: string;
+  /** As its status names them; false if it does not answer. */
+  readonly workers?: readonly string[] | false;
   /** `unanswered`: it is removed, but the request fails. */
   readonly leave?: 'refused' | 'unanswered';
 };
@@ -62,7 +65,7 @@ const NODE_FILE = {
 };
 
 async function setUp(t: Test, given: Case) {
-  const { file = {}, risk, leave } = given;
+  const { file = {}, risk, leave, workers = [] } = given;
   const paths = dataPaths(`${await scratch(t)}/data`);
   const steps: string[] = [];
   Object.assign(host, { pid: 7, servicePid: 7, leftovers: [], steps }, given.host);
@@ -71,6 +74,11 @@ async function setUp(t: Test, given: Case) {
   await mkdir(paths.volumes, { recursive: true });
   if (file) await Promise.all([save(file), writeFile(paths.identity, '')]);
   const routes = {
+    'GET /status'() {
+      if (!workers) throw new Error('stopping');
+      const others = workers.map((node) => ({ node, role: 'untrusted-worker' }));
+      return { members: [{ node: 'a', role: 'voter' }, ...others] };
+    },
     'GET /leave': () => ({ risk }),
     async 'POST /leave'() {
       if (leave === 'unanswered') await save({ removed: true });
@@ -86,6 +94,10 @@ async function setUp(t: Test, given: Case) {
 
 const DECLINED = {
   confirm: (lines: readonly string[]) => Promise.reject(new Error(lines.join(' '))),
+};
+const ONLY_REPLICA = { file: { members: [member('a')] }, workers: ['w'] };
+const WORKER = {
+  file: { role: 'worker', localKey: ClusterKey.generate().toText(), members: [member('b')] },
 };
 const LEFTOVER = { host: { leftovers: ['a container'] } };
 
@@ -107,6 +119,29 @@ const CASES: Record<string, readonly [Case, steps: string, error?: RegExp]> = {
   'nor a removed one': [{ file: { removed: true } }, 'disabled deleted'],
   'nor a superseded one': [{ file: { supersededBy: 'b' } }, 'disabled deleted'],
   'nor one whose file is damaged': [{ file: { members: 0 } }, 'disabled deleted'],
+  'the only replica stays for its workers': [
+    ONLY_REPLICA,
+    '',
+    /workers \(w\).*nothing was deleted/,
+  ],
+  'also while it is stopped': [
+    { ...ONLY_REPLICA, workers: false, workersOnDisk: async () => ['x'] },
+    '',
+    /workers \(x\)/,
+  ],
+  '--force leaves the workers behind': [{ ...ONLY_REPLICA, force: true }, 'disabled deleted'],
+  'the question names the workers': [
+    { ...ONLY_REPLICA, ...DECLINED, keepData: true },
+    '',
+    /only replica: its workers \(w\) are cut off/,
+  ],
+  'unknown workers are not taken for none': [
+    { ...ONLY_REPLICA, ...DECLINED, workers: false },
+    '',
+    /any workers are cut off/,
+  ],
+  'a worker is not warned of the quorum': [{ ...WORKER, ...DECLINED }, '', /drain a Everything/],
+  'nor told to recover its replica': [{ ...WORKER, leave: 'refused' }, '', /remove a" on b$/],
   'a leftover keeps the directory': [LEFTOVER, 'left disabled', /is kept: mend the above/],
   '--force passes over a leftover': [{ ...LEFTOVER, force: true }, 'left disabled deleted'],
   'a directory of no node stays': [{ file: false, force: true }, 'disabled'],
@@ -133,6 +168,7 @@ for (const [claim, [given, expected, error = /^$/]] of Object.entries(CASES)) {
       isDefaultNode: true,
       async confirm() {},
       report() {},
+      workersOnDisk: () => Promise.reject(new Error('damaged')),
     };
     t.match(await uninstall(config, { ...usual, ...given }).then(() => '', messageOf), error);
     if (!existsSync(paths.volumes)) steps.push('deleted');
