@@ -78,6 +78,8 @@ export type ClusterFile = ClusterSettings &
 export type WorkerFile = ClusterSettings &
   Pick<ClusterFile, 'node' | 'peer' | 'members' | 'removed' | 'supersededBy'> & {
     readonly role: 'worker';
+    /** As in its record, at its last session. Release 0.4.0 ignores it. */
+    readonly api?: string;
     /** Encrypts its files; made on this machine, in the form of a cluster key. */
     readonly localKey: string;
   };

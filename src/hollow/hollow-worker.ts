@@ -130,17 +130,22 @@ export class HollowWorker {
         save: async (saved) => {
           if (saved.role === 'worker') this.#file = saved;
         },
-        onEnd: () => void this.stop().catch(logFailure),
+        onEnd: (why) =>
+          void this.stop()
+            .then(() => (why === 'recovered' ? this.start(undefined) : undefined))
+            .catch(logFailure),
       },
       file,
       [],
     );
     const uplink = new Uplink({
       ...{ mesh, clock, random, log, record },
+      clusterId: file.clusterId,
       copy: this.#fed,
       report: () => ({ kind: 'running' }),
       homes: () => membership.homes(),
       onPromoted: () => Promise.reject(new Error('an untrusted worker was promoted')),
+      onRecovered: (successor) => membership.recovered(successor),
       onRemoved: () => membership.removed(),
     });
     const shared = { clock, random, logger: log };

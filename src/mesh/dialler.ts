@@ -55,11 +55,13 @@ export class Dialler {
     this.#scheduleDial(entry, this.#deferMs(entry.peer));
   }
 
-  /** A member has new addresses: dials it at once if it has no direct link. */
+  /** A peer has new addresses: dials it at once if it has no direct link. */
   relocated(entry: Entry): void {
     entry.attempt = 0;
     entry.dialBack = undefined;
-    if (!isDirect(entry)) this.#scheduleDial(entry, 0);
+    if (isDirect(entry)) return;
+    if (entry.onDemand === undefined) this.#scheduleDial(entry, 0);
+    else void this.#dial(entry).catch(() => {});
   }
 
   /** The link in use with the peer has changed from `previous`. */

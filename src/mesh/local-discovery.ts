@@ -3,7 +3,7 @@
  * cannot reach a majority multicasts its signed address record to the link. Members that receive it
  * take the record and dial. They do not answer: a non-member learns only that the sender exists,
  * not which machines form a cluster; a forged beacon has no valid signature, and a replayed one is
- * not new.
+ * not new. A worker without a home does the same, but ignores the beacons of others.
  */
 
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -27,20 +27,31 @@ export type DiscoveryOptions = {
   readonly patienceMs?: number;
 };
 
+/** Who sends a beacon. */
+export type Sender = 'member' | 'worker';
+
 export type LocalDiscoveryOptions = DiscoveryOptions & {
   readonly clock: Clock;
   readonly log: Logger;
   /** Our own address record. */
   readonly own: () => AddressRecord | undefined;
-  /** Number of other members, and of those connected. */
-  readonly reach: () => { readonly members: number; readonly connected: number };
-  readonly isMember: (peer: PeerId) => boolean;
-  /** A beacon arrived: a member's record, its signature not verified yet. */
-  readonly onBeacon: (record: AddressRecord) => void;
+  readonly role: Sender;
+  /** True while this node reaches too few others. */
+  readonly isLost: () => boolean;
+  /** Default: beacons are ignored. */
+  readonly receiver?: {
+    readonly accepts: (peer: PeerId, sender: Sender) => boolean;
+    /** The signature is not verified yet. */
+    readonly onBeacon: (record: AddressRecord, sender: Sender) => void;
+  };
 };
 
-const MAGIC = Buffer.from('skein-call-1\n', 'latin1');
-/** Interval of the checks, which run only while a majority may be missing. */
+const MAGIC = {
+  member: Buffer.from('skein-call-1\n', 'latin1'),
+  worker: Buffer.from('skein-worker-1\n', 'latin1'),
+};
+const SENDERS = ['member', 'worker'] as const;
+/** Interval of the checks, which run only while this node may be lost. */
 const TICK_MS = 1000;
 const PATIENCE_MS = 3000;
 /**
@@ -48,8 +59,13 @@ const PATIENCE_MS = 3000;
  */
 const QUICK_CALLS = 10;
 const SELDOM_MS = 10_000;
-/** Beacons processed within TICK_MS; more are dropped as noise. */
+/** Beacons processed within TICK_MS; more are dropped. Workers count apart: they may be hundreds. */
 const CALLS_PER_TICK_MAX = 64;
+
+/** True if a node and the `connected` ones of its `others` are no majority. */
+export function lacksMajority(others: number, connected: number): boolean {
+  return (connected + 1) * 2 <= others + 1;
+}
 
 export class LocalDiscovery {
   readonly #options: LocalDiscoveryOptions;
@@ -58,7 +74,7 @@ export class LocalDiscovery {
   #missingSinceMs: number | undefined;
   #calls = 0;
   #calledMs = Number.NEGATIVE_INFINITY;
-  #heard = { sinceMs: Number.NEGATIVE_INFINITY, calls: 0 };
+  #heard = { sinceMs: Number.NEGATIVE_INFINITY, member: 0, worker: 0 };
   #stopped = false;
 
   constructor(options: LocalDiscoveryOptions) {
@@ -83,7 +99,7 @@ export class LocalDiscovery {
     this.#socket?.close();
   }
 
-  /** Must be called when a member is added, removed, connected or disconnected. */
+  /** Must be called when `isLost` may have become true. */
   reachChanged(): void {
     if (this.#stopped || this.#socket === undefined) return;
     this.#timer ??= this.#options.clock.after(TICK_MS, () => {
@@ -94,11 +110,9 @@ export class LocalDiscovery {
   }
 
   #tick(): void {
-    const { clock, reach, log, patienceMs = PATIENCE_MS } = this.#options;
-    const { members, connected } = reach();
+    const { clock, role, isLost, log, patienceMs = PATIENCE_MS } = this.#options;
     const nowMs = clock.monotonicMs();
-    // Counting ourselves: half of all members is no majority.
-    if (members === 0 || (connected + 1) * 2 > members + 1) {
+    if (!isLost()) {
       this.#missingSinceMs = undefined;
       this.#calls = 0;
       return;
@@ -108,23 +122,23 @@ export class LocalDiscovery {
     if (nowMs - this.#missingSinceMs < patienceMs || nowMs - this.#calledMs < pauseMs) return;
     const record = this.#options.own();
     if (record === undefined) return;
-    if (this.#calls === 0) {
-      log.info({ members, connected }, 'looking for members on the local network');
-    }
+    if (this.#calls === 0) log.info({}, 'looking for members on the local network');
     this.#calls++;
     this.#calledMs = nowMs;
-    this.#socket?.send(Buffer.concat([MAGIC, record.envelope]));
+    this.#socket?.send(Buffer.concat([MAGIC[role], record.envelope]));
   }
 
   #onPacket(packet: Uint8Array): void {
-    const { clock, isMember, own, onBeacon } = this.#options;
-    if (this.#stopped || packet.length > MAGIC.length + ENVELOPE_BYTES_MAX) return;
-    if (!MAGIC.equals(packet.subarray(0, MAGIC.length))) return;
+    const { clock, own, receiver } = this.#options;
+    if (this.#stopped || receiver === undefined) return;
+    const sender = SENDERS.find((one) => MAGIC[one].equals(packet.subarray(0, MAGIC[one].length)));
+    if (sender === undefined || packet.length > MAGIC[sender].length + ENVELOPE_BYTES_MAX) return;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#heard.sinceMs >= TICK_MS) this.#heard = { sinceMs: nowMs, calls: 0 };
-    if (++this.#heard.calls > CALLS_PER_TICK_MAX) return;
-    const record = readAddresses(packet.subarray(MAGIC.length));
-    if (record === undefined || record.peer === own()?.peer || !isMember(record.peer)) return;
-    onBeacon(record);
+    if (nowMs - this.#heard.sinceMs >= TICK_MS)
+      this.#heard = { sinceMs: nowMs, member: 0, worker: 0 };
+    if (++this.#heard[sender] > CALLS_PER_TICK_MAX) return;
+    const record = readAddresses(packet.subarray(MAGIC[sender].length));
+    if (record === undefined || record.peer === own()?.peer) return;
+    if (receiver.accepts(record.peer, sender)) receiver.onBeacon(record, sender);
   }
 }

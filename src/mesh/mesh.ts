@@ -155,6 +155,10 @@ class Libp2pMesh implements MeshNode {
         clock: components.clock,
         log: this.#log,
         isMember,
+        isAbsentWorker: (peer) => {
+          const table = this.#started?.table;
+          return table?.onDemandRole(peer) === 'worker' && table.active(peer) === undefined;
+        },
         peers: () => this.#started?.table.peers() ?? [],
         request: (peer, body, deadlineMs) =>
           this.request(peer, ADDRESSES_METHOD, body, { deadlineMs }),

@@ -7,8 +7,9 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { AddressBook } from './address-book.ts';
 import { AddressExchange } from './address-exchange.ts';
+import { type AddressRecord, isSigned } from './address-record.ts';
 import type { Identity } from './identity.ts';
-import { type DiscoveryOptions, LocalDiscovery } from './local-discovery.ts';
+import { type DiscoveryOptions, LocalDiscovery, lacksMajority } from './local-discovery.ts';
 import type { PeerEvent, PeerId, PeerInfo } from './types.ts';
 
 export type PeerAddressesComponents = {
@@ -16,10 +17,12 @@ export type PeerAddressesComponents = {
   readonly clock: Clock;
   readonly log: Logger;
   readonly isMember: (peer: PeerId) => boolean;
+  /** True for a worker of this cluster with which we have no link. */
+  readonly isAbsentWorker: (peer: PeerId) => boolean;
   readonly peers: () => readonly PeerInfo[];
   /** Sends records to a connected member. */
   readonly request: (peer: PeerId, body: unknown, deadlineMs: number) => Promise<unknown>;
-  /** Adds addresses of a member, and dials it now if it is not connected. */
+  /** Adds addresses of a member or a worker, and dials it now if it is not connected. */
   readonly locate: (peer: PeerId, addresses: readonly string[]) => void;
 };
 
@@ -37,7 +40,7 @@ export class PeerAddresses {
   readonly #discovery: LocalDiscovery | undefined;
 
   constructor(components: PeerAddressesComponents, options: PeerAddressesOptions) {
-    const { clock, log, isMember, request, locate } = components;
+    const { clock, log, isMember, isAbsentWorker, request, locate } = components;
     this.#components = components;
     const book = new AddressBook(components, options.addressBook);
     this.#book = book;
@@ -53,10 +56,14 @@ export class PeerAddresses {
       clock,
       log,
       ...options.discovery,
-      isMember,
+      role: 'member',
       own: () => book.own,
-      reach: () => ({ members: components.peers().length, connected: this.#connected().length }),
-      onBeacon: ({ peer, envelope }) => void this.#onBeacon(peer, envelope),
+      isLost: () => lacksMajority(components.peers().length, this.#connected().length),
+      receiver: {
+        accepts: (peer, sender) => (sender === 'member' ? isMember(peer) : isAbsentWorker(peer)),
+        onBeacon: (record, sender) =>
+          void (sender === 'member' ? this.#onBeacon(record) : this.#onWorkerBeacon(record)),
+      },
     });
   }
 
@@ -94,7 +101,12 @@ export class PeerAddresses {
     return this.#components.peers().flatMap(({ peer, connected }) => (connected ? [peer] : []));
   }
 
-  async #onBeacon(peer: PeerId, envelope: Uint8Array): Promise<void> {
+  /** The record is neither saved nor forwarded: the worker's next session updates the store. */
+  async #onWorkerBeacon(record: AddressRecord): Promise<void> {
+    if (await isSigned(record)) this.#components.locate(record.peer, record.addresses);
+  }
+
+  async #onBeacon({ peer, envelope }: AddressRecord): Promise<void> {
     await this.#exchange.take([envelope], undefined);
     // The sender is up, and its record may be known already without our having reached it there:
     // dial.

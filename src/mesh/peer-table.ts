@@ -98,6 +98,8 @@ export class PeerTable {
     const entry = this.#onDemand.get(peer);
     if (entry !== undefined && entry.onDemand === admitted?.role) {
       entry.hints = admitted?.addresses ?? [];
+      // Only beacons renew them, so they would outlast the peer's next address.
+      entry.signed = [];
       return;
     }
     if (entry !== undefined) this.#remove(entry);
@@ -115,9 +117,9 @@ export class PeerTable {
     for (const link of this.#links()) link.adaptPace();
   }
 
-  /** Adds addresses of a member; dials it at once if it is not connected. */
+  /** Adds addresses of a peer; dials it at once if it is not connected. */
   locate(peer: PeerId, addresses: readonly string[]): void {
-    const entry = this.#entries.get(peer);
+    const entry = this.#entryOf(peer);
     if (entry === undefined) return;
     entry.signed = addresses;
     this.#dialler.relocated(entry);

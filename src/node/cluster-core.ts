@@ -12,7 +12,6 @@ import { Keyring } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../encryption/record.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
-import { ofFamily } from '../lib/ip.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
@@ -35,6 +34,7 @@ import { followWitnessKeys } from '../rotation/witness-keys.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import {
   completeAddresses,
+  discoveryAddress,
   meshAddresses,
   meshListenAddresses,
   type OwnAddresses,
@@ -95,10 +95,7 @@ export async function openCluster(
     announce: meshAddresses(config),
     addressBook: paths.addresses,
     metered: config.link === 'metered',
-    discoverAt:
-      config.localDiscovery === 'off'
-        ? undefined
-        : (ofFamily(config.advertiseAddress, 'IPv4') ?? config.advertiseAddress[0]),
+    discoverAt: discoveryAddress(config),
   });
   await returning?.complete((token) => joinCluster(mesh, token, undefined, components, options));
   const cluster = await resolveMembership(mesh, components, options);

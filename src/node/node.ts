@@ -64,7 +64,8 @@ const SETTLED_MS = 4000;
 export async function withFormerFamily(config: NodeConfig): Promise<NodeConfig> {
   // The start reports a file that cannot be read.
   const file = await readNodeFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
-  const former = file?.members.find(({ peer }) => peer === file.peer);
+  const former =
+    file?.role === 'worker' ? file : file?.members.find(({ peer }) => peer === file.peer);
   return { ...config, advertiseAddress: [keepFamily(config.advertiseAddress[0], former?.api)] };
 }
 

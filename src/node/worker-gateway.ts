@@ -32,6 +32,7 @@ export function openGateway(
   const calls = { verbs: local.ownVerbs, authorizer: local.memberAuthorizer, confinesNodes: true };
   const gateway = new Gateway({
     ...{ mesh, store, clock, log },
+    clusterId: core.cluster.clusterId,
     hasLeader: () => consensus.status().leader !== undefined,
     restrictsNodes: !config.disableAdmissionPlugins.includes('NodeRestriction'),
     tokenKeyId: () => local.tokens.issuer.publicKeys()[0]?.kid,

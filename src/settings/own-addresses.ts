@@ -38,6 +38,15 @@ export function keepFamily(detected: string, formerApi: string | undefined): str
   return usedIpv4 && familyOf(detected) === 'IPv6' ? NO_ADDRESS.IPv4 : detected;
 }
 
+/** The address on whose interface beacons are sent and received; undefined if they are turned off. */
+export function discoveryAddress({
+  localDiscovery,
+  advertiseAddress,
+}: Pick<NodeConfig, 'localDiscovery' | 'advertiseAddress'>): string | undefined {
+  if (localDiscovery === 'off') return undefined;
+  return ofFamily(advertiseAddress, 'IPv4') ?? advertiseAddress[0];
+}
+
 /** A warning for each family of the cluster in which the machine has no address. */
 export function missingAddresses({ nodeAddresses, detectedAddresses }: OwnAddresses): string[] {
   return detectedAddresses

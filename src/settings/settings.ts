@@ -191,7 +191,7 @@ export const SETTINGS = {
   },
   localDiscovery: {
     describe:
-      'fallback: look for the other members by multicast (UDP port 7946) when a majority has been unreachable for some seconds; off: never',
+      'fallback: look for the other members by multicast (UDP port 7946) when a majority, or for a worker every replica, has been unreachable for some seconds; off: never',
     shownDefault: 'fallback',
     fallback: () => 'fallback',
     read: oneOf('fallback', 'off'),

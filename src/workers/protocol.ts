@@ -2,6 +2,7 @@
 
 import type { StatusObject } from '../api/types.ts';
 import type { NodeStatusReport } from '../control/types.ts';
+import type { WorkerFile } from '../data-directory/data-dir.ts';
 import type { Report } from '../membership/liveness/protocol.ts';
 import type { WorkerRecord } from '../membership/worker-records.ts';
 import type { Key } from '../store/types.ts';
@@ -34,9 +35,20 @@ export const HELD_MAX = 100_000;
 /** What a worker says about itself. Its name and peer id are taken from its record. */
 export type OwnRecord = Omit<WorkerRecord, 'trusted'>;
 
+/** The cluster that `skein recover` has made of the worker's, with its replicas. */
+export type Successor = Pick<WorkerFile, 'clusterId' | 'members'>;
+
+/** A worker of release 0.4.0 names no cluster. */
+export type Hello = {
+  readonly kind: 'hello';
+  readonly clusterId?: string;
+  readonly record: OwnRecord;
+  readonly report: Report;
+};
+
 /** The worker's frames, in this order: one `hello`, `held` until `last`, then `report` on change. */
 export type WorkerFrame =
-  | { readonly kind: 'hello'; readonly record: OwnRecord; readonly report: Report }
+  | Hello
   | {
       readonly kind: 'held';
       readonly held: readonly (readonly [key: Key, checksum: number])[];
@@ -50,6 +62,7 @@ export type Change = readonly [key: Key, value: Uint8Array | null];
 /** The replica's frames: one answer to `hello`, then `changes`. A batch ends with `last`. */
 export type ReplicaFrame =
   | { readonly kind: 'accepted' | 'promoted' | 'removed' }
+  | ({ readonly kind: 'recovered' } & Successor)
   | { readonly kind: 'unavailable'; readonly why: string }
   | { readonly kind: 'changes'; readonly changes: readonly Change[]; readonly last: boolean };
 

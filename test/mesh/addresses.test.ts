@@ -9,8 +9,9 @@ import {
   signAddresses,
 } from '../../src/mesh/address-record.ts';
 import { createIdentity, type Identity } from '../../src/mesh/identity.ts';
-import { LocalDiscovery, type OpenBeacon } from '../../src/mesh/local-discovery.ts';
+import { LocalDiscovery, lacksMajority, type OpenBeacon } from '../../src/mesh/local-discovery.ts';
 import type { JoinableMesh } from '../../src/mesh/mesh.ts';
+import { sendBeacons } from '../../src/workers/worker/beacons.ts';
 import { until } from '../support/until.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 import { startNode } from './support.ts';
@@ -198,9 +199,9 @@ async function caller(t: Test, members: number) {
     log: silentLogger,
     open,
     own: () => own,
-    reach: () => reach,
-    isMember: (peer) => known.has(peer),
-    onBeacon: ({ peer }) => calls.push(peer),
+    role: 'member',
+    isLost: () => lacksMajority(reach.members, reach.connected),
+    receiver: { accepts: (peer) => known.has(peer), onBeacon: ({ peer }) => calls.push(peer) },
   });
   await discovery.start();
   t.teardown(() => discovery.stop());
@@ -257,3 +258,42 @@ t.test(
     t.equal(calls.length, before + 1, 'and then again');
   },
 );
+
+t.test('discovery: the beacons of many workers do not crowd out that of a member', async (t) => {
+  const { calls, known, socket } = await caller(t, 2);
+  const [member, worker] = [await createIdentity(), await createIdentity()];
+  known.add(member.id).add(worker.id);
+  const beaconOf = async (magic: string, identity: Identity) =>
+    Buffer.concat([Buffer.from(magic), (await signAddresses(identity, THERE, 1)).envelope]);
+  const ofWorker = await beaconOf('skein-worker-1\n', worker);
+  for (let at = 0; at < 1000; at++) socket.send(ofWorker);
+  socket.send(await beaconOf('skein-call-1\n', member));
+  t.strictSame([...new Set(calls)], [worker.id, member.id]);
+});
+
+t.test('discovery: a replica dials a worker that has lost its home', async (t) => {
+  const { open, packets } = link();
+  const [identity, clock] = [await createIdentity(), new VirtualClock()];
+  const replica = await startNode(t, { discovery: { open } });
+  const mesh = await startNode(t, { identity: identity.bytes });
+  replica.admitOnDemand(mesh.self, { role: 'worker', addresses: [] });
+  mesh.admitOnDemand(replica.self, { role: 'replica', addresses: [] });
+  replica.serve('worker.ping', async () => true);
+  let reportLoss = () => {};
+  const uplink = {
+    home: replica.self as string | undefined,
+    onLoss(listener: () => void) {
+      reportLoss = listener;
+      return () => {};
+    },
+  };
+  t.teardown(await sendBeacons({ identity, mesh, uplink, clock, log: silentLogger }, { open }));
+  clock.advance(60_000);
+  t.strictSame([packets.length, clock.msToNext()], [0, undefined], 'with a home it is idle');
+  const ping = () => mesh.request(replica.self, 'worker.ping', null, { deadlineMs: 5000 });
+  await t.rejects(ping(), /no address is known/);
+  uplink.home = undefined;
+  reportLoss();
+  clock.advance(5000);
+  await until(() => ping().then(Boolean, () => false));
+});

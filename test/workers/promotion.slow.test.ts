@@ -4,10 +4,11 @@ import t from 'tap';
 import { callControl } from '../../src/control/client.ts';
 import { dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
 import { nodeRoles } from '../../src/membership/node-roles.ts';
+import { withFormerFamily } from '../../src/node/node.ts';
 import { recoverNode } from '../../src/recovery/recover.ts';
 import { keyOf } from '../../src/workers/followed.ts';
 import { GRANT_METHOD } from '../../src/workers/protocol.ts';
-import type { ApiNode } from '../rotation/api-node.ts';
+import { type ApiNode, configOf } from '../rotation/api-node.ts';
 import { until } from '../support/until.ts';
 import { post, type RealWorker, realNodes } from './real-nodes.ts';
 
@@ -21,7 +22,7 @@ const [one, two, three] = [
 let replica: ApiNode = await nodes.startReplica(one);
 await until(() => replica.core.store.get(keyOf('Namespace', 'default')) !== undefined);
 const { token } = await post<{ token: string }>(one, '/tokens');
-const [promoted, removed] = [
+const [follower, removed] = [
   await nodes.startWorker(two, token),
   await nodes.startWorker(three, token),
 ];
@@ -46,10 +47,24 @@ t.test('workers: a removed worker is told, and its Node is deleted', async (t) =
   t.equal(replica.core.store.get(keyOf('Node', 'three')), undefined);
 });
 
+t.test('workers: one that has used IPv4 waits for it, if IPv6 is up first', async (t) => {
+  const config = { ...configOf(three).config, advertiseAddress: ['2001:db8::5'] as const };
+  t.strictSame((await withFormerFamily(config)).advertiseAddress, ['127.0.0.1']);
+});
+
 t.test('workers: a worker follows the survivor of a recovery, and is promoted there', async (t) => {
-  await register(promoted);
+  await register(follower);
   await replica.stop();
   const { clusterId } = await recoverNode(one.dataDir, { nowMs: Date.now() });
+  replica = await nodes.startReplica(one);
+  t.match(await follower.ended, { code: 'role-changed', message: /was recovered/ });
+  t.equal(follower.core.uplink.home, undefined, 'it has no session under the old id');
+  await follower.stop();
+  const promoted = await nodes.startWorker(two);
+  t.equal(promoted.core.cluster.clusterId, clusterId);
+  await until(() => promoted.core.uplink.home !== undefined);
+
+  await replica.stop();
   replica = await nodes.startReplica({ ...one, replicasMax: 2 });
   t.match(await promoted.ended, { code: 'role-changed' });
   await promoted.stop();

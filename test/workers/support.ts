@@ -75,6 +75,7 @@ export class World {
     const mesh = Object.assign(this.network.start(name), onDemand);
     const gateway = new Gateway({
       ...{ ...this.#parts, mesh, store: this.store, restrictsNodes },
+      clusterId: 'test',
       hasLeader: () => !this.leaderless.has(name),
       tokenKeyId: () => this.tokenKeyId,
       createClient: () => this.#client(true),
@@ -97,10 +98,12 @@ export class World {
     const own = { report: { kind: 'running' } as Report };
     const uplink: Uplink = new Uplink({
       ...{ ...this.#parts, mesh, copy, record: recordOf(name) },
+      clusterId: 'test',
       homes: () => [...this.replicas.keys()],
       isBehindNat: () => isBehindNat,
       report: () => own.report,
       onPromoted: async () => {},
+      onRecovered: async () => {},
       onRemoved: () => {},
     });
     const metrics = new Registry();

@@ -11,17 +11,22 @@ import { ownRecord, recordOnMachine, restartMember } from '../../membership/join
 import type { Report } from '../../membership/liveness/protocol.ts';
 import { removedError } from '../../membership/removal.ts';
 import { guardedRanges, SiteOverlaps } from '../../membership/site-overlaps.ts';
+import { multicastBeacon } from '../../mesh/beacon-socket.ts';
+import { loadIdentity } from '../../mesh/identity.ts';
 import { createMesh, type MeshNode } from '../../mesh/mesh.ts';
 import { purgeFormerReplica } from '../../recovery/snapshots/purge-snapshots.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import {
+  apiEndpoint,
   completeAddresses,
+  discoveryAddress,
   meshAddresses,
   meshListenAddresses,
   type OwnAddresses,
 } from '../../settings/own-addresses.ts';
+import { sendBeacons } from '../../workers/worker/beacons.ts';
 import { createCopy } from '../../workers/worker/copy.ts';
-import { WORKER_START, WorkerMembership } from '../../workers/worker/membership.ts';
+import { WORKER_START, type WorkerEnd, WorkerMembership } from '../../workers/worker/membership.ts';
 import { SavedCopy } from '../../workers/worker/saved-copy.ts';
 import { Uplink } from '../../workers/worker/uplink.ts';
 import { returnToZone } from '../../workers/worker/zone-return.ts';
@@ -36,6 +41,11 @@ export type WorkerCore = CommonCore &
     readonly uplink: Uplink;
     readonly vault: Vault;
   };
+
+const RESTARTS = {
+  promoted: 'this worker was promoted, and starts again as a replica',
+  recovered: 'the cluster was recovered, and this worker starts again under its new id',
+};
 
 /** Starts the core. It waits for no replica. */
 export async function openWorker(starting: Starting, report: () => Report): Promise<WorkerCore> {
@@ -54,10 +64,10 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
     await saved.close();
     if (isPromoted) await rm(paths.copy, { force: true });
   });
-  const onEnd = (why: 'promoted' | 'removed') => {
+  const onEnd = (why: WorkerEnd) => {
     if (why === 'removed') return starting.onRemoved(removedError(cluster.clusterId, paths.root));
-    isPromoted = true;
-    const text = 'this worker was promoted, and starts again as a replica; containers go on';
+    isPromoted = why === 'promoted';
+    const text = `${RESTARTS[why]}; containers go on`;
     log.info({}, text);
     starting.onFatal(new SkeinError('role-changed', text));
   };
@@ -70,6 +80,7 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
   const { nodeAddresses } = addresses;
   const uplink: Uplink = new Uplink({
     ...{ mesh, copy, clock, random, log, report },
+    clusterId: cluster.clusterId,
     record: {
       ...ownRecord(mesh, config),
       ...(nodeAddresses.length > 1 && { nodeAddresses }),
@@ -78,9 +89,12 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
     homes: () => membership.homes(),
     isBehindNat: (home) => mesh.paths().some(({ peer, behindNat }) => peer === home && behindNat),
     onPromoted: (by) => membership.promoted(by),
+    onRecovered: (successor) => membership.recovered(successor),
     onRemoved: () => membership.removed(),
   });
   stops.add('uplink', () => uplink.stop());
+  uplink.onHome(() => membership.saveAddress(apiEndpoint(config)));
+  await startBeacons(starting, mesh, uplink);
   const unfollowZone = returnToZone({ uplink, mesh, copy, clock, random }, cluster);
   stops.add('return to the zone', async () => unfollowZone());
   const site = new SiteOverlaps(shared, await guardedRanges(cluster, config.cniConfDir));
@@ -106,6 +120,16 @@ async function startMesh({ config, paths, shared, stops, onFatal }: Starting): P
     onRefused: (by, refusal) => onFatal(refusedError(paths.root, by, refusal)),
   });
   return mesh;
+}
+
+async function startBeacons(starting: Starting, mesh: MeshNode, uplink: Uplink): Promise<void> {
+  const { config, paths, shared, stops } = starting;
+  const interfaceAddress = discoveryAddress(config);
+  if (interfaceAddress === undefined) return;
+  const identity = await loadIdentity(paths.identity);
+  const open = multicastBeacon({ interfaceAddress });
+  const stop = await sendBeacons({ ...shared, identity, mesh, uplink }, { open });
+  stops.add('beacons', async () => stop());
 }
 
 /** Reads `cluster.json`, with the checks of a replica's restart. */

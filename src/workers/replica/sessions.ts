@@ -8,7 +8,7 @@ import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { parseWorkerPlace } from '../../membership/joining/join-grant.ts';
 import { parseReport, type Report } from '../../membership/liveness/protocol.ts';
-import { memberOfPeer } from '../../membership/members.ts';
+import { memberOfPeer, readMembers } from '../../membership/members.ts';
 import type { WorkerRecord } from '../../membership/worker-records.ts';
 import { putWorker } from '../../membership/workers.ts';
 import type { MeshStream, PeerId } from '../../mesh/types.ts';
@@ -17,7 +17,7 @@ import {
   type Attendance,
   type CallAnswer,
   HELD_MAX,
-  type OwnRecord,
+  type Hello,
   type ReplicaFrame,
   type WorkerFrame,
 } from '../protocol.ts';
@@ -28,6 +28,7 @@ import { Feeds, type FeedsComponents } from './feeds.ts';
 export type SessionsComponents = FeedsComponents &
   Pick<CallComponents, 'client'> & {
     readonly store: Store;
+    readonly clusterId: string;
     readonly clock: Clock;
     readonly log: Logger;
     readonly hasLeader: () => boolean;
@@ -161,12 +162,15 @@ export class Sessions {
   }
 
   /** After a read barrier, so that the worker's copy never goes back in time when it changes homes. */
-  async #admit(peer: PeerId, hello: { readonly record: OwnRecord }): Promise<ReplicaFrame> {
-    const { store, hasLeader, workerOf, restrictsNodes } = this.#components;
+  async #admit(peer: PeerId, hello: Hello): Promise<ReplicaFrame> {
+    const { store, clusterId, hasLeader, workerOf, restrictsNodes } = this.#components;
     if (!hasLeader()) return { kind: 'unavailable', why: 'it knows no leader' };
     await store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS });
     const known = workerOf(peer);
     if (known === undefined) return { kind: memberOfPeer(store, peer) ? 'promoted' : 'removed' };
+    if ((hello.clusterId ?? clusterId) !== clusterId) {
+      return { kind: 'recovered', clusterId, members: readMembers(store) };
+    }
     const { node, trusted } = known;
     if (!trusted && !restrictsNodes) {
       const why = 'untrusted workers need NodeRestriction; see its --disable-admission-plugins';

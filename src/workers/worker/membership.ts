@@ -1,6 +1,6 @@
 /**
  * A worker's membership: the mesh admits the replicas that its copy names, `cluster.json` keeps them for
- * the next start, and a promotion or a removal ends the worker.
+ * the next start, and a promotion, a recovery of the cluster or a removal ends the worker.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -16,8 +16,10 @@ import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { keyOf } from '../followed.ts';
-import { GRANT_METHOD } from '../protocol.ts';
+import { GRANT_METHOD, type Successor } from '../protocol.ts';
 import { orderHomes } from './homes.ts';
+
+export type WorkerEnd = 'promoted' | 'recovered' | 'removed';
 
 export type WorkerMembershipComponents = {
   readonly mesh: Pick<Mesh, 'serve' | 'request'> & Pick<OnDemandMesh, 'admitOnDemand'>;
@@ -26,7 +28,7 @@ export type WorkerMembershipComponents = {
   /** Replaces `cluster.json` durably. */
   readonly save: (file: NodeFile) => Promise<void>;
   /** Called after the file says so. */
-  readonly onEnd: (why: 'promoted' | 'removed') => void;
+  readonly onEnd: (why: WorkerEnd) => void;
 };
 
 /** Number of the only start that a worker announces. Its first start as a replica has a higher one. */
@@ -77,7 +79,7 @@ export class WorkerMembership {
 
   /** Fetches the keys from `by`, and turns `cluster.json` into that of a replica. */
   async promoted(by: PeerId): Promise<void> {
-    const { mesh, save, onEnd } = this.#components;
+    const { mesh } = this.#components;
     if (this.#isEnded) return;
     const grant = parseGrant(
       await mesh.request(by, GRANT_METHOD, null, { deadlineMs: GRANT_DEADLINE_MS }),
@@ -85,13 +87,17 @@ export class WorkerMembership {
     if (this.#isEnded) throw new SkeinError('aborted', 'this worker has ended');
     const { node, peer, localKey } = this.#file;
     const fresh = { founder: false, settled: false, starts: WORKER_START };
-    this.#isEnded = true;
-    await this.#writing;
-    await save({ ...grant, node, peer, localKey, ...fresh }).catch((error: unknown) => {
-      this.#isEnded = false;
-      throw error;
-    });
-    onEnd('promoted');
+    await this.#endWith({ ...grant, node, peer, localKey, ...fresh }, 'promoted');
+  }
+
+  /** The replicas change with the id, so that the worker cannot return to one of the old cluster. */
+  async recovered({ clusterId, members }: Successor): Promise<void> {
+    if (!this.#isEnded) await this.#endWith({ ...this.#file, clusterId, members }, 'recovered');
+  }
+
+  /** Saves the address with which the worker has reached a replica. */
+  saveAddress(api: string): void {
+    this.#update({ api });
   }
 
   removed(): void {
@@ -106,6 +112,17 @@ export class WorkerMembership {
     this.#isEnded = true;
     for (const unfollow of this.#unfollow) unfollow();
     await this.#writing;
+  }
+
+  async #endWith(file: NodeFile, why: WorkerEnd): Promise<void> {
+    const { save, onEnd } = this.#components;
+    this.#isEnded = true;
+    await this.#writing;
+    await save(file).catch((error: unknown) => {
+      this.#isEnded = false;
+      throw error;
+    });
+    onEnd(why);
   }
 
   #update(change: Partial<WorkerFile>): void {

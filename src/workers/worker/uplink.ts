@@ -11,7 +11,13 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import { REPORT_METHOD, type Report } from '../../membership/liveness/protocol.ts';
 import type { Mesh, PeerId, RequestOptions } from '../../mesh/types.ts';
-import { type OwnRecord, PING_METHOD, SESSION_PROTOCOL, SYNC_METHOD } from '../protocol.ts';
+import {
+  type OwnRecord,
+  PING_METHOD,
+  SESSION_PROTOCOL,
+  type Successor,
+  SYNC_METHOD,
+} from '../protocol.ts';
 import type { FedCopy } from './copy.ts';
 import { Session } from './session.ts';
 
@@ -25,11 +31,14 @@ export type UplinkComponents = {
   readonly homes: () => readonly PeerId[];
   /** True if the present link with `replica` passes through this node's NAT router. Default: never. */
   readonly isBehindNat?: (replica: PeerId) => boolean;
+  readonly clusterId: string;
   readonly record: OwnRecord;
   /** Call `reportChanged` when its result may have changed. */
   readonly report: () => Report;
   /** `by` has made this node a member. If it rejects, the next replica is asked. */
   readonly onPromoted: (by: PeerId) => Promise<void>;
+  /** No session is opened under the old cluster id. If it rejects, the next replica is asked. */
+  readonly onRecovered: (successor: Successor) => Promise<void>;
   readonly onRemoved: () => void;
 };
 
@@ -56,6 +65,7 @@ export class Uplink {
   /** The replica that is tried next, out of turn. */
   #wanted: PeerId | undefined;
   readonly #homeListeners = new Set<() => void>();
+  readonly #lossListeners = new Set<() => void>();
   #isPinging = false;
   /** The barrier that is under way, and the one that later callers share. */
   #barrier: Promise<unknown> = Promise.resolve();
@@ -85,6 +95,12 @@ export class Uplink {
   onHome(listener: () => void): () => void {
     this.#homeListeners.add(listener);
     return () => void this.#homeListeners.delete(listener);
+  }
+
+  /** Calls `listener` whenever a session has ended. Returns the function that stops it. */
+  onLoss(listener: () => void): () => void {
+    this.#lossListeners.add(listener);
+    return () => void this.#lossListeners.delete(listener);
   }
 
   /** Ends the session, and tries `replica` first for the next. */
@@ -189,8 +205,11 @@ export class Uplink {
       }
       // The router may have a new address, and each replica that cannot be dialled would cost seconds.
       if (wasBehindNat) this.#wanted ??= home;
-      if (this.#session !== undefined) this.#whenCurrent = Promise.withResolvers();
-      this.#session = undefined;
+      if (this.#session !== undefined) {
+        this.#whenCurrent = Promise.withResolvers();
+        this.#session = undefined;
+        for (const listener of this.#lossListeners) listener();
+      }
       this.#pause = new AbortController();
       if (signal.aborted) return;
       const delayMs = backoffMs(Math.floor(failures / Math.max(1, order.length)), random, BACKOFF);
@@ -199,7 +218,8 @@ export class Uplink {
   }
 
   async #attach(home: PeerId, onCurrent: () => void): Promise<void> {
-    const { mesh, copy, clock, log, record, onPromoted, onRemoved } = this.#components;
+    const { mesh, copy, clock, log, clusterId, record } = this.#components;
+    const { onPromoted, onRecovered, onRemoved } = this.#components;
     const { signal } = this.#stopping;
     const options = { deadlineMs: OPEN_DEADLINE_MS, signal };
     const session = new Session(await mesh.openStream(home, SESSION_PROTOCOL, options));
@@ -208,8 +228,9 @@ export class Uplink {
     try {
       signal.throwIfAborted();
       const report = this.#components.report();
-      const verdict = await session.open({ kind: 'hello', record, report }, clock);
+      const verdict = await session.open({ kind: 'hello', clusterId, record, report }, clock);
       if (verdict.kind === 'promoted') return await onPromoted(home);
+      if (verdict.kind === 'recovered') return await onRecovered(verdict);
       if (verdict.kind === 'removed') return onRemoved();
       if (verdict.kind === 'unavailable') {
         throw new SkeinError('no-leader', `a replica refused the session: ${verdict.why}`);
