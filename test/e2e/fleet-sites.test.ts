@@ -73,9 +73,15 @@ await t.test('a site joins with a token, and can narrow the rights of its hub', 
   t.match(await north.skein([...join, '--label', 'region=north']), /the hub is root/);
   await shows(hub, ['sites', '-l', 'region=north'], /^north +True/m);
   t.match(await hub.skein(['fleet', 'token', 'list']), /1\/1 +north/);
-  for (const resource of ['namespaces', 'deployments', 'helmcharts.helm.cattle.io'])
+  for (const resource of [
+    'backupschedules',
+    'alertreceivers',
+    'rebootpolicies',
+    'certificateissuers',
+  ])
     t.ok(await hubMay('create', resource), resource);
   await north.onHost(SITE_HOST, ['sh', '-c', `${SKEIN} fleet join - -n shop < ${tokenFile}`]);
+  t.match(await north.skein(['fleet', 'join']), 'rights here are unchanged');
   t.ok(await hubMay('create', 'deployments', '-n', 'shop'));
   t.notOk(await hubMay('create', 'deployments'));
   t.notOk(await hubMay('patch', 'namespace/shop', '-n', 'shop'));

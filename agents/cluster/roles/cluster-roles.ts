@@ -126,11 +126,12 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
       read chaos-mesh.org ${EXPERIMENTS}
       read skein.io gamedays`,
   },
-  // What `skein fleet join` grants a hub besides `admin`: the second only if in all namespaces.
+  // What `skein fleet join --namespace` grants a hub besides `admin`.
   'system:skein:fleet-applications': {
     rules: `
       read,write helm.cattle.io helmcharts,helmchartconfigs`,
   },
+  // Sites that joined with release 0.4.0 have bound it. A new rule would lack their consent.
   'system:skein:fleet-cluster': {
     rules: `
       read,write core namespaces,resourcequotas,limitranges

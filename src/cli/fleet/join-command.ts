@@ -22,8 +22,8 @@ type JoinFlags = SiteFlags &
 
 const TOKEN_CHARACTERS_MAX = 8192;
 const HELP = `
-By default the hub may manage applications in all namespaces, which in effect makes it root on these machines.
-The command can be repeated; it then keeps the hub's rights unless --namespace or --role is given.`;
+By default the hub is cluster-admin here, which makes it root on these machines.
+A site can repeat the command without a token; the hub keeps its rights unless --namespace or --role is given.`;
 
 export function addJoinCommands(fleet: Command): void {
   localCommand(fleet, 'join', 'make this cluster a site of a hub')
@@ -66,10 +66,10 @@ export function addJoinCommands(fleet: Command): void {
 
 async function join(argument: string | undefined, flags: JoinFlags): Promise<void> {
   const { tokenFile, role, access, services } = flags;
-  if ((argument === undefined) === (tokenFile === undefined)) {
+  if (argument !== undefined && tokenFile !== undefined) {
     throw new SkeinError('config-invalid', 'give either a token or --token-file');
   }
-  const token = argument !== undefined && argument !== '-' ? argument : await readToken(tokenFile);
+  const token = argument === '-' || tokenFile !== undefined ? await readToken(tokenFile) : argument;
   const { name: site, label: labels, address: addresses, namespace: namespaces } = flags;
   const order = { token, site, labels, addresses, namespaces, role, access, services };
   sayOutcome(await callMembership(flags, 'join', order));

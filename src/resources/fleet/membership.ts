@@ -18,7 +18,7 @@ export type TokenRow = Pick<TokenOrder, 'site' | 'labels'> & {
   readonly uses: string;
 };
 
-/** The rights of the hub at a site. Default: those of applications, in all namespaces. */
+/** The rights of the hub at a site. Default: all, or with `namespaces` those of applications. */
 export type Grant = {
   readonly role?: string | undefined;
   readonly namespaces?: readonly string[] | undefined;
@@ -26,7 +26,8 @@ export type Grant = {
 
 export type JoinOrder = Grant &
   Pick<TokenOrder, 'site' | 'labels' | 'addresses'> & {
-    readonly token: string;
+    /** A cluster that has joined needs none. */
+    readonly token?: string | undefined;
     /** The ClusterRole of the hub's users. */
     readonly access?: string | undefined;
     readonly services?: ServiceSharing | undefined;

@@ -11,9 +11,9 @@ export const HUB_ACCOUNT = { namespace: 'skein-fleet', name: 'hub' } as const;
 
 /** Marks the bindings that a join has made; those of the site's administrator are left alone. */
 const LABEL = 'skein.io/fleet-grant';
-const APPLICATION_ROLES = ['admin', 'system:skein:fleet-applications'];
-/** Never bound in a namespace, where it would let the hub lift Pod Security and quotas. */
-const CLUSTER_ROLE = 'system:skein:fleet-cluster';
+const NAMESPACE_ROLES = ['admin', 'system:skein:fleet-applications'];
+/** No default in a namespace, where it would let the hub lift Pod Security and quotas. */
+const CLUSTER_ROLE = 'cluster-admin';
 
 /** Creates what is missing, and deletes the bindings of an earlier grant. */
 export async function applyGrant(client: Client, grant: Grant): Promise<void> {
@@ -45,29 +45,30 @@ export async function removeGrant(client: Client): Promise<void> {
   await ifFound(client.delete('ServiceAccount', HUB_ACCOUNT));
 }
 
-export function describeGrant({ role, namespaces }: Grant): string[] {
+export function describeGrant(grant: Grant): string[] {
+  const { namespaces, role = namespaces ? undefined : CLUSTER_ROLE } = grant;
   const where = namespaces
     ? `only in the namespaces ${namespaces.join(', ')}`
     : 'in all namespaces';
   const what = role ? `has the ClusterRole ${role}` : 'may manage workloads, Secrets and charts';
   const first = `The hub acts here as the ServiceAccount ${formatKey(HUB_ACCOUNT)}, which ${what} ${where}.`;
-  if (role !== undefined) return [first];
-  if (namespaces !== undefined) {
+  if (role === undefined) {
     return [
       first,
       'Enforce Pod Security there, or a privileged pod makes the hub root on these machines.',
     ];
   }
+  if (role !== CLUSTER_ROLE || namespaces !== undefined) return [first];
   return [
     first,
-    'It may also manage namespaces, CustomResourceDefinitions and Upgrades. In effect, the hub is root on these machines.',
+    'That includes backups, alerts, reboots, issuers and upgrades. In effect, the hub is root on these machines.',
     'To narrow that, repeat this command with --namespace or --role.',
   ];
 }
 
 function rolesOf({ role, namespaces }: Grant): readonly string[] {
   if (role !== undefined) return [role];
-  return namespaces ? APPLICATION_ROLES : [...APPLICATION_ROLES, CLUSTER_ROLE];
+  return namespaces ? NAMESPACE_ROLES : [CLUSTER_ROLE];
 }
 
 async function deleteBindings(client: Client, kept: ReadonlySet<string>): Promise<void> {

@@ -30,6 +30,9 @@ import {
 } from './command-support.ts';
 import { applyGrant, describeGrant, HUB_ACCOUNT, removeGrant } from './grant.ts';
 
+/** `given`: the Site's labels, if the hub was asked. */
+type Membership = Pick<HubSpec, 'site' | 'addresses'> & { readonly given?: Labels };
+
 /** A change of the Hub's annotations makes a site dial at once. */
 const JOIN_TIME = 'skein.io/join-time';
 const CONNECT_WAIT_MS = 45_000;
@@ -40,21 +43,15 @@ const MANIFESTS_MANAGER = 'skein-manifests';
  * changes only what the order names. The token is not stored.
  */
 export async function joinFleet(components: CommandComponents, order: JoinOrder): Promise<Outcome> {
-  const { client, nodeName, fleetPort } = components;
-  const token = decodeFleetToken(order.token);
-  if (token === undefined) throw invalid('that is no whole token of "skein fleet token"');
+  const { client } = components;
+  const { labels = {}, access, services } = order;
   const hub = hubOf(client);
   refuseIfDeclared(hub);
-  const site = order.site ?? token.site ?? hub?.spec.site ?? nodeName.split('.')[0] ?? '';
-  const { labels = {}, access, services } = order;
-  checkNameAndLabels({ site, labels });
-  const addresses = readAddresses(order.addresses ?? token.addresses, fleetPort);
   checkGrant(client, order);
-  if (hub && (hub.spec.site !== site || (identityIn(client) ?? token).hubKey !== token.hubKey)) {
-    const whose = `the site ${hub.spec.site} of the hub at ${hub.spec.addresses[0]}`;
-    throw invalid(`this cluster is ${whose}; run "skein fleet leave" first`);
-  }
-  const given = await enrol(components, { ...token, addresses, site, labels });
+  const { site, addresses, given } =
+    order.token === undefined
+      ? presentMembership(components, order)
+      : await requestMembership(components, order, order.token);
 
   const isGranting =
     hub === undefined || order.role !== undefined || order.namespaces !== undefined;
@@ -70,10 +67,10 @@ export async function joinFleet(components: CommandComponents, order: JoinOrder)
     ...(access && { access: { enabled: true } }),
     ...(services && { services }),
   });
-  const isRelabelled = Object.entries(labels).some(([name, value]) => given[name] !== value);
+  const isRelabelled = Object.entries(labels).some(([name, value]) => given?.[name] !== value);
   return {
     lines: [
-      `This cluster is the site ${site}, and is connected to its hub. Labels: ${printable(formatLabels(given))}`,
+      `This cluster is the site ${site}, and is connected to its hub.${given ? ` Labels: ${printable(formatLabels(given))}` : ''}`,
       ...(isRelabelled
         ? [
             `--label had no effect, since it had joined before. At the hub, run: kubectl label site ${site}`,
@@ -103,6 +100,38 @@ export async function leaveFleet({ client }: CommandComponents): Promise<Outcome
     ],
   };
 }
+
+function presentMembership({ client, fleetPort }: CommandComponents, order: JoinOrder): Membership {
+  const hub = hubOf(client);
+  if (hub?.status?.hubKey === undefined)
+    throw invalid('this cluster has joined no hub; give either a token or --token-file');
+  const { site, addresses } = hub.spec;
+  if ((order.site ?? site) !== site) throw joinedOtherwise(hub);
+  return { site, addresses: readAddresses(order.addresses ?? addresses, fleetPort) };
+}
+
+async function requestMembership(
+  components: CommandComponents,
+  order: JoinOrder,
+  text: string,
+): Promise<Membership> {
+  const { client, nodeName, fleetPort } = components;
+  const token = decodeFleetToken(text);
+  if (token === undefined) throw invalid('that is no whole token of "skein fleet token"');
+  const hub = hubOf(client);
+  const site = order.site ?? token.site ?? hub?.spec.site ?? nodeName.split('.')[0] ?? '';
+  const { labels = {} } = order;
+  checkNameAndLabels({ site, labels });
+  const addresses = readAddresses(order.addresses ?? token.addresses, fleetPort);
+  if (hub && (hub.spec.site !== site || (identityIn(client) ?? token).hubKey !== token.hubKey))
+    throw joinedOtherwise(hub);
+  return { site, addresses, given: await enrol(components, { ...token, addresses, site, labels }) };
+}
+
+const joinedOtherwise = ({ spec }: Hub): SkeinError =>
+  invalid(
+    `this cluster is the site ${spec.site} of the hub at ${spec.addresses[0]}; run "skein fleet leave" first`,
+  );
 
 /** The manifests folder would undo the command. */
 function refuseIfDeclared(hub: Hub | undefined): void {

@@ -36,7 +36,7 @@ t.test(
     const join = async (order: Partial<JoinOrder>) =>
       (await run('north', (at) => at.join({ token, ...order }))).lines.join('\n');
     t.match(await join({ labels: { region: 'north' } }), /root on these machines/);
-    t.equal(bindingsOf(north).length, 3);
+    t.strictSame(bindingsOf(north), ['* cluster-admin']);
     await join({ namespaces: ['shop'] });
     t.match(await join({ labels: { region: 'south' } }), /--label had no effect/);
     t.strictSame(bindingsOf(north), ['shop admin', 'shop system:skein:fleet-applications']);
@@ -55,6 +55,25 @@ t.test(
     t.not(fleet.site('other')?.spec.key, fleet.site('north')?.spec.key);
   },
 );
+
+t.test('join: a site gives the whole cluster only by its consent, without a token', async (t) => {
+  const { fleet, run } = await startFixture(t);
+  const north = await fleet.add('north');
+  const join = (order: JoinOrder) => run('north', (at) => at.join(order));
+  const [former, role] = ['system:skein:fleet-cluster', 'cluster-admin'];
+  for (const name of [former, role])
+    await north.client.create('ClusterRole', { metadata: { name } });
+  await t.rejects(join({ role }), /has joined no hub/);
+  t.strictSame(bindingsOf(north), []);
+  await join({ token: await fleet.token(), role: former });
+  await fleet.changeLeader('north');
+  await join({ token: await fleet.token() });
+  await join({ services: 'None' });
+  await t.rejects(join({ role, site: 'south' }), /leave" first/);
+  t.strictSame(bindingsOf(north), [`* ${former}`]);
+  t.match((await join({ role })).lines.join(), 'the hub is root');
+  t.strictSame(bindingsOf(north), [`* ${role}`]);
+});
 
 t.test('join: a refused one grants nothing and makes no Site', async (t) => {
   const { fleet, run } = await startFixture(t);
@@ -110,7 +129,7 @@ t.test('join: one that fails after any write is completed by its repetition', as
         : client[verb as 'get'].bind(client),
   });
   const join = () => run('north', (at) => at.join({ token }), dying);
-  for (const written of ['the key', 'a binding', 'a second', 'a third', 'the Hub'])
+  for (const written of ['the key', 'the binding', 'the Hub'])
     await t.rejects(join(), /no power/, written);
   await join();
   t.equal(atHub('north'), 'True Connected');
