@@ -254,7 +254,8 @@ const COMPROMISED_ADVICE = `
 The machine still has the keys of the cluster, which make it an administrator. Now:
   1. check in skein status that you know every node, and remove any other
   2. replace the keys: skein rotate --revoke
-  3. change every password and key that is stored in a Secret`;
+  3. at a hub: skein fleet rotate hub --revoke; at a site of a hub: skein fleet rotate site
+  4. change every password and key that is stored in a Secret`;
 
 const COMPROMISED_WORKER_ADVICE = `
 The machine was a worker, so the keys of the cluster need no rotation. Now:

@@ -30,6 +30,7 @@ Nodes, pods and the kubeconfigs that skein wrote on the nodes get new credential
   - copies of kubeconfigs: skein kubeconfig
   - certificates from CertificateSigningRequests, and service account tokens used outside the cluster
   - join tokens, which are all revoked: skein token create
+  - the key of a hub, or of a site of a hub: skein fleet rotate
   - your copy of the cluster key (skein secrets key); and make a new backup`;
 
 /** Adds the command to `program`. */

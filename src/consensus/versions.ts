@@ -73,6 +73,9 @@ export const OWN_KINDS_LEVEL = 4;
 /** From this level on every member checks its log and its copies of volumes against the others'. */
 export const INTEGRITY_LEVEL = 5;
 
+/** From this level on the key of a hub or of a site may be replaced. */
+export const FLEET_ROTATION_LEVEL = 5;
+
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 5 };
 

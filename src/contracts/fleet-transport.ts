@@ -58,8 +58,10 @@ export type DialOptions = {
   readonly key: FleetKey;
   /** `host:port`, with an IPv4 address, an IPv6 address in brackets, or a DNS name. */
   readonly addresses: readonly string[];
-  /** The peer id that the other side must prove. */
-  readonly peerId: string;
+  /** The peer id that the other side must prove; undefined takes any, which then learns ours. */
+  readonly peerId: string | undefined;
+  /** Called with each address at which another key answers. Default: nothing is. */
+  readonly onOtherKey?: (address: string) => void;
   /** The `peer` of the connection's streams: a dialled connection is admitted from the start. */
   readonly name: string;
   readonly handlers: ConnectionHandlers;

@@ -119,6 +119,9 @@ export function findingOf(error: unknown, isAccepted: boolean): string {
   return obstacle === undefined ? messageOf(error) : DIAGNOSES[obstacle].finding;
 }
 
+/** True if a handshake failed because the other side proved another key than the expected one. */
+export const isOtherKey = (error: unknown): boolean => obstacleOf(error, true) === 'other-node';
+
 /** libp2p wraps the errors of a handshake in one class and keeps only their text. */
 function obstacleOf(error: unknown, isAccepted: boolean): Obstacle | undefined {
   const { code = '', name = '' } = (error ?? {}) as { code?: string; name?: string };

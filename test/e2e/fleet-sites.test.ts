@@ -87,6 +87,32 @@ await t.test('a site joins with a token, and can narrow the rights of its hub', 
   t.notOk(await hubMay('patch', 'namespace/shop', '-n', 'shop'));
 });
 
+await t.test('both keys are replaced, and a Bundle from before still arrives', async (t) => {
+  const keys = async () =>
+    (
+      await north.kubectl(['get', 'hub/hub', '-o=jsonpath={.status.hubKey} {.status.siteKey}'])
+    ).split(' ');
+  const before = await keys();
+  const file = `${hub.directory(HUB_HOST)}/prices.yaml`;
+  await writeFile(file, '{ apiVersion: v1, kind: ConfigMap, metadata: { name: prices } }');
+  await north.stopHost(SITE_HOST);
+  await hub.skein(['fleet', 'apply', file, '-n', 'shop', '--to', 'region=north', '--no-images']);
+  await shows(hub, ['bundlerevisions'], /prices/);
+  await hub.skein(['fleet', 'rotate', 'hub']);
+  await shows(hub, ['sites'], /^north +False/m);
+  t.match(await hub.trySkein(['fleet', 'rotate', 'hub', '--finish']), {
+    code: 1,
+    stdout: /until they connect: north/,
+  });
+  await north.startHost(SITE_HOST);
+  await shows(north, ['configmaps', '-n', 'shop'], /prices/);
+  t.match(await hub.skein(['fleet', 'rotate', 'hub', '--finish']), 'No site trusts a former key');
+  t.match(await north.skein(['fleet', 'rotate', 'site']), 'the hub refuses the old one');
+  const after = await keys();
+  t.equal(new Set([...before, ...after]).size, 4);
+  t.equal(await hub.kubectl(['get', 'site/north', '-o=jsonpath={.spec.key}']), after[1]);
+});
+
 await t.test('a restored hub refuses its site until that is accepted', async (t) => {
   const count = await ratchetReaches(1);
   const restore = await backUp(hub, HUB_HOST);

@@ -12,6 +12,8 @@ import type { SummarySitePorts } from './summary/summary-site.ts';
 export type FleetPorts = {
   /** Changes when the cluster is restored or recovered. */
   readonly clusterId: string;
+  /** True once every node that may lead knows successions of keys. */
+  canRotate(): boolean;
   readonly transport: FleetTransport;
   readonly artifacts: ArtifactPorts;
   readonly access: AccessPorts;

@@ -6,6 +6,7 @@ import { addHoldCommands } from './hold-commands.ts';
 import { addJoinCommands } from './join-command.ts';
 import { addKubeconfigCommand } from './kubeconfig-command.ts';
 import { addRolloutCommands } from './rollout-commands.ts';
+import { addRotateCommands } from './rotate-command.ts';
 import { addSiteCommands } from './site-commands.ts';
 import { addStatusCommand } from './status-command.ts';
 import { addTokenCommand } from './token-command.ts';
@@ -16,6 +17,7 @@ export function addFleetCommands(program: Command): void {
   addTokenCommand(fleet);
   addJoinCommands(fleet);
   addSiteCommands(fleet);
+  addRotateCommands(fleet);
   addKubeconfigCommand(fleet);
   addAccessCommand(fleet);
   addStatusCommand(fleet);

@@ -23,7 +23,7 @@ export function addSiteCommands(fleet: Command): void {
     .option('--all', 'after a restore of the hub: all sites that wait')
     .option(
       '--key <public key>',
-      'admit a cluster that has no Site; the events of the hub name its key',
+      'admit a cluster that has no Site, or a replaced key; the events of the hub name its key',
     )
     .option('--label <key=value>', 'with --key: a label of the site; repeatable', addLabels)
     .action(accept);

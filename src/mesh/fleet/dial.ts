@@ -7,7 +7,7 @@ import { abortError, sleep, withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { parsePort } from '../../lib/ip.ts';
-import { findingOf } from '../dial-failure.ts';
+import { findingOf, isOtherKey } from '../dial-failure.ts';
 import type { Handshaker, Wire } from './handshake.ts';
 import type { FleetLimits } from './limits.ts';
 
@@ -17,7 +17,7 @@ type Components = {
   readonly handshaker: Handshaker;
 };
 
-type Target = Pick<DialOptions, 'addresses' | 'peerId' | 'signal'>;
+type Target = Pick<DialOptions, 'addresses' | 'peerId' | 'onOtherKey' | 'signal'>;
 
 /** Rejects with peer-unreachable, which names each address and its finding, or with aborted. */
 export async function dialFirst(components: Components, target: Target): Promise<Wire> {
@@ -64,6 +64,7 @@ async function dialOne(components: Components, address: string, target: Target):
     return await withDeadline(work, { deadlineMs: limits.dialMs, clock, what: 'the dial', signal });
   } catch (cause) {
     socket.destroy();
+    if (isOtherKey(cause)) target.onOtherKey?.(address);
     throw new Error(findingOf(cause, isAccepted), { cause });
   }
 }

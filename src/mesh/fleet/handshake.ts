@@ -20,8 +20,8 @@ export type Wire = {
 };
 
 export type Handshaker = {
-  /** Rejects unless the other side proves `peerId`. Destroying the socket cancels it. */
-  initiate(socket: Socket, peerId: string): Promise<Wire>;
+  /** Rejects unless the other side proves `peerId`, if given. Destroying the socket cancels it. */
+  initiate(socket: Socket, peerId: string | undefined): Promise<Wire>;
   /** `received` is what has been read from the socket already. */
   respond(socket: Socket, received: Uint8Array): Promise<Wire>;
 };
@@ -45,9 +45,10 @@ export function createHandshaker(
   return {
     async initiate(socket, peerId) {
       const tcp = new SocketStream(socket, turnstile, { log: streamLog, direction: 'outbound' });
-      const options = { ...ONLY_YAMUX, remotePeer: peerIdFromString(peerId) };
-      const { connection } = await encrypter.secureOutbound(tcp, options);
-      return { socket, tcp, encrypted: connection, peerId };
+      const expected = peerId === undefined ? {} : { remotePeer: peerIdFromString(peerId) };
+      const options = { ...ONLY_YAMUX, ...expected };
+      const { connection, remotePeer } = await encrypter.secureOutbound(tcp, options);
+      return { socket, tcp, encrypted: connection, peerId: remotePeer.toString() };
     },
     async respond(socket, received) {
       const tcp = new SocketStream(socket, turnstile, { log: streamLog, direction: 'inbound' });

@@ -1,6 +1,7 @@
 /** Connects the fleet's controllers with the rest of the node. */
 
 import type { FleetPorts } from '../../../agents/cluster/fleet/ports.ts';
+import { FLEET_ROTATION_LEVEL } from '../../consensus/versions.ts';
 import type { FleetPort } from '../../mesh/fleet/fleet-port.ts';
 import { createFleetTransport } from '../../mesh/fleet/transport.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
@@ -26,6 +27,7 @@ export function fleetPorts(node: NodeContext, components: FleetComponents): Flee
     artifacts: artifactPorts(node, components.images),
     access: components.access,
     clusterId: node.core.cluster.clusterId,
+    canRotate: () => node.core.consensus.levels().level >= FLEET_ROTATION_LEVEL,
     summary: { ...summaryPorts(components.summary), instruments: node.shared.metrics.own },
     services: servicePorts(node.config),
     bundles: bundlePorts(components.bundles),

@@ -1,7 +1,7 @@
 /** The route of the `skein fleet` commands for joining and leaving. Their code is loaded at first use. */
 
 import type { Client } from '../../client/types.ts';
-import { OWN_KINDS_LEVEL, requireLevel } from '../../consensus/versions.ts';
+import { FLEET_ROTATION_LEVEL, OWN_KINDS_LEVEL, requireLevel } from '../../consensus/versions.ts';
 import type { ControlRoutes } from '../../control/server.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { readMembers } from '../../membership/members.ts';
@@ -55,6 +55,7 @@ async function loadCommands(
     nodeName,
     fleetPort,
     clusterId: core.cluster.clusterId,
+    canRotate: () => core.consensus.levels().level >= FLEET_ROTATION_LEVEL,
     transport: createFleetTransport({ clock, logger }, { port: fleetPort }),
     ownAddresses: readMembers(core.store).map(({ api }) => api.replace(/\d+$/, `${fleetPort}`)),
   });

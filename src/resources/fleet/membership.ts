@@ -39,6 +39,8 @@ export type AcceptOrder = {
   readonly labels?: Labels | undefined;
 };
 
+export type HubRotationOrder = { readonly action: 'start' | 'finish' | 'revoke' };
+
 /** Sentences for the user. */
 export type Outcome = { readonly lines: readonly string[] };
 
@@ -52,6 +54,9 @@ export type MembershipCommands = {
   accept(order: AcceptOrder): Promise<Outcome>;
   readmit(order: object): Promise<Outcome>;
   join(order: JoinOrder): Promise<Outcome>;
+  /** `pending`: how many sites may still trust a former key. */
+  rotateHub(order: HubRotationOrder): Promise<Outcome & { readonly pending: number }>;
+  rotateSite(order: object): Promise<Outcome>;
   leave(order: object): Promise<Outcome>;
 };
 

@@ -6,6 +6,7 @@ import {
   checked,
   choice,
   int32,
+  list,
   map,
   object,
   orElse,
@@ -19,18 +20,16 @@ import {
   OFFLINE_TOLERANCE_SECONDS,
   PUBLIC_KEY_PATTERN,
   READMISSIONS,
+  ROTATIONS_MAX,
   SITE_NAME_PATTERN,
 } from './site.ts';
 
 const string: Schema = { type: 'string' };
 
 const SPEC = object({
-  'key!': checked(
-    about(
-      "The site's public key: status.siteKey of its Hub object.",
-      text(1, 64, PUBLIC_KEY_PATTERN),
-    ),
-    rule('cannot change; revoke the site, and join it with a new token', 'self == oldSelf'),
+  'key!': about(
+    "The site's public key: status.siteKey of its Hub object.",
+    text(1, 64, PUBLIC_KEY_PATTERN),
   ),
   offlineToleranceSeconds: about(
     'How long the site may be offline and still count as healthy.',
@@ -50,8 +49,13 @@ const STATUS: Schema = {
       object({ 'count!': int32(0), 'mark!': string }),
     ),
     copy: about(
-      'A restored or copied cluster that has the key of this site, and is refused.',
-      object({ 'mark!': string, 'address!': string }),
+      'A restored or copied cluster that has the key of this site, or had a former one, and is refused.',
+      object({ 'mark!': string, 'address!': string, key: string }),
+    ),
+    formerKeys: about('The keys that the site has replaced.', list(text(1, 64), 2 * ROTATIONS_MAX)),
+    hubKey: about(
+      "After a rotation of the hub's key: the one that the site last connected to.",
+      string,
     ),
     readmission: about(
       'After a restore of the hub: whether the site may return.',
@@ -89,6 +93,13 @@ export const SITE_DEFINITION = ownDefinition('Site', {
       'the name must be a DNS label such as shop-12, other than "hub"',
       `self.metadata.name.matches('${SITE_NAME_PATTERN}') && self.metadata.name != 'hub'`,
     ),
+    {
+      fieldPath: '.spec.key',
+      ...rule(
+        'cannot change; run "skein fleet rotate site" at the site, or revoke it and join it with a new token',
+        'self.spec.key == oldSelf.spec.key || has(oldSelf.status) && has(oldSelf.status.formerKeys) && oldSelf.spec.key in oldSelf.status.formerKeys',
+      ),
+    },
   ),
   columns: [
     CONNECTED_COLUMN,

@@ -13,7 +13,9 @@ export type SiteStatus = {
   /** Absent while the site is connected. */
   readonly lastContactTime?: string;
   readonly ratchet?: RatchetPosition;
-  readonly copy?: { readonly mark: string; readonly address: string };
+  readonly copy?: { readonly mark: string; readonly address: string; readonly key?: string };
+  readonly formerKeys?: readonly string[];
+  readonly hubKey?: string;
   /** Both are set after a restore of the hub, until the site has connected again. */
   readonly readmission?: (typeof READMISSIONS)[number];
   readonly laterLabels?: Readonly<Record<string, string>>;
@@ -43,6 +45,9 @@ export const READMISSIONS = ['Pending', 'Accepted', 'LabelsAccepted'] as const;
 export const CONNECTED = 'Connected';
 
 export const OFFLINE_TOLERANCE_SECONDS = 600;
+
+/** How often a site may replace its key, and how many rotations of its hub it may miss. */
+export const ROTATIONS_MAX = 128;
 
 /** A DNS label. */
 export const SITE_NAME_PATTERN = '^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$';

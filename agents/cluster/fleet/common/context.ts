@@ -32,6 +32,8 @@ export type HubContext = ControllerContext & {
   assign<T>(site: string, section: Section<T>, value: T): void;
   /** Signs with the hub's key. */
   sign(text: string): Promise<string>;
+  /** Returns a stored signature, made anew if it is by a former key of the hub. */
+  renewSignature(text: string, signature: string): Promise<string>;
 };
 
 export type SiteContext = ControllerContext & {

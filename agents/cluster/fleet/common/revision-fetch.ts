@@ -37,7 +37,7 @@ const isPiece = withFields({
 
 /** `find` must return only a revision that is assigned to the site. */
 export function serveRevisions(
-  { channels }: Pick<HubContext, 'channels'>,
+  { channels, renewSignature }: Pick<HubContext, 'channels' | 'renewSignature'>,
   find: (site: string, bundle: string, digest: string) => BundleRevision | undefined,
 ): void {
   const encoded = new WeakMap<BundleRevision, Buffer>();
@@ -51,7 +51,9 @@ export function serveRevisions(
     const whole = encoded.get(revision) ?? Buffer.from(canonicalText(content));
     encoded.set(revision, whole);
     const end = offset + PIECE_BYTES;
-    return { bytes: whole.subarray(offset, end), ...(end >= whole.length && { signature }) };
+    const bytes = whole.subarray(offset, end);
+    if (end < whole.length) return { bytes };
+    return { bytes, signature: await renewSignature(signedText(bundle, digest), signature) };
   });
 }
 

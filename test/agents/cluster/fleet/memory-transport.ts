@@ -78,11 +78,15 @@ export class MemoryFleetNetwork {
   }
 
   #dial(host: string, clock: Clock, options: DialOptions): FleetConnection {
-    const listener = options.addresses
-      .map((address) => this.#listeners.get(address))
-      .find((one) => one && !this.#cut.has(one.host) && peerIdOf(one.key) === options.peerId);
-    if (!listener || this.#cut.has(host)) throw unreachable(`no answer from ${options.addresses}`);
-    const ours = new End(this, { host, clock, peerId: options.peerId });
+    const [listener] = options.addresses.flatMap((address) => {
+      const one = this.#listeners.get(address);
+      if (!one || this.#cut.has(one.host) || this.#cut.has(host)) return [];
+      if (options.peerId === undefined || options.peerId === peerIdOf(one.key)) return [one];
+      options.onOtherKey?.(address);
+      return [];
+    });
+    if (!listener) throw unreachable(`no answer from ${options.addresses}`);
+    const ours = new End(this, { host, clock, peerId: peerIdOf(listener.key) });
     const theirs = new End(this, { ...listener, peerId: peerIdOf(options.key) });
     Object.assign(ours, { other: theirs, name: options.name, handlers: options.handlers });
     theirs.other = ours;

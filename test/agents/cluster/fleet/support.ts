@@ -50,6 +50,8 @@ const ADDRESSES = ['hub:7945'];
 
 export class TestFleet {
   readonly network = new MemoryFleetNetwork();
+  /** The clusters that are still at the feature level of the last release. */
+  readonly upgrading = new Set<string>();
   readonly #options: TestFleetOptions;
   readonly #members = new Map<string, Member>();
 
@@ -95,7 +97,11 @@ export class TestFleet {
     });
     const [first] = this.#members.values();
     cluster.clock.advance(first?.cluster.clock.monotonicMs() ?? 0);
-    const ports = { clusterId, transport: this.network.transport(name, cluster.clock) };
+    const ports = {
+      clusterId,
+      canRotate: () => !this.upgrading.has(name),
+      transport: this.network.transport(name, cluster.clock),
+    };
     this.#members.set(name, { cluster, ports, leadership: new AbortController() });
     await cluster.apply(structuredClone([SITE_DEFINITION, HUB_DEFINITION, ...definitions]));
     await cluster.client.create('ServiceAccount', { metadata: { ...ACCOUNT } });

@@ -10,6 +10,7 @@ import { ADDRESSES_MAX, LABELS_MAX } from '../../../../../src/resources/fleet/hu
 import type { TokenOrder } from '../../../../../src/resources/fleet/membership.ts';
 import { HUB } from '../../common/context.ts';
 import { labelProblem } from '../hub/enrolment.ts';
+import { dialOrFollow, SERVES_NOTHING } from '../site/follow-hub-key.ts';
 import type { SitePorts } from '../site/site-identity.ts';
 import { isAddress, isLabels, isSiteName } from '../wire/protocol.ts';
 
@@ -75,12 +76,15 @@ export async function holdsWithin(
   return true;
 }
 
-/** Opens a connection that serves nothing. */
+/** Opens a connection that serves nothing, to the hub with this key or with a successor of it. */
 export function dialHub(
   { transport, clock }: CommandComponents,
-  target: Pick<DialOptions, 'key' | 'addresses' | 'peerId'>,
+  target: Pick<DialOptions, 'key' | 'addresses'> & { readonly peerId: string },
 ): Promise<FleetConnection> {
-  const handlers = { request: () => undefined, stream: () => undefined };
-  const dial = (signal: AbortSignal) => transport.dial({ ...target, name: HUB, handlers, signal });
+  const dial = async (signal: AbortSignal) => {
+    const options = { ...target, name: HUB, handlers: SERVES_NOTHING, signal };
+    const found = await dialOrFollow(transport, options);
+    return 'hubKey' in found ? transport.dial({ ...options, peerId: found.hubKey }) : found;
+  };
   return withDeadline(dial, { deadlineMs: DIAL_MS, clock, what: 'dialling the hub' });
 }

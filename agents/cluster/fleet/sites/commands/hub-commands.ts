@@ -13,6 +13,7 @@ import type {
 import { HUB_KEY_SECRET, type Site } from '../../../../../src/resources/fleet/site.ts';
 import { patchSiteStatus, SITE_KIND, sitesOf } from '../../common/site-objects.ts';
 import { readmissionFault } from '../hub/decide-readmission.ts';
+import { acceptCommand } from '../hub/decide-site.ts';
 import { newSite } from '../hub/enrolment.ts';
 import {
   becomeHub,
@@ -21,8 +22,10 @@ import {
   revocationOf,
   withRevoked,
 } from '../hub/hub-identity.ts';
+import { replaceSiteKey } from '../hub/site-keys.ts';
 import { findToken, issueToken, tokenIds, tokenSecret } from '../hub/tokens.ts';
 import { encodeFleetToken } from '../wire/fleet-token.ts';
+import { publicKeyOf } from '../wire/succession.ts';
 import {
   type CommandComponents,
   checkNameAndLabels,
@@ -60,7 +63,7 @@ export async function createToken(
     const expiredForMs = clock.nowMs() - (findToken(client, id)?.expiresMs ?? Infinity);
     if (expiredForMs >= EXPIRED_KEPT_MS) await ifFound(client.delete('Secret', tokenSecret(id)));
   }
-  const hubKey = transport.peerIdOf(Buffer.from(identity.key, 'base64'));
+  const hubKey = publicKeyOf(transport, identity.key);
   const own = components.ownAddresses.slice(0, ADDRESSES_MAX);
   const probe = { key: await transport.createKey(), addresses: own, peerId: hubKey };
   const isListening = await holdsWithin(clock, LEADER_WAIT_MS, async () => {
@@ -167,7 +170,7 @@ export async function acceptSite(
   const { site: name, key, labels } = order;
   const soon = 'It connects within five minutes.';
   await awaitDistrust(components);
-  if (key !== undefined) {
+  if (key !== undefined && key !== sitesOf(client).get({ name })?.status?.copy?.key) {
     checkNameAndLabels(order);
     await requireHubKey(client);
     if (sitesOf(client).get({ name }) !== undefined)
@@ -192,22 +195,31 @@ export async function acceptSite(
       `no restored or copied cluster has asked to be ${name}; see: skein why site/${name}`,
     );
   }
+  if (copy.key !== key) {
+    throw invalid(
+      `the cluster at ${copy.address} has a key that ${name} has replaced, perhaps after a theft; if it is yours, run "${acceptCommand(name, copy.key)}"`,
+    );
+  }
   const status = { copy: null, ratchet: { count: (ratchet?.count ?? 0) + 1, mark: copy.mark } };
   await patchSiteStatus(client, name, status);
+  // After the mark, without which the other cluster would put its own key back.
+  if (key !== undefined) await replaceSiteKey(client, site, key);
   return {
     lines: [
       `The cluster at ${copy.address} is now the site ${name}, and any other is refused. ${soon}`,
+      ...(key === undefined ? [] : ['Then replace its old key there: skein fleet rotate site']),
     ],
   };
 }
 
 /** A hub that has just been restored would undo what a command grants. */
-async function awaitDistrust({ client, clock }: CommandComponents): Promise<void> {
+export async function awaitDistrust({ client, clock }: CommandComponents): Promise<void> {
   if (!(await holdsWithin(clock, LEADER_WAIT_MS, () => !isMarkedRestored(client))))
     throw invalid('this hub was restored, and is still going through its Sites; try again');
 }
 
-async function requireHubKey(client: Client): Promise<void> {
+/** Rejects with config-invalid unless the cluster is a hub. */
+export async function requireHubKey(client: Client): Promise<void> {
   const secret = await ifFound(client.get('Secret', HUB_KEY_SECRET));
   if (secret === undefined)
     throw invalid('this cluster is no hub; "skein fleet token" makes it one');

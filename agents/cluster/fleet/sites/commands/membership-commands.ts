@@ -11,6 +11,7 @@ import {
   revokeSite,
   withdrawToken,
 } from './hub-commands.ts';
+import { rotateHub, rotateSite } from './rotate-commands.ts';
 import { joinFleet, leaveFleet } from './site-commands.ts';
 
 /** They read informers, so the caller passes a read barrier first. */
@@ -24,6 +25,8 @@ export function membershipCommands(components: CommandComponents): MembershipCom
     accept: (order) => acceptSite(components, order),
     readmit: () => readmitSites(components),
     join: (order) => joinFleet(components, order),
+    rotateHub: (order) => rotateHub(components, order),
+    rotateSite: () => rotateSite(components),
     leave: () => leaveFleet(components),
   };
 }

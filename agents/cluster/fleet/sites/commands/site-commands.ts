@@ -15,7 +15,7 @@ import {
 import type { JoinOrder, Outcome } from '../../../../../src/resources/fleet/membership.ts';
 import { CONNECTED } from '../../../../../src/resources/fleet/site.ts';
 import { HUB_KIND, hubOf } from '../../common/site-objects.ts';
-import { ensureIdentity, identityIn, JOIN_SECRET } from '../site/site-identity.ts';
+import { ensureIdentity, identityIn, isKeyOfHub, JOIN_SECRET } from '../site/site-identity.ts';
 import { requestJoin } from '../site/site-session.ts';
 import { decodeFleetToken, type FleetToken } from '../wire/fleet-token.ts';
 import { type JoinRequest, type Labels, printable } from '../wire/protocol.ts';
@@ -123,7 +123,8 @@ async function requestMembership(
   const { labels = {} } = order;
   checkNameAndLabels({ site, labels });
   const addresses = readAddresses(order.addresses ?? token.addresses, fleetPort);
-  if (hub && (hub.spec.site !== site || (identityIn(client) ?? token).hubKey !== token.hubKey))
+  const identity = identityIn(client);
+  if (hub && (hub.spec.site !== site || (identity && !isKeyOfHub(identity, token.hubKey))))
     throw joinedOtherwise(hub);
   return { site, addresses, given: await enrol(components, { ...token, addresses, site, labels }) };
 }
@@ -162,7 +163,7 @@ async function enrol(
   const target = {
     key: Buffer.from(identity.key, 'base64'),
     addresses: request.addresses,
-    peerId: request.hubKey,
+    peerId: identity.hubKey,
   };
   const answer = await dialHub(components, target)
     .then((connection) =>

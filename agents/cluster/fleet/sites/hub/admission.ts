@@ -2,7 +2,6 @@
 
 import type {
   FleetConnection,
-  FleetKey,
   FleetTransport,
 } from '../../../../../src/contracts/fleet-transport.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
@@ -20,19 +19,22 @@ import {
   UNKNOWN_SITE,
   type Welcome,
 } from '../wire/protocol.ts';
+import { lineageOf } from '../wire/succession.ts';
 import { readmissionFault } from './decide-readmission.ts';
-import { compareRatchet } from './decide-site.ts';
+import { acceptCommand, compareRatchet } from './decide-site.ts';
 import type { HubHistory } from './hub-history.ts';
+import type { HubKey } from './hub-key.ts';
 import { laterLabelsIn, type Receipt } from './receipt.ts';
 import { RefusalEvents } from './refusal-events.ts';
+import { replaceSiteKey, standingOf } from './site-keys.ts';
 import type { SitePeer } from './site-peer.ts';
 import type { SiteTable } from './site-table.ts';
 
-type AdmissionComponents = Pick<ControllerContext, 'clock' | 'events'> & {
+type AdmissionComponents = Pick<ControllerContext, 'client' | 'clock' | 'events'> & {
   readonly table: SiteTable;
   readonly history: HubHistory;
   readonly transport: FleetTransport;
-  readonly key: FleetKey;
+  readonly hubKey: HubKey;
 };
 
 /** A site's new leader waits this long for its dead predecessor. */
@@ -48,13 +50,11 @@ const tooOften = () =>
 
 export class Admission {
   readonly #components: AdmissionComponents;
-  readonly #hubKey: string;
   readonly #formerSites: RefusalEvents;
 
   constructor(components: AdmissionComponents) {
     this.#components = components;
     this.#formerSites = new RefusalEvents(components, UNKNOWN_SITE);
-    this.#hubKey = components.transport.peerIdOf(components.key);
   }
 
   /** With a Welcome, the connection has become that of the site. An ordinary one writes nothing. */
@@ -63,47 +63,47 @@ export class Admission {
     sent: Hello,
     signal: AbortSignal,
   ): Promise<Welcome | Refusal> {
-    const { table, history } = this.#components;
+    const { table, history, transport } = this.#components;
     const { site: name } = sent;
     const protocol = PROTOCOLS.findLast((one) => sent.protocols.includes(one));
     if (protocol === undefined) {
       const message = `The hub runs ${VERSION} and the site ${sent.version}, which have no protocol in common; upgrade the older one.`;
       return refusal('VersionUnsupported', message);
     }
-    const hello = { ...sent, ticket: await this.#verifiedTicket(sent, connection.peerId) };
+    const lineage = await lineageOf(transport, connection.peerId, sent.successions);
+    const standing = () => standingOf(table.site(name), lineage);
+    const hello = { ...sent, ticket: await this.#verifiedTicket(sent, lineage) };
     const receipt = await history.learnFrom(sent.receipt);
-    const peer = table.site(name)?.spec.key === connection.peerId ? table.peer(name) : undefined;
+    const peer = standing() === 'unknown' ? undefined : table.peer(name);
     if (peer === undefined) return this.#refuseUnknown(hello, connection.peerId);
     if (peer.throttleMs('hellos') > 0) throw tooOften();
     const position = () => table.site(name)?.status?.ratchet;
+    const compare = () => (standing() === 'retired' ? 'copy' : compareRatchet(position(), hello));
     const { session } = peer;
-    if (
-      session &&
-      session.instance !== hello.instance &&
-      compareRatchet(position(), hello) !== 'copy'
-    ) {
+    if (session && session.instance !== hello.instance && compare() !== 'copy') {
       // If the connected one still leads a cluster, its step leaves the caller behind.
       const options = { deadlineMs: CHALLENGE_MS, signal };
       await session.connection.request(METHODS.challenge, {}, options).catch(() => undefined);
     }
     return table.locked(name, async () => {
       if (table.peer(name) !== peer) return this.#refuseUnknown(hello, connection.peerId);
-      const verdict = compareRatchet(position(), hello);
+      const verdict = compare();
+      // Before the readmission, so that a restored hub retires the old key before it admits anyone.
+      if (verdict !== 'copy' && standing() === 'successor')
+        await this.#adoptKey(name, connection.peerId);
       const doubt = await this.#checkReadmission(name, receipt, verdict === 'ahead');
       if (doubt !== undefined) return doubt;
-      if (verdict === 'copy') return this.#refuseCopy(peer, hello, connection.remoteAddress);
+      if (verdict === 'copy') {
+        const key = standing() === 'retired' && { key: connection.peerId };
+        return this.#refuseCopy(peer, hello, { address: connection.remoteAddress, ...key });
+      }
       if (verdict === 'ahead' && hello.ticket) {
         const { count, mark } = hello.ticket;
         await table.write(name, (status) => ({ ...status, ratchet: { count, mark } }));
       }
-      const { readmission, laterLabels } = table.site(name)?.status ?? {};
-      if (readmission || laterLabels)
-        await table.write(name, ({ readmission: _, laterLabels: __, ...status }) => status);
+      await this.#recordWelcome(name);
       const ratchet = verdict === 'ahead' ? hello.ticket : position();
-      const isHeld = ratchet?.mark === hello.ticket?.mark;
-      const ticket = isHeld
-        ? hello.ticket
-        : ratchet && (await this.#sign(name, connection.peerId, ratchet));
+      const ticket = ratchet && (await this.#sign(name, connection.peerId, ratchet));
       signal.throwIfAborted();
       history.throwIfRestored();
       if (table.peer(name) !== peer) return this.#refuseUnknown(hello, connection.peerId);
@@ -135,6 +135,27 @@ export class Admission {
     });
   }
 
+  async #adoptKey(name: string, key: string): Promise<void> {
+    const { client, events, table } = this.#components;
+    const site = table.site(name);
+    if (site === undefined) return;
+    table.peer(name)?.disconnect('the site has replaced its key');
+    await replaceSiteKey(client, site, key);
+    events.event(site, 'Normal', 'KeyReplaced', `The site has replaced its key with ${key}.`);
+  }
+
+  /** A site dials only a key that it has stored, so its hello shows that it trusts no former one. */
+  async #recordWelcome(name: string): Promise<void> {
+    const { table, hubKey: own } = this.#components;
+    const hubKey = own.successions.at(-1)?.to;
+    const before = table.site(name)?.status ?? {};
+    if (!before.readmission && !before.laterLabels && before.hubKey === hubKey) return;
+    await table.write(name, ({ readmission: _, laterLabels: __, ...status }) => ({
+      ...status,
+      ...(hubKey && { hubKey }),
+    }));
+  }
+
   /** Refuses a site that a restored hub cannot vouch for. The caller holds the site's lock. */
   async #checkReadmission(
     name: string,
@@ -155,19 +176,26 @@ export class Admission {
   }
 
   async #sign(site: string, siteKey: string, position: RatchetPosition): Promise<Ticket> {
-    const { transport, key } = this.#components;
-    return {
-      ...position,
-      signature: await transport.sign(key, ticketText(site, siteKey, position)),
-    };
+    const signature = await this.#components.hubKey.sign(ticketText(site, siteKey, position));
+    return { ...position, signature };
   }
 
-  async #verifiedTicket({ site, ticket }: Hello, key: string): Promise<Ticket | undefined> {
+  /** The ticket may be older than a rotation on either side. */
+  async #verifiedTicket(
+    { site: name, ticket }: Hello,
+    lineage: readonly string[],
+  ): Promise<Ticket | undefined> {
     if (ticket === undefined) return undefined;
-    const text = ticketText(site, key, ticket);
-    return (await this.#components.transport.verify(this.#hubKey, text, ticket.signature))
-      ? ticket
-      : undefined;
+    const { hubKey, table } = this.#components;
+    const site = table.site(name);
+    const isConfirmed =
+      site?.status?.ratchet?.mark === ticket.mark && lineage.includes(site.spec.key);
+    for (const key of lineage) {
+      const text = ticketText(name, key, ticket);
+      if (await hubKey.hasSigned(text, ticket.signature)) return ticket;
+      if (isConfirmed && (await hubKey.hasFormerlySigned(text, ticket.signature))) return ticket;
+    }
+    return undefined;
   }
 
   /** The answer does not tell a stranger whether the name exists. */
@@ -184,7 +212,7 @@ export class Admission {
   async #refuseCopy(
     peer: SitePeer,
     { site, isCopy, nextMark: mark }: Hello,
-    address: string,
+    caller: { readonly address: string; readonly key?: string },
   ): Promise<Refusal> {
     const { table } = this.#components;
     const known = table.site(site)?.status?.copy;
@@ -194,10 +222,10 @@ export class Admission {
       (!known || known.mark === mark || peer.facts.copyAgeMs > COPY_SILENT_MS)
     ) {
       peer.noteCopy();
-      if (known?.mark !== mark)
-        await table.write(site, (status) => ({ ...status, copy: { mark, address } }));
+      if (known?.mark !== mark || known.key !== caller.key)
+        await table.write(site, (status) => ({ ...status, copy: { mark, ...caller } }));
     }
-    const remedy = `if this is the right one, run "skein fleet accept ${site}" at the hub, and otherwise "skein fleet leave" here.`;
+    const remedy = `if this is the right one, run "${acceptCommand(site, caller.key)}" at the hub, and otherwise "skein fleet leave" here.`;
     return refusal(
       COPY_DETECTED,
       `This cluster was restored or copied, or a copy has connected in its place; ${remedy}`,

@@ -82,7 +82,7 @@ export function decideSiteStatus(
     offline && (offline.reason === 'Left' || !isWithin(nowMs - Date.parse(since), toleranceMs));
   const fault =
     refusal ??
-    (copy && copyFault(site.metadata.name, copy.address)) ??
+    (copy && copyFault(site.metadata.name, copy)) ??
     faultOf('HubNotListening', 'The hub accepts no connections:', facts.listenProblem) ??
     (isOverdue ? offline : undefined) ??
     sectionFault(kept, facts) ??
@@ -129,10 +129,19 @@ const THROTTLED: Fault = {
     'The site reports or reconnects too often, so its status lags; look for something that flaps there.',
 };
 
-const copyFault = (name: string, address: string): Fault => ({
-  reason: COPY_DETECTED,
-  message: `A cluster at ${address} has this site's key but another history, and is refused: one of the two was restored or copied; if it is the right one, run "skein fleet accept ${name}". If the key was stolen, run "skein fleet revoke ${name}".`,
-});
+/** A retired key has to be named, so that nobody puts a stolen one back in use by habit. */
+export const acceptCommand = (name: string, retiredKey: string | undefined): string =>
+  `skein fleet accept ${name}${retiredKey === undefined ? '' : ` --key ${retiredKey}`}`;
+
+function copyFault(name: string, { address, key }: NonNullable<SiteStatus['copy']>): Fault {
+  const has =
+    key === undefined ? "this site's key but another history" : 'a key that this site has replaced';
+  const theft = key === undefined ? 'the key was stolen' : 'you did not replace the key';
+  return {
+    reason: COPY_DETECTED,
+    message: `A cluster at ${address} has ${has}, and is refused: one of the two was restored or copied; if it is the right one, run "${acceptCommand(name, key)}". If ${theft}, run "skein fleet revoke ${name}".`,
+  };
+}
 
 function sectionFault({ refusedReports = {} }: SiteStatus, facts: SiteFacts): Fault | undefined {
   const [name] = Object.keys(refusedReports).sort();

@@ -20,6 +20,7 @@ import {
 } from '../wire/protocol.ts';
 import { changeIdentity, revocationOf, withRevoked } from './hub-identity.ts';
 import { RefusalEvents } from './refusal-events.ts';
+import { keysOf } from './site-keys.ts';
 import { decideUse, findToken, hasSecret, saveToken, tokenIds, withBarred } from './tokens.ts';
 
 /** Holds a deleted Site until no existing token admits it. */
@@ -77,12 +78,13 @@ export class Enrolment {
   }
 
   /** Adds the finalizer to a Site that a user made, and does its work for one that is deleted. */
-  async reconcileFinalizer({ metadata, spec }: Site): Promise<void> {
+  async reconcileFinalizer(site: Site): Promise<void> {
+    const { metadata } = site;
     const { name, resourceVersion, finalizers: before = [] } = metadata;
     const isDeleted = metadata.deletionTimestamp !== undefined;
     if (before.includes(FINALIZER) !== isDeleted) return;
     if (isDeleted) {
-      await this.#bar(name, spec.key);
+      for (const key of keysOf(site)) await this.#bar(name, key);
       await changeIdentity(this.#context.client, withRevoked([revocationOf({ metadata })]));
     }
     const finalizers = isDeleted

@@ -8,11 +8,16 @@ import { isAmount, isText, listOf, optional, withFields } from '../../../../../s
 import { HUB_KEY_SECRET, HUB_RESTORED } from '../../../../../src/resources/fleet/site.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { recordIn, secretWith } from '../secret-record.ts';
-import { digestOf, HUB_ADDRESSES } from '../wire/protocol.ts';
+import { digestOf, HUB_ADDRESSES, isSuccession, type Succession } from '../wire/protocol.ts';
+import { newKey } from '../wire/succession.ts';
 
 export type HubIdentity = {
   /** The private key, in base64. */
   readonly key: string;
+  /** Replaces `key` when the rotation is finished. Until then it is only in backups. */
+  readonly nextKey?: string;
+  /** Those that lead to `key`. Default: none. */
+  readonly successions?: readonly Succession[];
   /** Those that the hub announces to its sites. */
   readonly addresses?: readonly string[];
   /** The `revocationOf` the Sites and tokens that were revoked last. Default: none. */
@@ -29,6 +34,8 @@ const CONFLICTS_MAX = 8;
 
 const isIdentity = withFields({
   key: isText,
+  nextKey: optional(isText),
+  successions: optional(listOf(isSuccession)),
   addresses: optional(HUB_ADDRESSES.shape),
   revoked: optional(listOf(isText)),
   epoch: optional(isAmount),
@@ -39,7 +46,7 @@ export const hubIdentityIn = (client: Client): HubIdentity | undefined =>
 
 /** Creates the key unless there is one. Rejects with data-damaged if the Secret holds something else. */
 export async function becomeHub(client: Client, transport: FleetTransport): Promise<HubIdentity> {
-  const key = Buffer.from(await transport.createKey()).toString('base64');
+  const key = await newKey(transport);
   const secret = await client
     .create('Secret', secretWith(HUB_KEY_SECRET, { key }))
     .catch((error: unknown) => {
@@ -70,7 +77,7 @@ export const withRevoked =
 /** Changes the record and, in the same write, the mark of a restore. Default: the mark stays. */
 export async function changeIdentity(
   client: Client,
-  change: (identity: HubIdentity) => HubIdentity,
+  change: (identity: HubIdentity) => HubIdentity | Promise<HubIdentity>,
   { isRestored }: { readonly isRestored?: boolean } = {},
 ): Promise<void> {
   for (let conflicts = 0; ; conflicts++) {
@@ -81,7 +88,7 @@ export async function changeIdentity(
     if (isRestored ?? mark !== undefined) annotations[HUB_RESTORED] = 'true';
     const metadata = { ...secret.metadata, annotations };
     try {
-      await client.update('Secret', secretWith(metadata, change(identity)));
+      await client.update('Secret', secretWith(metadata, await change(identity)));
       return;
     } catch (error) {
       if (!isConflict(error) || conflicts >= CONFLICTS_MAX) throw error;

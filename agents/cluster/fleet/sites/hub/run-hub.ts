@@ -27,6 +27,7 @@ import {
   expectShape,
   type Hello,
   HUB_ADDRESSES,
+  type HubKeys,
   isHello,
   isJoinRequest,
   isMark,
@@ -39,16 +40,21 @@ import { Admission } from './admission.ts';
 import { Enrolment } from './enrolment.ts';
 import { HubHistory } from './hub-history.ts';
 import { DAMAGED_KEY, hubIdentityIn, isMarkedRestored, revocationOf } from './hub-identity.ts';
+import { HubKey, maybeResumeRotation } from './hub-key.ts';
 import { issueReceipt } from './receipt.ts';
 import { storeReport } from './reports.ts';
 import { SiteTable } from './site-table.ts';
 
-type HubComponents = ControllerContext & {
-  readonly table: SiteTable;
-  readonly channels: FleetChannels;
-  readonly admission: Admission;
-  readonly enrolment: Enrolment;
-};
+type HubPorts = { readonly transport: FleetTransport; canRotate(): boolean };
+
+type HubComponents = ControllerContext &
+  HubPorts & {
+    readonly hubKey: HubKey;
+    readonly table: SiteTable;
+    readonly channels: FleetChannels;
+    readonly admission: Admission;
+    readonly enrolment: Enrolment;
+  };
 
 const LISTEN_RETRY = { initialMs: 200, maxMs: 10_000 };
 /** The port may still be closing after an earlier leadership. */
@@ -57,7 +63,7 @@ const QUIET_LISTEN_FAILURES = 5;
 /** Resolves when the hub's key is gone, replaced or marked as restored, or the signal has fired. */
 export async function runHub(
   outer: ControllerContext,
-  { transport }: { readonly transport: FleetTransport },
+  { transport, canRotate }: HubPorts,
   parts: readonly FleetPart<HubContext>[],
 ): Promise<void> {
   const scope = new RoleScope(outer);
@@ -69,13 +75,15 @@ export async function runHub(
   const identity = hubIdentityIn(client);
   if (identity === undefined) throw new SkeinError('data-damaged', DAMAGED_KEY);
   const key = Buffer.from(identity.key, 'base64');
+  const hubKey = new HubKey(transport, identity);
   const history = new HubHistory(context);
   while (isMarkedRestored(client)) await history.distrustAll();
 
   const table = new SiteTable(context, (name) => reconciler.add(name));
   const channels = new FleetChannels((name) => table.peer(name)?.session?.connection);
-  const admission = new Admission({ ...context, table, history, transport, key });
-  const hub = { ...context, table, channels, admission, enrolment: new Enrolment(context) };
+  const admission = new Admission({ ...context, table, history, transport, hubKey });
+  const enrolment = new Enrolment(context);
+  const hub = { ...context, transport, canRotate, hubKey, table, channels, admission, enrolment };
   channels.serve(METHODS.step, (mark, site) => admission.step(site, expectShape(mark, isMark)));
   channels.serve(METHODS.push, (push, site) => storeReport(table, site, expectShape(push, isPush)));
   const reconciler = runReconciler({
@@ -106,7 +114,9 @@ export async function runHub(
     onConnection: (listener) => void table.connectionListeners.push(listener),
     accept: (section) => void table.sections.set(section.name, section),
     assign: (site, { name }, value) => table.peer(site)?.outbox.set(name, value),
-    sign: (text) => transport.sign(key, text),
+    sign: (text) => hubKey.sign(text),
+    renewSignature: async (text, signature) =>
+      (await hubKey.hasFormerlySigned(text, signature)) ? hubKey.sign(text) : signature,
   };
   const listen = () =>
     transport.listen({ key, accept: (connection) => handlersOf(hub, connection) });
@@ -120,11 +130,9 @@ export async function runHub(
   ]);
 }
 
-/** Until its welcome a connection may only join and say hello, both under one name. */
-function handlersOf(
-  { table, channels, admission, enrolment }: HubComponents,
-  connection: FleetConnection,
-): ConnectionHandlers {
+/** Until its welcome a connection may only ask for keys, and join and say hello under one name. */
+function handlersOf(hub: HubComponents, connection: FleetConnection): ConnectionHandlers {
+  const { table, channels, admission, enrolment } = hub;
   let name: string | undefined;
   const admitted = (): ConnectionHandlers | undefined =>
     name !== undefined && table.peer(name)?.session?.connection === connection
@@ -141,11 +149,16 @@ function handlersOf(
     const request = named(expectShape<JoinRequest>(body, isJoinRequest));
     return table.locked(request.site, () => enrolment.join(request, connection.peerId, signal));
   };
+  const keys = async (trusted: unknown): Promise<HubKeys> => {
+    await maybeResumeRotation(hub, trusted);
+    return { successions: hub.hubKey.successions, canRotate: hub.canRotate() };
+  };
   return {
     request(method) {
       const handlers = admitted();
       if (handlers !== undefined) return handlers.request(method);
       if (method === METHODS.hello) return hello;
+      if (method === METHODS.keys) return keys;
       return method === METHODS.join ? join : undefined;
     },
     stream: (protocol) => admitted()?.stream(protocol),

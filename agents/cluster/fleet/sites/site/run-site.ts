@@ -23,12 +23,14 @@ import { HUB_KIND, hubOf } from '../../common/site-objects.ts';
 import { conditionsFor, recordHealth } from '../conditions.ts';
 import { RoleScope } from '../role-scope.ts';
 import { HUB_ADDRESSES, LEFT, RECEIPT } from '../wire/protocol.ts';
+import { publicKeyOf } from '../wire/succession.ts';
 import { decideHubStatus, NO_TOKEN } from './decide-hub-status.ts';
 import { newMark } from './ratchet.ts';
 import {
   declaredToken,
   ensureIdentity,
   identityIn,
+  isKeyOfHub,
   JOIN_SECRET,
   type SiteIdentity,
   type SitePorts,
@@ -39,7 +41,7 @@ import { SiteSession } from './site-session.ts';
 const SECRETS = [SITE_KEY_SECRET, JOIN_SECRET].map(formatKey);
 const DONE: ReconcileResult = { kind: 'done' };
 
-/** Resolves when the Hub object is gone, the site has another key, or the signal has fired. */
+/** Resolves when the Hub object is gone, either side has another key, or the signal has fired. */
 export async function runSite(
   outer: ControllerContext,
   ports: SitePorts,
@@ -51,7 +53,7 @@ export async function runSite(
   const uid = hubOf(client)?.metadata.uid;
   const opened = Promise.withResolvers<SiteSession | undefined>();
   scope.onEnd(() => opened.resolve(undefined));
-  let open: { readonly session: SiteSession; readonly key: string } | undefined;
+  let open: { readonly session: SiteSession; readonly identity: SiteIdentity } | undefined;
   let settings: string | undefined;
 
   const reconcile = async (): Promise<ReconcileResult> => {
@@ -63,7 +65,7 @@ export async function runSite(
       return DONE;
     }
     const identity = await prepareIdentity(client, ports, hub);
-    if (open !== undefined && open.key !== identity?.key) {
+    if (open !== undefined && !hasSameKeys(identity, open.identity)) {
       scope.end();
       return DONE;
     }
@@ -78,7 +80,7 @@ export async function runSite(
     }
     const onChange = (): void => reconciler.add(HUB_NAME);
     open ??= {
-      key: identity.key,
+      identity,
       session: openSession({ ...context, ...ports }, identity, onChange),
     };
     opened.resolve(open.session);
@@ -113,6 +115,9 @@ export async function runSite(
   await Promise.all([reconciler.stopped, running]).finally(() => scope.end());
 }
 
+const hasSameKeys = (one: SiteIdentity | undefined, other: SiteIdentity): boolean =>
+  one?.key === other.key && one.hubKey === other.hubKey;
+
 /** Returns the identity to connect with; undefined if there is none, and no token to get one. */
 async function prepareIdentity(
   client: Client,
@@ -145,7 +150,8 @@ function openSession(
     const release = await writing.take(identity.site, signal);
     try {
       const stored = identityIn(client);
-      if (stored?.key !== identity.key) throw new SkeinError('aborted', LEFT);
+      if (stored === undefined || !hasSameKeys(stored, identity))
+        throw new SkeinError('aborted', LEFT);
       const changed = { ...stored, ...change };
       if (!sameStatus(stored, changed)) await saveIdentity(client, changed);
     } finally {
@@ -155,7 +161,9 @@ function openSession(
   const session = new SiteSession(context, {
     site: identity.site,
     key: Buffer.from(identity.key, 'base64'),
+    successions: identity.successions,
     hubKey: identity.hubKey,
+    onNewHubKey: save,
     ratchet: { claim: identity.ratchet, save: (ratchet) => save({ ratchet, clusterId }) },
     addresses: () => [
       ...new Set([
@@ -165,7 +173,7 @@ function openSession(
     ],
     invitation() {
       const token = declaredToken(client);
-      if (token?.hubKey !== identity.hubKey) return undefined;
+      if (token === undefined || !isKeyOfHub(identity, token.hubKey)) return undefined;
       return { id: token.id, secret: token.secret, labels: hubOf(client)?.spec.labels ?? {} };
     },
     receipt: () => identityIn(client)?.receipt,
@@ -186,12 +194,12 @@ async function describeSession(
     monotonicMs: clock.monotonicMs(),
     reportProblem: session.reportProblem,
     hasAccount: client.informer('ServiceAccount').get(hub.spec.serviceAccount) !== undefined,
-    hasForeignToken: (declaredToken(client)?.hubKey ?? hubKey) !== hubKey,
+    hasForeignToken: !isKeyOfHub(identity, declaredToken(client)?.hubKey ?? hubKey),
   });
   if (verdict !== undefined) {
     const conditions = conditionsFor(hub, verdict, clock.nowMs());
     await writeStatus(client, hub, {
-      siteKey: transport.peerIdOf(Buffer.from(identity.key, 'base64')),
+      siteKey: publicKeyOf(transport, identity.key),
       ...(identity.ratchet.ticket && { hubKey }),
       ...(announcedAddresses && { announcedAddresses }),
       conditions,

@@ -7,13 +7,18 @@ import { isText, withFields } from '../../../../../src/lib/shapes.ts';
 import { SITE_KEY_SECRET } from '../../../../../src/resources/fleet/hub.ts';
 import { recordIn, secretWith, textIn } from '../secret-record.ts';
 import { decodeFleetToken, type FleetToken } from '../wire/fleet-token.ts';
-import type { RatchetClaim } from '../wire/protocol.ts';
+import type { RatchetClaim, Succession } from '../wire/protocol.ts';
+import { newKey } from '../wire/succession.ts';
 
 export type SiteIdentity = {
   readonly site: string;
   /** The private key, in base64. */
   readonly key: string;
+  /** Those that lead to `key`. Default: none. */
+  readonly successions?: readonly Succession[];
   readonly hubKey: string;
+  /** Not trusted: they only tell that an old token is of this hub. Default: none. */
+  readonly formerHubKeys?: readonly string[];
   /** That of the cluster which stored `ratchet`. */
   readonly clusterId: string;
   readonly ratchet: RatchetClaim;
@@ -21,7 +26,11 @@ export type SiteIdentity = {
   readonly receipt?: string;
 };
 
-export type SitePorts = { readonly transport: FleetTransport; readonly clusterId: string };
+export type SitePorts = {
+  readonly transport: FleetTransport;
+  readonly clusterId: string;
+  canRotate(): boolean;
+};
 
 /** Written by the user, with the key `token`, to join without the command. */
 export const JOIN_SECRET = { namespace: 'kube-system', name: 'skein-fleet-join' } as const;
@@ -36,6 +45,10 @@ const isIdentity = withFields({
 
 export const identityIn = (client: Client): SiteIdentity | undefined =>
   recordIn(client.informer('Secret').get(SITE_KEY_SECRET), isIdentity);
+
+/** True if the site's hub has this key, or had it. */
+export const isKeyOfHub = ({ hubKey, formerHubKeys = [] }: SiteIdentity, key: string): boolean =>
+  key === hubKey || formerHubKeys.includes(key);
 
 export const declaredToken = (client: Client): FleetToken | undefined =>
   decodeFleetToken(textIn(client.informer('Secret').get(JOIN_SECRET), 'token'));
@@ -53,9 +66,9 @@ export async function ensureIdentity(
   { transport, clusterId }: SitePorts,
   { site, hubKey }: Pick<SiteIdentity, 'site' | 'hubKey'>,
 ): Promise<SiteIdentity> {
-  const key = Buffer.from(await transport.createKey()).toString('base64');
+  const key = await newKey(transport);
   const stored = identityIn(client);
-  if (stored?.site === site && stored.hubKey === hubKey) return stored;
+  if (stored?.site === site && isKeyOfHub(stored, hubKey)) return stored;
   const identity = { site, key, hubKey, clusterId, ratchet: {} };
   await saveIdentity(client, identity);
   return identity;

@@ -19,6 +19,7 @@ import {
   ASSIGNMENT_BYTES_MAX,
   COPY_DETECTED,
   expectShape,
+  HELLO_SUCCESSIONS_MAX,
   type Hello,
   isHelloAnswer,
   isJoinAnswer,
@@ -38,6 +39,7 @@ import {
   UNKNOWN_SITE,
   type Welcome,
 } from '../wire/protocol.ts';
+import { dialOrFollow, type NewHubKey } from './follow-hub-key.ts';
 import { newMark, Ratchet, type RatchetStore } from './ratchet.ts';
 
 type SessionComponents = Pick<ControllerContext, 'clock' | 'random' | 'logger' | 'signal'> & {
@@ -47,7 +49,11 @@ type SessionComponents = Pick<ControllerContext, 'clock' | 'random' | 'logger' |
 type SessionOptions = {
   readonly site: string;
   readonly key: FleetKey;
+  /** Those that lead to `key`. Default: none. */
+  readonly successions?: Hello['successions'];
   readonly hubKey: string;
+  /** Stores the hub's new key, for which the caller starts a new session. Default: it is ignored. */
+  onNewHubKey?(found: NewHubKey): Promise<void>;
   readonly ratchet: RatchetStore;
   addresses(): readonly string[];
   /** The token and labels to present if the hub does not know the site. */
@@ -165,7 +171,7 @@ export class SiteSession {
     const ready = Promise.withResolvers<void>();
     const handlers = this.#channels.handlersFor(HUB, ready.promise);
     const addresses = this.#options.addresses();
-    const connection = await transport.dial({
+    const connection = await dialOrFollow(transport, {
       key,
       addresses,
       peerId,
@@ -173,6 +179,10 @@ export class SiteSession {
       handlers,
       signal,
     });
+    if ('hubKey' in connection) {
+      await this.#options.onNewHubKey?.(connection);
+      return 'the hub has replaced its key';
+    }
     const close = (): void => connection.close('the site closed the connection');
     signal.addEventListener('abort', close);
     try {
@@ -212,6 +222,7 @@ export class SiteSession {
       site: this.#options.site,
       version: VERSION,
       instance: this.#instance,
+      successions: this.#options.successions?.slice(-HELLO_SUCCESSIONS_MAX),
       receipt: this.#options.receipt?.(),
       digests: Object.fromEntries([...this.#inboxes].map(([name, { digest }]) => [name, digest])),
     };

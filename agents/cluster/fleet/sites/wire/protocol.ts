@@ -21,6 +21,7 @@ import {
 } from '../../../../../src/resources/fleet/hub.ts';
 import {
   type RatchetPosition,
+  ROTATIONS_MAX,
   SITE_NAME_PATTERN,
 } from '../../../../../src/resources/fleet/site.ts';
 import { type Fault, HUB, type Section } from '../../common/context.ts';
@@ -42,6 +43,17 @@ export type RatchetClaim = {
   readonly isCopy?: boolean | undefined;
 };
 
+/** The statement of one key that another replaces it. Both are peer ids. */
+export type Succession = { readonly from: string; readonly to: string; readonly signature: string };
+
+/** What a hub tells anyone about keys. */
+export type HubKeys = {
+  /** Its own, the oldest first. */
+  readonly successions: readonly Succession[];
+  /** True if it takes those of sites. */
+  readonly canRotate?: boolean;
+};
+
 export type JoinRequest = {
   readonly site: string;
   readonly labels: Labels;
@@ -55,6 +67,8 @@ export type Hello = RatchetClaim & {
   readonly version: string;
   /** Random, and the same until the site's controller starts again. */
   readonly instance: string;
+  /** The last ones of the site's key, the oldest first. */
+  readonly successions?: readonly Succession[] | undefined;
   /** The last value of the section RECEIPT. */
   readonly receipt?: string | undefined;
   readonly digests: Digests;
@@ -85,6 +99,8 @@ export const METHODS = {
   join: 'session.join',
   /** To the hub: Hello, answered with Welcome or a Refusal. */
   hello: 'session.hello',
+  /** To the hub, from anyone: the hub's key that the caller trusts, answered with HubKeys. */
+  keys: 'session.keys',
   /** To the hub: a mark, answered with its Ticket. */
   step: 'session.step',
   /** To a site: asks for a step, which only its current leader can take. */
@@ -105,6 +121,8 @@ export const SECTION_REMEDY =
 export const REQUEST_DEADLINE_MS = 20_000;
 export const REPORT_BYTES_MAX = 64 * 1024;
 export const ASSIGNMENT_BYTES_MAX = 512 * 1024;
+/** In a hello. Only a hub that was restored needs more than the last. */
+export const HELLO_SUCCESSIONS_MAX = 8;
 const SECTIONS_MAX = 64;
 const DEPTH_MAX = 64;
 const MESSAGE_CHARACTERS_MAX = 600;
@@ -125,6 +143,8 @@ export const isAddress = matching(ADDRESS_PATTERN);
 export const isLabels = textsOf(LABELS_MAX);
 export const isMark = matching(/^[\w-]{16,64}$/);
 export const isTicket = withFields({ count: isAmount, mark: isMark, signature: isText });
+export const isSuccession = withFields({ from: isText, to: isText, signature: isText });
+export const isHubKeys = withFields({ successions: listOf(isSuccession, ROTATIONS_MAX) });
 export const isJoinRequest = withFields({
   site: isSiteName,
   labels: isLabels,
@@ -140,6 +160,7 @@ export const isHello = withFields({
   ticket: optional(isTicket),
   nextMark: optional(isMark),
   receipt: optional(isText),
+  successions: optional(listOf(isSuccession, HELLO_SUCCESSIONS_MAX)),
 });
 export const isPush = withFields({ name: isText, text: optional(isText) });
 
