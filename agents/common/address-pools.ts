@@ -45,6 +45,16 @@ export function poolContains(pool: AddressPool, address: string): boolean {
   return spansOf(pool).some((span) => spanContains(span, address));
 }
 
+/** True if the pool's `nodeSelector` matches the node. */
+export function poolSelects(
+  { spec }: AddressPool,
+  { metadata }: Pick<KubeObject, 'metadata'>,
+): boolean {
+  return Object.entries(spec?.nodeSelector ?? {}).every(
+    ([key, value]) => metadata.labels?.[key] === value,
+  );
+}
+
 /**
  * The number of an address's virtual router. It depends on the address alone, so nodes with stale
  * configurations agree on it, and two clusters in one IPv4 subnet of up to /19 never share one.

@@ -6,6 +6,7 @@
 import { keyOf } from '../../src/client/keys.ts';
 import type { Client } from '../../src/client/types.ts';
 import type { IpFamily } from '../../src/lib/ip.ts';
+import { SERVICELB_LABELS } from '../../src/resources/foreign/balancer-settings.ts';
 import type { EndpointSlice, Node, Service } from './kinds.ts';
 
 /** By `portKey`: true if no program of the host uses the port; absent if it was not checked yet. */
@@ -25,7 +26,16 @@ export const WEIGHT_ANNOTATION = 'skein.io/endpoint-weight';
 /** The prefilter of informers for Services that are, or were, of type LoadBalancer. */
 export const BALANCER_TEXTS = ['LoadBalancer', BALANCER_CONDITION];
 
+/** If any node has this label with the value `true`, only such nodes' addresses are used. */
+export const SELECT_LABEL = 'skein.io/load-balancer';
 const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
+/** The labels by which nodes are chosen, beside those that pools name. */
+export const BALANCER_NODE_LABELS = [
+  SELECT_LABEL,
+  EXCLUDE_LABEL,
+  ...Object.values(SERVICELB_LABELS),
+];
+
 const MANAGED = 'load-balancer-managed';
 const SLICES = 'load-balancer-service';
 

@@ -1,6 +1,8 @@
 /** The role of a node, as its Node's label shows it. */
 
 import type { Node } from './kinds.ts';
+import { PORTS_ANNOTATION } from './load-balancers.ts';
+import { PROXY_ANNOTATION } from './routing/ingress-services.ts';
 
 /** NodeRestriction keeps a node from changing labels of this prefix, so pods can rely on it. */
 export const ROLE_LABEL = 'node-restriction.kubernetes.io/skein-role';
@@ -11,4 +13,13 @@ export type NodeRole = 'replica' | 'worker' | 'untrusted-worker';
 export function isWorker({ metadata }: Pick<Node, 'metadata'>): boolean {
   const role = metadata.labels?.[ROLE_LABEL];
   return role === 'worker' || role === 'untrusted-worker';
+}
+
+/** Why a worker serves neither Ingresses nor load balancers, as a clause; undefined for any other node. */
+export function whyNotServing({ metadata }: Pick<Node, 'metadata'>): string | undefined {
+  const { name, labels = {}, annotations = {} } = metadata;
+  if (labels[ROLE_LABEL] === 'untrusted-worker') return `${name} is an untrusted worker`;
+  const hasReport = PROXY_ANNOTATION in annotations || PORTS_ANNOTATION in annotations;
+  if (labels[ROLE_LABEL] !== 'worker' || hasReport) return undefined;
+  return `the worker ${name} needs release 0.5.0, feature level 5 and --load-balancer on`;
 }

@@ -44,8 +44,10 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly members: Members;
   readonly ruleHealth: RuleHealth;
   readonly metrics: Pick<Registry, 'include'>;
-  /** Undefined on a worker, which runs neither announcer, ingress proxy nor manifests. */
+  /** Undefined on a worker, which reads no manifests. */
   readonly objectApi: ObjectApi | undefined;
+  /** Resolves when this node may serve; rejects with aborted. Default: at once. */
+  readonly untilMayServe?: (signal: AbortSignal) => Promise<void>;
   readonly site: Site;
   readonly images: LoadedImages;
   readonly linkLost: () => void;
@@ -80,8 +82,6 @@ export type NodeAgents = {
   readonly podPaths: NetworkAgent['podPaths'];
   readonly backupHost: BackupHost;
 };
-
-const NO_ADDRESSES: AnnouncedAddresses = { withdraw: async () => {}, resume: () => {} };
 
 /** Creates all node agents, and starts none. */
 export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOptions): NodeAgents {
@@ -122,14 +122,9 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const freeBytes = () => disk.freeBytes('spare');
   const backupHost = { freeBytes, containersOf: containerFinder(openPorts) };
   const common = { problems, pods, backupHost, podPaths: network.podPaths };
-  if (objectApi === undefined) {
-    return {
-      agents: [...first, dns, ...volumes, copies, chaos, pods, ...housekeeping],
-      ...common,
-      addresses: NO_ADDRESSES,
-    };
-  }
-  const manifests = createManifestsAgent({ ...deps, objectApi }, options.manifestsDir);
+  const manifests = objectApi
+    ? [createManifestsAgent({ ...deps, objectApi }, options.manifestsDir)]
+    : [];
   const agents = [
     ...first,
     announcer,
@@ -139,7 +134,7 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
     copies,
     chaos,
     pods,
-    manifests,
+    ...manifests,
     ...housekeeping,
   ];
   return { agents, ...common, addresses };

@@ -260,7 +260,8 @@ The machine still has the keys of the cluster, which make it an administrator. N
 const COMPROMISED_WORKER_ADVICE = `
 The machine was a worker, so the keys of the cluster need no rotation. Now:
   1. check in skein status that you know every node, and remove any other
-  2. change every password and key in the Secrets that its pods used`;
+  2. change every password and key in the Secrets that its pods used
+  3. unless it was an untrusted worker, also change those of all Ingresses and Gateways`;
 
 function addMemberCommands(program: Command): void {
   localCommand(

@@ -76,6 +76,9 @@ export const INTEGRITY_LEVEL = 5;
 /** From this level on the key of a hub or of a site may be replaced. */
 export const FLEET_ROTATION_LEVEL = 5;
 
+/** From this level on every replica gives trusted workers the routes and pools that they serve. */
+export const WORKER_SERVING_LEVEL = 5;
+
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 5 };
 

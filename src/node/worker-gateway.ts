@@ -2,6 +2,7 @@
 
 import type { NodeLiveness } from '../../agents/cluster/index.ts';
 import { createLocalClient } from '../client/local-client.ts';
+import { WORKER_SERVING_LEVEL } from '../consensus/versions.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { VERSION } from '../lib/version.ts';
 import { grantReplica } from '../membership/joining/accept-join.ts';
@@ -34,6 +35,7 @@ export function openGateway(
     ...{ mesh, store, clock, log },
     clusterId: core.cluster.clusterId,
     hasLeader: () => consensus.status().leader !== undefined,
+    mayWorkersServe: () => consensus.levels().level >= WORKER_SERVING_LEVEL,
     restrictsNodes: !config.disableAdmissionPlugins.includes('NodeRestriction'),
     tokenKeyId: () => local.tokens.issuer.publicKeys()[0]?.kid,
     createClient: () =>

@@ -1,11 +1,19 @@
-/** The kinds of which a worker holds objects. `replica/shared-view.ts` and `own-view.ts` say which. */
+/** The kinds of which a worker holds objects. The views in `replica/` say which. */
 
+import { POOL_KIND } from '../../agents/common/address-pools.ts';
+import { GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
+import { TLS_CERTIFICATES } from '../resources/certificates/issuance/kinds.ts';
 import { internalKey, resourcePrefix } from '../store/keys.ts';
 
 const core = (plural: string) => ({ group: '', plural });
 const storage = (plural: string) => ({ group: 'storage.k8s.io', plural });
+const custom = (definition: string) => {
+  const [plural = '', ...group] = definition.split('.');
+  return [definition, { group: group.join('.'), plural }] as const;
+};
 
-export const FOLLOWED = {
+/** The kinds of the shared and the own view. */
+export const OF_ALL_WORKERS = {
   ClusterTrustBundle: { group: 'certificates.k8s.io', plural: 'clustertrustbundles' },
   ConfigMap: core('configmaps'),
   CSIDriver: storage('csidrivers'),
@@ -26,6 +34,16 @@ export const FOLLOWED = {
   VolumeAttachment: storage('volumeattachments'),
 } as const;
 
+/** With the kinds that only the serving view has. */
+export const FOLLOWED = {
+  ...Object.fromEntries([POOL_KIND, TLS_CERTIFICATES, ...Object.values(GATEWAY_KINDS)].map(custom)),
+  ...OF_ALL_WORKERS,
+  Endpoints: core('endpoints'),
+  Ingress: { group: 'networking.k8s.io', plural: 'ingresses' },
+  IngressClass: { group: 'networking.k8s.io', plural: 'ingressclasses' },
+  ResourceQuota: core('resourcequotas'),
+} as const;
+
 export type FollowedKind = keyof typeof FOLLOWED;
 
 export const prefixOf = (kind: FollowedKind): string =>
@@ -36,3 +54,5 @@ export const keyOf = (kind: FollowedKind, name: string, namespace = ''): string 
 
 /** Exists only in workers' copies: `{ id }` of the key that signs service account tokens. */
 export const TOKEN_KEY_ID = internalKey('worker-facts', 'token-key');
+/** Exists only in the copies that have the serving view. */
+export const SERVING_GRANT = internalKey('worker-facts', 'serving');

@@ -32,8 +32,15 @@ export const GRANT_METHOD = 'node.grant';
 /** Most keys that a worker may name as held; the others are sent again. */
 export const HELD_MAX = 100_000;
 
+/** What a worker offers to serve: load balancer addresses, or Ingresses and Gateways as well. */
+export const SERVING_SCOPES = ['addresses', 'routes'] as const;
+export type ServingScope = (typeof SERVING_SCOPES)[number];
+
 /** What a worker says about itself. Its name and peer id are taken from its record. */
-export type OwnRecord = Omit<WorkerRecord, 'trusted'>;
+export type OwnRecord = Omit<WorkerRecord, 'trusted'> & {
+  /** Not stored. Hollow workers and those of release 0.4.0 offer nothing. */
+  readonly serves?: ServingScope;
+};
 
 /** The cluster that `skein recover` has made of the worker's, with its replicas. */
 export type Successor = Pick<WorkerFile, 'clusterId' | 'members'>;

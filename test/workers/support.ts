@@ -20,6 +20,7 @@ import type { Mesh } from '../../src/mesh/types.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
+import type { ServingScope } from '../../src/workers/protocol.ts';
 import { Gateway } from '../../src/workers/replica/gateway.ts';
 import { type Copy, createCopy } from '../../src/workers/worker/copy.ts';
 import { createRemoteClient } from '../../src/workers/worker/remote-client.ts';
@@ -39,6 +40,8 @@ export type TestWorker = {
   stop(): Promise<void>;
 };
 
+type WorkerOptions = { isBehindNat?: boolean; trusted?: boolean; serves?: ServingScope };
+
 /** A node's peer id is its name. */
 export const recordOf = (node: string) => ({
   ...{ node, peer: node, api: '10.0.0.9:6443' },
@@ -56,6 +59,7 @@ export class World {
   readonly replicas = new Map<string, TestReplica>();
   readonly leaderless = new Set<string>();
   tokenKeyId = 'first';
+  mayWorkersServe = true;
   readonly #parts = { clock: this.clock, random: seededRandom(1), log, logger: log };
   readonly #stops: (() => unknown)[] = [];
   #api: Parameters<typeof createLocalClient>[0] | undefined;
@@ -77,6 +81,7 @@ export class World {
       ...{ ...this.#parts, mesh, store: this.store, restrictsNodes },
       clusterId: 'test',
       hasLeader: () => !this.leaderless.has(name),
+      mayWorkersServe: () => this.mayWorkersServe,
       tokenKeyId: () => this.tokenKeyId,
       createClient: () => this.#client(true),
     });
@@ -85,20 +90,23 @@ export class World {
     return gateway;
   }
 
-  /** Writes the record of an untrusted worker, and returns its mesh. */
-  async admit(name: string): Promise<Mesh> {
-    await putWorker(this.store, { ...recordOf(name), trusted: false });
+  /** Writes the record of a worker, and returns its mesh. */
+  async admit(name: string, trusted = false): Promise<Mesh> {
+    await putWorker(this.store, { ...recordOf(name), trusted });
     return this.network.start(name);
   }
 
   /** It tries the replicas in the order of their start. */
-  async startWorker(name: string, { isBehindNat = false } = {}): Promise<TestWorker> {
-    const mesh = await this.admit(name);
+  async startWorker(
+    name: string,
+    { isBehindNat = false, trusted = false, serves }: WorkerOptions = {},
+  ): Promise<TestWorker> {
+    const mesh = await this.admit(name, trusted);
     const copy = createCopy(log, (options) => uplink.readBarrier(options));
     const own = { report: { kind: 'running' } as Report };
     const uplink: Uplink = new Uplink({
-      ...{ ...this.#parts, mesh, copy, record: recordOf(name) },
       clusterId: 'test',
+      ...{ ...this.#parts, mesh, copy, record: { ...recordOf(name), ...(serves && { serves }) } },
       homes: () => [...this.replicas.keys()],
       isBehindNat: () => isBehindNat,
       report: () => own.report,

@@ -49,7 +49,8 @@ function whyNoNode(
   if (nodes.length === 0) {
     const labels = Object.entries(ingressService.nodeSelector ?? {}).map((pair) => pair.join('='));
     const labelled = labels.length === 0 ? '' : ` and has the labels ${labels.join()}`;
-    return { reason: 'NoNodes', message: `No node is up, runs without --ingress off${labelled}.` };
+    const message = `No node is up, runs without --ingress off${labelled}. Workers count only if they are trusted, with release 0.5.0 and feature level 5.`;
+    return { reason: 'NoNodes', message };
   }
   if (port.protocol === 'UDP') return undefined;
   if (nodes.some(({ ports }) => ports.includes(port.proxyPort))) return undefined;

@@ -20,6 +20,7 @@ import {
 } from './assignment.ts';
 import { assignNodeAddresses } from './node-addresses.ts';
 import { assignPoolAddresses } from './pool-addresses.ts';
+import { withUnservingNodes } from './unserving-nodes.ts';
 
 const WAITING = 'No selected node is up and has checked the ports';
 const WAITING_LOCAL = ', with a ready endpoint as externalTrafficPolicy Local requires';
@@ -50,7 +51,7 @@ function assign(service: Service, view: View): Assignment {
   const ofNodes = view.nodes.flatMap(addressesOfNode);
   const wantsNodes = wanted.length > 0 && wanted.every((ip) => ofNodes.includes(ip));
   const fromPools = wantsNodes ? undefined : assignPoolAddresses(service, wanted, view);
-  return fromPools ?? assignNodeAddresses(service, wanted, view);
+  return withUnservingNodes(service, fromPools ?? assignNodeAddresses(service, wanted, view), view);
 }
 
 /** The status that shows an assignment. Without one, only this controller's entries are removed. */

@@ -8,12 +8,14 @@ import type { LoadBalancerIngress, Node, Service } from '../../common/kinds.ts';
 import {
   type FreePorts,
   INDEPENDENT_PORTS_ANNOTATION,
+  ingressIps,
   isExcluded,
   nodesWithEndpoints,
   PORTS_ANNOTATION,
   portKey,
+  SELECT_LABEL,
 } from '../../common/load-balancers.ts';
-import { ROLE_LABEL } from '../../common/node-role.ts';
+import { isWorker, ROLE_LABEL } from '../../common/node-role.ts';
 import {
   type Assignment,
   addressesOfNode,
@@ -27,8 +29,8 @@ import {
 
 type Candidate = { readonly name: string; readonly ip: string; readonly free: FreePorts };
 
-/** If any node has this label with the value `true`, only such nodes are used. */
-const SELECT_LABEL = 'skein.io/load-balancer';
+/** Each node has rules for every address times every endpoint, so their number must not grow with the cluster. */
+const WORKERS_MAX = 32;
 /** Reserved even without a listener: sshd may be restarting, or start after Skein. */
 const SSH = 'TCP/22';
 const REMEDY = 'Choose another port, or use an AddressPool.';
@@ -55,7 +57,7 @@ export function assignNodeAddresses(
     conflictInCluster(heldAnywhere, portKey(port), view),
   );
   const ingress: LoadBalancerIngress[] = [];
-  for (const candidate of candidatesOf(service, view)) {
+  for (const candidate of candidatesOf(service, wanted, view)) {
     const { name, ip, free } = candidate;
     if (wanted.length > 0 && !wanted.includes(ip)) continue;
     const held = heldPorts(service, ip);
@@ -110,10 +112,15 @@ function userOnNode(
   return hasPod ? 'the hostPort of a pod' : undefined;
 }
 
-function candidatesOf(service: Service, { nodes, slices, cluster }: View): Candidate[] {
+function candidatesOf(
+  service: Service,
+  wanted: readonly string[],
+  { nodes, slices, cluster }: View,
+): Candidate[] {
   const usable = selectedNodes(service, nodes)
     .filter((node) => isHostUp(node) && !isExcluded(node))
     .sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
+  const preferred = new Set(wanted.length > 0 ? wanted : ingressIps(service));
   const isLocal = service.spec.externalTrafficPolicy === 'Local';
   return familiesOf(service).flatMap((family) => {
     const serving = nodesWithEndpoints(slices, family);
@@ -123,10 +130,15 @@ function candidatesOf(service: Service, { nodes, slices, cluster }: View): Candi
       const free = freePortsOf(node);
       if (ip === undefined || free === undefined || (isLocal && !serving.has(name))) return [];
       return whyNoServiceAddress(cluster, ip) === undefined
-        ? [{ name, ip, free, status: node.status }]
+        ? [{ name, ip, free, status: node.status, isWorker: isWorker(node) }]
         : [];
     });
-    return preferPodNetwork(candidates);
+    const connected = preferPodNetwork(candidates);
+    const workers = connected
+      .filter((one) => one.isWorker)
+      .sort((a, b) => Number(preferred.has(b.ip)) - Number(preferred.has(a.ip)))
+      .slice(0, WORKERS_MAX);
+    return connected.filter((one) => !one.isWorker || workers.includes(one));
   });
 }
 

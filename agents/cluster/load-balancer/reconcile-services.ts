@@ -24,6 +24,7 @@ import {
   serviceKeysOf,
   slicesOf,
 } from '../../common/load-balancers.ts';
+import { whyNotServing } from '../../common/node-role.ts';
 import { sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { addressesOfNode, CLAIM, claimsOf, type View } from './assignment.ts';
@@ -44,11 +45,7 @@ export function reconcileServices(
   cluster: () => ClusterAddresses,
 ): Promise<void> {
   const { client } = context;
-  addBalancerIndexes(client);
-  client
-    .informer('Service')
-    .addIndex(CLAIMS, claimsOf, ['LoadBalancer', 'NodePort', 'externalIPs']);
-  client.informer('Pod').addIndex(HOST_PORTS, activeHostPorts, ['hostPort']);
+  addViewIndexes(client);
   const reconciler = runReconciler({
     ...context,
     name: 'load-balancer',
@@ -128,7 +125,17 @@ async function maybeFinalize(client: Client, service: Service): Promise<boolean>
   return true;
 }
 
-function viewOf(client: Client, service: Service, cluster: ClusterAddresses): View {
+/** Registers the indexes of `viewOf`. */
+export function addViewIndexes(client: Client): void {
+  addBalancerIndexes(client);
+  client
+    .informer('Service')
+    .addIndex(CLAIMS, claimsOf, ['LoadBalancer', 'NodePort', 'externalIPs']);
+  client.informer('Pod').addIndex(HOST_PORTS, activeHostPorts, ['hostPort']);
+}
+
+/** The inputs of the decision for one Service. */
+export function viewOf(client: Client, service: Service, cluster: ClusterAddresses): View {
   const [services, pods] = [client.informer('Service'), client.informer('Pod')];
   const isOther = ({ metadata }: Service) => metadata.uid !== service.metadata.uid;
   return {
@@ -164,7 +171,7 @@ function activeHostPorts({ spec, status }: Pod): string[] {
 
 function nodeFacts(node: Node): unknown[] {
   const { labels, annotations } = node.metadata;
-  const state = [isHostUp(node), lacksPodNetwork(node)];
+  const state = [isHostUp(node), lacksPodNetwork(node), whyNotServing(node)];
   return [labels, annotations?.[PORTS_ANNOTATION], addressesOfNode(node), ...state];
 }
 

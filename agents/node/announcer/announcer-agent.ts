@@ -21,6 +21,8 @@ import type { Announcer, AnnouncerPorts, AnnouncerSettings } from './announcer.t
 export type AnnouncerAgentDeps = NodeAgentDeps & {
   readonly members: Pick<Members, 'count' | 'followApiAddress' | 'hasLeader' | 'split'>;
   readonly ruleHealth: RuleHealth;
+  /** Resolves when this node may serve; rejects with aborted. Default: at once. */
+  readonly untilMayServe?: (signal: AbortSignal) => Promise<void>;
 };
 
 export type AnnouncerOptions = AnnouncerSettings & {
@@ -62,6 +64,7 @@ export function createAnnouncerAgent(
       return new Announcer(components, options);
     };
     const loadOnceNeeded = async (): Promise<void> => {
+      await deps.untilMayServe?.(context.signal);
       // A previous process may have left addresses whose Services were deleted since.
       if (!existsSync(machine.daemon.directory)) await untilNeeded(context, members);
       if (!context.signal.aborted) announcer = load();

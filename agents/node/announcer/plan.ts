@@ -3,11 +3,12 @@
 import { crc32 } from 'node:zlib';
 import { canonicalIp, cidrContains, familyOf, hostCidr, ofFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Node, Service } from '../../../src/resources/generated/kinds.ts';
-import { type AddressPool, poolContains } from '../../common/address-pools.ts';
+import { type AddressPool, poolContains, poolSelects } from '../../common/address-pools.ts';
 import { isNodeReady, lacksPodNetwork } from '../../common/host-state.ts';
 import {
   isExcluded,
   nodesWithEndpoints,
+  PORTS_ANNOTATION,
   poolAddressesOf,
   portKey,
 } from '../../common/load-balancers.ts';
@@ -46,7 +47,7 @@ const PLAIN_NAME = /^[\w.-]+$/;
 export function announcementsOf(services: readonly Service[], view: PlanView): Announcement[] {
   const { name } = view.node.metadata;
   const better = lacksPodNetwork(view.node)
-    ? view.nodes.filter((node) => isNodeReady(node) && !lacksPodNetwork(node))
+    ? view.nodes.filter((node) => announces(node) && isNodeReady(node) && !lacksPodNetwork(node))
     : [];
   const uses = services.flatMap((service) =>
     poolAddressesOf(service).map((ip) => ({ ip, service })),
@@ -66,13 +67,13 @@ export function announcementsOf(services: readonly Service[], view: PlanView): A
   });
 }
 
+const announces = ({ metadata }: Node): boolean =>
+  metadata.annotations?.[PORTS_ANNOTATION] !== undefined;
+
 function mayOwn(sharers: readonly Service[], address: string, view: PlanView): boolean {
-  const { labels = {} } = view.node.metadata;
-  const selectsNode = ({ spec }: AddressPool) =>
-    Object.entries(spec?.nodeSelector ?? {}).every(([key, value]) => labels[key] === value);
   return (
     !isExcluded(view.node) &&
-    view.pools.some((pool) => poolContains(pool, address) && selectsNode(pool)) &&
+    view.pools.some((pool) => poolContains(pool, address) && poolSelects(pool, view.node)) &&
     canServe(sharers, address, view)
   );
 }

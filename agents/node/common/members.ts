@@ -45,6 +45,7 @@ export const restAfterNodesMs = (nodes: number): number => Math.min(5000, 5 * no
 export interface Members {
   /** The member that runs this node. */
   get(nodeName: string): Member | undefined;
+  /** The number of replicas and trusted workers. */
   count(): number;
   /** True if that node runs with `--link metered`, as far as this one has heard. */
   isMetered(nodeName: string): boolean;
@@ -60,7 +61,7 @@ export interface Members {
     changed: (places: ReadonlySet<string>) => void,
     options?: { readonly withAddresses?: boolean },
   ): () => void;
-  /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. */
+  /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. Never on a worker. */
   followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
   /** The links in use: of a worker, that with its home and those on demand. */
   links(): readonly MeshLink[];

@@ -18,6 +18,8 @@ import { IDLE, startReporter } from './report.ts';
 export type IngressAgentDeps = NodeAgentDeps & {
   readonly members: Pick<Members, 'followOutOfReach'>;
   readonly metrics: Pick<Registry, 'include'>;
+  /** Resolves when this node may serve; rejects with aborted. Default: at once. */
+  readonly untilMayServe?: (signal: AbortSignal) => Promise<void>;
 };
 
 export type IngressOptions = {
@@ -56,6 +58,7 @@ export function createIngressAgent(
         report(undefined);
         return machine.daemon.stop();
       }
+      await deps.untilMayServe?.(context.signal);
       if (!existsSync(machine.daemon.directory)) {
         report(IDLE);
         await untilProxyNeeded(context.client, context.signal);

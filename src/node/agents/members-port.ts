@@ -16,7 +16,7 @@ import {
   readMembers,
 } from '../../membership/members.ts';
 import { followOutOfReach } from '../../membership/out-of-reach.ts';
-import { WORKERS_PREFIX, workerOfNode } from '../../membership/worker-records.ts';
+import { readWorkers, WORKERS_PREFIX, workerOfNode } from '../../membership/worker-records.ts';
 import type { RequestOptions } from '../../mesh/types.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -70,7 +70,8 @@ export function membersPort(
       const member = memberOfNode(store, nodeName);
       return member && { peer: member.peer, apiPort: splitHostPort(member.api).port };
     },
-    count: () => readMembers(store).length,
+    count: () =>
+      readMembers(store).length + readWorkers(store).filter(({ trusted }) => trusted).length,
     isMetered(nodeName) {
       if (nodeName === config.nodeName) return config.link === 'metered';
       if (workerOfNode(store, nodeName)?.metered) return true;
@@ -105,7 +106,7 @@ export function membersPort(
     },
     followLinks: (changed) => mesh.onPath(() => changed()),
     followApiAddress: (changed) =>
-      followApiNames(store, () => changed(readApiNames(store).endpoint)),
+      uplink ? () => {} : followApiNames(store, () => changed(readApiNames(store).endpoint)),
     hasLeader,
     split,
     serve(method, handler) {

@@ -1,6 +1,7 @@
 /** The settings that a node may be given before it knows that it becomes a worker. */
 
 import { readdir } from 'node:fs/promises';
+import type { WorkerRecord } from '../../membership/worker-records.ts';
 import { ACCESS_SETTINGS } from '../../settings/access-settings.ts';
 import { AUDIT_SETTINGS } from '../../settings/audit-settings.ts';
 import { flagOf, type NodeConfig, type SettingKey } from '../../settings/settings.ts';
@@ -14,11 +15,10 @@ const OF_REPLICAS: readonly SettingKey[] = [
   'tlsSan',
   'disableAdmissionPlugins',
   'enableAdmissionPlugins',
-  'ingress',
-  'ingressAccessLog',
-  'loadBalancer',
   'loadBalancerAddresses',
 ];
+
+const OF_TRUSTED: readonly SettingKey[] = ['ingress', 'ingressAccessLog', 'loadBalancer'];
 
 /**
  * Of the store, Raft and the controllers. Every node that may be promoted should have them, so they are no
@@ -61,4 +61,15 @@ export function dormantSettings(given: ReadonlySet<SettingKey>): string | undefi
   const flags = AFTER_PROMOTION.filter((key) => given.has(key)).map(flagOf);
   if (flags.length === 0) return undefined;
   return `this node is a worker, where these take effect only after a promotion: ${flags.join(', ')}`;
+}
+
+/** Returns a warning if any of OF_TRUSTED is given to a worker whose `record` says that it is not trusted. */
+export function untrustedSettings(
+  config: NodeConfig,
+  given: ReadonlySet<SettingKey>,
+  record: WorkerRecord | undefined,
+): string | undefined {
+  const flags = OF_TRUSTED.filter((key) => given.has(key) && config[key] !== 'off').map(flagOf);
+  if (flags.length === 0 || record?.trusted !== false) return undefined;
+  return `this node is an untrusted worker, where these have no effect: ${flags.join(', ')}`;
 }

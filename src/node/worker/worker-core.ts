@@ -85,6 +85,7 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
       ...ownRecord(mesh, config),
       ...(nodeAddresses.length > 1 && { nodeAddresses }),
       ...(config.link === 'metered' && { metered: true }),
+      serves: config.ingress === 'on' ? 'routes' : 'addresses',
     },
     homes: () => membership.homes(),
     isBehindNat: (home) => mesh.paths().some(({ peer, behindNat }) => peer === home && behindNat),

@@ -18,6 +18,7 @@ import { systemClock } from '../../lib/clock.ts';
 import { createBeatTable } from '../../lib/event-loop/loop-beats.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { reportOf } from '../../membership/liveness/protocol.ts';
+import { workerOfNode } from '../../membership/worker-records.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import {
@@ -42,7 +43,8 @@ import type { NodeContext, NodeRole, RunningParts, Starting } from '../context.t
 import { agentFindings, type HealthSources, readinessOf } from '../control/agent-health.ts';
 import { serveUsage } from '../serving/cluster-usage.ts';
 import { serveNodeInternals } from '../serving/node-internals.ts';
-import { dormantSettings, unusedSettings } from './unused-settings.ts';
+import { untilServingGranted } from './serving-grant.ts';
+import { dormantSettings, untrustedSettings, unusedSettings } from './unused-settings.ts';
 import { workerRoutes } from './worker-control.ts';
 import { openWorker, type WorkerCore } from './worker-core.ts';
 
@@ -89,7 +91,9 @@ async function startWorker(
   pods.onReadiness(() => core.uplink.reportChanged());
   const unused = await unusedSettings(config, given);
   for (const text of [unused, dormantSettings(given)]) if (text !== undefined) log.warn({}, text);
-  const problems = { priority: () => shared.priorityProblem, settings: () => unused };
+  const settings = () =>
+    unused ?? untrustedSettings(config, given, workerOfNode(store, config.nodeName));
+  const problems = { priority: () => shared.priorityProblem, settings };
   health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
   await startAgents(context, { ...agents, images });
   await startBackups(context, { ...agents, actors, images, streams: pods.streams });
@@ -116,6 +120,7 @@ async function createAgents(context: Context, actors: ActorSystem, images: Clust
   const ruleHealth = new RuleHealth(clock);
   const hasLeader = () => uplink.home !== undefined;
   const directoryOf = (uid: string) => `${paths.pods}/pods/${uid}`;
+  const options = agentOptions(core, config);
   const agents = createNodeAgents(
     {
       ...{ actors, client, clock, random, log, metrics, ruleHealth },
@@ -125,12 +130,13 @@ async function createAgents(context: Context, actors: ActorSystem, images: Clust
       linkLost: () => shared.links.emit('lost'),
       members: membersPort({ core, client, clock, hasLeader, uplink }, config),
       objectApi: undefined,
+      untilMayServe: (signal) => untilServingGranted(store, signal),
       pods: await openPodPorts(context, {
         ...{ client, images, vault },
         tokens: (client, log) => savedTokens({ client, log, vault, directoryOf, copy: store }),
       }),
     },
-    agentOptions(core, config),
+    { ...options, announcer: { ...options.announcer, defaultPool: [] } },
   );
   return { ...agents, ruleHealth, client };
 }

@@ -47,6 +47,8 @@ export type Caller = {
   readonly node: string;
   /** True if the worker's own view has `key`. */
   readonly owns: (key: Key) => boolean;
+  /** True if the worker has a serving view. */
+  readonly isServing: boolean;
 };
 
 /** What node agents read and write through the API, by method; their informers need no calls. */
@@ -68,8 +70,8 @@ const KINDS: Readonly<Record<Exclude<Call['method'], 'requestToken'>, readonly u
   delete: ['PersistentVolume', 'Pod', 'ResourceSlice'],
 };
 const PROVISIONER = 'local-volume-provisioner';
-/** They would draw the traffic of Ingresses and load balancers to the worker. */
-const REPLICAS_ANNOTATIONS = [PROXY_ANNOTATION, PORTS_ANNOTATION];
+/** They draw the traffic of Ingresses and load balancers to the worker. */
+const SERVING_ANNOTATIONS = [PROXY_ANNOTATION, PORTS_ANNOTATION];
 
 const anything = () => true;
 const PRECONDITIONS = { uid: anything, resourceVersion: anything };
@@ -125,8 +127,8 @@ function hideOthersPod(store: CallComponents['store'], { node }: Caller, key: Ob
 }
 
 function checkNodeWrite(caller: Caller, { metadata, spec }: Partial<Node>): void {
-  const set = REPLICAS_ANNOTATIONS.find((key) => metadata?.annotations?.[key] != null);
-  if (set !== undefined) throw forbidden(caller, `set the annotation ${set}`);
+  const set = SERVING_ANNOTATIONS.find((key) => metadata?.annotations?.[key] != null);
+  if (set !== undefined && !caller.isServing) throw forbidden(caller, `set the annotation ${set}`);
   // Every node would route that range to the worker, even if it is another node's.
   if (spec?.podCIDR != null || spec?.podCIDRs != null) throw forbidden(caller, 'set its podCIDR');
 }

@@ -10,6 +10,7 @@ import type { Key, StoreReader } from '../../store/types.ts';
 import { prefixOf, TOKEN_KEY_ID } from '../followed.ts';
 import type { Change, ReplicaFrame } from '../protocol.ts';
 import type { OwnView, OwnViews } from './own-view.ts';
+import type { ServingView } from './serving-view.ts';
 import { type Item, PEER_POD, SHARED, sharedProjection, WHOLE } from './shared-view.ts';
 
 export type FeedComponents = {
@@ -39,6 +40,7 @@ export class Feed {
   readonly #components: FeedComponents;
   readonly #options: Omit<FeedOptions, 'held'>;
   #view: OwnView = { keys: new Set(), peerNamespaces: new Set() };
+  #serving: { readonly view: ServingView; readonly unfollow: () => void } | undefined;
   #isStale = true;
   #dirty = new Set<Key>();
   /** Until the first batch is sent. */
@@ -66,6 +68,20 @@ export class Feed {
     return this.#view.peerNamespaces.has(namespace);
   }
 
+  /** True if the worker gets a serving view. */
+  get isServing(): boolean {
+    return this.#serving !== undefined;
+  }
+
+  /** Adds `view` to what the worker holds, from the next batch on. */
+  addServing(view: ServingView): void {
+    if (this.#isClosed || this.isServing) return;
+    const unfollow = view.follow((keys) => {
+      for (const key of keys) this.changed(key);
+    });
+    this.#serving = { view, unfollow };
+  }
+
   /** Sends the state of `key` within `delayMs`. */
   changed(key: Key, delayMs = 0): void {
     this.#dirty.add(key);
@@ -88,6 +104,7 @@ export class Feed {
 
   close(): void {
     this.#isClosed = true;
+    this.#serving?.unfollow();
     this.#next?.timer.cancel();
   }
 
@@ -131,7 +148,8 @@ export class Feed {
     return keys.map((key) => {
       if (key === TOKEN_KEY_ID) return [key, this.#components.tokenKey];
       const [stored, project] = [store.get(key), this.#projectionOf(key)];
-      return [key, () => stored && project?.(stored)];
+      const served = this.#serving?.view.get(key);
+      return [key, () => (project ? stored && project(stored) : served)];
     });
   }
 
@@ -150,7 +168,7 @@ export class Feed {
     for (const { key } of this.#components.store.view(prefix).values()) this.#dirty.add(key);
   }
 
-  /** The one place that decides what a worker may see: undefined for a key that it must not hold. */
+  /** Decides what a worker may see beside its serving view: undefined for any other key. */
   #projectionOf(key: Key) {
     if (this.owns(key)) return WHOLE;
     if (!key.startsWith(PODS)) return sharedProjection(key);

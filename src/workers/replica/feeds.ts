@@ -1,18 +1,17 @@
 /** Follows the store once for all workers of this replica, and tells each feed what concerns it. */
 
 import { NodePods } from '../../api/auth/nodes/node-pods.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { WORKERS_PREFIX } from '../../membership/worker-records.ts';
 import { INTERNAL_PREFIX, parseKey } from '../../store/keys.ts';
-import type { Key, StoredObject, StoreEvent, StoreReader, StoreWatch } from '../../store/types.ts';
-import { FOLLOWED, type FollowedKind, prefixOf, TOKEN_KEY_ID } from '../followed.ts';
+import type { Key, StoredObject, StoreEvent, StoreWatch } from '../../store/types.ts';
+import { type FollowedKind, OF_ALL_WORKERS, prefixOf, TOKEN_KEY_ID } from '../followed.ts';
+import type { ServingScope } from '../protocol.ts';
 import { Feed, type FeedOptions } from './feed.ts';
 import { OwnViews } from './own-view.ts';
+import { ServingView, type ServingViewComponents } from './serving-view.ts';
 import { type Item, itemOf, PEER_POD, type Projection, sharedProjection } from './shared-view.ts';
 
-export type FeedsComponents = {
-  readonly store: StoreReader;
-  readonly clock: Clock;
+export type FeedsComponents = ServingViewComponents & {
   /** Identifies the key that signs service account tokens. */
   readonly tokenKeyId: () => string | undefined;
 };
@@ -31,6 +30,7 @@ export class Feeds {
   readonly #byNode = new Map<string, Feed>();
   /** Of each feed's own pods. */
   readonly #podWatches = new Map<Feed, StoreWatch>();
+  readonly #servingViews = new Map<ServingScope, ServingView>();
   #tokenKey: Item;
 
   constructor(components: FeedsComponents) {
@@ -38,7 +38,7 @@ export class Feeds {
     this.#components = components;
     this.#tokenKey = itemOf({ id: tokenKeyId() });
     this.#views = new OwnViews(store, (node, key) => this.#ownChanged(node, key));
-    const kinds = Object.keys(FOLLOWED) as FollowedKind[];
+    const kinds = Object.keys(OF_ALL_WORKERS) as FollowedKind[];
     this.#watches = [...kinds.map(prefixOf), INTERNAL_PREFIX].flatMap((prefix) => {
       const started = store.watch(prefix, undefined, (events) => this.#route(prefix, events));
       return started.kind === 'watching' ? [started.watch] : [];
@@ -48,6 +48,14 @@ export class Feeds {
   /** Resolves when `open` need not index all pods in one turn of the event loop. */
   whenIndexed(): Promise<void> {
     return NodePods.in(this.#components.store).whenIndexed(this.#components.clock);
+  }
+
+  /** Resolves with the serving view of `scope`, once that has every change up to now. */
+  async servingView(scope: ServingScope): Promise<ServingView> {
+    const view = this.#servingViews.get(scope) ?? new ServingView(this.#components, scope);
+    this.#servingViews.set(scope, view);
+    await view.whenCurrent();
+    return view;
   }
 
   /** Starts the feed of a worker, in place of its earlier one. */
@@ -89,6 +97,7 @@ export class Feeds {
   close(): void {
     for (const watch of this.#watches) watch.close();
     for (const [node, feed] of this.#byNode) this.end(node, feed);
+    for (const view of this.#servingViews.values()) view.close();
     this.#views.close();
   }
 

@@ -19,6 +19,8 @@ import {
   HELD_MAX,
   type Hello,
   type ReplicaFrame,
+  SERVING_SCOPES,
+  type ServingScope,
   type WorkerFrame,
 } from '../protocol.ts';
 import { type CallComponents, makeCall } from './calls.ts';
@@ -32,6 +34,8 @@ export type SessionsComponents = FeedsComponents &
     readonly clock: Clock;
     readonly log: Logger;
     readonly hasLeader: () => boolean;
+    /** True from WORKER_SERVING_LEVEL on. */
+    readonly mayWorkersServe: () => boolean;
     /** False if NodeRestriction is disabled: a node could then make a pod that uses any Secret. */
     readonly restrictsNodes: boolean;
     readonly workerOf: (peer: PeerId) => WorkerRecord | undefined;
@@ -41,6 +45,8 @@ export type SessionsComponents = FeedsComponents &
 type Session = {
   readonly node: string;
   readonly stream: MeshStream;
+  /** Undefined if the worker offers nothing, or is not trusted. */
+  readonly scope: ServingScope | undefined;
   report: Report;
   /** Undefined until the worker has named what it holds. */
   feed: Feed | undefined;
@@ -104,7 +110,7 @@ export class Sessions {
     feed.flush();
     const outcome = await makeCall(
       this.#components,
-      { node, owns: (key) => feed.owns(key) },
+      { node, owns: (key) => feed.owns(key), isServing: feed.isServing },
       call,
     ).then(
       (result) => ({ text: JSON.stringify(result ?? null) }),
@@ -150,9 +156,10 @@ export class Sessions {
       (error: unknown): ReplicaFrame => ({ kind: 'unavailable', why: messageOf(error) }),
     );
     await stream.send(encode(verdict));
-    const node = this.#components.workerOf(peer)?.node;
+    const { node, trusted } = this.#components.workerOf(peer) ?? {};
     if (verdict.kind !== 'accepted' || node === undefined) return undefined;
-    const session: Session = { node, stream, report, feed: undefined };
+    const scope = trusted ? SERVING_SCOPES.find((one) => one === hello.record.serves) : undefined;
+    const session: Session = { node, stream, scope, report, feed: undefined };
     const earlier = this.#sessions.get(peer);
     this.#sessions.set(peer, session);
     earlier?.stream.abort();
@@ -188,6 +195,8 @@ export class Sessions {
     const { node, stream } = session;
     const held = await readHeld(next);
     await this.feeds.whenIndexed();
+    // A first batch without it would take away the routes that the worker is serving.
+    const serving = await this.#servingViewOf(session);
     if (this.#sessions.get(stream.peer) !== session) return;
     session.feed = this.feeds.open({
       node,
@@ -198,6 +207,7 @@ export class Sessions {
         stream.abort();
       },
     });
+    if (serving !== undefined) session.feed.addServing(serving);
     for (let frame = await next(); frame !== undefined; frame = await next()) {
       const report = frame.kind === 'report' ? parseReport(frame.report) : undefined;
       if (report === undefined) throw malformed('report');
@@ -205,6 +215,19 @@ export class Sessions {
       session.report = report;
       this.#components.onAttendance({ peer: stream.peer, report });
       await sleep(REPORT_GAP_MS, this.#components.clock, stream.closed);
+    }
+  }
+
+  #servingViewOf({ scope }: Session) {
+    return scope && this.#components.mayWorkersServe() ? this.feeds.servingView(scope) : undefined;
+  }
+
+  /** The feature level may have risen since a session began. */
+  #maybeAddServing(): void {
+    for (const session of this.#sessions.values()) {
+      const { feed } = session;
+      if (feed?.isServing !== false) continue;
+      void this.#servingViewOf(session)?.then((view) => feed.addServing(view));
     }
   }
 
@@ -225,6 +248,7 @@ export class Sessions {
       if (failed >= LEADERLESS.checksMax) {
         for (const peer of [...this.#sessions.keys()]) this.drop(peer);
       }
+      this.#maybeAddServing();
       if (this.#sessions.size > 0) this.#watchLeader(failed);
     });
   }

@@ -1,5 +1,6 @@
 /** What every worker holds, and what it holds of other nodes' pods. Pure. */
 
+import { BALANCER_NODE_LABELS } from '../../../agents/common/load-balancers.ts';
 import { ROLE_LABEL } from '../../../agents/common/node-role.ts';
 import { TAINT_NOT_READY, TAINT_UNREACHABLE } from '../../../agents/common/taints.ts';
 import { CONFIG_MAPS } from '../../../agents/node/dns/config-reading.ts';
@@ -11,6 +12,7 @@ import { NETWORK_PREFIX } from '../../membership/second-family.ts';
 import { WORKERS_PREFIX } from '../../membership/worker-records.ts';
 import type { Container, Namespace, Node, Pod } from '../../resources/generated/kinds.ts';
 import { ASSIGNMENT_CONFIG_MAP } from '../../resources/networking/multicluster.ts';
+import { SHARE_ANNOTATION } from '../../resources/networking/share-with.ts';
 import { resourcePrefixOf } from '../../store/keys.ts';
 import type { Key, StoredObject } from '../../store/types.ts';
 import { keyOf, prefixOf } from '../followed.ts';
@@ -44,7 +46,7 @@ function projection<T>(reduce: (object: T) => object | undefined): Projection {
 
 const NODE_CONDITIONS = ['Ready', 'NetworkUnavailable'];
 
-const NODE_LABELS = [ZONE_LABEL, ROLE_LABEL];
+const NODE_LABELS = [ZONE_LABEL, ROLE_LABEL, ...BALANCER_NODE_LABELS];
 /** They follow the condition Ready, and would send each change of it a second and third time. */
 const IMPLIED_TAINTS = [TAINT_NOT_READY, TAINT_UNREACHABLE];
 
@@ -75,6 +77,14 @@ function reduceNode({ metadata, spec = {}, status = {} }: Node): Node {
 const pick = (all: Readonly<Record<string, string>>, isKept: (key: string) => boolean) =>
   Object.fromEntries(Object.entries(all).filter(([key]) => isKept(key)));
 
+/** For the selectors of policies and listeners, and the consent that routes need. */
+function reduceNamespace({ metadata: { name, labels, annotations } }: Namespace): object {
+  const shared = annotations?.[SHARE_ANNOTATION];
+  return {
+    metadata: { name, labels, ...(shared && { annotations: { [SHARE_ANNOTATION]: shared } }) },
+  };
+}
+
 /** For the peers of NetworkPolicies. */
 function reducePod({ metadata, spec, status }: Pod): Pod | undefined {
   if (status?.podIP === undefined || spec.hostNetwork) return undefined;
@@ -103,10 +113,7 @@ export const SHARED: ReadonlyMap<string, Projection> = new Map([
   [prefixOf('RuntimeClass'), WHOLE],
   [prefixOf('CSIDriver'), WHOLE],
   [prefixOf('ClusterTrustBundle'), WHOLE],
-  [
-    prefixOf('Namespace'),
-    projection(({ metadata: { name, labels } }: Namespace) => ({ metadata: { name, labels } })),
-  ],
+  [prefixOf('Namespace'), projection(reduceNamespace)],
   [prefixOf('Node'), projection(reduceNode)],
   [MEMBERS_PREFIX, projection(({ start: _, incarnation: __, ...place }: MemberRecord) => place)],
   [WORKERS_PREFIX, WHOLE],

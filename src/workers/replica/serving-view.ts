@@ -1,0 +1,171 @@
+/**
+ * What a trusted worker holds in order to serve: the AddressPools, and exactly the objects that a
+ * translation of the Ingresses and Gateways reads. They are published together after the translation,
+ * so that no worker has a route without its certificate.
+ */
+
+import { POOL_KIND } from '../../../agents/common/address-pools.ts';
+import { GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
+import { SHARED_INGRESS_SERVICE } from '../../../agents/common/routing/ingress-services.ts';
+import { PORTS_RECORD } from '../../../agents/common/routing/proxy-ports.ts';
+import type { RoutingView } from '../../../agents/common/routing/translation.ts';
+import type { KindMap, KindName, ObjectKey } from '../../client/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
+import { invariant } from '../../lib/invariant.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Key, StoredObject, StoreReader, StoreWatch } from '../../store/types.ts';
+import { FOLLOWED, type FollowedKind, prefixOf, SERVING_GRANT } from '../followed.ts';
+import type { ServingScope } from '../protocol.ts';
+import { type Item, itemOf, sharedProjection } from './shared-view.ts';
+
+export type ServingViewComponents = {
+  readonly store: StoreReader;
+  readonly clock: Clock;
+  readonly log: Logger;
+};
+
+const GRANT = itemOf({});
+
+/** One for all workers of a scope. It is kept up to date while one of them follows it. */
+export class ServingView {
+  readonly #components: ServingViewComponents;
+  readonly #scope: ServingScope;
+  readonly #watches = new Map<string, StoreWatch>();
+  readonly #listeners = new Set<(keys: readonly Key[]) => void>();
+  #items: ReadonlyMap<Key, Item> = new Map();
+  /** Of the latest update; undefined if that has failed, or was outdated while nobody followed. */
+  #reads: RecordedReads | undefined;
+  #updated = Promise.resolve();
+  #isQueued = false;
+  #isClosed = false;
+
+  constructor(components: ServingViewComponents, scope: ServingScope) {
+    this.#components = components;
+    this.#scope = scope;
+  }
+
+  get(key: Key): Item | undefined {
+    return this.#items.get(key);
+  }
+
+  /** Resolves when the view has every change up to now. Never rejects. */
+  whenCurrent(): Promise<void> {
+    if (this.#reads === undefined) this.#queueUpdate();
+    return this.#updated;
+  }
+
+  /** Calls `listener` with all keys now, then with those that change. Returns its stop function. */
+  follow(listener: (keys: readonly Key[]) => void): () => void {
+    this.#listeners.add(listener);
+    listener([...this.#items.keys()]);
+    void this.whenCurrent();
+    return () => void this.#listeners.delete(listener);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const watch of this.#watches.values()) watch.close();
+  }
+
+  #queueUpdate(): void {
+    if (this.#isQueued) return;
+    this.#isQueued = true;
+    this.#updated = this.#updated
+      .then(() => this.#update())
+      .catch((error: unknown) => {
+        this.#reads = undefined;
+        this.#components.log.error({ error }, 'the routes of workers could not be updated');
+      });
+  }
+
+  async #update(): Promise<void> {
+    const { store, clock } = this.#components;
+    // Never in the turn in which the store applies a write.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    this.#isQueued = false;
+    const reads = new RecordedReads(store, (prefix) => this.#watch(prefix));
+    this.#reads = reads;
+    reads.stored(POOL_KIND);
+    if (this.#scope === 'routes' && hasRoutes(reads)) {
+      const { translateAll } = await import('../../../agents/common/routing/translate.ts');
+      const { withCaches } = await import('../../../agents/common/routing/cache.ts');
+      reads.get('ConfigMap', PORTS_RECORD);
+      await runYielding(withCaches(translateAll(reads)), clock);
+    }
+    const [before, now] = [this.#items, new Map([[SERVING_GRANT, GRANT]])];
+    for (const stored of reads.all()) {
+      if (sharedProjection(stored.key) === undefined) now.set(stored.key, stored);
+    }
+    this.#items = now;
+    const keys = [...new Set([...before.keys(), ...now.keys()])];
+    const changed = keys.filter((key) => before.get(key) !== now.get(key));
+    for (const listener of this.#listeners) listener(changed);
+  }
+
+  #watch(prefix: string): void {
+    if (this.#isClosed || this.#watches.has(prefix)) return;
+    const started = this.#components.store.watch(prefix, undefined, (events) => {
+      const isRead = events.some(({ object }) => this.#reads?.has(prefix, object.key) ?? true);
+      if (!isRead) return;
+      if (this.#listeners.size > 0) this.#queueUpdate();
+      else this.#reads = undefined;
+    });
+    if (started.kind === 'watching') this.#watches.set(prefix, started.watch);
+  }
+}
+
+/** As `untilProxyNeeded`: the translation's code is not loaded before. */
+function hasRoutes(reads: RecordedReads): boolean {
+  return (
+    reads.stored('Ingress').length + reads.stored(GATEWAY_KINDS.Gateway).length > 0 ||
+    reads.get('Service', SHARED_INGRESS_SERVICE) !== undefined
+  );
+}
+
+/** Reads the store, and gives the same answer to a repeated question. */
+class RecordedReads implements RoutingView {
+  readonly #store: StoreReader;
+  readonly #onRead: (prefix: string) => void;
+  readonly #lists = new Map<string, readonly StoredObject[]>();
+  readonly #objects = new Map<Key, StoredObject | undefined>();
+
+  constructor(store: StoreReader, onRead: (prefix: string) => void) {
+    this.#store = store;
+    this.#onRead = onRead;
+  }
+
+  get<K extends KindName>(kind: K, { namespace = '', name }: ObjectKey): KindMap[K] | undefined {
+    const key = `${this.#prefixOf(kind)}${namespace}/${name}`;
+    if (!this.#objects.has(key)) this.#objects.set(key, this.#store.get(key));
+    return this.#objects.get(key)?.object as KindMap[K] | undefined;
+  }
+
+  *list<K extends KindName>(kind: K): Iterable<KindMap[K]> {
+    for (const { object } of this.stored(kind)) yield object as KindMap[K];
+  }
+
+  /** As `list`, without parsing. */
+  stored(kind: KindName): readonly StoredObject[] {
+    const prefix = this.#prefixOf(kind);
+    const list = this.#lists.get(prefix) ?? [...this.#store.view(prefix).values()];
+    this.#lists.set(prefix, list);
+    return list;
+  }
+
+  /** True if `key` was asked for, whether or not it existed. */
+  has(prefix: string, key: Key): boolean {
+    return this.#lists.has(prefix) || this.#objects.has(key);
+  }
+
+  all(): StoredObject[] {
+    return [...this.#objects.values(), ...this.#lists.values()].flatMap((read) => read ?? []);
+  }
+
+  #prefixOf(kind: KindName): string {
+    invariant(kind in FOLLOWED, 'routing reads only the kinds that workers follow', { kind });
+    const prefix = prefixOf(kind as FollowedKind);
+    this.#onRead(prefix);
+    return prefix;
+  }
+}

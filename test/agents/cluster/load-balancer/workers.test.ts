@@ -1,0 +1,71 @@
+/** Workers as nodes of load balancers. */
+
+import t, { type Test } from 'tap';
+import { POOL_KIND } from '../../../../agents/common/address-pools.ts';
+import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
+import { PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
+import { type NodeRole, ROLE_LABEL } from '../../../../agents/common/node-role.ts';
+import { node } from '../support.ts';
+import { A, B, internal, start } from './two-nodes.ts';
+
+async function setUp(t: Test) {
+  const world = await start(t);
+  /** Its name is `w<n>`, and its address ends in `n`. */
+  const addWorker = async (n: number, role: NodeRole, annotations = {}) => {
+    const name = `w${n}`;
+    await world.client.create('Node', {
+      ...node(name),
+      metadata: { name, labels: { [ROLE_LABEL]: role }, annotations },
+    });
+    await world.patch('Node', name, {
+      status: { ...node(name).status, addresses: internal(`192.0.2.${n}`) },
+    });
+  };
+  return { ...world, addWorker };
+}
+
+t.test(
+  'load balancer: with the policy Local, a Service names the workers that do not serve it',
+  async (t) => {
+    const { addWorker, add, addEndpoint, why, run, settle } = await setUp(t);
+    await addWorker(101, 'untrusted-worker');
+    await addWorker(102, 'worker');
+    for (const [name, port] of [
+      ['w101', 80],
+      ['w102', 81],
+    ] as const) {
+      await add(name, port, { externalTrafficPolicy: 'Local' });
+      await addEndpoint(name, name);
+    }
+    t.match(why('w101'), 'w101 is an untrusted worker. Move those pods');
+    t.match(why('w102'), 'the worker w102 needs release 0.5.0');
+    run('w102');
+    await settle();
+    t.equal(why('w102'), 'Assigned [192.0.2.102].');
+  },
+);
+
+t.test('load balancer: a Service says that its pool selects only untrusted workers', async (t) => {
+  const { client, addWorker, add, why, settle } = await setUp(t);
+  await addWorker(101, 'untrusted-worker');
+  await settle(writeDefaultPool(client, ['192.0.2.10']));
+  await add('web', 80);
+  t.equal(why('web'), 'Assigned [192.0.2.10].');
+  const body = { spec: { nodeSelector: { [ROLE_LABEL]: 'untrusted-worker' } } };
+  await settle(client.patch(POOL_KIND, { name: 'default' }, { type: 'merge', body }));
+  t.match(why('web'), 'No node announces 192.0.2.10: w101 is an untrusted worker');
+});
+
+t.test(
+  'load balancer: a Service has the addresses of 32 workers at most, and keeps them',
+  async (t) => {
+    const { addWorker, add, ips } = await setUp(t);
+    const report = { [PORTS_ANNOTATION]: '{"TCP/80":true,"TCP/81":true}' };
+    for (let n = 101; n <= 133; n++) await addWorker(n, 'worker', report);
+    const first = await add('web', 80);
+    t.strictSame([first.length, ...first.slice(0, 2)], [34, A, B]);
+    await addWorker(100, 'worker', report);
+    t.strictSame(ips('web'), first);
+    t.strictSame(await add('pinned', 81, { loadBalancerIP: '192.0.2.133' }), ['192.0.2.133']);
+  },
+);
