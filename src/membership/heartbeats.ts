@@ -11,13 +11,16 @@ import {
   PEER_WINDOW_MS,
   type ReportedReadiness,
 } from '../../agents/cluster/index.ts';
+import { addressesInPodNetwork, isUndialable } from '../../agents/common/undialable.ts';
 import { singletonPath } from '../actors/singleton.ts';
 import type { ActorSystem } from '../actors/types.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { kernelAnswers } from '../lib/kernel-answers.ts';
 import type { Mesh } from '../mesh/types.ts';
+import type { Node } from '../resources/generated/kinds.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
+import { objectKey } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 import { memberOfNode, readMembers } from './members.ts';
 import type { VotersFreeSpace } from './voters-free-space.ts';
@@ -82,5 +85,10 @@ export function probeHost(store: StoreReader, nodeName: string): Promise<boolean
   const api = memberOfNode(store, nodeName)?.api ?? '';
   const { host, port } = splitHostPort(api);
   if (port === undefined) return Promise.resolve(false);
-  return kernelAnswers(host, port);
+  const node = store.get(objectKey({ group: '', plural: 'nodes', name: nodeName }))?.object as
+    | Node
+    | undefined;
+  // Behind NAT only its tunnel leads to it, which outlives the process.
+  const [tunnel] = node && isUndialable(node) ? addressesInPodNetwork(node) : [];
+  return kernelAnswers(tunnel ?? host, port);
 }

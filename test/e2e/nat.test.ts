@@ -5,6 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import t from 'tap';
+import { isHostUp, isNodeReady } from '../../agents/common/host-state.ts';
 import { isUndialable } from '../../agents/common/undialable.ts';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
@@ -166,3 +167,22 @@ await t.test('nat: a node whose tunnels are blocked says so', NO_LIMIT, async (t
   await shell('node3', 'nft delete table inet site');
   t.ok(await waitFor('its end', async () => !(await fault())));
 });
+
+await t.test(
+  'nat: a Service outlives the Skein process of a node behind NAT',
+  NO_LIMIT,
+  async (t) => {
+    const options = {
+      nodeName: 'node2',
+      labels: { app: 'node2' },
+      tolerations: [{ operator: 'Exists' }],
+    };
+    await (await pods.create(t, container({ image: 'k8s-demo:latest' }), options)).ready();
+    await cluster.kill('node2');
+    await waitFor('node2 to be lost', async () => !isNodeReady(await nodeOf('node2')));
+    t.ok(isHostUp(await nodeOf('node2')), 'its host answers');
+    t.ok(await fetchFrom('node1', 'http://node2.shop'));
+    await cluster.kill('node2', true);
+    t.ok(await waitFor('its host to be lost', async () => !isHostUp(await nodeOf('node2'))));
+  },
+);
