@@ -2,6 +2,7 @@
 
 import type { Registry } from '../../src/lib/metrics.ts';
 import type { ObjectApi } from '../common/manifests/object-api.ts';
+import type { ProxyReport } from '../common/routing/ingress-services.ts';
 import {
   type AnnouncedAddresses,
   type AnnouncerOptions,
@@ -40,8 +41,27 @@ import {
   type ReplicatedOptions,
 } from './volumes/replicated/replicated-agent.ts';
 
+/** What this node serves now, whatever the API says of it. */
+export type OwnServing = {
+  readonly pods: PodsAgent['observe'];
+  readonly proxy: () => ProxyReport | undefined;
+  /** The pool addresses for which it is a candidate. */
+  readonly announced: () => Promise<readonly string[]>;
+};
+
+/** The cluster as the agents see it that route traffic; see src/node/autonomy. */
+export interface RoutingSource
+  extends Pick<NodeAgentDeps, 'client'>,
+    Pick<Members, 'followOutOfReach'> {
+  /** Creates the agent that keeps it up to date without a leader. */
+  createAgent(own: OwnServing): NodeAgent;
+  /** What is not served for lack of a leader; undefined with one. */
+  problem(): string | undefined;
+}
+
 export type NodeAgentsDeps = NodeAgentDeps & {
   readonly members: Members;
+  readonly routing: RoutingSource;
   readonly ruleHealth: RuleHealth;
   readonly metrics: Pick<Registry, 'include'>;
   /** Undefined on a worker, which reads no manifests. */
@@ -85,15 +105,21 @@ export type NodeAgents = {
 
 /** Creates all node agents, and starts none. */
 export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOptions): NodeAgents {
-  const proxy = createProxyAgent({ ...deps, kernel: openProxyKernel(deps) }, options.network);
+  const { client, followOutOfReach } = deps.routing;
+  const routed = { ...deps, client, members: { ...deps.members, followOutOfReach } };
+  const proxy = createProxyAgent({ ...routed, kernel: openProxyKernel(deps) }, options.network);
   const network = createNetworkAgent(
     { ...deps, publish: proxy.setHostPorts, siteChanged: proxy.addressesChanged, warn: proxy.warn },
     options.network,
   );
   const { policy, podNetwork } = policyAround(network.pods, deps, options.policy);
-  const { agent: announcer, addresses } = createAnnouncerAgent(deps, options.announcer);
-  const dns = createDnsAgent(deps, options.dns);
-  const ingress = createIngressAgent(deps, options.ingress);
+  const {
+    agent: announcer,
+    addresses,
+    announced,
+  } = createAnnouncerAgent(routed, options.announcer);
+  const dns = createDnsAgent(routed, options.dns);
+  const ingress = createIngressAgent(routed, options.ingress);
   const { disk, volumes, giveUpWhile } = volumesOnDisk(deps, options);
   const { agent: copies, mounts: replicated } = createReplicatedAgent(deps, {
     ...options.replicated,
@@ -109,14 +135,20 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   });
   const chaos = createChaosAgent({ ...deps, openPorts });
   const housekeeping = [createImageFolderAgent(deps, options.imageFolder)];
+  const autonomy = deps.routing.createAgent({
+    pods: pods.observe,
+    proxy: () => ingress.current?.report(),
+    announced,
+  });
   const problems = {
+    serving: () => deps.routing.problem(),
     'pod-network': network.problem,
     ranges: () => deps.site.problems[0],
     dns: () => dns.failure ?? dns.current?.problem(),
     ingress: () => ingress.failure ?? ingress.current?.problem(),
   };
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
-  const first = [network, policy, proxy];
+  const first = [autonomy, network, policy, proxy];
   const { objectApi } = deps;
   // A backup's temporary copies are not worth the data of a deleted volume.
   const freeBytes = () => disk.freeBytes('spare');

@@ -44,6 +44,7 @@ import { ownOutdatedSnapshots, startSnapshots } from './agents/snapshots-agent.t
 import { startAgents } from './agents/start-agents.ts';
 import { serveUpgradeHealth } from './agents/upgrade-ports.ts';
 import { serveWorkerImages } from './agents/worker-images.ts';
+import { Autonomy } from './autonomy/autonomy.ts';
 import { serveStop, withStopRoute } from './chaos/serve-stop.ts';
 import type { NodeContext } from './context.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
@@ -222,14 +223,18 @@ async function createAgents(
     podTokens({ client: asNode, issuer: local.tokens, log });
   const cutOff = () => split.problem();
   const ruleHealth = new RuleHealth(clock);
+  const members = membersPort({ core, client, clock, hasLeader, split, gateway }, config);
+  const basics = { actors, client, clock, random, log, members, nodeName: config.nodeName };
   const created = createNodeAgents(
     {
-      ...{ actors, client, clock, random, log, metrics, ruleHealth },
-      nodeName: config.nodeName,
+      ...{ ...basics, metrics, ruleHealth },
       site: core.site,
       images: images.loaded,
       linkLost: () => shared.links.emit('lost'),
-      members: membersPort({ core, client, clock, hasLeader, split, gateway }, config),
+      routing: new Autonomy({
+        ...basics,
+        followLeader: (changed) => core.consensus.onLeader(changed),
+      }),
       objectApi: objectApiPort({ verbs: local.ownVerbs, kinds, store: core.store }),
       pods: await openPodPorts(context, { client, tokens, vault, images, cutOff }),
     },

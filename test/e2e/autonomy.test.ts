@@ -7,8 +7,10 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { loadLab } from '../../src/lab/state.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
+import { openShop } from './ingress/shop.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { httpGet } from './support/http.ts';
+import { SKEIN } from './support/program.ts';
 
 const cluster = await TestCluster.start(t, { name: 'autonomy' });
 const SERVICE_IP = '10.96.7.7';
@@ -305,5 +307,55 @@ spec:
         (await shell('find /run/skein-fencing /var/lib/skein/pods/fencing -mindepth 1')) === ''
       );
     });
+  },
+);
+
+t.test(
+  'autonomy: a host that returns alone serves the shop, and says what it does not',
+  async (t) => {
+    const host = 'node1';
+    const shop = await openShop(t, cluster, { hosts: [host, 'node2'] });
+    await shop.untilServedBy(host, 'node2');
+    const till = '$(docker ps -q -f label=io.kubernetes.container.name=till)';
+    const inTill = (script: string) =>
+      cluster.onHost(host, ['sh', '-c', `docker exec ${till} sh -c '${script}'`]);
+    const connectToApi = () => inTill(`nc -w 2 ${cluster.address(host)} 6443 -e echo`);
+    await connectToApi();
+    await cluster.apply(`
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: only-names, namespace: shop}
+spec: {podSelector: {}, policyTypes: [Egress], egress: [{ports: [{port: 53, protocol: UDP}]}]}
+`);
+    const formerIp = await inTill('hostname -i');
+    // As after an orderly shutdown, the stored state has neither its proxy, its pod nor its address.
+    await cluster.kill(host);
+    await cluster.startHost(host, ['--ingress=off']);
+    await inTill('echo >/closed');
+    await waitFor(
+      'the address to be withdrawn',
+      async () => (await shop.localCondition())?.status === 'False',
+    );
+    // After a further write, the host's log holds that one as committed.
+    await cluster.kubectl(['label', 'namespace', 'shop', 'closed=true']);
+    for (const one of cluster.hosts) await cluster.kill(one, true);
+    await rm(`${cluster.directory(host)}/root/var/lib/skein/network/addresses.json`);
+
+    await cluster.startHost(host);
+    await shop.untilServedBy(host);
+    const stored = '/api/v1/namespaces/shop/services/local?resourceVersion=0';
+    t.match(await cluster.kubectl(['get', '--raw', stored], { host }), 'WaitingForNodes');
+    const ip = await inTill('hostname -i');
+    t.not(ip, formerIp, 'the pod has another address than is stored');
+    t.match(await inTill('nslookup -type=a till-node1.shop.svc.cluster.local'), ip.trim());
+    await t.rejects(connectToApi(), /timed out/, 'the policy holds');
+    t.notMatch(await shop.untilSaid(host, 'shop/till-node2'), /till-node1|shop\/local/);
+    t.match((await cluster.tryOnHost(host, [SKEIN, 'why'])).stdout, 'shop/till-node2');
+
+    await Promise.all(['node2', 'node3'].map((one) => cluster.startHost(one)));
+    await healed(host);
+    await shop.untilServedBy(host, 'node2');
+    t.equal((await shop.holders()).length, 1);
+    t.notMatch(JSON.stringify((await cluster.report(host)).health), 'serving');
   },
 );

@@ -10,6 +10,7 @@ import { ROLE_LABEL } from '../../agents/common/node-role.ts';
 import { DEFAULT_DATA_DIR } from '../../src/control/client.ts';
 import { labKubeconfig } from '../../src/lab/index.ts';
 import type { Endpoints, Node, Pod } from '../../src/resources/generated/kinds.ts';
+import { openShop } from './ingress/shop.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { httpGet } from './support/http.ts';
 import { SKEIN } from './support/program.ts';
@@ -197,6 +198,28 @@ t.test(
     await cluster.heal();
     await readyIs(UNTRUSTED, 'True');
     t.equal((await readyPod('edge')).metadata.uid, before.metadata.uid);
+  },
+);
+
+t.test(
+  'a trusted worker serves routes and addresses, also after a reboot while cut off',
+  async (t) => {
+    const pool = { nodeSelector: { [ROLE_LABEL]: 'worker' } };
+    const shop = await openShop(t, cluster, { hosts: [trusted, UNTRUSTED], pool });
+    await shop.untilServedBy(trusted, UNTRUSTED);
+    t.strictSame(await shop.holders(), [trusted]);
+    t.match((await shop.localCondition())?.message, 'node5 is an untrusted worker');
+
+    await cluster.isolate(trusted);
+    await shop.untilServedBy(trusted);
+    await readyIs(trusted, 'Unknown');
+    await cluster.kill(trusted, true);
+    await cluster.startHost(trusted);
+    await shop.untilServedBy(trusted);
+    t.notMatch(await shop.untilSaid(trusted, 'shop/till-node5'), `till-${trusted}`);
+    await cluster.heal();
+    await shop.untilServedBy(trusted, UNTRUSTED);
+    await readyPod('other');
   },
 );
 

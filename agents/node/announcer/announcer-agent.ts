@@ -51,7 +51,11 @@ export function createAnnouncerAgent(
   deps: AnnouncerAgentDeps,
   options: AnnouncerOptions,
   machine: AnnouncerMachine = realMachine(deps, options),
-): { readonly agent: NodeAgent; readonly addresses: AnnouncedAddresses } {
+): {
+  readonly agent: NodeAgent;
+  readonly addresses: AnnouncedAddresses;
+  readonly announced: () => Promise<readonly string[]>;
+} {
   const { members } = deps;
   // A restart of the agent during the shutdown must not take the addresses back.
   let isWithdrawn = false;
@@ -72,10 +76,14 @@ export function createAnnouncerAgent(
     };
     context.background(loadOnceNeeded());
     if (options.defaultPool.length > 0) applyDefaultPool(deps, context, options.defaultPool);
-    return { sync: async () => (await announcer)?.sync() };
+    return {
+      sync: async () => (await announcer)?.sync(),
+      candidacies: async () => (await announcer)?.candidacies(),
+    };
   });
   return {
     agent,
+    announced: async () => (await agent.current?.candidacies()) ?? [],
     addresses: {
       async withdraw() {
         if (members.count() < 2) return;
@@ -133,12 +141,13 @@ function realMachine(
   return {
     daemon: KEEPALIVED,
     async open({ clock, log }) {
-      const { listeningPorts } = await import('./host.ts');
+      const { answeredByOthers, listeningPorts } = await import('./host.ts');
       const { trackApi } = await import('./api-tracker.ts');
       const { directory } = KEEPALIVED;
       return {
         routers: await openRouters({ ruleHealth, clock, log }, nodeAddresses),
         listeningPorts: () => listeningPorts(nodeAddresses),
+        answeredByOthers: (addresses) => answeredByOthers(addresses, nodeAddresses, clock),
         trackApi: (address) => trackApi(clock, { directory, address }, () => members.hasLeader()),
       };
     },

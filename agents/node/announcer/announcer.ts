@@ -1,8 +1,8 @@
 /** A node's part of the load balancer: reports its free ports, and announces pool addresses. */
 
 import { parseKey } from '../../../src/client/keys.ts';
-import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
-import type { Client, ReconcileResult } from '../../../src/client/types.ts';
+import type { Client, KindMap, KindName, ReconcileResult } from '../../../src/client/types.ts';
+import { backoffMs } from '../../../src/lib/backoff.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
@@ -20,6 +20,7 @@ import {
 } from '../../common/load-balancers.ts';
 import type { ApiAddress, Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
+import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import { type Announcement, announcementsOf, apiAnnouncement } from './plan.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
@@ -28,6 +29,8 @@ export type AnnouncerPorts = {
   readonly routers: Pick<VirtualRouters, 'sync' | 'recorded' | 'candidacies'>;
   /** The ports (`portKey`) that programs use at the node's addresses. */
   readonly listeningPorts: () => Promise<ReadonlySet<string>>;
+  /** Those of the addresses that another machine on the link has now. */
+  readonly answeredByOthers: (addresses: readonly string[]) => Promise<readonly string[]>;
   /** Ties the address to the health of this node's API, until the returned function is called. */
   readonly trackApi: (address: string) => () => void;
 };
@@ -46,9 +49,11 @@ type AnnouncerDeps = NodeAgentContext &
   };
 
 const PORTS = 'ports';
-const ADDRESSES = 'addresses';
+const KINDS = ['Service', 'Node', 'EndpointSlice', POOL_KIND] as const;
 /** Listening sockets cannot be watched. The same period repairs rules and keepalived. */
 const RESYNC = { kind: 'again', afterMs: 30_000 } as const;
+/** With jitter, so that two nodes do not take and leave an address in step. */
+const PROBE_PAUSE = { initialMs: 3000, maxMs: 3000, jitter: 0.5 };
 const DONE = { kind: 'done' } as const;
 /** Keeps the annotation far below the limit of 256 KiB; beyond it, the largest Services stay unchecked. */
 const PORTS_MAX = 4096;
@@ -58,8 +63,8 @@ export class Announcer {
   readonly #deps: AnnouncerDeps;
   readonly #settings: AnnouncerSettings;
   readonly #addresses: SyncQueue;
-  /** Until the informers have synced, keepalived may know more than they do. */
-  #isSynced = false;
+  /** `stored`: the informers have not synced in time, and show a state of unknown age. */
+  #source: 'none' | 'stored' | 'synced' = 'none';
   /** The API's address, if this node may own one. */
   #api: Announcement | undefined;
   #tracked: { readonly address: string; stop(): void } | undefined;
@@ -73,9 +78,19 @@ export class Announcer {
     this.#addresses = syncQueue(deps, { name: 'announcer-addresses', run: () => this.#announce() });
     deps.reconcile({
       name: 'announcer',
-      watches: watches(deps.client, deps.nodeName),
-      reconcile: (key) => this.#reconcile(key),
+      watches: [
+        {
+          kind: 'Service',
+          prefilter: BALANCER_TEXTS,
+          keys: ({ spec }) => (spec.type === 'LoadBalancer' ? [PORTS] : []),
+        },
+        { kind: 'Node', filter: ({ key }) => key.name === deps.nodeName, keys: () => [PORTS] },
+      ],
+      reconcile: () => this.#reportPorts(),
     });
+    for (const end of watchAddresses(deps.client, deps.nodeName, () => this.#addresses.request()))
+      deps.defer(end);
+    deps.background(this.#awaitInformers());
     deps.defer(() => this.#track(undefined));
     deps.defer(
       deps.members.followApiAddress((address) => {
@@ -95,11 +110,27 @@ export class Announcer {
     if (!(await this.#addresses.sync())) throw this.#failure;
   }
 
-  async #reconcile(key: string): Promise<ReconcileResult> {
-    this.#isSynced = true;
-    if (key === ADDRESSES) this.#addresses.request();
+  /** The addresses that this node holds, or would take over. */
+  candidacies(): readonly string[] {
+    return this.#deps.routers.candidacies();
+  }
+
+  async #awaitInformers(): Promise<void> {
+    const { client, nodeName, signal } = this.#deps;
+    const informers = KINDS.map((kind) => client.informer(kind));
+    await waitForReplica(this.#deps, { kinds: KINDS, nodeName, signal });
+    if (!informers.every(({ synced }) => synced)) {
+      this.#source = 'stored';
+      this.#addresses.request();
+      await Promise.all(informers.map((informer) => informer.whenSynced(signal)));
+    }
+    this.#source = 'synced';
+    this.#addresses.request();
+  }
+
+  async #reportPorts(): Promise<ReconcileResult> {
     const node = this.#node();
-    if (key === ADDRESSES || node === undefined) return DONE;
+    if (node === undefined) return DONE;
     const services = this.#services();
     await reportPorts(this.#deps, node, services);
     return services.length > 0 ? RESYNC : DONE;
@@ -117,22 +148,31 @@ export class Announcer {
     const isOurs = ({ address }: Announcement) => !ofLeader.has(address);
     this.#track(this.#api && isOurs(this.#api) ? this.#api.address : undefined);
     const node = this.#node();
-    if (!this.#isSynced || node === undefined) {
+    if (this.#source === 'none' || node === undefined) {
       // A node that is cut off cannot wait for its informers.
       const recorded = ofLeader.size > 0 ? await routers.recorded() : [];
       if (!recorded.every(isOurs)) await this.#syncRouters(recorded.filter(isOurs));
       return DONE;
     }
-    const [services, api] = [this.#services(), this.#api ? [this.#api] : []];
+    const isSynced = this.#source === 'synced';
+    const [services, api] = [this.#services(), this.#api && isSynced ? [this.#api] : []];
     const view = {
       node,
-      nodes: client.informer('Node').list(),
+      // A node that was better placed may be off now.
+      nodes: isSynced ? client.informer('Node').list() : [],
       pools: listPools(client),
       slicesOf: (service: Service) => slicesOf(client, service),
     };
     const ours = [...announcementsOf(services, view), ...api].filter(isOurs);
+    // While this node was off, an address may have left its pool and gone to any other machine.
+    const taken = isSynced
+      ? []
+      : await this.#deps.answeredByOthers(ours.map(({ address }) => address));
+    const free = ours.filter(({ address }) => !taken.includes(address));
     const contested = split?.kind === 'leading' && ({ isContested: true } as const);
-    await this.#syncRouters(ours.map((one) => ({ ...one, ...contested })));
+    await this.#syncRouters(free.map((one) => ({ ...one, ...contested })));
+    if (!isSynced && ours.length > 0)
+      return { kind: 'again', afterMs: backoffMs(0, this.#deps.random, PROBE_PAUSE) };
     return services.length + api.length > 0 ? RESYNC : DONE;
   }
 
@@ -175,27 +215,32 @@ export class Announcer {
   }
 }
 
-function watches(client: Client, nodeName: string): ReconcilerWatch[] {
+/** Not a reconciler's watches, which wait for a quorum. Returns the functions that end them. */
+function watchAddresses(client: Client, nodeName: string, changed: () => void): (() => void)[] {
   const isCutOff = () => lacksPodNetwork(client.informer('Node').get({ name: nodeName }) ?? {});
   const followsEndpoints = (key: string): boolean => {
     const service = client.informer('Service').get(parseKey(key));
     return service?.spec.externalTrafficPolicy === 'Local' && poolAddressesOf(service).length > 0;
   };
+  const watch = <K extends KindName>(
+    kind: K,
+    matters: (object: KindMap[K]) => boolean,
+    prefilter?: readonly string[],
+  ) =>
+    client.informer(kind).subscribe(
+      (event) => {
+        if (matters(event.object) || (event.type === 'modified' && matters(event.previous)))
+          changed();
+      },
+      prefilter,
+      { changesOnly: true },
+    );
   return [
-    {
-      kind: 'Service',
-      prefilter: BALANCER_TEXTS,
-      keys: ({ spec }) => (spec.type === 'LoadBalancer' ? [PORTS, ADDRESSES] : []),
-    },
-    { kind: 'Node', filter: ({ key }) => key.name === nodeName, keys: () => [PORTS, ADDRESSES] },
+    watch('Service', ({ spec }) => spec.type === 'LoadBalancer', BALANCER_TEXTS),
     // Without its pod network, this node announces only what no other node can.
-    { kind: 'Node', filter: isCutOff, keys: () => [ADDRESSES] },
-    {
-      kind: 'EndpointSlice',
-      since: 'now',
-      keys: (slice) => (serviceKeysOf(slice).some(followsEndpoints) ? [ADDRESSES] : []),
-    },
-    { kind: POOL_KIND, keys: () => [ADDRESSES] } as ReconcilerWatch,
+    watch('Node', ({ metadata }) => metadata.name === nodeName || isCutOff()),
+    watch('EndpointSlice', (slice) => serviceKeysOf(slice).some(followsEndpoints)),
+    watch(POOL_KIND, () => true),
   ];
 }
 

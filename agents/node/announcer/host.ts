@@ -1,9 +1,18 @@
-/** Reads the host's listening sockets with iproute2. */
+/** Reads the host's listening sockets and its neighbours with iproute2. */
 
+import { networkInterfaces } from 'node:os';
+import { sleep } from '../../../src/lib/async.ts';
+import type { Clock } from '../../../src/lib/clock.ts';
 import { unmappedIp } from '../../../src/lib/ip.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { portKey } from '../../common/load-balancers.ts';
+import { hostAddresses } from '../common/host-addresses.ts';
+import { deviceFor } from './plan.ts';
 
+type Neighbour = { readonly dst: string; readonly lladdr?: string };
+
+/** The kernel asks at once, and again after a second. */
+const ANSWER_WAIT_MS = 1300;
 const WILDCARDS = ['*', '0.0.0.0', '::'];
 
 /** The TCP and UDP ports (`portKey`) on which a program listens at one of these addresses. */
@@ -17,4 +26,29 @@ export async function listeningPorts(addresses: readonly string[]): Promise<Read
     ports.add(portKey({ protocol: protocol.toUpperCase(), port: Number(port) }));
   }
   return ports;
+}
+
+/** Those of `addresses` for which another machine answers ARP or NDP now. Rejects if `ip` fails. */
+export async function answeredByOthers(
+  addresses: readonly string[],
+  nodeAddresses: readonly string[],
+  clock: Clock,
+): Promise<readonly string[]> {
+  const host = addresses.length > 0 ? await hostAddresses() : [];
+  const commands = addresses.flatMap((address) => {
+    const device = deviceFor(address, host, nodeAddresses);
+    const replace = `neighbour replace ${address} dev ${device}`;
+    // The first forgets an earlier answer, and the second makes the kernel ask.
+    return device === undefined ? [] : [`${replace} nud none\n`, `${replace} nud none use\n`];
+  });
+  if (commands.length === 0) return [];
+  await runCommand('ip', ['-batch', '-'], { input: commands.join('') });
+  await sleep(ANSWER_WAIT_MS, clock);
+  const shown = await runCommand('ip', ['-json', 'neighbour', 'show', 'nud', 'reachable']);
+  // An access point may answer in the name of this host.
+  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ mac }) => mac));
+  const others = (JSON.parse(shown) as Neighbour[]).filter(
+    ({ lladdr = '' }) => !own.includes(lladdr),
+  );
+  return addresses.filter((address) => others.some(({ dst }) => dst === address));
 }

@@ -41,6 +41,8 @@ export type IngressMachine = {
 export type Ingress = {
   /** Why the proxy is missing or outdated. */
   problem(): string | undefined;
+  /** The newest report, whether or not the Node has it; undefined before the first. */
+  report(): ProxyReport | undefined;
   /** The proxy's metrics, as Prometheus text. */
   metrics(): Promise<string>;
 };
@@ -53,7 +55,13 @@ export function createIngressAgent(
 ): CallableAgent<Ingress> {
   const agent = nodeAgent(deps, { name: 'ingress' }, (context): Ingress => {
     let syncer: ProxySyncer | undefined;
-    const serve = async (report: (report: ProxyReport | undefined) => void): Promise<void> => {
+    let newest: ProxyReport | undefined;
+    const write = startReporter(context);
+    const report = (now: ProxyReport | undefined): void => {
+      newest = now ?? IDLE;
+      write(now);
+    };
+    const serve = async (): Promise<void> => {
       if (!options.enabled) {
         report(undefined);
         return machine.daemon.stop();
@@ -69,8 +77,12 @@ export function createIngressAgent(
       syncer = new ProxySyncer({ ...context, ...ports, members: deps.members, report }, options);
       await syncer.start();
     };
-    context.background(serve(startReporter(context)));
-    return { problem: () => syncer?.problem, metrics: async () => syncer?.metrics() ?? '' };
+    context.background(serve());
+    return {
+      problem: () => syncer?.problem,
+      report: () => newest,
+      metrics: async () => syncer?.metrics() ?? '',
+    };
   });
   deps.metrics.include(async () => agent.current?.metrics() ?? '');
   return agent;

@@ -22,6 +22,7 @@ import { type Rejection, shutdownEviction } from './state/pod.ts';
 import type { PodAction, PodMessage, RecordMessage } from './state/protocol.ts';
 import type { Effects } from './state/step.ts';
 import { describePod } from './status/describe.ts';
+import { observePod } from './status/pod-status.ts';
 import { StatusManager } from './status/status-manager.ts';
 import { scheduleVolumeRefresh, VOLUME_EFFECTS } from './volumes/volumes-effects.ts';
 
@@ -162,6 +163,9 @@ class PodWorker {
       case 'await-status':
         this.#statusWaiters.push(message.replyTo);
         return { kind: 'sync' };
+      case 'observe':
+        message.replyTo.tell(observePod(this.#record, this.#services.settings));
+        return undefined;
       case 'describe':
         message.replyTo.tell(describePod(this.#record, this.#services.settings.hostIPs));
         return undefined;

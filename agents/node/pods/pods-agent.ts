@@ -7,8 +7,9 @@ import { tcpDialer } from './common/dialer.ts';
 import { Kubelet, RUNTIME_UNTRIED } from './kubelet.ts';
 import { KubeletMetrics } from './metrics.ts';
 import type { PodsAgentDeps, PodsAgentOptions } from './options.ts';
-import type { PodMessage } from './state/protocol.ts';
+import type { PodMessage, PodObservation } from './state/protocol.ts';
 import { createStreams } from './streams/streams.ts';
+import type { Supervisor } from './supervisor/supervisor.ts';
 
 export interface PodsAgent extends NodeAgent {
   /**
@@ -29,6 +30,8 @@ export interface PodsAgent extends NodeAgent {
   readonly holdDown: (sandboxIds: ReadonlySet<string>) => void;
   /** Measures the node and its pods, with CSI volumes as their drivers last reported them. */
   readonly details: () => Promise<NodeDetails>;
+  /** By uid: the pods whose actors answer. Never rejects. */
+  readonly observe: () => Promise<ReadonlyMap<string, PodObservation>>;
   /** The runtime's current error; undefined while it is healthy. */
   runtimeProblem(): string | undefined;
   /** Calls `listener` soon after `runtimeProblem` or `isShuttingDown` may have changed. */
@@ -36,6 +39,7 @@ export interface PodsAgent extends NodeAgent {
 }
 
 const AGENT = { name: 'kubelet', manager: 'skein-pods', component: 'kubelet' };
+const OBSERVE_DEADLINE_MS = 1_000;
 const DESCRIBE_DEADLINE_MS = 5_000;
 
 /** Creates the agent. Nothing happens before `start`. */
@@ -118,7 +122,22 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
       tellPods({ kind: 'sync' });
     },
     details,
+    observe: () => observePods(agent.current?.supervisor),
     onReadiness: (listener) => void listeners.push(listener),
     runtimeProblem: () => (agent.current ? agent.current.problem : RUNTIME_UNTRIED),
   };
+}
+
+async function observePods(supervisor: Supervisor | undefined) {
+  const observed = new Map<string, PodObservation>();
+  const asked = (supervisor?.pods() ?? []).map(async ({ metadata: { uid = '' } }) => {
+    const answer = await supervisor
+      ?.child(uid)
+      ?.ask<PodObservation>((replyTo) => ({ kind: 'observe', replyTo }), {
+        deadlineMs: OBSERVE_DEADLINE_MS,
+      });
+    if (answer?.kind === 'answered') observed.set(uid, answer.value);
+  });
+  await Promise.all(asked);
+  return observed;
 }

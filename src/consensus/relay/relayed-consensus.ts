@@ -38,6 +38,8 @@ export type StartedConsensus = Consensus & {
    * quorum. Until then the state passes through its own past. Stays pending if consensus fails.
    */
   readonly replayed: Promise<void>;
+  /** Calls `listener` when `status().leader` has changed. Returns the function that stops it. */
+  onLeader(listener: () => void): () => void;
 };
 
 /** A read that waits until the state has applied an index. */
@@ -73,6 +75,7 @@ class RelayedConsensus implements StartedConsensus {
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
   readonly #listeners = new Set<(event: LeadershipEvent) => void>();
+  readonly #leaderListeners = new Set<() => void>();
   readonly #readers = new Set<Reader>();
   #status: ConsensusStatus;
   #levels: LevelReport = { level: 0, members: new Map() };
@@ -153,6 +156,11 @@ class RelayedConsensus implements StartedConsensus {
     return () => void this.#listeners.delete(listener);
   }
 
+  onLeader(listener: () => void): () => void {
+    this.#leaderListeners.add(listener);
+    return () => void this.#leaderListeners.delete(listener);
+  }
+
   async transferLeadership(target?: NodeId): Promise<void> {
     await this.#calls.call('consensus.transfer', [target]);
   }
@@ -196,6 +204,7 @@ class RelayedConsensus implements StartedConsensus {
   }
 
   #onStatus({ status, levels, writeAgeMs }: StatusMessage): void {
+    const hasOtherLeader = status.leader !== this.#status.leader;
     this.#status = status;
     this.#replayEnd ??= status.commit;
     this.#levels = { ...levels, members: new Map(levels.members) };
@@ -204,6 +213,7 @@ class RelayedConsensus implements StartedConsensus {
     this.#writingSinceMs = writeAgeMs > 0 ? this.#clock.monotonicMs() - writeAgeMs : undefined;
     const silence = this.#readers.size > 0 ? this.diskSilence() : undefined;
     if (silence !== undefined) for (const { reject } of this.#readers) reject(silence);
+    if (hasOtherLeader) for (const listener of this.#leaderListeners) listener();
   }
 
   #onLeadership(event: LeadershipEvent): void {

@@ -51,7 +51,7 @@ export class NodeHealthChecks {
     const status = this.#core.consensus.status();
     if (hasQuorum(status, this.#core.mesh)) return undefined;
     return status.leader === undefined
-      ? 'no leader is known: writes are refused, workloads and services go on'
+      ? 'no leader is known: writes are refused, and no pod is replaced'
       : 'the leader is out of reach of a majority';
   }
 }

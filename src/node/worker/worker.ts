@@ -38,6 +38,7 @@ import { openPodPorts } from '../agents/pod-ports.ts';
 import { serveRestorer } from '../agents/restorers.ts';
 import { startAgents } from '../agents/start-agents.ts';
 import { serveUpgradeHealth } from '../agents/upgrade-ports.ts';
+import { Autonomy } from '../autonomy/autonomy.ts';
 import { serveOwnStop } from '../chaos/serve-stop.ts';
 import type { NodeContext, NodeRole, RunningParts, Starting } from '../context.ts';
 import { agentFindings, type HealthSources, readinessOf } from '../control/agent-health.ts';
@@ -92,7 +93,9 @@ async function startWorker(
   const unused = await unusedSettings(config, given);
   for (const text of [unused, dormantSettings(given)]) if (text !== undefined) log.warn({}, text);
   const settings = () =>
-    unused ?? untrustedSettings(config, given, workerOfNode(store, config.nodeName));
+    [unused, untrustedSettings(config, given, workerOfNode(store, config.nodeName))]
+      .filter(Boolean)
+      .join('; ') || undefined;
   const problems = { priority: () => shared.priorityProblem, settings };
   health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
   await startAgents(context, { ...agents, images });
@@ -120,15 +123,22 @@ async function createAgents(context: Context, actors: ActorSystem, images: Clust
   const ruleHealth = new RuleHealth(clock);
   const hasLeader = () => uplink.home !== undefined;
   const directoryOf = (uid: string) => `${paths.pods}/pods/${uid}`;
+  const followLeader = (changed: () => void) => {
+    const ends = [uplink.onHome(changed), uplink.onLoss(changed)];
+    return () => {
+      for (const end of ends) end();
+    };
+  };
+  const members = membersPort({ core, client, clock, hasLeader, uplink }, config);
+  const basics = { actors, client, clock, random, log, members, nodeName: config.nodeName };
   const options = agentOptions(core, config);
   const agents = createNodeAgents(
     {
-      ...{ actors, client, clock, random, log, metrics, ruleHealth },
-      nodeName: config.nodeName,
+      ...{ ...basics, metrics, ruleHealth },
       site: core.site,
       images: images.loaded,
       linkLost: () => shared.links.emit('lost'),
-      members: membersPort({ core, client, clock, hasLeader, uplink }, config),
+      routing: new Autonomy({ ...basics, followLeader }),
       objectApi: undefined,
       untilMayServe: (signal) => untilServingGranted(store, signal),
       pods: await openPodPorts(context, {

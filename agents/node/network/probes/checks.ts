@@ -103,8 +103,14 @@ export async function probeBack(
 
 type Limits = { readonly attempts: number; readonly signal: AbortSignal };
 
-/** The resolver's port comes first: it is closed at this address, so no process is woken. */
-function reachesTunnel(deps: CheckDeps, { name, tunnel }: Peer, limits: Limits): Promise<boolean> {
+/** True if a node's tunnel address answers. The resolver's port comes first: it is closed at this address, so no process is woken. */
+export function reachesTunnel(
+  deps: Pick<CheckDeps, 'clock' | 'apiPortOf'> & {
+    readonly network: Pick<ProbeNetwork, 'answers'>;
+  },
+  { name, tunnel }: Pick<Peer, 'name' | 'tunnel'>,
+  limits: Limits,
+): Promise<boolean> {
   const apiPort = deps.apiPortOf(name) ?? RESOLVER_PORT;
   const attempt = (index: number) =>
     deps.network.answers(tunnel, index % 2 ? apiPort : RESOLVER_PORT);

@@ -76,6 +76,7 @@ export type PodMessage =
   /** Answered once the API has the pod's status. */
   | { readonly kind: 'await-status'; readonly replyTo: ReplyRef<'written'> }
   /** Resolves container names for logs, exec, attach and port-forward. */
+  | { readonly kind: 'observe'; readonly replyTo: ReplyRef<PodObservation> }
   | { readonly kind: 'describe'; readonly replyTo: ReplyRef<PodDescription> }
   | (RunRef & { readonly kind: 'probe-due'; readonly probe: ProbeKind })
   | (RunRef & { readonly kind: 'probed'; readonly probe: ProbeKind; readonly result: CheckResult })
@@ -91,6 +92,15 @@ export type ReportAction =
       readonly message: string;
       readonly facts: Readonly<Record<string, string>>;
     };
+
+/** The view of a pod for routing, while its status cannot be written. */
+export type PodObservation = {
+  /** `namespace/name`. */
+  readonly key: string;
+  readonly ips: readonly string[];
+  readonly isReady: boolean;
+  readonly waitsForVolumes: boolean;
+};
 
 /** The view of a pod for `streams/`. */
 export type PodDescription = {

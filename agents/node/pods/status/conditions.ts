@@ -39,6 +39,11 @@ export function conditionsOf(
   ];
 }
 
+/** The status of the condition Ready. */
+export function isPodReady(record: PodRecord, phase: string): boolean {
+  return readyState(record, containersReadyState(record, phase)).ok;
+}
+
 /** PodResizePending and PodResizeInProgress, each with the generation that it is about. */
 function resizeConditions(
   record: PodRecord,

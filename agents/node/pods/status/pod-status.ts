@@ -1,5 +1,6 @@
 /** Computes the PodStatus from the record: the kubelet's generateAPIPodStatus. Pure. */
 
+import { keyOf } from '../../../../src/client/keys.ts';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type {
@@ -16,8 +17,9 @@ import { shouldRestart } from '../containers/restart-policy.ts';
 import { taggedName } from '../images/names.ts';
 import type { ContainerExit, ContainerRecord } from '../state/containers.ts';
 import type { PodPhaseName } from '../state/pod.ts';
+import type { PodObservation } from '../state/protocol.ts';
 import { type PodRecord, terminalPhase } from '../state/record.ts';
-import { conditionsOf } from './conditions.ts';
+import { conditionsOf, isPodReady } from './conditions.ts';
 
 export type NodeAddresses = {
   /** The node's addresses, the primary one first. */
@@ -58,6 +60,19 @@ export function statusOf(
       nowMs,
     ),
     ...(reported?.rejected ? {} : containerStatuses(record)),
+  };
+}
+
+/** The part of the status that routing needs. */
+export function observePod(record: PodRecord, node: NodeAddresses): PodObservation {
+  return {
+    key: keyOf(record.pod),
+    ips: podIPsOf(record, node),
+    isReady: isPodReady(record, phaseOf(record)),
+    waitsForVolumes:
+      record.lifecycle.kind === 'active' &&
+      record.volumes.kind !== 'ready' &&
+      record.sandbox.kind !== 'ready',
   };
 }
 

@@ -11,7 +11,7 @@ import type { Announcement } from '../../../../agents/node/announcer/plan.ts';
 import type { ApiAddress } from '../../../../agents/node/common/members.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
-import type { KindName } from '../../../../src/client/types.ts';
+import type { Client, KindName } from '../../../../src/client/types.ts';
 import type { Split, SplitState } from '../../../../src/contracts/split.ts';
 import type { Service } from '../../../../src/resources/generated/kinds.ts';
 import { agentDeps } from '../../node/common/agent-deps.ts';
@@ -47,6 +47,9 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
   const tracked = new Map<string, string>();
   /** By node: thrown once, by its next sync. */
   const failures = new Map<string, Error>();
+  /** The addresses that other machines on the link have. */
+  const taken = new Set<string>();
+  const answeredByOthers = async (ips: readonly string[]) => ips.filter((ip) => taken.has(ip));
   const members = {
     count: () => 2,
     hasLeader: () => true,
@@ -66,7 +69,7 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
   };
   const announcers = new Map<string, ReturnType<typeof createAnnouncerAgent>>();
   const kill = (name: string) => void announcers.get(name)?.agent.stop();
-  const run = (nodeName: string, enabled = true) => {
+  const run = (nodeName: string, enabled = true, own: Client = client) => {
     kill(nodeName);
     const sync = async (list: readonly Announcement[]) => {
       const failure = failures.get(nodeName);
@@ -93,13 +96,13 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
         return () => {};
       },
     };
-    const deps = agentDeps(t, cluster, nodeName);
+    const deps = agentDeps(t, { client: own, clock: cluster.clock }, nodeName);
     const announcer = createAnnouncerAgent(
       { ...deps, members: { ...members, split }, ruleHealth: new RuleHealth(deps.clock) },
       { enabled, api: { address: '::', port: 6443 }, nodeAddresses: [], defaultPool: [] },
       {
         daemon: { directory: import.meta.dirname },
-        open: async () => ({ routers, listeningPorts, trackApi }),
+        open: async () => ({ routers, listeningPorts, trackApi, answeredByOthers }),
       },
     );
     announcers.set(nodeName, announcer);
@@ -145,6 +148,7 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     opened,
     tracked,
     failures,
+    taken,
     lists,
     setSplit,
     run,

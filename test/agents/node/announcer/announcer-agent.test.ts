@@ -3,7 +3,10 @@
 import t, { type Test } from 'tap';
 import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { StoreInformer } from '../../../../src/client/informer.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
+import { withInformers } from '../../../../src/node/autonomy/corrected-client.ts';
+import { StoreState } from '../../../../src/store/state.ts';
 import { start } from '../../cluster/load-balancer/two-nodes.ts';
 import { restartsOf } from '../common/agent-deps.ts';
 
@@ -79,3 +82,27 @@ t.test('announcer: it gives way also before it knows its Node', async (t) => {
   await setSplit('a', { kind: 'cut-off', addresses: [API] });
   t.strictSame(held(), { announced: [FIRST], tracked: undefined });
 });
+
+t.test(
+  'announcer: after a start without a quorum it takes the pool addresses that nobody has',
+  async (t) => {
+    const { cluster, client, deps, add, run, announced, taken } = await setUp(t);
+    await add('shop', 81);
+    const quorum = Promise.withResolvers<void>();
+    const store = Object.assign(new StoreState(), { readBarrier: () => quorum.promise });
+    const unsynced = new StoreInformer(
+      { ...deps, store, logger: deps.log },
+      '/discovery.k8s.io/endpointslices/',
+    );
+    const later = () => cluster.pass(3500).then(() => announced['a']?.toSorted());
+    announced['a'] = [];
+    taken.add(SECOND);
+    run('a', true, withInformers(client, { EndpointSlice: unsynced }));
+    t.strictSame(await later(), [FIRST]);
+    taken.clear();
+    taken.add(FIRST);
+    t.strictSame(await later(), [SECOND], 'one machine has left, and another has come');
+    quorum.resolve();
+    t.strictSame(await later(), [FIRST, SECOND, API], 'with a quorum VRRP alone decides');
+  },
+);

@@ -36,6 +36,24 @@ await t.test('announcer: one of three candidates answers', async (t) => {
   t.match(await addressesOn('a'), /200\/128 scope global .*deprecated/);
 });
 
+await t.test('announcer: a host finds the addresses that other machines have now', async (t) => {
+  const spare = ['192.0.2.201', '2001:db8::201'];
+  const urlOf = (path: string) => new URL(`../../../../${path}`, import.meta.url);
+  const script = `
+    const { answeredByOthers } = await import('${urlOf('agents/node/announcer/host.ts')}');
+    const { systemClock } = await import('${urlOf('src/lib/clock.ts')}');
+    console.log(JSON.stringify(await answeredByOthers(process.argv.slice(1), [], systemClock)));`;
+  const seenBy = async (host: string) =>
+    JSON.parse(
+      await spaces.run(host, [process.execPath, '-e', script, ...POOL_ADDRESSES, ...spare]),
+    );
+  const foreign = ['192.0.2.200', ...spare];
+  for (const ip of foreign) await spaces.ip('client', `address add ${ip} dev eth0`);
+  t.strictSame(await seenBy('a'), foreign, 'also an IPv4 address that it holds itself');
+  for (const ip of foreign) await spaces.ip('client', `address flush to ${ip}`);
+  t.strictSame(await Promise.all(['a', 'b'].map(seenBy)), [[], POOL_ADDRESSES]);
+});
+
 await t.test('announcer: only the ports of the Service are open at the address', async (t) => {
   const serve = `for (const port of [80, 81, 82]) http.createServer((_, r) => r.end('open')).listen(port, console.log)`;
   await once(spaces.start('a', [process.execPath, '-e', serve]).stdout ?? process.stdin, 'data');
