@@ -1,5 +1,9 @@
 import t from 'tap';
-import { dormantSettings, unusedSettings } from '../../src/node/worker/unused-settings.ts';
+import {
+  dormantSettings,
+  untrustedSettings,
+  unusedSettings,
+} from '../../src/node/worker/unused-settings.ts';
 import { resolveConfig } from '../../src/settings/config.ts';
 import { testdir } from '../support/testdir.ts';
 
@@ -10,8 +14,7 @@ function warningFor(flags: Record<string, unknown>): Promise<string | undefined>
 }
 
 t.test('worker: it warns of the settings that only a replica obeys', async (t) => {
-  t.equal(await warningFor({ ingress: 'off', logLevel: 'debug' }), undefined);
-  t.match(await warningFor({ ingress: 'on' }), /no effect: --ingress;/);
+  t.equal(await warningFor({ ingress: 'on', logLevel: 'debug' }), undefined);
   t.match(await warningFor({ auditLogPath: '/var/log/audit' }), /no effect: --audit-log-path;/);
 });
 
@@ -22,4 +25,11 @@ t.test('worker: settings of the store and of Raft get a warning, but are no faul
     /promotion: --store-quota-mib, --voters-max$/,
   );
   t.equal(dormantSettings(new Set(['replicasMax', 'zone'])), undefined);
+});
+
+t.test('worker: only an untrusted one warns that it does not serve', async (t) => {
+  const flags = { ingress: 'on', loadBalancer: 'off' };
+  const { config, given } = resolveConfig({ flags, environment: {} });
+  t.match(untrustedSettings(config, given, { trusted: false }), /no effect: --ingress$/);
+  t.equal(untrustedSettings(config, given, { trusted: true }), undefined);
 });

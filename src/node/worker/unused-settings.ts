@@ -67,7 +67,7 @@ export function dormantSettings(given: ReadonlySet<SettingKey>): string | undefi
 export function untrustedSettings(
   config: NodeConfig,
   given: ReadonlySet<SettingKey>,
-  record: WorkerRecord | undefined,
+  record: Pick<WorkerRecord, 'trusted'> | undefined,
 ): string | undefined {
   const flags = OF_TRUSTED.filter((key) => given.has(key) && config[key] !== 'off').map(flagOf);
   if (flags.length === 0 || record?.trusted !== false) return undefined;

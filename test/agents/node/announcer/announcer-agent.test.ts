@@ -1,4 +1,4 @@
-/** The announcer's crash, and its withdrawal at a shutdown of the machine and in a split. */
+/** The announcer's crash, its start without a quorum, and its withdrawal at a shutdown and in a split. */
 
 import t, { type Test } from 'tap';
 import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
