@@ -1,5 +1,6 @@
 /** Reads a pod's sandbox and containers from the runtime, after a restart of the agent or actor. */
 
+import type { ContainerStatus } from '../../../../src/resources/generated/kinds.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { ownedBy } from '../common/labels.ts';
@@ -19,6 +20,13 @@ export type AdoptedPod = {
 
 /** The runs of each container, oldest first. */
 type Runs = Map<string, ContainerInspection[]>;
+
+/** Docker gives it to the containers that it finds dead at its start. */
+const FOUND_DEAD_EXIT_CODE = 255;
+/** The reason that containerd gives them. */
+const FOUND_DEAD = 'Unknown';
+/** Docker goes through all containers within this time, which is less than a reboot takes. */
+const FOUND_TOGETHER_MS = 10_000;
 
 /** Inspects the listed containers; undefined if there are none. Rejects if the runtime fails. */
 export async function inspectPod(
@@ -40,7 +48,10 @@ export async function inspectPod(
   for (const [name, list] of runs) {
     const [latest, previous] = list.toReversed();
     if (latest === undefined || containerSpec(pod, name) === undefined) continue;
-    const readExit = (info: ContainerInspection) => exitOf(services, pod, { name, info }, signal);
+    const readExit = async (info: ContainerInspection) => {
+      const exit = await exitOf(services, pod, { name, info }, signal);
+      return wasFoundDead(info, sandboxes, statuses) ? { ...exit, reason: FOUND_DEAD } : exit;
+    };
     const { id, limits, hasRecursiveMounts = false } = latest;
     const { restartCount = 0, hash = '' } = ownedBy(latest.labels) ?? {};
     // Adoption changes no reported field; a container does not know its image's registry digest.
@@ -53,6 +64,26 @@ export async function inspectPod(
     containers.push({ ...run, name, limits, last, exit });
   }
   return { sandbox, containers };
+}
+
+/**
+ * True if the run has ended with the machine. Programs exit with 255 too, but a sandbox never does.
+ * Once that sandbox is removed, only the pod's status tells.
+ */
+function wasFoundDead(
+  { id, exitCode, finishedAtMs }: ContainerInspection,
+  sandboxes: readonly ContainerInspection[],
+  statuses: readonly ContainerStatus[],
+): boolean {
+  if (exitCode !== FOUND_DEAD_EXIT_CODE) return false;
+  const reported = statuses
+    .flatMap(({ state, lastState }) => [state?.terminated, lastState?.terminated])
+    .find((exit) => exit?.containerID === `docker://${id}`);
+  if (reported) return reported.reason === FOUND_DEAD;
+  return sandboxes.some(
+    (one) =>
+      one.exitCode === exitCode && Math.abs(one.finishedAtMs - finishedAtMs) <= FOUND_TOGETHER_MS,
+  );
 }
 
 async function sandboxStateOf(

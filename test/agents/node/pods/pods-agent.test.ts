@@ -488,3 +488,24 @@ t.test('node: the agent registers the Node and writes only changes', async (t) =
   await new Promise((resolve) => setTimeout(resolve, 300));
   t.equal((await get())?.metadata.resourceVersion, before?.metadata.resourceVersion);
 });
+
+t.test("pods: exit code 255 is the program's own, unless its sandbox has it too", async (t) => {
+  const w = await world(t);
+  const { node, runtime } = w;
+  const reasons = { cut: 'Unknown', own: 'Error' };
+  for (const name of Object.keys(reasons)) {
+    await node.run(name, { containers: [sleeper], automountServiceAccountToken: false });
+    await node.podUntil(name, 'is ready', isReady);
+  }
+  const statusOf = (pod: Awaited<ReturnType<typeof node.pod>>) =>
+    pod?.status?.containerStatuses?.[0];
+  const own = statusOf(await node.pod('own'))?.containerID ?? '';
+  await node.restartAgent({}, async () => {
+    for (const { id } of await containersOf(w, 'cut')) runtime.crash(id, 255);
+    runtime.crash(own.replace('docker://', ''), 255);
+  });
+  for (const [name, reason] of Object.entries(reasons)) {
+    const pod = await node.podUntil(name, 'runs again', (one) => statusOf(one)?.restartCount === 1);
+    t.match(statusOf(pod)?.lastState?.terminated, { exitCode: 255, reason }, name);
+  }
+});
