@@ -18,10 +18,20 @@ export type LocalVolumeProblem = {
   readonly message: string;
 };
 
+/** A mounted volume with a file system of its own, local or replicated, that is almost full. */
+export type FullVolume = { readonly name: string; readonly hasRoom: boolean };
+
 export type LocalVolumeReport = {
   readonly deleted: readonly DeletedLocalVolume[];
   readonly problems: readonly LocalVolumeProblem[];
+  /** Omitted without any. */
+  readonly full?: readonly FullVolume[];
+  /** True if a volume that it does not name may have a problem too. */
+  readonly isPartial?: boolean;
 };
+
+/** Of a volume's space or inodes. */
+export const ALMOST_FULL_PERCENT = 97;
 
 /** A LocalVolumeReport in JSON. It names claims, and workers see all that starts with `skein.io/`. */
 export const LOCAL_VOLUMES = 'volumes.skein.io/local';
@@ -40,10 +50,12 @@ export function localVolumesOf(node: Node | undefined): LocalVolumeReport | unde
   const text = node?.metadata.annotations?.[LOCAL_VOLUMES];
   if (text === undefined) return undefined;
   try {
-    const { deleted, problems }: LocalVolumeReport = JSON.parse(text);
+    const { deleted, problems, full, isPartial }: LocalVolumeReport = JSON.parse(text);
     return {
       deleted: deleted.filter(isWellFormed),
       problems: problems.filter(({ message }) => typeof message === 'string'),
+      ...(full && { full: full.filter(({ name }) => typeof name === 'string') }),
+      ...(isPartial && { isPartial }),
     };
   } catch {
     return undefined;

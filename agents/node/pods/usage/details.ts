@@ -16,6 +16,7 @@ import type {
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { upperDirOfRoot } from '../../../../src/lib/linux/mounts.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
+import { FileSystemUsage } from '../../common/file-system-usage.ts';
 import { nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
 import type { ContainerInspection, ContainerRuntime } from '../ports.ts';
 import { type GroupFiles, groupFiles, readGroup, readIoByDevice } from './cgroup.ts';
@@ -29,7 +30,7 @@ import {
   processOf,
   sharesNetwork,
 } from './machine.ts';
-import { FileSystemUsage, findVolumes } from './persistent-volumes.ts';
+import { findVolumes } from './persistent-volumes.ts';
 
 export type DetailsDeps = {
   readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect' | 'info' | 'images'>;

@@ -34,6 +34,7 @@ import {
   nodeAgent,
 } from '../../common/node-agent.ts';
 import type { KeptData, VolumeDisk } from '../../common/volume-disk.ts';
+import { watchFullVolumes } from '../full-volumes.ts';
 import { DeletedVolumes } from './deleted-volumes.ts';
 import { decideReclaim, needsProvisioning, volumeFor, volumeNameOf } from './provisioning.ts';
 import type { SizedVolumes } from './sized-volumes.ts';
@@ -145,6 +146,7 @@ class LocalProvisioner {
       { ...this.#deps, ...shared, records: this.#records, sized: () => this.#sized() },
       this.#root,
     );
+    const full = watchFullVolumes(this.#deps, this.#disk, this.#root);
     return {
       kept: () => deleted.flatMap((one) => one.kept()),
       report: () => ({
@@ -154,6 +156,8 @@ class LocalProvisioner {
           .sort((a, b) => Date.parse(b.deletedAt) - Date.parse(a.deletedAt))
           .slice(0, REPORTED_MAX),
         problems: [...problems.values()].slice(0, REPORTED_MAX),
+        ...(full().length > 0 && { full: full().slice(0, REPORTED_MAX) }),
+        ...(Math.max(problems.size, full().length) > REPORTED_MAX && { isPartial: true }),
       }),
     };
   }

@@ -1,0 +1,49 @@
+/** Finds the mounted volumes, local or replicated, whose file system is full or almost so. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { PersistentVolumeDetails } from '../../../src/contracts/node-details.ts';
+import { ALMOST_FULL_PERCENT, type FullVolume } from '../../common/local-volume-report.ts';
+import { FileSystemUsage } from '../common/file-system-usage.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
+import { mountedImages } from '../common/volume-directory.ts';
+import type { VolumeDisk } from '../common/volume-disk.ts';
+
+const MEASURE_MS = 60_000;
+/** File systems refuse writes a little before their last block. */
+const ROOM_BYTES_MIN = 1024 * 1024;
+const KEY = 'all';
+
+/** Measures those below `root` while there are PersistentVolumes. Returns a getter of the result. */
+export function watchFullVolumes(
+  context: NodeAgentContext,
+  disk: VolumeDisk,
+  root: string,
+): () => readonly FullVolume[] {
+  const usage = new FileSystemUsage(context.clock);
+  let full: readonly FullVolume[] = [];
+  context.reconcile({
+    name: 'full-volumes',
+    watches: [{ kind: 'PersistentVolume', keys: () => [KEY] }],
+    async reconcile() {
+      const found = fullAmong(await usage.of(await mountedImages(root)));
+      if (!isDeepStrictEqual(found, full)) {
+        full = found;
+        disk.changed();
+      }
+      const [any] = context.client.informer('PersistentVolume').keys();
+      return any ? { kind: 'again', afterMs: MEASURE_MS } : { kind: 'done' };
+    },
+  });
+  return () => full;
+}
+
+/** It leaves the figures out, so that the Node is written only when a volume crosses a limit. */
+export function fullAmong(volumes: readonly PersistentVolumeDetails[]): FullVolume[] {
+  return volumes.flatMap(({ name, disk }) => {
+    if (!disk) return [];
+    const { usedBytes, availableBytes, inodes, inodesFree } = disk;
+    const hasRoom = availableBytes >= ROOM_BYTES_MIN && inodesFree > 0;
+    const used = Math.max(usedBytes / (usedBytes + availableBytes), 1 - inodesFree / inodes);
+    return !hasRoom || used * 100 > ALMOST_FULL_PERCENT ? { name, hasRoom } : [];
+  });
+}
