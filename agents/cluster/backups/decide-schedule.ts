@@ -30,8 +30,11 @@ export type ScheduleDecision = {
   readonly againMs: number;
 };
 
-/** `missesAllClaims` is the result of the function of that name. Default false. */
-type ObservedSchedule = BackupSchedule & { readonly missesAllClaims?: boolean };
+/** With the results of `missesAllClaims` and `findMistypedNamespace`. Default: neither found anything. */
+type ObservedSchedule = BackupSchedule & {
+  readonly missesAllClaims?: boolean;
+  readonly mistypedNamespace?: string | undefined;
+};
 
 type Verdict = Pick<Condition, 'status' | 'reason' | 'message'>;
 
@@ -215,10 +218,15 @@ function evaluate(
       message: `A backup is overdue. ${newest}; ${remedy}`,
     };
   }
-  if (spec.suspend) return { status: 'True', reason: 'Suspended', message: newest };
+  if (spec.suspend)
+    return { status: time ? 'True' : 'Unknown', reason: 'Suspended', message: newest };
   if (schedule.missesAllClaims) {
     const message = `spec.volumes selects none of the cluster's claims, so no volume is saved; correct its namespaces and selector, or confirm that with: kubectl patch backupschedule/${metadata.name} --type=merge -p '{"spec":{"volumes":{"namespaces":[]}}}'`;
     return { status: 'False', reason: 'NoClaimSelected', message };
+  }
+  if (schedule.mistypedNamespace !== undefined) {
+    const message = `spec.volumes.namespaces names ${schedule.mistypedNamespace}, which does not exist, and claims of other namespaces are not saved; correct or remove that name`;
+    return { status: 'False', reason: 'NamespaceNotFound', message };
   }
   return time
     ? { status: 'True', reason: 'BackedUp', message: newest }

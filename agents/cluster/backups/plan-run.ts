@@ -53,6 +53,22 @@ export function* missesAllClaims(
   return missesAny;
 }
 
+/** A namespace of the schedule that does not exist, if one that it does not name has claims to save. */
+export function* findMistypedNamespace(
+  { volumes: { namespaces = [] } }: ScheduleSpec,
+  claims: Iterable<PersistentVolumeClaim>,
+  exists: (namespace: string) => boolean,
+): Work<string | undefined> {
+  const missing = namespaces.find((name) => !exists(name));
+  if (missing === undefined) return undefined;
+  for (const claim of claims) {
+    yield;
+    if (isWorthSaving(claim) && !namespaces.includes(claim.metadata.namespace ?? ''))
+      return missing;
+  }
+  return undefined;
+}
+
 function isWorthSaving(claim: PersistentVolumeClaim): boolean {
   if ((claim.status?.phase ?? 'Pending') === 'Pending' && !awaitedRestore(claim)) return false;
   return claim.metadata.labels?.[EXCLUDE_LABEL] !== 'true' && controllerOf(claim)?.kind !== 'Pod';

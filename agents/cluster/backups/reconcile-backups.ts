@@ -20,7 +20,7 @@ import {
   schedulesOf,
   writeStatus,
 } from './objects.ts';
-import { missesAllClaims } from './plan-run.ts';
+import { findMistypedNamespace, missesAllClaims } from './plan-run.ts';
 import { RunDriver } from './run-driver.ts';
 import { releaseUnneeded, VOLUMES } from './snapshots.ts';
 
@@ -73,12 +73,21 @@ async function reconcileSchedule(context: Context, schedule: BackupSchedule): Pr
   const { client, clock, events } = context;
   const { name, uid, deletionTimestamp } = schedule.metadata;
   if (deletionTimestamp) return Infinity;
-  const claims = client.informer('PersistentVolumeClaim').scan();
-  const misses = await runInSharedBudget(context, missesAllClaims(schedule.spec, claims));
+  const claims = client.informer('PersistentVolumeClaim');
+  const misses = await runInSharedBudget(context, missesAllClaims(schedule.spec, claims.scan()));
+  const exists = (name: string) => client.informer('Namespace').get({ name }) !== undefined;
+  const mistypedNamespace = await runInSharedBudget(
+    context,
+    findMistypedNamespace(schedule.spec, claims.scan(), exists),
+  );
   // Those of a former schedule of this name are about to be collected.
   const runs = runsOf(client, name).filter((run) => (controllerOf(run)?.uid ?? uid) === uid);
   const marked = withDamageFound(schedule, restoresOf(client));
-  const decision = decideSchedule({ ...marked, missesAllClaims: misses }, runs, clock.nowMs());
+  const decision = decideSchedule(
+    { ...marked, missesAllClaims: misses, mistypedNamespace },
+    runs,
+    clock.nowMs(),
+  );
   const ownerReferences = [controllerReference(schedule, 'skein.io/v1', 'BackupSchedule')];
   await writeStatus(client, schedule, decision.status);
   if (decision.start !== undefined) {

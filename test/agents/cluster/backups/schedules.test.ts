@@ -241,6 +241,18 @@ t.test('backups: a schedule that misses all claims says so, unless it asks for n
   t.equal(await reasonWith({ namespaces: ['default'] }), 'FirstRun');
   t.equal(await reasonWith({ selector }), 'NoClaimSelected');
   t.equal(await reasonWith({ selector, namespaces: [] }), 'FirstRun');
+  const namespaces = ['default', 'shpo'];
+  t.equal(await reasonWith({ namespaces }), 'FirstRun', 'no claim is left out');
+  const { client } = site.cluster;
+  await client.create('Namespace', { metadata: { name: 'shop' } });
+  const { spec } = await client.get('PersistentVolumeClaim', { namespace: 'default', name: 'db' });
+  const till = await client.create('PersistentVolumeClaim', {
+    metadata: { namespace: 'shop', name: 'till' },
+    spec,
+  });
+  await client.updateStatus('PersistentVolumeClaim', { ...till, status: { phase: 'Bound' } });
+  t.equal(await reasonWith({ namespaces: ['default'] }), 'FirstRun');
+  t.equal(await reasonWith({ namespaces }), 'NamespaceNotFound');
 });
 
 t.test('backups: a schedule remembers each run in which a Restore has found damage', async (t) => {
