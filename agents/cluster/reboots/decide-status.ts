@@ -13,7 +13,7 @@ export type Standing = {
   readonly nodes: number;
   readonly pending: number;
   readonly node?: string;
-  readonly healthy: Verdict & { readonly status: 'True' | 'False' };
+  readonly healthy: Verdict & { readonly status: 'True' | 'False' | 'Unknown' };
 };
 
 /** For the results that a person should know of. */
@@ -34,7 +34,7 @@ export function decideStatus(policy: PolicyFacts, world: World, step: Step | und
     nodes: own.length,
     pending: pending.length,
     ...(current && { node: current.name }),
-    healthy: fault ? { status: 'False', ...fault } : { status: 'True', ...progressOf(own, step) },
+    healthy: fault ? { status: 'False', ...fault } : progressOf(own, step),
   };
 }
 
@@ -67,16 +67,17 @@ function faultOfNode(node: NodeFacts): Verdict | undefined {
   return { reason: 'CannotReboot', message };
 }
 
-function progressOf(own: readonly NodeFacts[], step: Step | undefined): Verdict {
+function progressOf(own: readonly NodeFacts[], step: Step | undefined): Standing['healthy'] {
   if (step && own.includes(step.node)) {
-    return { reason: step.node.note?.phase ?? 'Waiting', message: step.message };
+    return { status: 'True', reason: step.node.note?.phase ?? 'Waiting', message: step.message };
   }
   const waiting = own.find(({ report }) => report?.isRequired);
   if (waiting) {
     const why = whyPassedOver(waiting) ?? 'a node of another policy comes first';
-    return { reason: 'Waiting', message: `Node ${waiting.name} waits: ${why}` };
+    return { status: 'True', reason: 'Waiting', message: `Node ${waiting.name} waits: ${why}` };
   }
   const silent = own.find(({ report }) => report === undefined);
-  const doubt = silent ? `, but node ${silent.name} does not answer` : '';
-  return { reason: 'Idle', message: `No node asks for a reboot${doubt}` };
+  if (!silent) return { status: 'True', reason: 'Idle', message: 'No node asks for a reboot' };
+  const message = `Node ${silent.name} does not answer whether it needs a reboot`;
+  return { status: 'Unknown', reason: 'NodeSilent', message };
 }

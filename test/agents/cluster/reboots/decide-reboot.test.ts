@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { decideReboot } from '../../../../agents/cluster/reboots/decide-reboot.ts';
+import { decideStatus } from '../../../../agents/cluster/reboots/decide-status.ts';
 import type { NodeFacts, World } from '../../../../agents/cluster/reboots/facts.ts';
 
 /** Differences from two healthy nodes, of which a asks for a reboot and b leads. */
@@ -29,15 +30,17 @@ const inPhase = (phase: 'Draining' | 'Rebooting', ageMs = 0) => ({
 const rebooted = (ageMs: number) =>
   ({ result: { reason: 'Rebooted', message: '', time: '', bootId: 'old', ageMs } }) as const;
 
-function stepOf({ a, b, ...rest }: Case, phase: Partial<NodeFacts> = {}) {
+function worldOf({ a, b, ...rest }: Case, phase: Partial<NodeFacts> = {}): World {
   const well = { policy: POLICY, isHealthy: true, isCordoned: false, pods: [] };
   const node = { ...well, note: undefined, result: undefined, volumeAtRisk: undefined };
   const nodes = [
     { name: 'a', ...node, report: ASKS, ...phase, ...a },
     { name: 'b', ...node, report: CONTENT, ...b },
   ];
-  return decideReboot({ nodes, voters: { leader: 'b', down: [] }, busy: undefined, ...rest });
+  return { nodes, voters: { leader: 'b', down: [] }, busy: undefined, ...rest };
 }
+
+const stepOf = (given: Case, phase?: Partial<NodeFacts>) => decideReboot(worldOf(given, phase));
 
 function outcomeOf(given: Case, phase: Partial<NodeFacts>): string {
   const step = stepOf(given, phase);
@@ -109,4 +112,11 @@ t.test('reboots: the leader goes last', async (t) => {
   const voters = { leader: 'a', down: [] };
   t.equal(stepOf({ voters, b: { report: ASKS } })?.node.name, 'b');
   t.equal(stepOf({ voters })?.node.name, 'a');
+});
+
+t.test('reboots: an idle policy is healthy only if all its nodes have answered', async (t) => {
+  const healthWith = (report: NodeFacts['report']) =>
+    decideStatus(POLICY, worldOf({ a: { report } }), undefined).healthy;
+  t.match(healthWith(CONTENT), { status: 'True', reason: 'Idle' });
+  t.match(healthWith(undefined), { status: 'Unknown', message: /Node a does not answer/ });
 });
