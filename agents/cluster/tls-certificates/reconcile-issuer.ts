@@ -1,6 +1,8 @@
 /** Gives an issuer its key, and its account at the ACME server. */
 
+import { X509Certificate } from 'node:crypto';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { createAuthority } from '../../../src/lib/x509.ts';
 import type { CertificateIssuer } from '../../../src/resources/certificates/issuance/kinds.ts';
 import type { ControllerContext } from '../common/controller.ts';
@@ -33,7 +35,8 @@ export async function reconcileIssuer(
     verdictOf(false, faultOf(error)),
   );
   await issuer.report({ Healthy: verdict });
-  if (verdict.holds) return { kind: 'done' };
+  // A CA ends without any change to an object.
+  if (verdict.holds && issuer.object.spec.acme) return { kind: 'done' };
   const { pause } = issuer.status;
   const waitMs =
     pause?.reason === verdict.reason ? remainingMs(pause, context.clock.nowMs()) : RECHECK_MS;
@@ -52,6 +55,11 @@ async function prepare(
   if (setup instanceof Fault) return verdictOf(false, setup);
   if (setup.kind === 'ca') {
     await issuer.save({ ...UNREGISTERED, caCertificate: setup.authority.certificatePem });
+    const { validToDate: end } = new X509Certificate(setup.authority.certificatePem);
+    if (end.getTime() <= context.clock.nowMs()) {
+      const message = `Its CA expired at ${isoSeconds(end.getTime())}, so clients refuse its certificates; put a valid CA into the Secret ${metadata.namespace}/${metadata.name}, or delete that for a new one`;
+      return { holds: false, reason: 'CAExpired', message };
+    }
     return {
       holds: true,
       reason: 'CAReady',

@@ -74,6 +74,19 @@ t.test('certificates: a leader whose clock is behind stores no expired one', asy
   t.ok(validToDate.getTime() < Date.now() + 824 * DAY_MS, 'nor one that is too long for clients');
 });
 
+t.test('certificates: an issuer whose CA has expired is not healthy', async (t) => {
+  const world = await startWorld(t);
+  const { certificatePem, keyPem } = await createAuthority({ lifetimeMs: DAY_MS });
+  await world.create('Secret', {
+    metadata: { namespace: 'kube-system', name: 'skein-ca-default' },
+    stringData: { 'tls.crt': certificatePem, 'tls.key': keyPem },
+  });
+  await world.create(ISSUERS, OWN_CA);
+  await world.health('default', 'CAReady');
+  await world.lead(2 * DAY_MS);
+  t.has(await world.health('default', 'CAExpired'), { status: 'False' });
+});
+
 t.test('certificates: one is issued soon after the clock is set', async (t) => {
   const world = await startWorld(t);
   const clock = await world.lead(-Date.now());
