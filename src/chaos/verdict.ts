@@ -46,10 +46,14 @@ export const LAWS = {
 
 const SHOWN_MAX = 10;
 
-/** True without violations. */
-export function passed({ violations }: Verdict): boolean {
-  return Object.values(violations).every((list) => list.length === 0);
+/** A run without violations is inconclusive if it lacks what could have shown one. */
+export function outcomeOf(verdict: Verdict): 'PASSED' | 'FAILED' | 'INCONCLUSIVE' {
+  if (Object.values(verdict.violations).some((list) => list.length > 0)) return 'FAILED';
+  return missingObservations(verdict).length > 0 ? 'INCONCLUSIVE' : 'PASSED';
 }
+
+/** True for the outcome PASSED. */
+export const passed = (verdict: Verdict): boolean => outcomeOf(verdict) === 'PASSED';
 
 /** Formats the verdict: a table of faults, then counts, then laws with their violations. */
 export function describeVerdict(verdict: Verdict): readonly string[] {
@@ -81,11 +85,23 @@ export function describeVerdict(verdict: Verdict): readonly string[] {
     lines.push(...broken.slice(0, SHOWN_MAX).map((text) => `       ${text}`));
     if (broken.length > SHOWN_MAX) lines.push(`       and ${broken.length - SHOWN_MAX} more`);
   }
-  return lines;
+  return [...lines, ...missingObservations(verdict).map((what) => `NONE ${what}`)];
 }
 
 /** Formats milliseconds as seconds. */
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
+
+function missingObservations({ steps, operations, terms, containers }: Verdict): string[] {
+  const counts = {
+    'faults injected': steps.length,
+    'writes acknowledged': operations.writes,
+    'linearizable reads': operations.reads,
+    'watch events': operations.events,
+    'leaders seen': terms,
+    'containers seen': containers,
+  };
+  return Object.entries(counts).flatMap(([what, count]) => (count === 0 ? what : []));
+}
 
 function byKind(steps: readonly StepOutcome[]): [string, StepOutcome[]][] {
   const found = new Map<string, StepOutcome[]>();

@@ -32,7 +32,8 @@ after another. At the end all faults are undone, and the cluster is compared wit
 The run fails (exit code 1) if an acknowledged write is missing, a read was stale, the history is not
 linearizable, a Raft term had two leaders, hosts differ, a container was recreated without need, writes paused
 for over 15 s despite a healthy majority, the cluster did not recover from a fault, or the lab left anything
-behind. Logs, data directories, the history of all operations and the journal are then kept.
+behind. Logs, data directories, the history of all operations and the journal are then kept. A run that saw no
+fault, write, read, watch event, leader or container is inconclusive, also with exit code 1.
 
 The same seed and number of hosts give the same faults in the same order; the timing of the workload varies.
 Ctrl-C ends the faults early and runs the checks; a second Ctrl-C only takes the lab down.
@@ -95,7 +96,7 @@ async function run(options: Options): Promise<void> {
     return;
   }
   const { runChaos } = await import('../chaos/run.ts');
-  const { describeVerdict, passed } = await import('../chaos/verdict.ts');
+  const { describeVerdict, outcomeOf, passed } = await import('../chaos/verdict.ts');
   const { labDown } = await import('../lab/index.ts');
   const early = new AbortController();
   const giveUp = () => void labDown(options.hosts, () => {}).finally(() => process.exit(1));
@@ -121,9 +122,7 @@ async function run(options: Options): Promise<void> {
   const only = options.only ? ` --only ${options.only.join(',')}` : '';
   const size = `--nodes ${nodes}${witness ? ' --witness' : ''}`;
   say(
-    passed(verdict)
-      ? `\nPASSED; again with: skein lab chaos --seed ${seed} ${size} --minutes ${options.minutes}${only}`
-      : `\nFAILED; again with: skein lab chaos --seed ${seed} ${size} --minutes ${options.minutes}${only}`,
+    `\n${outcomeOf(verdict)}; again with: skein lab chaos --seed ${seed} ${size} --minutes ${options.minutes}${only}`,
   );
   process.exitCode = passed(verdict) ? 0 : 1;
 }

@@ -109,3 +109,13 @@ t.test('chaos: a new container is needless unless its host has lost the former o
   await look('5');
   t.strictSame(containers.needless, ['web of pod uid on node1 was made anew']);
 });
+
+t.test('chaos: a run that has sampled nothing does not pass', async (t) => {
+  const idle = ['writes', 'reads', 'events'].map((key) => ({
+    operations: { ...operations, [key]: 0 },
+  }));
+  for (const lack of [{ steps: [] }, { terms: 0 }, { containers: 0 }, ...idle]) {
+    t.notOk(passed({ ...GOOD, ...lack }));
+    t.match(describeVerdict({ ...GOOD, ...lack }).at(-1), /^NONE /);
+  }
+});
