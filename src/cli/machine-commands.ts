@@ -6,6 +6,7 @@ import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
+import { warnIfNotCurrent } from './last-known.ts';
 import { formatTable, printSecret, say, sayAside } from './output.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
@@ -48,7 +49,10 @@ export function addMachineCommands(program: Command): void {
     'show the state of each file in the manifests folders of all nodes',
   )
     .option(...output)
-    .addHelpText('after', '\nExit code: 1 if a file has failed.')
+    .addHelpText(
+      'after',
+      '\nExit code: 1 if a file has failed or is pending, at a worker, and without a quorum.',
+    )
     .action(runManifests);
   withSettings(
     program
@@ -110,7 +114,8 @@ async function runManifests({ dataDir, output }: OutputFlags & { dataDir: string
     .map(({ file, state, objects, node, message }) => [file, state, objects.length, node, message]);
   if (output === 'json') say(JSON.stringify({ manifests }, null, 2));
   else say(formatTable(['FILE', 'STATE', 'OBJECTS', 'NODE', 'MESSAGE'], rows));
-  if (manifests.some(({ state }) => state === 'Failed')) process.exitCode = 1;
+  const isOpen = manifests.some(({ state }) => state === 'Failed' || state === 'Pending');
+  if ((await warnIfNotCurrent(dataDir)) || isOpen) process.exitCode = 1;
 }
 
 async function runUninstall(flags: UninstallFlags): Promise<void> {

@@ -9,6 +9,7 @@ import type { BackupSchedule } from '../resources/backups/backup-schedule.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
 import { escapeControls, toJson } from './describe-why.ts';
+import { warnIfNotCurrent } from './last-known.ts';
 import { formatTable, say } from './output.ts';
 
 type ListFlags = { readonly dataDir: string; readonly output: 'text' | 'json' };
@@ -34,11 +35,13 @@ export function addScheduledBackupCommands(program: Command): void {
     .action(runNow);
 }
 
+function readListing(dataDir: string): Promise<Listing> {
+  return callControl(controlSocketPath(dataDir), { method: 'GET', path: '/backups' });
+}
+
 async function list({ dataDir, output }: ListFlags): Promise<void> {
-  const listing = await callControl<Listing>(controlSocketPath(dataDir), {
-    method: 'GET',
-    path: '/backups',
-  });
+  const listing = await readListing(dataDir);
+  await warnIfNotCurrent(dataDir);
   if (output === 'json') return say(toJson(listing));
   if (listing.schedules.length === 0) {
     return say('there is no BackupSchedule; "kubectl explain backupschedule.spec" describes one');
@@ -79,9 +82,20 @@ async function runNow(schedule: string, { dataDir, verify, detach }: RunFlags): 
     if (isFinished(run) && failedSteps(run.status?.steps).length > 0)
       throw new SkeinError('remote-failed', progress);
     if (progress !== said) say(progress);
-    if (isFinished(run)) return;
+    if (isFinished(run)) return checkSelection(schedule, dataDir);
     said = progress;
   }
+}
+
+/** A run completes whatever its schedule selects, so only the schedule tells of missed claims. */
+async function checkSelection(name: string, dataDir: string): Promise<void> {
+  // Until the schedule has seen the run's end, it may still report the run before.
+  await pause(POLL_MS);
+  const { schedules } = await readListing(dataDir);
+  const schedule = schedules.find(({ metadata }) => metadata.name === name);
+  const { reason, message = '' } = schedule?.status?.conditions?.[0] ?? {};
+  if (reason === 'NoClaimSelected' || reason === 'NamespaceNotFound')
+    throw new SkeinError('config-invalid', escapeControls(message));
 }
 
 function progressOf({ status }: BackupRun): string {

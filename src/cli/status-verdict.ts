@@ -54,7 +54,13 @@ export function unseenOutages({ hiddenKinds }: Pick<Overview, 'hiddenKinds'>): s
 /** One line, aligned with those of the checks. */
 export function describeVerdict(status: CheckedStatus): string {
   const faults = faultsIn(status);
-  if (faults.length === 0) return 'ok     cluster: every voter is connected, every node is ready';
+  if (faults.length === 0) {
+    const ready =
+      status.role === 'worker'
+        ? 'the replicas and this worker are ready; ask a replica about other workers and outages'
+        : 'every node is ready';
+    return `ok     cluster: every voter is connected, ${ready}`;
+  }
   const more = faults.length - FAULTS_SHOWN_MAX;
   const shown = [...faults.slice(0, FAULTS_SHOWN_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
   return `WARN   cluster: ${shown.join('; ')}; see skein why`;

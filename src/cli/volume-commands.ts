@@ -8,6 +8,7 @@ import type { VolumeReport } from '../resources/storage/replicated/report.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { escapeControls, toJson } from './describe-why.ts';
+import { warnIfNotCurrent } from './last-known.ts';
 import { say } from './output.ts';
 import { addUndeleteCommands } from './undelete-commands.ts';
 
@@ -52,6 +53,7 @@ async function list({ dataDir, output }: ListFlags): Promise<void> {
   const request = { method: 'GET', path: '/volumes' } as const;
   const answer = await callControl<{ volumes: VolumeReport[] }>(socket, request);
   say(output === 'json' ? toJson(answer) : describeVolumes(answer.volumes));
+  await warnIfNotCurrent(dataDir);
 }
 
 async function scrub(given: string, { dataDir, wait }: ScrubFlags): Promise<void> {

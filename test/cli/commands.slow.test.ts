@@ -339,3 +339,32 @@ t.test('cli: a command that needs root says so in one line', async (t) => {
   const plan = ['lab', 'chaos', '--plan', '--seed', '1', '--minutes', '1'];
   await t.resolves(createProgram().parseAsync(plan, { from: 'user' }), 'a plan is for everybody');
 });
+
+t.test('cli: a command that has not seen all that it reports on does not succeed', async (t) => {
+  const run = async (words: string, routes: ControlRoutes, status = {}) => {
+    const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, ...status }), ...routes });
+    return skein([...words.split(' '), '--data-dir', dir]);
+  };
+  const manifests = (state: string, status = {}) =>
+    run(
+      'manifests',
+      { 'GET /manifests': () => [{ file: 'a', state, objects: [], node: '', message: '' }] },
+      status,
+    );
+  t.match(await manifests('Applied'), { code: 0 });
+  t.match(await manifests('Pending'), { code: 1 });
+  t.match(await manifests('Applied', { quorum: false }), { code: 1, err: /has no quorum/ });
+  t.match(await manifests('Applied', { role: 'worker' }), { code: 1, err: /ask a replica/ });
+  t.match(await skein(['snapshots', testdir(t)]), { code: 1, err: /has no snapshot/ });
+  const hidden = { 'GET /overview': () => ({ problems: [], hiddenKinds: ['Pod'] }) };
+  t.match(await run('status --check', hidden), { code: 1, out: /may not get every Pod/ });
+  const metadata = { name: 'nightly' };
+  const done = () => ({ run: { metadata, status: { phase: 'Completed', steps: [] } } });
+  const conditions = [{ reason: 'NoClaimSelected', message: 'it selects none' }];
+  const backups = {
+    'POST /backups/run': done,
+    'POST /backups/find': done,
+    'GET /backups': () => ({ schedules: [{ metadata, status: { conditions } }] }),
+  };
+  t.match(await run('backups run nightly', backups), { code: 1, err: /it selects none/ });
+});

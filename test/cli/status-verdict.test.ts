@@ -91,3 +91,7 @@ t.test('status: an outage is what clients feel, or a critical problem of no node
   t.strictSame(of('ReplicatedVolume', 'critical'), ['ReplicatedVolume x fails (Why)']);
   t.strictSame(of('Node', 'critical'), []);
 });
+
+t.test('status: a worker does not speak for nodes that it cannot see', async (t) => {
+  t.notMatch(describeVerdict(statusOf({ role: 'worker' })), 'every node');
+});

@@ -1,0 +1,19 @@
+/** For commands that print the states of objects from this node's replica. */
+
+import { callControl, controlSocketPath } from '../control/client.ts';
+import type { NodeStatusReport } from '../control/types.ts';
+import { sayAside } from './output.ts';
+
+/** Says so on standard error, and resolves with true, if the node cannot know the present states. */
+export async function warnIfNotCurrent(dataDir: string): Promise<boolean> {
+  const request = { method: 'GET', path: '/status' } as const;
+  const { node, role, quorum } = await callControl<NodeStatusReport>(
+    controlSocketPath(dataDir),
+    request,
+  );
+  if (role === 'worker')
+    sayAside(`Unknown: the worker ${node} does not hold these objects; ask a replica`);
+  else if (!quorum)
+    sayAside(`Unknown: node ${node} has no quorum, so these are the last known states`);
+  return role === 'worker' || !quorum;
+}
