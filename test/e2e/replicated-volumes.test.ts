@@ -30,6 +30,13 @@ async function size(t: Test, lab: VolumeLab): Promise<void> {
   }
   t.equal(await workload.exec('ls -A /data'), '', 'a new volume is empty');
   await checkLimitOf64Mib(t, workload);
+  await t.rejects(workload.exec('dd if=/dev/zero of=/data/rest bs=64k conv=fsync'), /No space/);
+  const overview = () => lab.kubectl('get', '--raw', '/skein/v1/overview');
+  await waitFor(
+    'its report',
+    async () => /\/size is bound[^"]*is full/.test(await overview()),
+    100_000,
+  );
   await workload.closeAndCheck();
 }
 

@@ -7,7 +7,7 @@ import { type Controller, type ControllerDeps, controller } from '../common/cont
 import type { ExternalDnsOptions } from './reconcile-zones.ts';
 
 /** Not `external-dns`: Helm charts of external-dns use that name. */
-const SECRET = { namespace: 'kube-system', name: 'skein-external-dns' };
+export const EXTERNAL_DNS_SECRET = { namespace: 'kube-system', name: 'skein-external-dns' };
 
 /** Creates the external DNS controller. */
 export function createExternalDnsController(
@@ -20,17 +20,17 @@ export function createExternalDnsController(
     async (context) => {
       await untilConfigured(context.client, context.signal);
       const { reconcileZones } = await import('./reconcile-zones.ts');
-      await reconcileZones(context, SECRET, options);
+      await reconcileZones(context, EXTERNAL_DNS_SECRET, options);
     },
   );
 }
 
 async function untilConfigured(client: Client, signal: AbortSignal): Promise<void> {
   const secrets = client.informer('Secret');
-  if (secrets.get(SECRET) !== undefined) return;
+  if (secrets.get(EXTERNAL_DNS_SECRET) !== undefined) return;
   const { promise, resolve } = Promise.withResolvers<void>();
   const unsubscribe = secrets.subscribe(
-    ({ key }) => formatKey(key) === formatKey(SECRET) && resolve(),
+    ({ key }) => formatKey(key) === formatKey(EXTERNAL_DNS_SECRET) && resolve(),
     undefined,
     { changesOnly: true },
   );

@@ -143,7 +143,8 @@ class Publisher {
         addProblems(result.problems);
         isDone &&= !result.isStale;
         const message = `Zone ${apex} is kept with the owner id ${settings.owner}`;
-        if (result.refusal) notices.push(warning(secret, 'DNSZoneFailed', result.refusal));
+        if (result.refusal)
+          notices.push(warning(secret, 'DNSZoneFailed', `Zone ${apex}: ${result.refusal}`));
         else notices.push({ object: secret, type: 'Normal', reason: 'DNSZoneReady', message });
       } catch (error) {
         if (!hasCode(error, 'config-invalid', 'peer-unreachable', 'deadline-exceeded')) throw error;

@@ -12,7 +12,7 @@ import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { addWhyIndexes } from './common/lookups.ts';
 import { groupOf, identityOf, titleOf } from './common/refs.ts';
 import { explainerOf } from './explainers.ts';
-import { heldByFinalizers } from './generic.ts';
+import { heldByFinalizers, outdatedStatus } from './generic.ts';
 
 /** Objects in one chain of causes: Ingress, Service, Pod, PersistentVolumeClaim, volume, Node. */
 const DEPTH_MAX = 6;
@@ -67,7 +67,11 @@ function* diagnoseObject(ref: ObjectRef, world: World): Steps<Diagnosis | undefi
   const object = metadataInformer(world.client as Client, kind).get(ref);
   if (!object) return undefined;
   const own = yield* runExplainer(kind, object, world);
-  const diagnosis = { ...own, ...(!isFault(own) && heldByFinalizers(object, world)) };
+  const diagnosis = {
+    ...own,
+    ...(own.severity === 'ok' && outdatedStatus(object)),
+    ...(!isFault(own) && heldByFinalizers(object, world)),
+  };
   const cut = (one: Evidence) => ({ ...one, text: toLine(one.text) });
   const evidence = diagnosis.evidence.slice(0, EVIDENCE_MAX).map(cut);
   return { ...diagnosis, cause: toLine(diagnosis.cause), evidence };

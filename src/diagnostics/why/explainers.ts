@@ -4,6 +4,7 @@ import { MANIFEST_KIND } from '../../../agents/common/manifests/claims.ts';
 import type { KindMap, KindName } from '../../client/types.ts';
 import { SITES } from '../../resources/fleet/site.ts';
 import { REPLICATED_VOLUMES } from '../../resources/storage/replicated/replicated-volume.ts';
+import { SNAPSHOT_KINDS } from '../../resources/storage/volume-snapshot.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { EXPERIMENT_EXPLAINERS } from './chaos/experiment.ts';
 import { withNodeChaos, withPodChaos, withServiceChaos } from './chaos/targets.ts';
@@ -12,12 +13,15 @@ import { autoscalerExplainer } from './cluster/autoscaler.ts';
 import { budgetExplainer } from './cluster/budget.ts';
 import { claimExplainer } from './cluster/claim.ts';
 import { apiServiceExplainer, webhookExplainer } from './cluster/extensions.ts';
+import { withExternalDns } from './cluster/external-dns.ts';
 import { namespaceExplainer } from './cluster/namespace.ts';
+import { networkPolicyExplainer } from './cluster/network-policy.ts';
 import { nodeExplainer } from './cluster/node.ts';
 import {
   persistentVolumeExplainer,
   replicatedVolumeExplainer,
 } from './cluster/replicated-volume.ts';
+import { snapshotExplainer } from './cluster/snapshot.ts';
 import type { Explainer } from './common/explainer.ts';
 import { siteExplainer } from './fleet.ts';
 import { genericExplainer } from './generic.ts';
@@ -46,7 +50,7 @@ const BUILT_IN: Table = {
   APIService: apiServiceExplainer,
   MutatingWebhookConfiguration: webhookExplainer,
   ValidatingWebhookConfiguration: webhookExplainer,
-  Secret: secretExplainer,
+  Secret: withExternalDns(secretExplainer),
   PersistentVolume: persistentVolumeExplainer,
   PersistentVolumeClaim: claimExplainer,
   // Workloads, then their pods.
@@ -63,6 +67,7 @@ const BUILT_IN: Table = {
   Ingress: ingressExplainer,
   HorizontalPodAutoscaler: autoscalerExplainer,
   PodDisruptionBudget: budgetExplainer,
+  NetworkPolicy: networkPolicyExplainer,
   Namespace: namespaceExplainer,
 };
 
@@ -72,6 +77,7 @@ export const EXPLAINERS = new Map<string, unknown>([
   ...VERDICT_EXPLAINERS,
   ...Object.entries(BUILT_IN),
   [REPLICATED_VOLUMES, replicatedVolumeExplainer],
+  [SNAPSHOT_KINDS.VolumeSnapshot, snapshotExplainer],
   ...GATEWAY_EXPLAINERS,
   ...MULTICLUSTER_EXPLAINERS,
   [MANIFEST_KIND, manifestExplainer],

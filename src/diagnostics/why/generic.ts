@@ -12,6 +12,7 @@ import {
   msSince,
   PATIENCE_MS,
   reasonOf,
+  unknown,
 } from './common/diagnosis.ts';
 import type { Explainer, World } from './common/explainer.ts';
 import { warningsOf } from './common/lookups.ts';
@@ -28,7 +29,8 @@ export const genericExplainer: Explainer<KubeObject> = {
     const conditions = conditionsOf(object);
     const warnings = warningsOf(world, object);
     const evidence = [...conditions.map(conditionEvidence), ...warnings];
-    const finding = heldByFinalizers(object, world) ?? badCondition(object, world);
+    const finding =
+      heldByFinalizers(object, world) ?? badCondition(object, world) ?? openCondition(object);
     if (finding) return diagnose(object, { ...finding, evidence });
     const cause = warnings[0]
       ? `${titleOf(object)} reports no failure now; its last warning was ${warnings[0].text}`
@@ -53,6 +55,30 @@ export function heldByFinalizers(object: KubeObject, world: World): Finding | un
       },
     ],
   };
+}
+
+/** The finding of an object whose status is about an earlier spec. */
+export function outdatedStatus(object: KubeObject): Finding | undefined {
+  const { generation = 0, deletionTimestamp } = object.metadata;
+  // A deletion counts as a generation, and a node does not report on each one of a pod.
+  if (deletionTimestamp !== undefined || object.kind === 'Pod') return undefined;
+  const { status } = object as { status?: { observedGeneration?: unknown } | null };
+  const observed =
+    status?.observedGeneration ??
+    conditionsOf(object).find(({ type }) => GOOD_IF_TRUE.test(type))?.observedGeneration;
+  if (typeof observed !== 'number' || observed >= generation) return undefined;
+  const cause = `${titleOf(object)} has changed since its controller last reported: its status is of generation ${observed}, its spec of ${generation}`;
+  return unknown('StatusOutdated', cause);
+}
+
+function openCondition(object: KubeObject): Finding | undefined {
+  const open = conditionsOf(object).find(
+    ({ type, status }) => status === 'Unknown' && GOOD_IF_TRUE.test(type),
+  );
+  return (
+    open &&
+    unknown(reasonOf(open), `${titleOf(object)} reports that ${conditionEvidence(open).text}`)
+  );
 }
 
 function badCondition(object: KubeObject, world: World): Finding | undefined {

@@ -12,13 +12,24 @@ import {
   type Finding,
   fine,
   reasonOf,
+  unknown,
 } from './common/diagnosis.ts';
 import type { Explainer } from './common/explainer.ts';
-import { eventEvidence, eventsOf } from './common/lookups.ts';
+import { eventEvidence, eventsOf, warningsOf } from './common/lookups.ts';
 import { countOf, refOf, titleOf } from './common/refs.ts';
 import { genericExplainer } from './generic.ts';
 
 const EVENTS_MAX = 5;
+/** No controller writes conditions on these. */
+const WITHOUT_CONDITIONS = [
+  'AddressPool',
+  'BundleRevision',
+  'ExperimentRecord',
+  'HelmChartConfig',
+  'Injection',
+  'PodRange',
+  'UpgradeKey',
+];
 
 /** For a kind with the condition Healthy, whose message is `what is wrong; what to do`. */
 export const healthExplainer: Explainer<KubeObject> = {
@@ -26,6 +37,13 @@ export const healthExplainer: Explainer<KubeObject> = {
   *explain(object, world) {
     const conditions = conditionsOf(object);
     const hasVerdict = conditions.some(({ type }) => type === 'Healthy');
+    if (conditions.length === 0 && !WITHOUT_CONDITIONS.includes(object.kind ?? '')) {
+      const finding = unknown(
+        'NotObserved',
+        `No controller has reported on ${titleOf(object)} yet`,
+      );
+      return diagnose(object, { ...finding, evidence: warningsOf(world, object) });
+    }
     if (conditions.length === 0 || (!hasVerdict && genericExplainer.mayHaveProblem(object, world)))
       return yield* genericExplainer.explain(object, world);
     const events = eventsOf(world, object).slice(0, EVENTS_MAX);
@@ -47,7 +65,8 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
     }));
     if (state !== 'Failed') {
       const cause = `The manifest ${file} with ${countOf(objects.length, 'object')} is ${state.toLowerCase()}`;
-      const finding = fine(state, message ? `${cause}: ${message}` : cause);
+      const verdict = state === 'Pending' ? unknown : fine;
+      const finding = verdict(state, message ? `${cause}: ${message}` : cause);
       return diagnose(manifest, { ...finding, evidence });
     }
     if (message.startsWith(`${REMOVAL_HELD}: `)) {
@@ -107,6 +126,8 @@ function progress(object: KubeObject, conditions: readonly Condition[]): Finding
     worded.find(({ type, status }) => type === 'Progressing' && status === 'True') ??
     worded.find(({ type }) => type === 'Healthy') ??
     worded[0];
-  if (telling) return fine(reasonOf(telling), `${titleOf(object)}: ${telling.message}`);
-  return fine('NoProblemReported', `${titleOf(object)} reports no failure`);
+  const isOpen = conditions.some(({ type, status }) => type === 'Healthy' && status === 'Unknown');
+  const verdict = isOpen ? unknown : fine;
+  if (telling) return verdict(reasonOf(telling), `${titleOf(object)}: ${telling.message}`);
+  return verdict('NoProblemReported', `${titleOf(object)} reports no failure`);
 }

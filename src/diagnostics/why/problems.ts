@@ -112,7 +112,11 @@ function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: Wor
   };
   groups.set(key, group);
   if (URGENCY.indexOf(severity) < URGENCY.indexOf(group.severity)) group.severity = severity;
-  if (identityOf(subject) === identity) group.lead = diagnosis;
-  else if (++group.affectedCount <= AFFECTED_MAX) group.affected.push(subject);
+  const isOwn = identityOf(subject) === identity;
+  // A warning about a node, such as a cordon, must not hide another fault that others see of it.
+  const hides = (own: Diagnosis, other: Diagnosis) =>
+    own.severity === 'warning' && other.severity !== 'warning' && own.reason !== other.reason;
+  if (isOwn ? !hides(diagnosis, group.lead) : hides(group.lead, diagnosis)) group.lead = diagnosis;
+  if (!isOwn && ++group.affectedCount <= AFFECTED_MAX) group.affected.push(subject);
   return group;
 }

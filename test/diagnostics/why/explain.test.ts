@@ -121,6 +121,9 @@ t.test('why: a Service waits 30 s for its pods, and a new one for a minute', asy
     const status = { conditions: [{ type: 'Ready', status: 'False', lastTransitionTime }] };
     for (const { metadata } of scene.cluster.list('Pod'))
       await patch(scene, 'Pod', metadata.name, { status });
+    await scene.cluster.pass(50);
+    const conditions = [{ type: 'Available', status: 'False', lastTransitionTime }];
+    await patch(scene, 'Deployment', 'web', { status: { conditions } });
     return outagesIn(scene);
   };
   t.strictSame(await outagesAt(50_000, 40_000), []);

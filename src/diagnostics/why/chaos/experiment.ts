@@ -13,7 +13,7 @@ import {
 import type { ChaosStatus, Experiment } from '../../../resources/chaos/status.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { kubectl, patching } from '../common/commands.ts';
-import { diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
+import { diagnose, type Finding, fine, isNew, unknown } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { countOf, listOf, refOf, titleOf } from '../common/refs.ts';
@@ -72,7 +72,7 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
   }
   if (status?.phase === undefined) {
     return isNew(world, experiment)
-      ? fine('Starting', `${title} is new`)
+      ? unknown('Starting', `${title} is new`)
       : warning('NotStarted', `${title} has no status: no leader has seen it`, {
           text: 'Check that the cluster has a leader',
           command: 'skein why leader',
@@ -93,7 +93,7 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
   if (status.phase === 'Finished') return fine('Finished', `${title} has finished: ${said}`);
   if (status.phase === 'Recovering') return warning(CHAOS_REASON, `${title} is being undone`);
   if (status.phase === 'Waiting' && status.experiment.containerRecords) {
-    return fine('TargetsGone', `${title} disturbs nothing: ${said}`);
+    return unknown('TargetsGone', `${title} disturbs nothing: ${said}`);
   }
   const end = status.endTime ?? 'it is paused or deleted';
   const verb = status.targets?.injected ? 'disturbs' : 'is to disturb';

@@ -1,23 +1,29 @@
 /** Names the chaos experiment from which a pod, a Service or a node suffers. */
 
+import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { matchesLabels } from '../../../../agents/cluster/common/selector-index.ts';
 import type { Informer, KindName } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { ExperimentRecord } from '../../../resources/chaos/experiment-record.ts';
 import { CHAOS_KINDS, type ChaosKind } from '../../../resources/chaos/kinds.ts';
+import type { NetworkChaosSpec } from '../../../resources/chaos/network-chaos.ts';
 import type { Node, Pod, Service } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { isFault } from '../common/diagnosis.ts';
 import type { Diagnosis, Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
+import { groupPods } from '../common/selected-pods.ts';
+import { BLAMES, type Blame, blameForNode, blameForPod } from './blame.ts';
 import { type AnyExperiment, CHAOS_REASON, pauseRemedy, titleWithAction } from './experiment.ts';
 
 type Disturbance = {
   readonly experiment: AnyExperiment;
   /** Follows the object's title, and is followed by the experiment's: `is a target of`. */
   readonly relation: string;
-  /** True if the fault explains a failure of the object; otherwise it only may. */
-  readonly isCause: boolean;
+  /** It counts only if the object has a failure. */
+  readonly blame: Blame;
+  /** Some of a Service's clients reach none of its pods. Default false. */
+  readonly isOutage?: boolean;
 };
 
 type Running = { readonly record: ExperimentRecord; readonly experiment: AnyExperiment };
@@ -35,14 +41,14 @@ export const withServiceChaos = (explainer: Explainer<Service>) =>
 
 function withChaos<T extends KubeObject>(
   explainer: Explainer<T>,
-  disturbanceOf: (object: T, world: World) => Steps<Disturbance | undefined>,
+  disturbanceOf: (object: T, own: Diagnosis, world: World) => Steps<Disturbance | undefined>,
 ): Explainer<T> {
   return {
     ...explainer,
     *explain(object, world) {
       const own = yield* explainer.explain(object, world);
       const disturbance =
-        own.reason === CHAOS_REASON ? undefined : yield* disturbanceOf(object, world);
+        own.reason === CHAOS_REASON ? undefined : yield* disturbanceOf(object, own, world);
       return disturbance ? amend(own, disturbance, world) : own;
     },
   };
@@ -50,7 +56,7 @@ function withChaos<T extends KubeObject>(
 
 function amend(
   own: Diagnosis,
-  { experiment, relation, isCause }: Disturbance,
+  { experiment, relation, blame, isOutage }: Disturbance,
   world: World,
 ): Diagnosis {
   const culprit = refOf(experiment);
@@ -59,13 +65,14 @@ function amend(
   const text = `${titleOf(own.subject)} ${relation} ${named}`;
   const isOver = experiment.status?.phase === 'Finished';
   const pause = isVisible && !isOver ? [pauseRemedy(experiment)] : [];
-  if (!isFault(own) && isOver) return { ...own, evidence: [{ text }, ...own.evidence] };
-  if (isFault(own) && !isCause) {
+  if (isFault(own) ? blame === 'unrelated' : isOver)
+    return { ...own, evidence: [{ text }, ...own.evidence] };
+  if (isFault(own) && blame === 'suspect') {
     return { ...own, cause: `${own.cause}; ${text}`, remedies: [...pause, ...own.remedies] };
   }
   return {
     subject: own.subject,
-    severity: isFault(own) ? own.severity : 'warning',
+    severity: isFault(own) ? own.severity : isOutage ? 'error' : 'warning',
     reason: CHAOS_REASON,
     cause: text,
     evidence: [{ text: own.cause }, ...own.evidence],
@@ -74,41 +81,50 @@ function amend(
   };
 }
 
-function* disturbanceOfPod(pod: Pod, world: World): Steps<Disturbance | undefined> {
-  let found: Disturbance | undefined;
+function* disturbanceOfPod(pod: Pod, own: Diagnosis, world: World): Steps<Disturbance | undefined> {
+  const found: Disturbance[] = [];
+  const kills = killTimesMs(pod);
   for (const { record, experiment } of experimentsOn(world, `pod ${pod.metadata.uid}`)) {
     yield;
-    const action = experiment.spec?.action;
-    if (action === 'container-kill') {
-      const relation = 'had a container killed by';
-      if (wasKilledDuring(pod, record)) found ??= { experiment, relation, isCause: true };
-    } else if (holds(experiment)) {
-      const disturbance = {
-        experiment,
-        relation: 'is a target of',
-        isCause: action === 'pod-failure',
-      };
-      if (disturbance.isCause) return disturbance;
-      if (!found || found.experiment.status?.phase === 'Finished') found = disturbance;
-    }
+    const isKill = experiment.spec?.action === 'container-kill';
+    if (isKill ? !kills.some((atMs) => isDuring(atMs, record)) : !holds(experiment)) continue;
+    const relation = isKill ? 'had a container killed by' : 'is a target of';
+    found.push({ experiment, relation, blame: blameForPod(experiment, own, kills.length > 0) });
   }
-  return found;
+  return strongest(found);
 }
 
-function* disturbanceOfNode({ metadata }: Node, world: World): Steps<Disturbance | undefined> {
+function* disturbanceOfNode(
+  { metadata }: Node,
+  own: Diagnosis,
+  world: World,
+): Steps<Disturbance | undefined> {
+  const found: Disturbance[] = [];
   for (const { experiment } of experimentsOn(world, `node ${metadata.name}`)) {
     yield;
-    if (holds(experiment)) return { experiment, relation: 'is a target of', isCause: true };
+    if (holds(experiment))
+      found.push({ experiment, relation: 'is a target of', blame: blameForNode(experiment, own) });
   }
-  return undefined;
+  return strongest(found);
+}
+
+/** Among equals, one that still runs. */
+function strongest(found: readonly Disturbance[]): Disturbance | undefined {
+  return found.toSorted(
+    (a, b) =>
+      BLAMES.indexOf(a.blame) - BLAMES.indexOf(b.blame) ||
+      Number(holds(b.experiment)) - Number(holds(a.experiment)),
+  )[0];
 }
 
 function* disturbanceOfService(
   { metadata, spec }: Service,
+  { culprit }: Diagnosis,
   world: World,
 ): Steps<Disturbance | undefined> {
   const { selector = {} } = spec;
   if (Object.keys(selector).length === 0) return undefined;
+  let found: Disturbance | undefined;
   for (const { record, experiment } of experimentsOn(world, `namespace ${metadata.namespace}`)) {
     yield;
     if (!holds(experiment)) continue;
@@ -120,25 +136,43 @@ function* disturbanceOfService(
       if (pod && matchesLabels(selector, pod.metadata.labels)) hit.add(key.uid);
     }
     const relation = `has ${countOf(hit.size, 'pod')} among the targets of`;
-    if (hit.size > 0) return { experiment, relation, isCause: false };
+    if (hit.size === 0) continue;
+    // With a culprit, the diagnosis of a pod has weighed the experiments already.
+    const disturbance = { experiment, relation, blame: culprit ? 'unrelated' : 'suspect' } as const;
+    found ??= disturbance;
+    if (!cutsOffPods(experiment)) continue;
+    const selection = { namespace: metadata.namespace, selector: { matchLabels: selector } };
+    const { spared } = yield* groupPods(world, selection, {
+      spared: (pod) => isPodReady(pod) && !hit.has(pod.metadata.uid ?? ''),
+    });
+    if (spared.count === 0) return { ...disturbance, isOutage: true };
   }
-  return undefined;
+  return found;
+}
+
+/** No probe from a node sees a cut between two sets of pods. */
+function cutsOffPods({ kind, spec, status }: AnyExperiment): boolean {
+  if (kind !== 'NetworkChaos' || status?.phase !== 'Injected') return false;
+  const { action, target, loss } = spec as NetworkChaosSpec;
+  return target !== undefined && (action === 'partition' || Number(loss?.loss) === 100);
 }
 
 function holds({ status }: AnyExperiment): boolean {
   return ['Injecting', 'Injected', 'Recovering'].includes(status?.phase ?? '');
 }
 
-/** True if the last end of one of the pod's containers is the kill that the record tells of. */
-function wasKilledDuring({ status }: Pod, { spec }: ExperimentRecord): boolean {
-  const { chosenAtMs = Number.NaN, endedAtMs = Number.POSITIVE_INFINITY } = spec;
+/** When those of the pod's containers ended whose last run got SIGKILL. */
+function killTimesMs({ status }: Pod): number[] {
   const { initContainerStatuses = [], containerStatuses = [] } = status ?? {};
-  return [...initContainerStatuses, ...containerStatuses].some(({ state, lastState }) => {
+  return [...initContainerStatuses, ...containerStatuses].flatMap(({ state, lastState }) => {
     const end = state?.terminated ?? lastState?.terminated;
-    const endMs = Date.parse(end?.finishedAt ?? '');
-    const isWithin = endMs >= chosenAtMs - SLACK_MS && endMs <= endedAtMs + SLACK_MS;
-    return isWithin && end?.exitCode === SIGKILL_EXIT_CODE;
+    return end?.exitCode === SIGKILL_EXIT_CODE ? Date.parse(end.finishedAt ?? '') : [];
   });
+}
+
+function isDuring(atMs: number, { spec }: ExperimentRecord): boolean {
+  const { chosenAtMs = Number.NaN, endedAtMs = Number.POSITIVE_INFINITY } = spec;
+  return atMs >= chosenAtMs - SLACK_MS && atMs <= endedAtMs + SLACK_MS;
 }
 
 /** The experiments whose record has the value in the index, whether or not the user may get them. */

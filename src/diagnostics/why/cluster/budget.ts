@@ -11,6 +11,7 @@ import {
   type Finding,
   fine,
   isFault,
+  unknown,
 } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable } from '../common/lookups.ts';
@@ -46,7 +47,7 @@ function* evaluate(budget: Budget, world: World): Steps<Finding> {
     { active: counts, unready: (pod) => !isPodReady(pod) && counts(pod) },
   );
   if (active.count === 0 && expectedPods === 0)
-    return fine('NoPods', `${title} protects nothing: its selector matches no running pod`);
+    return unknown('NoPods', `${title} protects nothing: its selector matches no running pod`);
   const nodes = (yield* readable(world, 'Node')).filter(({ spec }) => spec?.unschedulable);
   const drained = nodes.find(({ metadata }) => active.nodes.has(metadata.name));
   const effect = `${title} ${drained ? `blocks the drain of node ${drained.metadata.name}` : 'allows no eviction'}`;

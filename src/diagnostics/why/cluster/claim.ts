@@ -3,10 +3,6 @@
 import { isDynamic } from '../../../../agents/cluster/common/provisioners.ts';
 import { claimKeysOf } from '../../../../agents/cluster/common/volume-index.ts';
 import {
-  type LocalVolumeProblem,
-  localVolumesOf,
-} from '../../../../agents/common/local-volume-report.ts';
-import {
   isDelayed,
   isReservedFor,
   whyMismatched,
@@ -21,7 +17,6 @@ import {
 } from '../../../resources/core/volumes/storage.ts';
 import type {
   PersistentVolumeClaim as Claim,
-  Node,
   PersistentVolume,
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
@@ -33,6 +28,7 @@ import { causedBy, diagnose, type Finding, fine, isFault, isNew } from '../commo
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf, lookUp, mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
+import { evaluateBound, mayBeUnusable } from './bound-claim.ts';
 import { explainRecreated, keptFor, mayHaveKept, undeletions } from './kept-volumes.ts';
 import { explainCopies, explainTooFewNodes, replicatedNameOf } from './replicated-volume.ts';
 
@@ -41,17 +37,8 @@ const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class=true';
 const LIST_VOLUMES = shell('kubectl', 'get', 'persistentvolumes');
 
 export const claimExplainer: Explainer<Claim> = {
-  mayHaveProblem(claim, world) {
-    const { spec, status } = claim;
-    const { client } = world;
-    if (status?.phase !== 'Bound' || mayHaveKept(claim, world)) return true;
-    const volume = client.informer('PersistentVolume').get({ name: spec.volumeName ?? '' });
-    if (volume && replicatedNameOf(volume)) return true;
-    const name = volume && nodeOfLocalVolume(volume);
-    if (name === undefined) return false;
-    const node = client.informer('Node').get({ name });
-    return node === undefined || problemOn(node, spec.volumeName) !== undefined;
-  },
+  mayHaveProblem: (claim, world) =>
+    claim.status?.phase !== 'Bound' || mayHaveKept(claim, world) || mayBeUnusable(claim, world),
   *explain(claim, world) {
     const finding = yield* withKeptData(yield* evaluate(claim, world), claim, world);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, claim)];
@@ -63,7 +50,7 @@ export const claimExplainer: Explainer<Claim> = {
 function* withKeptData(finding: Finding, claim: Claim, world: World): Steps<Finding> {
   const kept = yield* keptFor(claim, world);
   if (claim.metadata.deletionTimestamp) return finding;
-  if (finding.severity === 'ok' || finding.severity === 'warning')
+  if (!isFault(finding) || finding.severity === 'warning')
     return (yield* explainRecreated(claim, kept, world)) ?? finding;
   if (claim.status?.phase === 'Bound') return finding;
   return { ...finding, remedies: [...undeletions(kept), ...(finding.remedies ?? [])] };
@@ -110,77 +97,6 @@ function* evaluateCopies(
     (yield* explainCopies(`pvc-${claim.metadata.uid}`, effect, world)) ??
     (yield* explainTooFewNodes(effect, { sizeBytes, holders: [] }, world))
   );
-}
-
-/** A local volume is out of reach with its node. */
-function* evaluateBound(claim: Claim, world: World): Steps<Finding> {
-  const { volumeName: name = '' } = claim.spec;
-  const volume = lookUp(world, 'PersistentVolume', { name });
-  const isTerminating = typeof volume !== 'string' && volume.metadata.deletionTimestamp;
-  const note = isTerminating
-    ? ' (the PersistentVolume is Terminating, and stays as long as the claim)'
-    : '';
-  const bound = `${titleOf(claim)} is bound to volume ${name}${note}`;
-  if (typeof volume === 'string') return fine('Bound', bound);
-  const ofCopies = yield* explainCopies(
-    replicatedNameOf(volume),
-    `${titleOf(claim)} is bound${note}`,
-    world,
-  );
-  if (ofCopies) return ofCopies.severity === 'ok' ? { ...ofCopies, reason: 'Bound' } : ofCopies;
-  const host = nodeOfLocalVolume(volume);
-  if (host === undefined || !mayReadAll(world, 'Node')) return fine('Bound', bound);
-  const node = (yield* readable(world, 'Node')).find(
-    ({ metadata }) => (metadata.labels?.['kubernetes.io/hostname'] ?? metadata.name) === host,
-  );
-  if (node === undefined) {
-    const cause = `${bound}, whose node ${host} is no longer in the cluster`;
-    const remedies = [
-      { text: `Let the machine join again as ${host}` },
-      { text: 'Or give up its data', command: kubectl('delete', refOf(claim)) },
-    ];
-    return { severity: 'error', reason: 'VolumeNodeGone', cause, remedies };
-  }
-  const root = yield* world.explain(refOf(node));
-  if (root?.reason === 'HostDown') return causedBy(root, `${bound}, which is out of reach`);
-  const problem = problemOn(node, name);
-  if (problem === undefined) return fine('Bound', bound);
-  const cause = `${bound}, which node ${host} cannot use: ${problem.message}`;
-  return { severity: 'error', cause, ...(yield* adviseOn(problem, claim, world)) };
-}
-
-function problemOn(node: Node, volume: string | undefined): LocalVolumeProblem | undefined {
-  return localVolumesOf(node)?.problems.find(({ name }) => name === volume);
-}
-
-function* adviseOn(
-  { reason }: LocalVolumeProblem,
-  claim: Claim,
-  world: World,
-): Steps<Pick<Finding, 'reason' | 'remedies'>> {
-  const giveUp = { text: 'Or give up its data', command: kubectl('delete', refOf(claim)) };
-  if (reason === 'VolumeDataMissing') {
-    const mount = {
-      text: 'On that node, mount the disk or put the data back',
-      command: 'mount -a',
-    };
-    return { reason, remedies: [mount, giveUp] };
-  }
-  const kernel = { text: "On that node, read the kernel's reason", command: 'journalctl -k -n 50' };
-  if (reason === 'VolumeDiskFailed') {
-    const reboot = {
-      text: 'Reboot it, to check and mount the disk anew',
-      command: 'systemctl reboot',
-    };
-    return { reason, remedies: [kernel, reboot] };
-  }
-  const restarts = (yield* readable(world, 'Pod', claim.metadata.namespace))
-    .filter((pod) => pod.status?.phase === 'Running' && claimKeysOf(pod).includes(keyOf(claim)))
-    .map((pod) => ({
-      text: 'Delete the pod that holds the old mount',
-      command: kubectl('delete', refOf(pod)),
-    }));
-  return { reason: 'VolumeNotMounted', remedies: [...restarts, kernel] };
 }
 
 function* evaluateDeleted(claim: Claim, world: World): Steps<Finding> {

@@ -10,6 +10,7 @@ import {
   isFault,
   isNew,
   reasonOf,
+  unknown,
 } from '../common/diagnosis.ts';
 import type { Explainer } from '../common/explainer.ts';
 import { refOf, titleOf } from '../common/refs.ts';
@@ -23,8 +24,10 @@ export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
   mayHaveProblem: ({ status }) => (status?.conditions ?? []).some((one) => one.status === 'False'),
   *explain(api, world) {
     const available = api.status?.conditions?.find(({ type }) => type === 'Available');
-    if (available?.status !== 'False')
+    if (available?.status === 'True')
       return diagnose(api, fine('Available', `${titleOf(api)} reports no failure`));
+    if (available?.status !== 'False')
+      return diagnose(api, unknown('NotObserved', `${titleOf(api)} has not been checked yet`));
     const effect = `${titleOf(api)} is unavailable`;
     const { namespace = '', name, port = HTTPS } = api.spec?.service ?? {};
     const backend = name
@@ -76,6 +79,11 @@ export const webhookExplainer: Explainer<Webhooks> = {
         severity: isIgnored(webhook) ? 'warning' : 'critical',
         remedies: [...(finding.remedies ?? []), removal],
       });
+    }
+    const remote = webhooks.find(({ clientConfig }) => !clientConfig.service);
+    if (remote) {
+      const cause = `Webhook ${remote.name} has a URL, and was not called to check`;
+      return diagnose(configuration, unknown('NotObserved', cause));
     }
     const cause = `No webhook of ${titleOf(configuration)} has a failing Service; none was called to check`;
     return diagnose(configuration, starting ?? fine('NoProblemFound', cause));

@@ -6,6 +6,7 @@ import type { KindName } from '../../../client/types.ts';
 import type { Evidence, ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../lib/invariant.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
 import { isDeleted } from '../../../resources/storage/deleted-volumes.ts';
 import {
@@ -24,10 +25,18 @@ import {
 import { copiesDiffer } from '../../../resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../resources/storage/replicated/summary.ts';
 import { shell } from '../common/commands.ts';
-import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
+import {
+  causedBy,
+  diagnose,
+  type Finding,
+  fine,
+  isFault,
+  isNew,
+  unknown,
+} from '../common/diagnosis.ts';
 import type { Explainer, WhyContext, World } from '../common/explainer.ts';
 import { mayReadAll, readable, warningsOf } from '../common/lookups.ts';
-import { listOf, titleOf } from '../common/refs.ts';
+import { listOf, refTo, titleOf } from '../common/refs.ts';
 import { genericExplainer } from '../generic.ts';
 
 type Cluster = Pick<WhyContext, 'client' | 'clusterId'>;
@@ -67,7 +76,9 @@ export const persistentVolumeExplainer: Explainer<PersistentVolume> = {
   *explain(volume, world) {
     const name = replicatedNameOf(volume);
     const found = yield* explainCopies(name, `${titleOf(volume)} is replicated`, world);
-    return found ? diagnose(volume, found) : yield* genericExplainer.explain(volume, world);
+    const ofClaim = found && isFault(found) ? undefined : yield* explainByClaim(volume, world);
+    const finding = ofClaim?.severity === 'ok' ? (found ?? ofClaim) : (ofClaim ?? found);
+    return finding ? diagnose(volume, finding) : yield* genericExplainer.explain(volume, world);
   },
 };
 
@@ -128,6 +139,23 @@ export function* explainTooFewNodes(
     evidence: obstacles.slice(0, NODES_SHOWN_MAX).map((text) => ({ text })),
     remedies: obstacles.length > 0 ? [mend, join] : [join],
   };
+}
+
+/** A PersistentVolume has no conditions. What its node reports is explained with its claim. */
+function* explainByClaim(volume: PersistentVolume, world: World): Steps<Finding | undefined> {
+  const { phase, message = 'no reason is given' } = volume.status ?? {};
+  const title = titleOf(volume);
+  if (phase === 'Failed')
+    return {
+      severity: 'warning',
+      reason: 'VolumeFailed',
+      cause: `${title} has failed: ${message}`,
+    };
+  if (phase !== 'Bound') return undefined;
+  const { namespace, name = '' } = volume.spec.claimRef ?? {};
+  const root = yield* world.explain(refTo('PersistentVolumeClaim', namespace, name));
+  if (root) return causedBy(root, `${title} is claimed`);
+  return unknown('NotObserved', `${title} has a claim that is missing or hidden`);
 }
 
 function obstacleOf(node: Node, sizeBytes: number): string | undefined {
@@ -197,7 +225,14 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
       return yield* evaluateNew(volume, report, world);
     case 'Healthy': {
       const nodes = listOf(copies.filter(isUsable).map(({ node }) => node));
-      return findWarning(volume) ?? fine('Healthy', `${title} has copies in sync on ${nodes}`);
+      const cause = `${title} has copies in sync on ${nodes}`;
+      const silent = copies.filter(isUsable).find(({ node: name }) => {
+        const node = world.client.informer('Node').get({ name });
+        return node && findCondition(node, 'Ready')?.status === 'Unknown';
+      });
+      const doubt =
+        silent && unknown('NodeSilent', `${cause}, but ${silent.node} does not report now`);
+      return findWarning(volume) ?? doubt ?? fine('Healthy', cause);
     }
     default:
       return unreachable(health);

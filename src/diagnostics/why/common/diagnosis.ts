@@ -23,6 +23,7 @@ export type Condition = {
   readonly reason?: string | undefined;
   readonly message?: string | undefined;
   readonly lastTransitionTime?: string | undefined;
+  readonly observedGeneration?: unknown;
 };
 
 /** Time that controllers get for their work before its absence counts as a problem. */
@@ -102,6 +103,7 @@ export function conditionsIn(status: unknown): Condition[] {
       reason: text(reason),
       message: text(message),
       lastTransitionTime: text(time),
+      observedGeneration: one['observedGeneration'],
     };
   });
 }

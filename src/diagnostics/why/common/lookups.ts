@@ -1,6 +1,7 @@
 /** Reads the replica on behalf of a user: objects, their Events, and pods by label and node. */
 
 import { addLabelIndex, addNodeIndex } from '../../../../agents/cluster/common/pod-index.ts';
+import { addVolumeIndexes } from '../../../../agents/cluster/common/volume-index.ts';
 import type { KindMap, KindName, ObjectKey } from '../../../client/types.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
@@ -20,6 +21,7 @@ export function addWhyIndexes(client: WhyContext['client']): void {
   client.informer('Event').addIndex(EVENT_INDEX, involvedObject);
   addLabelIndex(client.informer('Pod'));
   addNodeIndex(client.informer('Pod'));
+  addVolumeIndexes(client);
 }
 
 /** An object of a built-in kind. A user who may not get it does not learn whether it exists. */

@@ -13,17 +13,14 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { isServedByNodes } from '../../../resources/core/dns-service.ts';
 import type { Pod, Service, ServicePort } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching, shell } from '../common/commands.ts';
-import { causedBy, type Finding, fine, isNew, unreadyMs } from '../common/diagnosis.ts';
-import type { Diagnosis, World } from '../common/explainer.ts';
+import { type Finding, fine, isNew } from '../common/diagnosis.ts';
+import type { World } from '../common/explainer.ts';
 import { mayReadAll, readable } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
-import { groupPods, type PodGroup, type Selection } from '../common/selected-pods.ts';
-import { sourceOf } from '../common/source.ts';
+import { groupPods, type Selection } from '../common/selected-pods.ts';
 import { evaluateRefusal } from './refusals.ts';
 import { evaluateSelector } from './selector.ts';
-
-/** How long a pod may start while none serves. It leaves half of a minute to the fail-over. */
-const START_PATIENCE_MS = 30_000;
+import { evaluateUnready } from './unready.ts';
 
 /** The reason is `Serving` if ready pods can be reached. */
 export function* evaluateEndpoints(service: Service, world: World): Steps<Finding> {
@@ -94,35 +91,6 @@ function evaluateSlices(service: Service, world: World): Finding {
     remedies: [
       { text: 'Select its pods', command: kubectl('set selector', refOf(service), `app=${name}`) },
     ],
-  };
-}
-
-function* evaluateUnready(service: Service, pods: PodGroup, world: World): Steps<Finding> {
-  const effect = `${titleOf(service)} has no ready pod`;
-  let minor: Finding | undefined;
-  let late: Finding | undefined;
-  for (const pod of pods.sample) {
-    const root = yield* world.explain(refOf(pod));
-    // What is a warning for one pod is an outage if no other serves.
-    if (root?.severity === 'warning') minor ??= { ...causedBy(root, effect), severity: 'error' };
-    else if (root && root.severity !== 'ok') return causedBy(root, effect);
-    else if (root && root.reason !== 'Finishing' && unreadyMs(world, pod) >= START_PATIENCE_MS)
-      late ??= causedBy(asLate(root, pod, world), effect);
-  }
-  if (minor) return minor;
-  if (late && !isNew(world, service)) return late;
-  return fine('PodsStarting', `${effect} yet: ${countOf(pods.count, 'pod')} starting`);
-}
-
-/** Has the reason and culprit that the pod's own problem will have, so that one alert covers both. */
-function asLate(root: Diagnosis, pod: Pod, world: World): Diagnosis {
-  const describe = { text: 'Follow its Events', command: kubectl('describe', refOf(pod)) };
-  return {
-    culprit: sourceOf(pod, world),
-    ...root,
-    severity: 'error',
-    reason: root.reason === 'Starting' ? 'SlowStart' : root.reason,
-    remedies: root.remedies.length > 0 ? root.remedies : [describe],
   };
 }
 

@@ -1,5 +1,6 @@
 /** Explains why a container has ended, and is perhaps restarted. */
 
+import { findCondition } from '../../../resources/common/conditions.ts';
 import {
   formatQuantity,
   quantityFromUnits,
@@ -27,6 +28,8 @@ const RECOVERED_MS = 600_000;
 const LOOP_RESTARTS = 3;
 /** Exit codes of a process that was told to stop: it obeyed, got SIGKILL, or got SIGTERM. */
 const STOPPED_CODES = [0, 137, 143];
+/** Docker's code for a container that it finds dead at its start. */
+const FOUND_DEAD_CODE = 255;
 /** A node notices within this time that a mount returns errors. */
 const LOSS_NOTICED_MS = 30_000;
 const MEANINGS: Readonly<Record<number, string>> = {
@@ -47,7 +50,7 @@ export function hasRestartedLately({ lastState }: ContainerStatus, world: World)
 
 /** Undefined if the container has not ended lately, or has ended as it should. */
 export function explainExit(of: ContainerCase): Finding | undefined {
-  const { world, pod, status, title, noun } = of;
+  const { world, status, title, noun } = of;
   const { running, terminated, waiting } = status.state ?? {};
   if (running && !hasRestartedLately(status, world)) return undefined;
   const cannotRun: Exit | undefined =
@@ -57,9 +60,11 @@ export function explainExit(of: ContainerCase): Finding | undefined {
   const exit = terminated ?? cannotRun ?? status.lastState?.terminated;
   const reading = exit && readExit(of, exit);
   if (!exit || !reading) return undefined;
-  const isFinal = pod.status?.phase === 'Failed' || pod.spec.restartPolicy === 'Never';
-  const hasRecovered = running !== undefined && status.restartCount < LOOP_RESTARTS;
-  const effect = isFinal ? 'has failed' : hasRecovered ? 'was restarted' : 'keeps restarting';
+  // The count includes every reboot of the node, so it alone shows no loop.
+  const ranLong =
+    Date.parse(exit.finishedAt ?? '') - Date.parse(exit.startedAt ?? '') >= RECOVERED_MS;
+  const hasRecovered = running !== undefined && (status.restartCount < LOOP_RESTARTS || ranLong);
+  const effect = isFinal(of) ? 'has failed' : hasRecovered ? 'was restarted' : 'keeps restarting';
   const text = `${noun} ended with exit code ${exit.exitCode} (${exit.reason}); ${countOf(status.restartCount, 'restart')} so far`;
   return {
     ...reading,
@@ -78,8 +83,7 @@ function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
   if (reason === 'OOMKilled') return outOfMemory(of);
   if (reason === 'ContainerCannotRun')
     return explainScript(of, message ?? '', exitCode) ?? cannotRun(of, message ?? '');
-  // The node's runtime was restarted, which the node's explanation reports.
-  if (reason === 'ContainerStatusUnknown' && of.status.state?.running) return undefined;
+  if (wasInterrupted(of, exit)) return isFinal(of) ? interrupted(of) : undefined;
   if (hasLostMount(of, exit) && of.status.state?.running) return undefined;
   const killing = killingOf(of, exit);
   const [, probe] = /failed (liveness|startup) probe/.exec(killing ?? '') ?? [];
@@ -97,6 +101,31 @@ function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
   if (killing !== undefined && of.pod.status?.phase !== 'Failed') return undefined;
   if (exitCode === 0) return completed(of);
   return failed(of, exit);
+}
+
+function isFinal({ pod }: ContainerCase): boolean {
+  return pod.status?.phase === 'Failed' || pod.spec.restartPolicy === 'Never';
+}
+
+/** True if the run has ended with its machine, its runtime or its sandbox. */
+function wasInterrupted(of: ContainerCase, exit: Exit): boolean {
+  const { reason, exitCode, startedAt = '', finishedAt = '' } = exit;
+  if (reason === 'Unknown' || reason === 'ContainerStatusUnknown') return true;
+  // The sandbox of a pod that has failed is removed in any case.
+  if (isFinal(of) || ![...STOPPED_CODES, FOUND_DEAD_CODE].includes(exitCode)) return false;
+  const changedAt = findCondition(of.pod, 'PodReadyToStartContainers')?.lastTransitionTime ?? '';
+  return changedAt > startedAt && changedAt >= finishedAt;
+}
+
+function interrupted({ pod }: ContainerCase): Reading {
+  const node = pod.spec.nodeName;
+  return {
+    reason: 'ContainerInterrupted',
+    cause: `was lost by node ${node}, as in a power cut or a restart of Docker`,
+    remedies: [
+      { text: `Run it again. On ${node}, see when it booted`, command: 'journalctl --list-boots' },
+    ],
+  };
 }
 
 function failed(of: ContainerCase, exit: Exit): Reading {

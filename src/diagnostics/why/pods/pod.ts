@@ -1,6 +1,7 @@
 /** Explains a pod: the first stage of its life that fails, or else why it is on its node. */
 
 import { isPodFinished, isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import { isNodeReady } from '../../../../agents/common/host-state.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
@@ -8,7 +9,14 @@ import { claimsOf } from '../../../resources/common/protection.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
 import { lacksPodNetwork } from '../cluster/node.ts';
 import { isOfCopies } from '../cluster/replicated-volume.ts';
-import { causedBy, diagnose, type Finding, isFault, msSince } from '../common/diagnosis.ts';
+import {
+  causedBy,
+  diagnose,
+  type Finding,
+  isFault,
+  msSince,
+  unknown,
+} from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { refTo } from '../common/refs.ts';
@@ -66,6 +74,12 @@ export function isPodTroubled(pod: Pod, world: World): boolean {
   return !isPodReady(pod) || statuses.some((status) => hasRestartedLately(status, world));
 }
 
+/** True for a pod that counts as ready while its node cannot look at it. */
+export function isUnobserved(pod: Pod, { client }: World): boolean {
+  const node = client.informer('Node').get({ name: pod.spec.nodeName ?? '' });
+  return isPodReady(pod) && !(node && isNodeReady(node));
+}
+
 function* findCause(of: PodCase): Steps<Finding> {
   const { pod } = of;
   if (isPodFinished(pod)) return explainEnd(of);
@@ -85,16 +99,20 @@ function* findCause(of: PodCase): Steps<Finding> {
     yield;
   }
   const found = explainReadiness(of) ?? (yield* explainNetwork(of)) ?? findings[0];
-  return found ?? (isPodReady(pod) ? explainPlacement(of) : explainStarting(of));
+  if (found || !isPodReady(pod)) return found ?? explainStarting(of);
+  if (!isUnobserved(pod, of.world)) return explainPlacement(of);
+  const cause = `${of.title} was ready when node ${pod.spec.nodeName} last reported on it, and nobody probes it now`;
+  return unknown('NodeSilent', cause);
 }
 
-/** The state of each of the pod's replicated volumes. */
+/** The state of each of the pod's replicated volumes, and the faults of its other claims. */
 function* describeCopies({ pod, world }: PodCase): Steps<Evidence[]> {
   const evidence: Evidence[] = [];
   for (const name of claimsOf(pod)) {
     const object = refTo('PersistentVolumeClaim', pod.metadata.namespace, name);
     const claim = yield* world.explain(object);
-    if (claim && isOfCopies(claim)) evidence.push({ text: claim.cause, object });
+    if (claim && (isOfCopies(claim) || isFault(claim)))
+      evidence.push({ text: claim.cause, object });
   }
   return evidence;
 }

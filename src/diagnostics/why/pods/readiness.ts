@@ -3,7 +3,8 @@
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { type Finding, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
 import { listOf } from '../common/refs.ts';
-import { type ContainerCase, containerCases, type PodCase } from './pod-case.ts';
+import { allowanceMs } from '../common/startup-probes.ts';
+import { type ContainerCase, containerCases, lastEvent, type PodCase } from './pod-case.ts';
 import { explainProbe } from './probes.ts';
 import { changeSpec, readLogs } from './remedies.ts';
 
@@ -20,7 +21,8 @@ export function explainReadiness(of: PodCase): Finding | undefined {
   };
 }
 
-function isOverdue({ world, spec, status }: ContainerCase): boolean {
+function isOverdue(of: ContainerCase): boolean {
+  const { world, spec, status } = of;
   const { running } = status.state ?? {};
   if (!running || status.ready || !status.started || !spec.readinessProbe) return false;
   const {
@@ -30,7 +32,10 @@ function isOverdue({ world, spec, status }: ContainerCase): boolean {
     successThreshold = 1,
   } = spec.readinessProbe;
   const seconds = initialDelaySeconds + periodSeconds * (failureThreshold + successThreshold);
-  return msSince(world, running.startedAt) >= seconds * 1000;
+  // The status does not say when the startup probe passed.
+  const failedAt = lastEvent(of, 'Unhealthy', 'Readiness probe ')?.lastTimestamp ?? '';
+  const startupMs = failedAt > (running.startedAt ?? '') ? 0 : allowanceMs(spec.startupProbe);
+  return msSince(world, running.startedAt) >= startupMs + seconds * 1000;
 }
 
 function explainGates(of: PodCase): Finding | undefined {

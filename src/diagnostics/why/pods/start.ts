@@ -2,10 +2,12 @@
 
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
+import type { Event } from '../../../resources/generated/kinds.ts';
 import { kubectl } from '../common/commands.ts';
-import { type Finding, fine, msSince, unreadyMs } from '../common/diagnosis.ts';
+import { type Finding, fine, unreadyMs } from '../common/diagnosis.ts';
 import { eventEvidence } from '../common/lookups.ts';
 import { refOf, refTo } from '../common/refs.ts';
+import { startupAllowanceMs } from '../common/startup-probes.ts';
 import { explainEnvironment, explainVolumeSource } from './config.ts';
 import { explainImage } from './images.ts';
 import { placementOf } from './placement.ts';
@@ -25,23 +27,24 @@ const START_PATIENCE_MS = 600_000;
 const RETRY_PATIENCE_MS = 15_000;
 /** The conventional user `nonroot`. */
 const NON_ROOT_UID = 65_532;
+const SET_UP_FAILURES = ['FailedMount', 'FailedAttachVolume', 'FailedCreatePodSandBox'];
 const EVENTS_SHOWN_MAX = 3;
 
 /** The finding of a pod whose volumes or sandbox fail. Only Events tell of these. */
 export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
   const { world, pod, title } = of;
-  if (findCondition(pod, 'PodReadyToStartContainers')?.status !== 'False') return undefined;
-  const mounts = of.events.filter(
-    ({ reason }) => reason === 'FailedMount' || reason === 'FailedAttachVolume',
-  );
+  const lacksSandbox = findCondition(pod, 'PodReadyToStartContainers')?.status === 'False';
+  const failures = setUpFailures(of);
+  const mounts = failures.filter(({ reason }) => reason !== 'FailedCreatePodSandBox');
+  if (!lacksSandbox && mounts.length === 0) return undefined;
   const root =
     (yield* explainVolumeSource(of, mounts.map(({ message }) => message).join('\n'))) ??
     (yield* explainClaimFailure(of));
   if (root) return root;
-  const sandbox = lastEvent(of, 'FailedCreatePodSandBox');
+  const sandbox = failures.find((event) => !mounts.includes(event));
   const message = (sandbox ?? mounts[0])?.message;
   if (message === undefined) return undefined;
-  const severity = msSince(world, pod.status?.startTime) < RETRY_PATIENCE_MS ? 'ok' : 'error';
+  const severity = unreadyMs(world, pod) < RETRY_PATIENCE_MS ? 'ok' : 'error';
   const node = pod.spec.nodeName ?? '';
   if (sandbox) {
     const why = excerpt(message.replace('Failed to create pod sandbox: ', ''));
@@ -65,6 +68,36 @@ export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
     cause,
     remedies: [{ text, command: editCommand(of.source) }],
   };
+}
+
+/**
+ * The Events of failures that may last. A pod keeps its sandbox when a mount is lost, and no
+ * container starts until that is back: so a failure is over if anything has started since.
+ */
+function setUpFailures(of: PodCase): Event[] {
+  const containers = containerCases(of);
+  const sandbox = findCondition(of.pod, 'PodReadyToStartContainers');
+  const starts = containers.map(
+    ({ status: { state, lastState } }) =>
+      (state?.running ?? state?.terminated ?? lastState?.terminated)?.startedAt,
+  );
+  if (sandbox?.status !== 'False') {
+    if (!containers.some((one) => !one.status.state?.running && !hasCompleted(one))) return [];
+    starts.push(sandbox?.lastTransitionTime);
+  }
+  return of.events.filter(
+    ({ reason = '', lastTimestamp }) =>
+      SET_UP_FAILURES.includes(reason) && starts.every((at) => !at || at < (lastTimestamp ?? '')),
+  );
+}
+
+/** True for a container that has ended, and is not to run again. */
+function hasCompleted({ pod, spec, status, list }: ContainerCase): boolean {
+  const exit = status.state?.terminated;
+  const policy = spec.restartPolicy ?? pod.spec.restartPolicy;
+  if (!exit || policy === 'Never') return exit !== undefined;
+  const isInit = list === 'initContainers' && spec.restartPolicy !== 'Always';
+  return exit.exitCode === 0 && (isInit || policy === 'OnFailure');
 }
 
 /** The finding of a container that its node cannot create. */
@@ -100,15 +133,11 @@ export function* explainWaiting(of: ContainerCase): Steps<Finding | undefined> {
 /** The finding of a pod that is not ready, although nothing has failed. */
 export function explainStarting(of: PodCase): Finding {
   const { world, pod, title } = of;
-  const pending = containerCases(of).find(
-    ({ status }) => !status.ready && !status.state?.terminated,
-  );
-  const done = containerCases(of).find(
-    ({ list, status }) => list === 'containers' && status.state?.terminated,
-  );
+  const pending = containerCases(of).find((one) => !one.status.ready && !hasCompleted(one));
+  const done = containerCases(of).find((one) => one.list === 'containers' && hasCompleted(one));
   if (done && !pending)
     return fine('Finishing', `${title} is not ready, because ${done.noun} has completed`);
-  const isLate = unreadyMs(world, pod) >= START_PATIENCE_MS;
+  const isLate = unreadyMs(world, pod) >= START_PATIENCE_MS + startupAllowanceMs(pod);
   const isRunning = pending?.status.state?.running !== undefined;
   const logs = pending && isRunning ? [readLogs(pending)] : [];
   const describe = { text: 'Follow its Events', command: kubectl('describe', refOf(pod)) };
@@ -125,6 +154,7 @@ export function explainStarting(of: PodCase): Finding {
 function stageOf(pending: ContainerCase | undefined): string {
   if (!pending) return 'the node has not reported it as ready';
   const { noun, spec, status, list } = pending;
+  if (status.state?.terminated) return `${noun} has ended, and waits to be started again`;
   if (!status.state?.running) {
     const isPulling = lastEvent(pending, 'Pulling') && !lastEvent(pending, 'Pulled');
     return isPulling ? `image ${spec.image} is being pulled` : `${noun} is being created`;

@@ -6,6 +6,7 @@ import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
+import { LACKS_ROOM } from '../cluster/bound-claim.ts';
 import { CLAIM_RECREATED } from '../cluster/kept-volumes.ts';
 import { isOfCopies } from '../cluster/replicated-volume.ts';
 import { patching } from '../common/commands.ts';
@@ -114,6 +115,7 @@ export function* explainClaimFailure({ world, pod, title }: PodCase): Steps<Find
   for (const name of claimsOf(pod)) {
     const root = yield* world.explain(refTo('PersistentVolumeClaim', pod.metadata.namespace, name));
     if (!root || !isFault(root) || root.reason === CLAIM_RECREATED) continue;
+    if (LACKS_ROOM.includes(root.reason)) continue;
     // A volume with one usable copy holds up no pod.
     if (root.severity === 'warning' && isOfCopies(root)) continue;
     return { ...causedBy(root, `${title} waits for its volume`), severity: 'error' };

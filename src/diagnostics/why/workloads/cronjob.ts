@@ -4,9 +4,9 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { parseSchedule } from '../../../resources/batch/schedule.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';
-import { causedBy, type Finding, isFault } from '../common/diagnosis.ts';
+import { causedBy, type Finding, isFault, unknown } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
-import { eventsOf } from '../common/lookups.ts';
+import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import { kubectlIn } from '../pods/remedies.ts';
 import { suspended } from './job.ts';
@@ -56,6 +56,8 @@ function* findCause(cronJob: CronJob, world: World): Steps<Finding> {
   const missedMs = schedule.latest(lastMs, world.nowMs - START_PATIENCE_MS);
   if (missedMs !== undefined) return explainMissedRun(cronJob, { missedMs, active }, world);
   const cause = `${title} runs next at ${timeText(nextMs)}`;
+  if (!mayReadAll(world, 'Job', metadata.namespace))
+    return unknown('JobsHidden', `${cause}; you may not read its Jobs`);
   const time = status?.lastSuccessfulTime;
   return {
     severity: 'ok',

@@ -88,6 +88,6 @@ function* findCause(deployment: Deployment, world: World): Steps<Finding> {
       remedies: withRollBack([], undo),
     };
   }
-  if (!isRolling || old.length === 0) return progressOf(workload);
+  if (!isRolling || old.length === 0) return yield* progressOf(workload, world);
   return fine('RollingOut', `${title} is rolling out, with ${updated}`);
 }

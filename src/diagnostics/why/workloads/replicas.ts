@@ -30,7 +30,7 @@ export const replicaSetExplainer: Omit<
     const workload = yield* workloadOf(object, world);
     return diagnoseWorkload(
       object,
-      (yield* explainPods(workload, world)) ?? progressOf(workload),
+      (yield* explainPods(workload, world)) ?? (yield* progressOf(workload, world)),
       world,
     );
   },
@@ -43,7 +43,7 @@ export const statefulSetExplainer: Explainer<StatefulSet> = {
     const found = yield* explainPods(workload, world);
     const finding = found
       ? yield* withStuckUpdate(object, workload, { found, world })
-      : (heldUpdate(object) ?? progressOf(workload));
+      : (heldUpdate(object) ?? (yield* progressOf(workload, world)));
     return diagnoseWorkload(object, finding, world);
   },
 };
@@ -114,7 +114,7 @@ function* explainDaemons(object: DaemonSet, world: World): Steps<Finding> {
     const undo = yield* findRollBack(object, yield* earlierRevisions(object, pods, world), world);
     return { ...found, remedies: withRollBack(found.remedies, undo) };
   }
-  if (wanted > 0) return progressOf(workload);
+  if (wanted > 0) return yield* progressOf(workload, world);
   // No problem: DaemonSets for special hardware are often installed where there is none.
   const title = titleOf(object);
   const refused = yield* explainVerdicts({
@@ -128,6 +128,6 @@ function* explainDaemons(object: DaemonSet, world: World): Steps<Finding> {
     reason: 'NoNodeSelected',
     cause: `${title} selects no node`,
     ...refused,
-    severity: 'ok',
+    severity: 'unknown',
   };
 }

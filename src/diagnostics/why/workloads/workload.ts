@@ -13,12 +13,13 @@ import {
   type Finding,
   fine,
   isFault,
+  unknown,
 } from '../common/diagnosis.ts';
 import type { Diagnosis, World } from '../common/explainer.ts';
-import { eventsOf } from '../common/lookups.ts';
+import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 import { sourceOf } from '../common/source.ts';
-import { isPodTroubled } from '../pods/pod.ts';
+import { isPodTroubled, isUnobserved } from '../pods/pod.ts';
 import { explainRefusal } from './creation.ts';
 
 export type Conditioned = KubeObject & {
@@ -33,9 +34,10 @@ export type Workload = {
   readonly ready: number;
 };
 
-/** Pods that are explained to find the commonest cause. */
+/** Failing pods that are explained to find the commonest cause. */
 const PODS_EXAMINED_MAX = 30;
 const ROLLOUTS_SHOWN_MAX = 3;
+const UNDER_WAY = ['Progressing', 'RollingOut', 'RolloutHeld', 'Running'];
 
 /** The objects of a kind that `owner` controls, whether or not the user may get them. */
 export function ownedOf<K extends 'Pod' | 'ReplicaSet' | 'Job' | 'ControllerRevision'>(
@@ -65,7 +67,11 @@ export function diagnoseWorkload(object: Conditioned, finding: Finding, world: W
     ...(object.status?.conditions ?? []).map(conditionEvidence),
     ...rollouts.slice(0, ROLLOUTS_SHOWN_MAX).map(({ text, time }) => ({ text, time })),
   ];
-  return diagnose(object, { culprit: sourceOf(object, world), ...finding, evidence });
+  return diagnose(object, {
+    culprit: sourceOf(object, world),
+    ...unlessPodsHidden(object, finding, world),
+    evidence,
+  });
 }
 
 /** Undefined if all pods exist that can, and none has a problem. */
@@ -95,7 +101,9 @@ export function* commonestCause(
   world: World,
 ): Steps<Finding | undefined> {
   const found: Diagnosis[] = [];
-  for (const pod of pods.slice(0, PODS_EXAMINED_MAX)) {
+  for (const pod of pods) {
+    if (found.length >= PODS_EXAMINED_MAX) break;
+    yield;
     const diagnosis = yield* world.explain(refOf(pod));
     if (diagnosis && isFault(diagnosis)) found.push(diagnosis);
   }
@@ -117,12 +125,22 @@ export function* commonestCause(
 }
 
 /** The finding of a workload without a known problem. */
-export function progressOf({ object, wanted, ready }: Workload): Finding {
+export function* progressOf(workload: Workload, world: World): Steps<Finding> {
+  const { object, pods, wanted, ready } = workload;
   const title = titleOf(object);
   if (wanted === 0) return fine('ScaledToZero', `${title} is scaled to 0 replicas`);
   const cause = `${title} has ${ready} of ${countOf(wanted, 'pod')} ready`;
-  if (ready >= wanted) return fine('Ready', cause);
-  return fine('Progressing', `${cause}, and no failure is known of the others`);
+  if (ready < wanted) return fine('Progressing', `${cause}, and no failure is known of the others`);
+  const { length } = yield* collect(pods, (pod) => isPodActive(pod) && isUnobserved(pod, world));
+  if (length === 0) return fine('Ready', cause);
+  return unknown('NodeSilent', `${cause}, but no node reports on ${length} of them now`);
+}
+
+/** Work under way is fine only if its pods were examined. */
+function unlessPodsHidden(object: KubeObject, finding: Finding, world: World): Finding {
+  const isUnderWay = finding.severity === 'ok' && UNDER_WAY.includes(finding.reason);
+  if (!isUnderWay || mayReadAll(world, 'Pod', object.metadata.namespace)) return finding;
+  return unknown('PodsHidden', `${finding.cause}; you may not read its pods`);
 }
 
 function* explainCreation(

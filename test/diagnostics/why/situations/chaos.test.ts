@@ -149,7 +149,11 @@ t.test('why: a restart is blamed on a container-kill only if the times agree', a
     return scene.explain(firstPod(scene))?.cause;
   };
   t.match(await causeAfterExit(0), /had a container killed by PodChaos default\/x/);
-  t.notMatch(await causeAfterExit(30_000), /PodChaos/);
+  await chaos.create('NetworkChaos', 'y', LOSS);
+  await chaos.reach('NetworkChaos', 'y', 'Injected');
+  t.match(await causeAfterExit(0), /killed by PodChaos default\/x \(container-kill\)$/);
+  t.notMatch(await causeAfterExit(30_000), /Chaos/, 'lost packets send no SIGKILL');
+  t.notMatch(scene.explain(inDefault('Service', 'web'))?.cause, /Chaos/);
 });
 
 t.test(
@@ -193,5 +197,25 @@ t.test(
       length: 1,
       0: { subject: { kind: 'NodeChaos' }, affectedCount: 2 },
     });
+    const conditions = ['Ready', 'DiskPressure'].map((type) => ({ type, status: 'True' }));
+    await patch(scene, 'Node', 'a', { status: { conditions } });
+    t.equal(scene.explain(refTo('Node', undefined, 'a'))?.reason, 'DiskPressure', 'not its effect');
   },
 );
+
+for (const [mode, severity] of [
+  ['all', 'error'],
+  ['one', 'warning'],
+]) {
+  t.test(
+    `why: a Service of whose pods a partition hits ${mode} has the severity ${severity}`,
+    async (t) => {
+      const scene = await Scene.start(t, { controllers: ['chaos'] });
+      await scene.client.create('Pod', pod('client', { nodeName: 'a' }));
+      const target = { mode: 'all', selector: { pods: { default: ['client'] } } };
+      await disturb(scene, 'NetworkChaos', { action: 'partition', mode, selector: WEB, target });
+      await chaos.reach('NetworkChaos', 'x', 'Injected');
+      t.equal(scene.explain(inDefault('Service', 'web'))?.severity, severity);
+    },
+  );
+}

@@ -32,12 +32,12 @@ function addVolume(scene: Scene, name: string, storage: string, storageClassName
 }
 
 /** With its claim. Its node is c. */
-async function addLocalVolume(scene: Scene) {
+export async function addLocalVolume(scene: Scene, provisioner: string = LOCAL_PROVISIONER) {
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['c'] }];
   await scene.client.create('PersistentVolume', {
     metadata: {
       name: 'disk',
-      annotations: { 'pv.kubernetes.io/provisioned-by': LOCAL_PROVISIONER },
+      annotations: { 'pv.kubernetes.io/provisioned-by': provisioner },
     },
     spec: {
       ...{ accessModes, capacity: { storage: '2Gi' }, local: { path: '/data' } },
@@ -74,7 +74,7 @@ export const CLAIMS: readonly Situation[] = [
   {
     ...common,
     name: "the node of a claim's local volume was removed",
-    setUp: addLocalVolume,
+    setUp: (scene) => addLocalVolume(scene),
     reason: 'VolumeNodeGone',
     cause: /is bound to volume disk, whose node c is no longer in the cluster/,
     mend: (scene) => scene.nodes.register(node('c')),

@@ -133,7 +133,7 @@ t.test('why: a claim that was recreated on purpose is no problem', async (t) => 
   }
   const reason = () => scene.explain(inDefault(CLAIM, NAME))?.reason;
   scene.mayRead = ({ namespace }) => namespace === 'default';
-  t.equal(reason(), 'Bound', 'a tenant learns nothing of former claims');
+  t.equal(reason(), 'VolumeHidden', 'a tenant learns nothing of former claims');
   scene.mayRead = () => true;
   const labels = { app: 'db' };
   const template = { metadata: { labels }, spec: { containers: [{ name: 'db', image: 'db' }] } };

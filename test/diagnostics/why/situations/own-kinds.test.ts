@@ -1,14 +1,33 @@
 /** The kinds that are explained by their condition Healthy. */
 
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { ALERT_RECEIVER_DEFINITION } from '../../../../src/resources/alerts/definition.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
 import { Scene } from './harness.ts';
 
 const FAULT = { type: 'Healthy', status: 'False', reason: 'Stuck', message: 'a; b; mend it' };
 const EXPLAINED = { severity: 'error', cause: /one: a; b$/, remedies: [{ text: 'Mend it' }] };
+const UNKNOWN = { severity: 'unknown' };
 const HOLD = { type: 'RemovalHeld', status: 'True', message: 'Held; confirm it' };
 const HELD = { ...EXPLAINED, remedies: [{ text: /^Mend it.*Held; confirm it$/ }] };
+
+/** A cluster with the old object `one` of that kind. */
+async function withObject(
+  t: Test,
+  { group, kind }: { group: string; kind: string },
+  status: object,
+) {
+  const scene = await Scene.start(t);
+  const { store } = scene.cluster;
+  const plural = `${kind.toLowerCase()}s`;
+  const spec = { ...ALERT_RECEIVER_DEFINITION.spec, group, names: { kind, plural } };
+  await putDefinitions(store, [{ metadata: { name: `${plural}.${group}` }, spec }]);
+  const type = { apiVersion: `${group}/v1`, kind };
+  const metadata = { name: 'one', generation: 2, creationTimestamp: '2000-01-01T00:00:00Z' };
+  const object = { ...type, metadata, status };
+  await store.transact({ checks: [], operations: [putObject(object, { group, plural })] });
+  return { scene, type };
+}
 
 for (const [group, kind, condition, answer, problems, ...others] of [
   ['skein.io', 'Bundle', FAULT, HELD, 1, HOLD],
@@ -16,21 +35,34 @@ for (const [group, kind, condition, answer, problems, ...others] of [
   ['helm.cattle.io', 'HelmChart', FAULT, EXPLAINED, 1],
   ['skein.io', 'Restore', { ...FAULT, status: 'True' }, { severity: 'ok', cause: /: a; b/ }, 0],
   ['skein.io', 'BackupRun', { ...FAULT, type: 'Complete', reason: 'Failed' }, EXPLAINED, 0],
+  ['skein.io', 'BackupSchedule', { ...FAULT, status: 'Unknown' }, UNKNOWN, 0],
+  ['skein.io', 'RebootPolicy', { ...FAULT, status: 'True', observedGeneration: 1 }, UNKNOWN, 0],
+  ['example.com', 'Scale', { ...FAULT, status: 'Unknown' }, UNKNOWN, 0],
   ['example.com', 'Till', FAULT, { severity: 'warning' }, 1],
 ] as const) {
   t.test(`why: ${kind} with ${condition.type}=${condition.status}`, async (t) => {
-    const scene = await Scene.start(t);
-    const { store } = scene.cluster;
-    const plural = `${kind.toLowerCase()}s`;
-    const spec = { ...ALERT_RECEIVER_DEFINITION.spec, group, names: { kind, plural } };
-    await putDefinitions(store, [{ metadata: { name: `${plural}.${group}` }, spec }]);
-    const type = { apiVersion: `${group}/v1`, kind };
-    const metadata = { name: 'one', creationTimestamp: '2000-01-01T00:00:00Z' };
-    const object = { ...type, metadata, status: { conditions: [condition, ...others] } };
-    await store.transact({ checks: [], operations: [putObject(object, { group, plural })] });
+    const { scene, type } = await withObject(
+      t,
+      { group, kind },
+      { conditions: [condition, ...others] },
+    );
     t.match(scene.explain({ ...type, name: 'one' }), answer);
     t.equal(scene.problems().length, problems);
     scene.mayRead = (ref) => ref.kind !== kind;
     t.strictSame(scene.problems(), [], 'only for those who may read it');
+  });
+}
+
+for (const [group, kind, status, severity] of [
+  ['skein.io', 'BackupSchedule', {}, 'unknown'],
+  ['skein.io', 'UpgradeKey', {}, 'ok'],
+  ['snapshot.storage.k8s.io', 'VolumeSnapshot', { readyToUse: false }, 'unknown'],
+  ['snapshot.storage.k8s.io', 'VolumeSnapshot', { error: { message: 'no room' } }, 'warning'],
+  ['snapshot.storage.k8s.io', 'VolumeSnapshot', { readyToUse: true }, 'ok'],
+] as const) {
+  t.test(`why: ${kind} with the status ${JSON.stringify(status)} is ${severity}`, async (t) => {
+    const { scene, type } = await withObject(t, { group, kind }, status);
+    t.match(scene.explain({ ...type, name: 'one' }), { severity });
+    t.equal(scene.problems().length, Number(severity === 'warning'));
   });
 }

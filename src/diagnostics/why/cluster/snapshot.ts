@@ -1,0 +1,37 @@
+/** Explains a VolumeSnapshot. It has no conditions, and stays `readyToUse` when its copies are lost. */
+
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { VolumeSnapshot } from '../../../resources/storage/volume-snapshot.ts';
+import { kubectl } from '../common/commands.ts';
+import { diagnose, type Finding, fine, isNew, unknown } from '../common/diagnosis.ts';
+import type { Explainer, World } from '../common/explainer.ts';
+import { refOf, titleOf } from '../common/refs.ts';
+import { explainCopies } from './replicated-volume.ts';
+
+export const snapshotExplainer: Explainer<VolumeSnapshot> = {
+  // The overview has the ReplicatedVolume of one that was taken.
+  mayHaveProblem: ({ status }) => status?.error !== undefined,
+  *explain(snapshot, world) {
+    return diagnose(snapshot, yield* evaluate(snapshot, world));
+  },
+};
+
+function* evaluate(snapshot: VolumeSnapshot, world: World): Steps<Finding> {
+  const title = titleOf(snapshot);
+  const { readyToUse, error } = snapshot.status ?? {};
+  if (readyToUse) {
+    const copies = yield* explainCopies(
+      `snapshot-${snapshot.metadata.uid}`,
+      `${title} was taken`,
+      world,
+    );
+    return copies ?? fine('Taken', `${title} was taken, as its driver reports`);
+  }
+  if (!error) return unknown('NotObserved', `${title} is not ready to use yet`);
+  return {
+    severity: isNew(world, snapshot) ? 'unknown' : 'warning',
+    reason: 'SnapshotFailed',
+    cause: `${title} cannot be used: ${error.message ?? 'its driver gives no reason'}`,
+    remedies: [{ text: 'Read its events', command: kubectl('describe', refOf(snapshot)) }],
+  };
+}
