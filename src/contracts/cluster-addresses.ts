@@ -45,6 +45,12 @@ export type ClusterAddresses = {
 /** A port as in an object's spec; protocol TCP by default. */
 type PortOf = { readonly protocol?: string | undefined; readonly port: number };
 
+/**
+ * The packet mark of the probes of `skein why`. The sender's node does not translate their address,
+ * and NetworkPolicies take them for its ingress proxy. It shares no bit with the marks that are masks.
+ */
+export const PROBE_MARK = 0x53;
+
 /** Ranges with a special meaning: loopback, link-local, multicast and the like. */
 const SPECIAL: readonly (readonly [cidr: string, what: string])[] = [
   ['0.0.0.0/8', 'is unspecified'],

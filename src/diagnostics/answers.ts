@@ -17,6 +17,8 @@ import { type Survey, Surveys } from './overview/surveys.ts';
 import { countWorkloads } from './overview/workloads.ts';
 import { pathEvidence } from './paths/evidence.ts';
 import { gatherPaths } from './paths/gather.ts';
+import { PACES, type Pace, type Traffic, UNOBSERVED } from './traffic/observations.ts';
+import { observeTraffic, type TrafficSources } from './traffic/sources.ts';
 import type { Answers, ReadAccess } from './types.ts';
 import { findReport } from './why/cluster/replicated-volume.ts';
 import type { EndedRun, WhyContext } from './why/common/explainer.ts';
@@ -28,15 +30,18 @@ import { LastOutputs } from './why/last-outputs.ts';
 import { explainLeader } from './why/leader.ts';
 import { findProblems } from './why/problems.ts';
 
-export type AnswerComponents = MemberSources & {
-  readonly client: Client;
-  readonly network: ConnectionSettings;
-  readonly streamsFor: StreamsFor;
-  readonly store: { revision(): number };
-  readonly journal: Pick<Journal, 'read'>;
-  readonly clock: Clock;
-  readonly status: () => NodeStatusReport;
-};
+export type AnswerComponents = MemberSources &
+  TrafficSources & {
+    readonly client: Client;
+    readonly network: ConnectionSettings;
+    readonly streamsFor: StreamsFor;
+    readonly store: { revision(): number };
+    readonly journal: Pick<Journal, 'read'>;
+    readonly clock: Clock;
+    readonly status: () => NodeStatusReport;
+  };
+
+type Question<T> = (context: WhyContext) => Steps<T>;
 
 const PROBLEMS_MAX = 100;
 const TIMELINE_MS = 3_600_000;
@@ -54,30 +59,34 @@ export function createAnswers(components: AnswerComponents): Answers {
   const { client, store, journal, clock } = components;
   const { clusterId } = components.status();
   const outputs = new LastOutputs(components);
+  const observations = observeTraffic(components);
   const leadership = (status: NodeStatusReport) =>
     explainLeader({ journal, status, nowMs: clock.nowMs() });
 
-  async function ask<T>(access: ReadAccess, question: (context: WhyContext) => Steps<T>) {
+  const probeAndAsk = <T>(access: ReadAccess, question: Question<T>, pace: Pace) =>
+    observations.around(pace, (traffic) => ask(access, question, traffic));
+
+  async function ask<T>(access: ReadAccess, question: Question<T>, traffic: Traffic) {
     await prepareIndexes(client);
     return outputs.around((read) => {
       const outputOf = (run: EndedRun) =>
         access.mayReadLog(refOf(run.pod)) ? read(run) : undefined;
       const { mayRead } = access;
       return runYielding(
-        question({ client, clusterId, journal, mayRead, outputOf, nowMs: clock.nowMs() }),
+        question({ client, clusterId, journal, mayRead, outputOf, traffic, nowMs: clock.nowMs() }),
         clock,
       );
     });
   }
 
   async function survey(access: ReadAccess): Promise<Survey> {
-    const problems = await ask(access, findProblems);
+    const problems = await probeAndAsk(access, findProblems, PACES.overview);
     const workloads = await runYielding(countWorkloads(client, access), clock);
     return { workloads, problems: problems.slice(0, PROBLEMS_MAX), problemCount: problems.length };
   }
 
   async function surveyForAlerts(access: ReadAccess): Promise<Survey> {
-    const all = await ask(access, findProblems);
+    const all = await probeAndAsk(access, findProblems, PACES.alerts);
     const bySeverity = [...Map.groupBy(all, ({ severity }) => severity).values()];
     const problems = bySeverity.flatMap((some) => some.slice(0, FINDINGS_MAX));
     return { workloads: [], problems, problemCount: all.length };
@@ -109,8 +118,11 @@ export function createAnswers(components: AnswerComponents): Answers {
   const alertSurveys = new Surveys({ clock, revision, objects, survey: surveyForAlerts });
   const feed = new OverviewFeed({ clock, surveys, observe });
   return {
-    async explain(object, access) {
-      const explanation = await ask(access, (context) => explain(object, context));
+    async explain(object, access, { probes = true } = {}) {
+      const question = (context: WhyContext) => explain(object, context);
+      const explanation = await (probes
+        ? probeAndAsk(access, question, PACES.object)
+        : ask(access, question, UNOBSERVED));
       return explanation && qualify(await withPaths(explanation, access), components.status());
     },
     resolve: (question) => resolveRef(client, question),

@@ -19,6 +19,8 @@ import { SharedJournal } from './journal/shared-journal.ts';
 import { type OwnPathsComponents, serveOwnPaths } from './paths/own-paths.ts';
 import { controlRoutes } from './routes/control-routes.ts';
 import { mountApiRoutes } from './routes/mount.ts';
+import type { ProberComponents } from './traffic/protocol.ts';
+import { serveProbes } from './traffic/serve.ts';
 import { type Answers, HEALTH_METHOD } from './types.ts';
 
 export { createAlertsController } from './alerts/start-alerts.ts';
@@ -35,7 +37,8 @@ type JournalComponents = {
 
 export type DiagnosticsComponents = AnswerComponents &
   OwnHistoryComponents &
-  OwnPathsComponents & {
+  OwnPathsComponents &
+  ProberComponents & {
     readonly mesh: Mesh;
     readonly random: Random;
     /** Where the cluster's API answers. */
@@ -45,7 +48,7 @@ export type DiagnosticsComponents = AnswerComponents &
 export type Diagnostics = {
   readonly apiRoutes: DiagnosticRoutes;
   readonly controlRoutes: ControlRoutes;
-  /** `skein why` for a controller: from the objects that `mayRead` allows, and without logs. */
+  /** `skein why` for a controller: from the objects that `mayRead` allows, without logs and probes. */
   readonly explain: Explain;
   /** For the alerts controller, and a site's summary. */
   readonly findings: Answers['findings'];
@@ -81,6 +84,7 @@ export function startDiagnostics(
   const { client, network, clock, random, log: logger } = components;
   const { members, stop } = startOwnHistory(components, options);
   serveOwnPaths(components);
+  serveProbes(components.mesh, components);
   components.mesh.serve(HEALTH_METHOD, async () => components.status().health);
   const { networkPolicy } = network;
   const handlers = {
@@ -100,7 +104,11 @@ export function startDiagnostics(
     apiRoutes: mountApiRoutes({ answers, handlers }),
     controlRoutes: controlRoutes(answers),
     explain: async (object, mayRead) =>
-      (await answers()).explain(object, { mayRead, mayReadLog: () => false, mayList: () => false }),
+      (await answers()).explain(
+        object,
+        { mayRead, mayReadLog: () => false, mayList: () => false },
+        { probes: false },
+      ),
     findings: async (signal, mayRead) => (await answers()).findings(signal, mayRead),
     stop() {
       stopAlerts();

@@ -45,8 +45,12 @@ type Question = Readonly<Record<string, unknown>>;
 
 /** Answers from the local replica. Each holds only what `access` allows. */
 export interface Answers {
-  /** Undefined if the object does not exist. */
-  explain(object: ObjectRef, access: ReadAccess): Promise<Explanation | undefined>;
+  /** Undefined if the object does not exist. With `probes` (the default) it may take seconds. */
+  explain(
+    object: ObjectRef,
+    access: ReadAccess,
+    options?: { readonly probes?: boolean },
+  ): Promise<Explanation | undefined>;
   /** Reads `{kind, namespace?, name}`, with the kind as kubectl spells it. Throws config-invalid. */
   resolve(question: Question): ObjectRef;
   /** Answers `{from, to}`. Rejects with config-invalid, and with 403 if `access` does not suffice. */

@@ -96,7 +96,7 @@ export function clusterAddressesOf(
 }
 
 /** The ports at which other nodes reach this one. */
-export function ownPorts(config: Omit<OwnConfig, 'nodeAddresses'>): OwnPort[] {
+function ownPorts(config: Omit<OwnConfig, 'nodeAddresses'>): OwnPort[] {
   const { apiPort, meshPort } = config;
   return [apiOn(apiPort), meshOn(meshPort), ...SHARED_PORTS, ...optionalPorts(config)];
 }

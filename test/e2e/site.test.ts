@@ -194,7 +194,7 @@ t.test('site: doctor names the remedies before a start', async (t) => {
     code: 1,
     problems: {
       programs: /^error.*apt-get install containernetworking-plugins/,
-      firewall: /no rule names 7946\/tcp.*nft insert rule.*admit the pod network/s,
+      firewall: /refuses .*forwarding from pods.*nft insert rule/s,
       ports: /^error: --bind-address/,
       routes: /overlaps/,
     },

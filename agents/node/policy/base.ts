@@ -1,5 +1,6 @@
 /** The part of the policy table that depends on no policy or pod: hooks, maps and guards. Pure. */
 
+import { PROBE_MARK } from '../../../src/contracts/cluster-addresses.ts';
 import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import { anyOf, type Fragment, type NftChain, type NftSet } from '../common/nftables/table.ts';
 import { RESOLVER_PORT } from '../common/resolver-address.ts';
@@ -63,8 +64,8 @@ export function baseFragment(podCidrs: readonly string[], tunnelPort: number): F
     hooked('output_mark', 'output priority 0', [
       ...onlySyn,
       ...unmark,
-      ...eachFamily(
-        (ip, pods) => `meta skuid @proxy_user ${ip} daddr ${pods} ${ip} dscp set ${PROXY_DSCP}`,
+      ...['meta skuid @proxy_user', `meta mark ${PROBE_MARK}`].flatMap((sender) =>
+        eachFamily((ip, pods) => `${sender} ${ip} daddr ${pods} ${ip} dscp set ${PROXY_DSCP}`),
       ),
     ]),
     hooked('input_egress', 'input priority -2', [

@@ -72,7 +72,7 @@ export function findForeignForward(
  * True if the last rule of `chain` (`inet firewalld filter_FORWARD`) drops or rejects every packet.
  * Pure.
  */
-export function endsInReject(objects: readonly NftObject[], chain: string): boolean {
+function endsInReject(objects: readonly NftObject[], chain: string): boolean {
   const [, , name] = chain.split(' ');
   const last = objects.flatMap(({ rule }) => (rule?.['chain'] === name ? [rule] : [])).at(-1);
   const parts = Array.isArray(last?.['expr']) ? (last['expr'] as readonly object[]) : [];

@@ -3,7 +3,7 @@
  * maps, masquerading, and the exemption of the nodes' own ports. Pure.
  */
 
-import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
+import { type ClusterAddresses, PROBE_MARK } from '../../../src/contracts/cluster-addresses.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { IMPORT_GATEWAY_PORTS } from '../../../src/resources/networking/multicluster.ts';
 import { RECEIVER_PORTS } from '../../../src/resources/storage/replicated/replicated-volume.ts';
@@ -110,7 +110,7 @@ function destinationChains(family: IpFamily, pods: string): NftChain[] {
     {
       name: 'output',
       hook: 'type nat hook output priority -100',
-      rules: [exemptNodes, ...atLoopback, 'jump services'],
+      rules: [exemptNodes, `meta mark ${PROBE_MARK} accept`, ...atLoopback, 'jump services'],
     },
     {
       name: 'services',

@@ -211,7 +211,7 @@ function guardOf(
 }
 
 /** As in kube-proxy, only ranges of the same family count; without any, all sources are allowed. */
-function sourceRangesOf({ metadata, spec }: Service, family: IpFamily): readonly string[] {
+export function sourceRangesOf({ metadata, spec }: Service, family: IpFamily): readonly string[] {
   const field = spec.loadBalancerSourceRanges ?? [];
   const annotation = metadata.annotations?.[SOURCE_RANGES_ANNOTATION]?.trim();
   return (field.length === 0 && annotation ? annotation.split(',') : field).flatMap((text) => {

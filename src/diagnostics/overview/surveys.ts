@@ -75,8 +75,7 @@ export class Surveys {
       return { next: this.#enqueue(first) };
     }
     known.isUsed = true;
-    const pauseMs = isSingle ? PAUSE_MIN_MS : known.pauseMs;
-    if (!this.#isDue({ ...known, pauseMs })) return { last: known.survey };
+    if (!this.#isDue(known, isSingle)) return { last: known.survey };
     known.next ??= this.#enqueue(() => this.#compute(access, known));
     // It runs with another user's access, and may ask questions on which the two differ.
     const next = known.next.then(async () => (await this.#find(access))?.survey ?? known.survey);
@@ -87,8 +86,10 @@ export class Surveys {
     return runYielding(findShared(this.#known, access), this.#components.clock);
   }
 
-  #isDue({ begunMs, pauseMs, revision }: Known): boolean {
+  #isDue({ begunMs, pauseMs, revision }: Known, isSingle: boolean): boolean {
     const ageMs = this.#components.clock.monotonicMs() - begunMs;
+    // A path breaks without any write.
+    if (isSingle) return ageMs >= PAUSE_MIN_MS;
     return ageMs >= pauseMs && (ageMs >= UNCHANGED_MS || revision !== this.#components.revision());
   }
 

@@ -17,9 +17,10 @@ import { withRecordedSettings } from '../host-changes.ts';
 import { findLeftovers } from '../leftovers.ts';
 import { checkDocker } from './docker-checks.ts';
 import { type Finding, failure, fromMessage, orElse, warning } from './finding.ts';
+import { checkFirewall } from './firewall-checks.ts';
 import { checkKernel } from './kernel-checks.ts';
 import { checkCgroups, checkDisk, evaluateClock, isClockSynchronized } from './machine-checks.ts';
-import { checkFirewall, checkFreePorts, checkNames, evaluateRoutes } from './network-checks.ts';
+import { checkFreePorts, checkNames, evaluateRoutes } from './network-checks.ts';
 import { checkPrograms, evaluateVolumeSupport } from './program-checks.ts';
 import { ruleSamples } from './rule-samples.ts';
 
@@ -78,7 +79,11 @@ async function checksFor(
       checkKernel(ruleSamples({ ...config, families: clusterCidrs.map(familyOf) })),
     cgroups: () => checkCgroups(),
     firewall: () =>
-      checkFirewall(config, status?.podRanges?.map(({ cidr }) => cidr) ?? clusterCidrs),
+      checkFirewall({
+        ...config,
+        podCidrs: status?.podRanges?.map(({ cidr }) => cidr) ?? clusterCidrs,
+        peers: status?.members.filter(({ node }) => node !== status.node),
+      }),
     ports: async () =>
       status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),
     routes: async () =>
@@ -95,7 +100,11 @@ async function checksFor(
       ),
     node: async () => (status ? evaluateNode(status) : checkStoppedNode(config.dataDir)),
     ...(advice && { witness: async () => [warning(advice.cause, remedyLines(advice).join('. '))] }),
-    ...(status && { manifests: async () => evaluateManifests(await ask('/manifests')) }),
+    // A worker reads no manifests, and without a quorum none is applied.
+    ...(status?.quorum &&
+      status.role !== 'worker' && {
+        manifests: async () => evaluateManifests(await ask('/manifests')),
+      }),
   };
 }
 

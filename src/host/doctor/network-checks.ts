@@ -1,70 +1,15 @@
-/** Checks of firewall, ports, routes and names. Each evaluation is pure. */
+/** Checks of ports, routes and names. Each evaluation is pure. */
 
 import { portKey } from '../../../agents/common/load-balancers.ts';
 import { listeningPorts } from '../../../agents/node/announcer/host.ts';
-import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
-import type { NftObject } from '../../../agents/node/common/nftables/port.ts';
 import { DEVICE_PREFIX, readInterfaces, VXLAN_PORT } from '../../../agents/node/network/links.ts';
 import { describeOverlaps, type SiteNetwork } from '../../../agents/node/network/site-networks.ts';
-import { endsInReject, forwardAdmission } from '../../../agents/node/proxy/foreign-rules.ts';
-import { legacyFirewall } from '../../../agents/node/proxy/legacy-firewall.ts';
-import type { OwnPort } from '../../contracts/cluster-addresses.ts';
 import { readTextFile } from '../../lib/decode-text.ts';
 import { familyOf } from '../../lib/ip.ts';
-import { silentLogger } from '../../lib/logger.ts';
-import { ownPorts } from '../../membership/cluster-addresses.ts';
 import { NO_ADDRESS } from '../../settings/default-address.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { portProblems } from '../free-ports.ts';
 import { type Finding, fromMessage, orElse, warning } from './finding.ts';
-
-/** Finds other firewalls that block pods, or the ports between nodes. Changes no rule. */
-export async function checkFirewall(
-  config: NodeConfig,
-  podCidrs: readonly string[],
-): Promise<Finding[]> {
-  const real = openNftables();
-  const ignore = async (): Promise<void> => {};
-  const nftables = { list: (what: string) => real.list(what), run: ignore };
-  const findings: Finding[] = [];
-  for (const { table } of (await nftables.list('tables')).nftables) {
-    if (table === undefined || String(table['name']).startsWith('skein')) continue;
-    const listed = await nftables.list(`table ${table['family']} ${table['name']}`);
-    findings.push(...evaluateInput(listed.nftables, ownPorts(config)));
-  }
-  const report = (message: string) => findings.push(fromMessage('warning', message, ''));
-  for (const family of new Set(podCidrs.map(familyOf))) {
-    const legacy = { ...legacyFirewall(family), admit: ignore };
-    await forwardAdmission({ nftables, legacy, log: silentLogger, report }, family).check(podCidrs);
-  }
-  return orElse(findings, 'no other firewall denies pods or the ports between nodes by default');
-}
-
-/** Warns of an input chain that denies by default, in a table whose rules do not name the ports. */
-function evaluateInput(table: readonly NftObject[], ports: readonly OwnPort[]): Finding[] {
-  const rules = table.map(({ rule }) => JSON.stringify(rule?.['expr'] ?? []));
-  const closed = ports.filter(({ protocol, port }) => {
-    const match = `"(${protocol.toLowerCase()}|th)","field":"dport"[^a-z]*"right":[^}]*\\b${port}\\b`;
-    return !rules.some((rule) => new RegExp(`${match}.*"accept"`).test(rule));
-  });
-  const words = closed.map(({ protocol, port }) => `${port}/${protocol.toLowerCase()}`);
-  const isUfw = table.some(({ chain }) => String(chain?.['name']).startsWith('ufw'));
-  return table.flatMap(({ chain }) => {
-    if (chain?.['hook'] !== 'input' || closed.length === 0) return [];
-    const name = `${chain['family']} ${chain['table']} ${chain['name']}`;
-    if (chain['policy'] !== 'drop' && !endsInReject(table, name)) return [];
-    const command =
-      chain['table'] === 'firewalld'
-        ? 'firewall-cmd --permanent --zone=trusted --add-source=<node> && firewall-cmd --reload'
-        : isUfw
-          ? 'ufw allow from <node>'
-          : `nft insert rule ${name} ${chain['family'] === 'ip6' ? 'ip6' : 'ip'} saddr <node> accept`;
-    return warning(
-      `the chain ${name} denies by default, and no rule names ${words.join(', ')}`,
-      `unless you have, admit the address of each other node: ${command}`,
-    );
-  });
-}
 
 /** The ports of a node that does not run. */
 export async function checkFreePorts(config: NodeConfig): Promise<Finding[]> {

@@ -15,8 +15,9 @@ import {
   readAllNodes,
   readMembers,
 } from '../../membership/members.ts';
+import { isMetered } from '../../membership/metered.ts';
 import { followOutOfReach } from '../../membership/out-of-reach.ts';
-import { readWorkers, WORKERS_PREFIX, workerOfNode } from '../../membership/worker-records.ts';
+import { readWorkers, WORKERS_PREFIX } from '../../membership/worker-records.ts';
 import type { RequestOptions } from '../../mesh/types.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -72,13 +73,7 @@ export function membersPort(
     },
     count: () =>
       readMembers(store).length + readWorkers(store).filter(({ trusted }) => trusted).length,
-    isMetered(nodeName) {
-      if (nodeName === config.nodeName) return config.link === 'metered';
-      if (workerOfNode(store, nodeName)?.metered) return true;
-      return mesh
-        .peers()
-        .some(({ peer, metered }) => metered && memberOfPeer(store, peer)?.node === nodeName);
-    },
+    isMetered: (nodeName) => isMetered(core, config, nodeName),
     addresses,
     follow(changed) {
       const pacer = new Pacer(clock, () => restAfterNodesMs(store.count(WORKERS_PREFIX)), changed);

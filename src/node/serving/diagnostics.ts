@@ -8,8 +8,12 @@ import {
   startDiagnostics,
   startJournal,
 } from '../../diagnostics/index.ts';
-import { readAllNodes, readMembers } from '../../membership/members.ts';
+import { readApiNames } from '../../membership/api-names.ts';
+import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import { memberOfNode, readAllNodes, readMembers } from '../../membership/members.ts';
+import { isMetered } from '../../membership/metered.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeContext } from '../context.ts';
 import { apiServers } from './console.ts';
 
@@ -30,12 +34,19 @@ export function startNodeDiagnostics(
     'client' | 'streamsFor' | 'journal' | 'actors' | 'status' | 'podPaths'
   >,
 ): Diagnostics {
-  const { mesh, consensus, store, cluster } = core;
+  const { mesh, consensus, store, cluster, nodeAddresses, site } = core;
   const { clock, random, log } = shared;
   const diagnostics = startDiagnostics(
     {
       ...{ ...sources, mesh, consensus, store, clock, random, log },
       members: () => readAllNodes(store),
+      clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
+      apiAddress: () => readApiNames(store).endpoint?.address,
+      linkOf(node) {
+        const api = memberOfNode(store, node)?.api;
+        const apiPort = (api && splitHostPort(api).port) || config.apiPort;
+        return { apiPort, isMetered: isMetered(core, config, node) };
+      },
       servers: () => apiServers(store, config.apiPort),
       runtime: createDockerRuntime({ socketPath: config.dockerSocket, clock, random }),
       network: { networkPolicy: config.networkPolicy, ...cidrsOf(cluster) },

@@ -55,6 +55,8 @@ export class FakeMember {
     return createAnswers({
       ...{ client, store, consensus, mesh: this.#mesh, journal: this.journal, clock: this.#clock },
       network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
+      apiAddress: () => undefined,
+      linkOf: () => ({ apiPort: 6443, isMetered: false }),
       streamsFor: () => this.streams,
       status: () => this.#status(),
     });

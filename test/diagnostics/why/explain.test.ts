@@ -10,7 +10,7 @@ import { resolveRef } from '../../../src/diagnostics/why/kind-names.ts';
 import { explainLeader } from '../../../src/diagnostics/why/leader.ts';
 import { deployment, service } from '../../agents/cluster/objects.ts';
 import { inDefault, Scene } from './situations/harness.ts';
-import { create, DAY_MS, patch, serveWeb, tlsSecret } from './situations/steps.ts';
+import { create, DAY_MS, numberNetwork, patch, serveWeb, tlsSecret } from './situations/steps.ts';
 
 const outagesIn = (scene: Scene) => scene.problems().flatMap(({ outage }) => outage ?? []);
 
@@ -22,6 +22,7 @@ t.test('why: a cluster that is starting pods has no problem', async (t) => {
     t.strictSame(scene.problems(), []);
     await scene.cluster.pass(100);
   }
+  await numberNetwork(scene);
   t.equal(scene.explain(inDefault('Service', 'web'))?.reason, 'Serving');
 });
 

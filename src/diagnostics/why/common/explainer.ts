@@ -6,6 +6,7 @@ import type { Journal } from '../../../contracts/journal.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+import type { Traffic } from '../../traffic/observations.ts';
 
 /** A run of a container that has ended. */
 export type EndedRun = {
@@ -27,6 +28,7 @@ export type World = {
   mayRead(object: ObjectRef): boolean;
   /** The last lines of a run; undefined if they are not at hand, or the user may not read logs. */
   outputOf(run: EndedRun): string | undefined;
+  readonly traffic: Traffic;
   /** Explains another object, such as a pod of a Deployment. Undefined if it is missing or hidden. */
   explain(object: ObjectRef): Steps<Diagnosis | undefined>;
 };

@@ -7,7 +7,7 @@ import type { Evidence } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { collect } from '../../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import type { WhyContext } from './explainer.ts';
+import type { WhyContext, World } from './explainer.ts';
 import { refOf, refTo } from './refs.ts';
 
 type Event = KindMap['Event'];
@@ -61,6 +61,16 @@ export function* readableNames(
 /** True if the user may get every object of a kind, so that a missing one is known to be missing. */
 export function mayReadAll(world: WhyContext, kind: KindName, namespace?: string): boolean {
   return world.mayRead(refTo(kind, namespace, ''));
+}
+
+/** Computes a value at its first use in each question. */
+export function oncePerWorld<T>(compute: (world: World) => T): (world: World) => T {
+  const known = new WeakMap<World, T>();
+  return (world) => {
+    const value = known.get(world) ?? compute(world);
+    known.set(world, value);
+    return value;
+  };
 }
 
 /** The Events about an object that the user may get, the newest first. */

@@ -5,7 +5,7 @@ import type { ObjectKey } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import { kubectl, shell } from '../common/commands.ts';
-import { causedBy, diagnose, type Finding } from '../common/diagnosis.ts';
+import { causedBy, diagnose, type Finding, isFault } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readableNames } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
@@ -64,7 +64,7 @@ export function* evaluateBackend(
   if (finding.reason === 'ScaledToZero')
     return { ...finding, severity: 'warning', cause: `${effect}: ${finding.cause}` };
   const isEmpty = NOT_YET.includes(finding.reason);
-  if (finding.severity === 'ok' && !isEmpty) return undefined;
+  if (!isFault(finding) && !isEmpty) return undefined;
   const severity = isEmpty && finding.severity === 'warning' ? 'error' : finding.severity;
   return { ...causedBy(diagnose(service, finding), effect), severity };
 }

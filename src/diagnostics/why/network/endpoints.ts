@@ -13,7 +13,7 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { isServedByNodes } from '../../../resources/core/dns-service.ts';
 import type { Pod, Service, ServicePort } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching, shell } from '../common/commands.ts';
-import { type Finding, fine, isNew } from '../common/diagnosis.ts';
+import { type Finding, fine, isNew, unknown } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { mayReadAll, readable } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
@@ -22,7 +22,7 @@ import { evaluateRefusal } from './refusals.ts';
 import { evaluateSelector } from './selector.ts';
 import { evaluateUnready } from './unready.ts';
 
-/** The reason is `Serving` if ready pods can be reached. */
+/** The reason is `Serving` if the cluster's state shows no fault. */
 export function* evaluateEndpoints(service: Service, world: World): Steps<Finding> {
   const title = titleOf(service);
   const { type, externalName, publishNotReadyAddresses } = service.spec;
@@ -35,7 +35,7 @@ export function* evaluateEndpoints(service: Service, world: World): Steps<Findin
     return fine('ServedByNodes', `Each node's resolver serves ${title}`);
   if (!isManaged(service)) return evaluateSlices(service, world);
   if (!mayReadAll(world, 'Pod', service.metadata.namespace))
-    return fine('PodsHidden', `You may not read the pods behind ${title}`);
+    return unknown('PodsHidden', `You may not read the pods behind ${title}`);
   const { active, ready } = yield* groupPods(world, selectionOf(service), {
     active: isPodActive,
     ready: (pod) =>
@@ -71,7 +71,7 @@ function evaluateSlices(service: Service, world: World): Finding {
   const title = titleOf(service);
   const { namespace = '', name } = service.metadata;
   if (!mayReadAll(world, 'EndpointSlice', namespace))
-    return fine('EndpointsHidden', `You may not read the EndpointSlices of ${title}`);
+    return unknown('EndpointsHidden', `You may not read the EndpointSlices of ${title}`);
   addBalancerIndexes(world.client as Client);
   const ready = slicesOf(world.client as Client, service)
     .flatMap(({ endpoints }) => endpoints ?? [])

@@ -18,15 +18,25 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
   isNew,
   reasonOf,
+  unknown,
 } from '../common/diagnosis.ts';
 import type { Diagnosis, Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import { evaluateBackend } from './backend.ts';
 import { evaluateIssuance, type Listener, secretsOf } from './certificate.ts';
-import { backendsOf, evaluateRules, isPlaced, type Reference, type Route } from './route-rules.ts';
+import { type Path, probeServed } from './probed/path.ts';
+import {
+  backendsOf,
+  evaluateRules,
+  isPlaced,
+  pathOf,
+  type Reference,
+  type Route,
+} from './route-rules.ts';
 import {
   correct,
   evaluateHandshake,
@@ -72,7 +82,7 @@ const gatewayExplainer: Explainer<Gateway> = {
       yield* evaluateListeners(gateway, of),
       evaluateIngressService(of, of.sockets),
     ]);
-    return conclude(of, found && withRefusal(of, found));
+    return yield* conclude(of, found && withRefusal(of, found), { sockets: of.sockets, uses: [] });
   },
 };
 
@@ -86,10 +96,11 @@ const routeExplainer: Explainer<Route> = {
       evaluateReports(of),
     ]);
     const isAccepted =
-      of.status !== undefined && reportsOf(of).length > 0 && (found?.severity ?? 'ok') === 'ok';
-    if (!isAccepted) return conclude(of, found);
+      of.status !== undefined && reportsOf(of).length > 0 && !(found && isFault(found));
+    if (!isAccepted) return yield* conclude(of, found, pathOf(route, of));
     const ofRules = yield* evaluateRules(route, of);
-    return conclude(of, gravest([ofRules, found, yield* evaluateUnchecked(of, backendsOf(route))]));
+    const hidden = yield* evaluateUnchecked(of, backendsOf(route));
+    return yield* conclude(of, gravest([ofRules, found, hidden]), pathOf(route, of));
   },
 };
 
@@ -165,13 +176,14 @@ function orphan(object: KubeObject, missing: ObjectRef): Finding {
   };
 }
 
-function conclude(of: Served, found: Finding | undefined): Diagnosis {
+function* conclude(of: Served, fault: Finding | undefined, path: Path): Steps<Diagnosis> {
   const { object, title, world, status } = of;
-  const accepted = status
-    ? 'is accepted and served'
-    : 'is accepted by another controller, whose rules cannot be checked';
-  const finding =
-    gravest([found, evaluateWarnings(of)]) ?? fine('Accepted', `${title} ${accepted}`);
+  const found = gravest([fault, evaluateWarnings(of)]);
+  const sound = fine('Accepted', `${title} is accepted and served`);
+  const foreign = `${title} is accepted by another controller, whose rules cannot be checked`;
+  const finding = status
+    ? yield* probeServed(of, path, { found, sound })
+    : (found ?? unknown('OtherController', foreign));
   const reported = reportsOf(of).flatMap(({ part, conditions }) =>
     conditions.map(conditionEvidence).map((one) => ({ ...one, text: `${one.text}${part}` })),
   );

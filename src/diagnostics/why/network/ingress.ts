@@ -10,12 +10,13 @@ import {
   DEFAULT_CLASS_ANNOTATION,
 } from '../../../resources/networking/ingress-class.ts';
 import { kubectl, patching } from '../common/commands.ts';
-import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
+import { causedBy, diagnose, type Finding, fine, isNew, unknown } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { evaluateIssuance } from './certificate.ts';
 import { evaluateNamedBackends, evaluatePaths } from './ingress-paths.ts';
+import { probeServed } from './probed/path.ts';
 import { evaluateProxyPolicies } from './proxy-policies.ts';
 import { evaluateRefusal } from './refusals.ts';
 import {
@@ -56,8 +57,10 @@ function* evaluateOwn(ingress: Ingress, of: Served): Steps<Finding> {
     yield* evaluateAddress(ingress, of, evaluateIngressService(of, needed)),
     yield* evaluateUnchecked(of, servicesOf(of)),
   ]);
-  if (found) return withRefusal(of, found);
-  return fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
+  const sound = fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
+  // A canary has no rules: its backends are tried with the Ingress that it belongs to.
+  const path = { sockets: of.rules.length > 0 ? needed : [], uses: usesOf(of.rules) };
+  return yield* probeServed(of, path, { found: found && withRefusal(of, found), sound });
 }
 
 function* servicesOf({ rules }: Served): Iterable<ObjectKey> {
@@ -76,7 +79,7 @@ function* evaluateForeign(ingress: Ingress, of: Served): Steps<Finding> {
     yield* evaluateAddress(ingress, of, undefined),
   ]);
   const cause = `${of.title} has the address ${listOf(addressesOf(ingress))} from another controller, whose rules cannot be checked`;
-  return found ?? fine('Serving', cause);
+  return found ?? unknown('OtherController', cause);
 }
 
 function* evaluateClass(ingress: Ingress, world: World): Steps<Finding | undefined> {

@@ -15,8 +15,10 @@ import {
   diagnose,
   type Finding,
   fine,
+  isFault,
   isNew,
   reasonOf,
+  unknown,
 } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
@@ -47,7 +49,7 @@ const explainer: Explainer<Shared> = {
     const state = conditions.find(({ type }) => type === 'Ready')?.message;
     const last = warnings[0] ? ` Its last warning was ${warnings[0].text}` : '';
     const cause = `${titleOf(object)}: ${state || 'No controller has said that it is ready.'}${last}`;
-    return diagnose(object, { ...fine('NoProblemReported', cause), evidence });
+    return diagnose(object, { ...(state ? fine : unknown)('NoProblemReported', cause), evidence });
   },
 };
 
@@ -77,6 +79,6 @@ function* failure(object: Shared, fault: Condition, world: World): Steps<Finding
   // A lost link is one problem, however many names it affects.
   const hub = yield* world.explain(HUB);
   if (hub === undefined) return finding;
-  if (hub.severity === 'ok') return { ...finding, reason: 'HubUnreachable', culprit: HUB };
+  if (!isFault(hub)) return { ...finding, reason: 'HubUnreachable', culprit: HUB };
   return causedBy(hub, `${titleOf(object)} needs the hub`);
 }

@@ -19,7 +19,7 @@ import { familyOf, ofFamily } from '../../../lib/ip.ts';
 import { patching } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
-import { lookUp, mayReadAll, readable } from '../common/lookups.ts';
+import { lookUp, mayReadAll, oncePerWorld } from '../common/lookups.ts';
 import { listOf, refTo } from '../common/refs.ts';
 import { groupPods } from '../common/selected-pods.ts';
 import { selectionOf } from './endpoints.ts';
@@ -39,6 +39,8 @@ type Policies = {
   /** Here a rule that selects the proxy admits every address. */
   readonly forMarked: Policy[];
 };
+
+const parsedPolicies = oncePerWorld(() => new Map<string, Policies>());
 
 const PROXY_PEER = {
   namespaceSelector: {
@@ -87,6 +89,8 @@ function* findDenial(
   { namespace, service: name, port }: Backend,
   world: World,
 ): Steps<Denial | undefined> {
+  if (!mayReadAll(world, 'NetworkPolicy', namespace) || !mayReadAll(world, 'Pod', namespace))
+    return undefined;
   const { asWritten, forMarked } = yield* policiesOf(namespace, world);
   const service = asWritten.length > 0 ? lookUp(world, 'Service', { namespace, name }) : 'missing';
   if (typeof service === 'string' || !service.spec.selector) return undefined;
@@ -117,17 +121,19 @@ function* findDenial(
   return undefined;
 }
 
-function* policiesOf(namespace: string, world: World): Steps<Policies> {
+/** The policies of a namespace, whether or not the user may get them. */
+export function* policiesOf(namespace: string, world: World): Steps<Policies> {
+  const known = parsedPolicies(world).get(namespace);
+  if (known) return known;
   const policies: Policies = { asWritten: [], forMarked: [] };
-  if (!mayReadAll(world, 'NetworkPolicy', namespace) || !mayReadAll(world, 'Pod', namespace))
-    return policies;
+  parsedPolicies(world).set(namespace, policies);
   const labels = new Map(
     [...CONTROLLER_NAMESPACES].map((name) => [
       name,
       world.client.informer('Namespace').get({ name })?.metadata.labels ?? {},
     ]),
   );
-  for (const stored of yield* readable(world, 'NetworkPolicy', namespace)) {
+  for (const stored of world.client.informer('NetworkPolicy').scan(namespace)) {
     const policy = parsePolicy(stored);
     const ingress = policy.rules.ingress?.map((rule) =>
       rule.peers !== 'all' && selectsProxy(rule.peers.pods, labels)

@@ -5,6 +5,7 @@ import type { Socket, Target } from '../../../../agents/common/routing/model.ts'
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Finding } from '../common/diagnosis.ts';
+import type { Path } from './probed/path.ts';
 import { evaluateProxyPolicies } from './proxy-policies.ts';
 import { type PlacedRule, sourceOf } from './routing.ts';
 import {
@@ -51,6 +52,13 @@ type Stream = {
 export function* evaluateRules(route: Route, of: Served): Steps<Finding | undefined> {
   const hasRequests = route.kind === 'HTTPRoute' || route.kind === 'GRPCRoute';
   return yield* hasRequests ? evaluateRequests(route, of) : evaluateStreams(route, of);
+}
+
+/** The sockets at which the route's clients enter, and its backends over TCP. */
+export function pathOf(route: Route, { rules, sockets, routing }: Served): Path {
+  if (rules.length > 0) return { sockets, uses: usesOf(rules) };
+  const path = pathOfStreams(routing.sockets.flatMap((socket) => streamsOf(route, socket)));
+  return route.kind === 'UDPRoute' ? { ...path, uses: [] } : path;
 }
 
 /** True if some socket has a rule or the backends of the route. */
@@ -130,18 +138,22 @@ function matchesAll({ path = {}, ...conditions }: Match): boolean {
 function* evaluateStreams(route: Route, of: Served): Steps<Finding | undefined> {
   const streams = of.routing.sockets.flatMap((socket) => streamsOf(route, socket));
   if (streams.length === 0) return lostTo(of, 'its listener', undefined);
-  const uses = streams.flatMap(({ socket, targets }) =>
-    targets.flatMap(({ backend, weight }) =>
-      backend && weight > 0 ? { backend, place: `port ${socket.port}` } : [],
-    ),
-  );
-  const sockets = streams.map(({ socket }) => socket);
+  const { sockets, uses } = pathOfStreams(streams);
   return gravest([
     yield* evaluateUses(of, uses),
     route.kind === 'UDPRoute' ? undefined : yield* evaluateProxyPolicies(of, uses),
     ...streams.map(({ socket, host }) => evaluateHandshake(of, socket, host)),
     evaluateIngressService(of, sockets),
   ]);
+}
+
+function pathOfStreams(streams: readonly Stream[]): Path {
+  const uses = streams.flatMap(({ socket, targets }) =>
+    targets.flatMap(({ backend, weight }) =>
+      backend && weight > 0 ? { backend, place: `port ${socket.port}` } : [],
+    ),
+  );
+  return { sockets: streams.map(({ socket }) => socket), uses };
 }
 
 /** Sockets of TCP and UDP do not name their route, which is known by its backends. */

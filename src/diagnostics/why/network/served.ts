@@ -16,7 +16,7 @@ import type { Evidence, Remedy } from '../../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { kubectl } from '../common/commands.ts';
-import { type Finding, fine, isNew } from '../common/diagnosis.ts';
+import { type Finding, isFault, isNew, unknown } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
@@ -145,7 +145,7 @@ export function* evaluateUses(of: Served, uses: Iterable<Use>): Steps<Finding | 
     checked.add(`${namespace}/${name}:${port}`);
     const effect = `${of.title} cannot serve ${place}`;
     const finding = yield* evaluateBackend({ namespace, name, port }, effect, of.world);
-    if (finding && finding.severity !== 'ok') return finding;
+    if (finding && isFault(finding)) return finding;
     starting ??= finding;
   }
   return starting;
@@ -160,7 +160,7 @@ export function* evaluateUnchecked(
     if (endsStep()) yield;
     if (!isBackendHidden(key, world)) continue;
     const cause = `${title} has no known fault, but you may not read a Service or the pods behind it`;
-    return fine('BackendHidden', cause);
+    return unknown('BackendHidden', cause);
   }
   return undefined;
 }
@@ -217,7 +217,7 @@ export function evaluateIngressService(of: Served, sockets: Iterable<Socket>): F
  * An ingress Service that lacks its port for long may have been refused, which only an Event tells.
  */
 export function withRefusal({ world, object, title }: Served, finding: Finding): Finding {
-  if (finding.severity === 'ok' || !UNFINISHED.includes(finding.reason)) return finding;
+  if (!isFault(finding) || !UNFINISHED.includes(finding.reason)) return finding;
   const { reason, message } =
     eventsOf(world, object).find((one) => one.reason === 'SyncEntranceFailed') ?? {};
   if (reason === undefined) return finding;
@@ -229,7 +229,7 @@ export function withRefusal({ world, object, title }: Served, finding: Finding):
 
 /** The first of the gravest findings; one of the severity `ok` only if there is no other. */
 export function gravest(findings: readonly (Finding | undefined)[]): Finding | undefined {
-  const ranks = { critical: 0, error: 0, warning: 1, ok: 2 };
+  const ranks = { critical: 0, error: 0, warning: 1, unknown: 2, ok: 3 };
   return findings
     .filter((one) => one !== undefined)
     .sort((a, b) => ranks[a.severity] - ranks[b.severity])[0];

@@ -7,13 +7,17 @@ import { keyOf } from '../../../client/keys.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';
-import { conditionEvidence, diagnose, type Finding, isNew } from '../common/diagnosis.ts';
+import { conditionEvidence, diagnose, type Finding, isFault, isNew } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
 import { groupPods } from '../common/selected-pods.ts';
 import { evaluateEndpoints, selectionOf } from './endpoints.ts';
 import { evaluateImport } from './multicluster.ts';
+import { evaluateApiAddress } from './probed/addresses.ts';
+import { probeService } from './probed/path.ts';
+
+const WITH_ENDPOINTS = ['Serving', 'HasEndpoints', 'NoLocalEndpoint', 'TargetPortMismatch'];
 
 export const serviceExplainer: Explainer<Service> = {
   mayHaveProblem: ({ spec }) => spec.type !== 'ExternalName',
@@ -22,13 +26,25 @@ export const serviceExplainer: Explainer<Service> = {
       (yield* evaluateImport(service, world)) ?? (yield* evaluateEndpoints(service, world));
     const address = evaluateAddress(service, world);
     // With externalTrafficPolicy Local an address waits for endpoints, not the other way round.
-    const isEffect = address?.reason === 'LoadBalancerPending' && endpoints.severity !== 'ok';
+    const isEffect = address?.reason === 'LoadBalancerPending' && isFault(endpoints);
     const local = endpoints.reason === 'Serving' ? yield* evaluateLocal(service, world) : undefined;
-    const finding = (isEffect ? undefined : address) ?? local ?? endpoints;
+    const api = keyOf(service) === 'default/kubernetes' ? evaluateApiAddress(world) : undefined;
+    const found = api ?? (isEffect ? undefined : address) ?? local ?? endpoints;
+    const finding = yield* withProbes(service, found, world);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, service)];
     return diagnose(service, { ...finding, evidence });
   },
 };
+
+/** Probes confirm that a Service serves, or show that one with a warning fails. */
+function* withProbes(service: Service, found: Finding, world: World): Steps<Finding> {
+  if (!WITH_ENDPOINTS.includes(found.reason)) return found;
+  const probed = yield* probeService(service, found, world);
+  if (!isFault(found)) return probed;
+  if (probed.severity !== 'error') return found;
+  const isCause = found.reason === 'TargetPortMismatch' && probed.reason === 'NotListening';
+  return isCause ? { ...found, severity: 'error', evidence: [{ text: probed.cause }] } : probed;
+}
 
 function evaluateAddress(service: Service, world: World): Finding | undefined {
   const { type, loadBalancerClass } = service.spec;

@@ -4,8 +4,11 @@ import { AUTOSCALERS } from './autoscalers.ts';
 import { CLAIMS } from './claims.ts';
 import { CLUSTER } from './cluster.ts';
 import { testSituations } from './harness.ts';
+import { testHops, testProbedServices } from './probed.ts';
 import { ROUTING, testRoutingPermissions } from './routing.ts';
 import { SERVICES } from './services.ts';
 
 testSituations([...SERVICES, ...ROUTING, ...CLAIMS, ...AUTOSCALERS, ...CLUSTER]);
 testRoutingPermissions();
+testHops();
+testProbedServices();

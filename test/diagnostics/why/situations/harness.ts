@@ -25,6 +25,7 @@ import {
   TestCluster,
   type TestClusterOptions,
 } from '../../../agents/cluster/support.ts';
+import { FakeTraffic } from './fake-traffic.ts';
 
 export type Situation = {
   readonly name: string;
@@ -57,6 +58,7 @@ export class Scene {
   readonly client: TestCluster['client'];
   readonly nodes: FakeNodes;
   readonly journal: Journal;
+  readonly traffic = new FakeTraffic();
   /** Added to the time of questions: ages a situation without running the cluster. */
   laterMs = 0;
   /** The last output of every container that has failed. */
@@ -92,9 +94,17 @@ export class Scene {
   }
 
   get context(): WhyContext {
-    const { client, journal, mayRead } = this;
+    const { client, journal, mayRead, traffic } = this;
     const nowMs = this.cluster.clock.nowMs() + this.laterMs;
-    return { client, clusterId: 'test', journal, mayRead, nowMs, outputOf: () => this.output };
+    return {
+      client,
+      clusterId: 'test',
+      journal,
+      mayRead,
+      traffic,
+      nowMs,
+      outputOf: () => this.output,
+    };
   }
 
   explain(subject: ObjectRef): Explanation | undefined {

@@ -44,12 +44,9 @@ async function startRouting(scene: Scene): Promise<void> {
 }
 
 /** Node a's proxy listens on every recorded port, and the ingress Service has an address. */
-async function openIngressService(scene: Scene): Promise<void> {
+export async function openIngressService(scene: Scene): Promise<void> {
   const { client } = scene;
   await scene.settle(() => client.informer('Service').get(SHARED_INGRESS_SERVICE) !== undefined);
-  await patch(scene, 'Node', 'a', {
-    spec: { podCIDR: '10.244.9.0/24', podCIDRs: ['10.244.9.0/24'] },
-  });
   await reportProxy(scene, { addresses: ['10.244.9.0'], ports: recordedPorts(scene) });
   const body = { status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } };
   await client.patch(
@@ -69,7 +66,7 @@ function reportProxy(scene: Scene, report: object) {
   return patch(scene, 'Node', 'a', { metadata: { annotations } });
 }
 
-const addIngress =
+export const addIngress =
   (spec: object, annotations: object = {}) =>
   async (scene: Scene) => {
     await startRouting(scene);
@@ -104,7 +101,9 @@ function patchPolicyAsTold(scene: Scene) {
 
 /** Plays a node's ingress agent. */
 const refuse = (kind: 'Ingress' | 'Secret' | 'Service', name: string) => async (scene: Scene) => {
-  await scene.settle(() => scene.explain(ingress.subject)?.reason === 'Serving');
+  await scene.settle(
+    () => scene.explain(ingress.subject)?.cause.match(/is served|not verified/) != null,
+  );
   await create(scene, 'Event', 'refusal', {
     ...{ type: 'Warning', reason: 'NotServed', message: 'On node a: refused' },
     involvedObject: inDefault(kind, name),
@@ -112,7 +111,7 @@ const refuse = (kind: 'Ingress' | 'Secret' | 'Service', name: string) => async (
   });
 };
 
-const addRoute = (gatewaySpec: object, routeSpec: object) => async (scene: Scene) => {
+export const addRoute = (gatewaySpec: object, routeSpec: object) => async (scene: Scene) => {
   await installGatewayDefinitions(scene.client, ['GatewayClass', 'Gateway', 'HTTPRoute']);
   await startRouting(scene);
   const add = (kind: keyof typeof GATEWAY_KINDS, name: string, spec: object) =>
@@ -269,8 +268,8 @@ export const ROUTING: readonly Situation[] = [
     ...ingress,
     name: 'the auth-url of an Ingress leads out of the cluster',
     setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openIngressService),
-    reason: 'Serving',
-    cause: /is served at 192.0.2.1/,
+    reason: 'NotProbed',
+    cause: /has no known fault, but is not verified: .* outside the cluster/,
   },
   {
     ...ingress,
@@ -526,7 +525,7 @@ export function testRoutingPermissions(): void {
       await scene.settle(() => /served( at|$)/.test(scene.explain(subject)?.cause ?? ''));
       for (const hidden of ['Service', 'Pod']) {
         scene.mayRead = ({ kind }) => kind !== hidden;
-        t.match(scene.explain(subject), { severity: 'ok', reason: 'BackendHidden' }, hidden);
+        t.match(scene.explain(subject), { severity: 'unknown', reason: 'BackendHidden' }, hidden);
       }
     });
   }

@@ -24,6 +24,23 @@ export function patch(scene: Scene, kind: KindName, name: string, body: object) 
 export async function serveWeb(scene: Scene, spec: Parameters<typeof service>[2] = {}) {
   await scene.cluster.apply([deployment('web', { replicas: 2 }), service('web', 'web', spec)]);
   await scene.settle(() => scene.cluster.list('Deployment')[0]?.status?.readyReplicas === 2);
+  await numberNetwork(scene);
+}
+
+/** Gives the nodes a and b the addresses of FakeTraffic and podCIDRs, and their pods IPs of those. */
+export async function numberNetwork(scene: Scene): Promise<void> {
+  for (const [index, name] of ['a', 'b'].entries()) {
+    if (!scene.client.informer('Node').get({ name })) continue;
+    const podCIDR = `10.244.${9 - index}.0/24`;
+    const addresses = [{ type: 'InternalIP', address: `192.0.2.${1 + index}` }];
+    await patch(scene, 'Node', name, { spec: { podCIDR, podCIDRs: [podCIDR] } });
+    await patch(scene, 'Node', name, { status: { addresses } });
+    const pods = scene.cluster.list('Pod').filter(({ spec }) => spec.nodeName === name);
+    for (const [at, { metadata }] of pods.entries()) {
+      const ip = `10.244.${9 - index}.${2 + at}`;
+      await patch(scene, 'Pod', metadata.name, { status: { podIP: ip, podIPs: [{ ip }] } });
+    }
+  }
 }
 
 /** The fields of a TLS Secret whose certificate is valid from now for some days. */

@@ -1,0 +1,250 @@
+/** Keeps the outcomes of probes, and has nodes repeat those that a question needs and finds too old. */
+
+import { crc32 } from 'node:zlib';
+import type { Clock } from '../../lib/clock.ts';
+import { parseCidr } from '../../lib/ip.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import {
+  HOST_METHOD,
+  type Host,
+  OUTCOMES,
+  type Outcome,
+  PROBE_METHOD,
+  PROBE_MS,
+  PROBES_MAX,
+  type Probe,
+} from './protocol.ts';
+
+export type TrafficNode = {
+  readonly peer: string;
+  readonly role: 'replica' | 'worker' | 'untrusted-worker';
+  readonly isConnected: boolean;
+  /** Its link is metered, or that of the node that asks it. */
+  readonly isMetered: boolean;
+  readonly apiPort: number;
+};
+
+/** A probe that the node `from` makes of something on the node `to`. */
+export type Hop = Probe & { readonly from: string; readonly to: string };
+
+/** What explainers know of the network. Undefined stands for what has not been observed. */
+export type Traffic = {
+  readonly nodes: ReadonlyMap<string, TrafficNode>;
+  /** `--api-address`. */
+  readonly apiAddress: string | undefined;
+  /** A node's addresses, with their prefix lengths. */
+  cidrsOf(node: string): readonly string[] | undefined;
+  outcomeOf(hop: Hop): Outcome | undefined;
+};
+
+export type Pace = (typeof PACES)[keyof typeof PACES];
+
+type Components = {
+  readonly clock: Clock;
+  readonly mesh: Pick<Mesh, 'request'>;
+  readonly cluster: () => Pick<Traffic, 'nodes' | 'apiAddress'>;
+  /** Changes with the node's own verdict on its tunnels. */
+  readonly podNetworkOf: (node: string) => string;
+};
+
+type Known<T> = { value?: T | undefined; atMs: number; pending?: Promise<void> | undefined };
+type KnownHop = Known<Outcome> & { readonly hop: Hop; stamp?: string };
+type Round = { readonly pace: Pace; readonly nodes: Traffic['nodes'] };
+
+/**
+ * The greatest ages, by who asks. `recheckMs` is that of a replica's Host and of a failure.
+ * A worker is dialled for each question, so its Host has the age of a probe.
+ */
+export const PACES = {
+  object: { probeMs: 2000, recheckMs: 2000, meteredMs: 60_000, probesMax: 1024 },
+  overview: { probeMs: 20_000, recheckMs: 2000, meteredMs: 300_000, probesMax: 1024 },
+  alerts: { probeMs: 300_000, recheckMs: 15_000, meteredMs: 3_600_000, probesMax: 128 },
+} as const;
+
+/** For questions that must not wait. */
+export const UNOBSERVED: Traffic = {
+  nodes: new Map(),
+  apiAddress: undefined,
+  cidrsOf: () => undefined,
+  outcomeOf: () => undefined,
+};
+
+/** Nodes that one question asks. */
+export const NODES_MAX = 64;
+const HOPS_KEPT_MAX = 16_384;
+const CIDRS_MAX = 1024;
+const ASK_DEADLINE_MS = 2000;
+/** A mended path answers within this, and one that still fails must not hold up every survey. */
+const RECOVERY_WAIT_MS = 500;
+/** A failure that is older is no evidence, so its repetition is awaited. */
+const FAILURE_AGE_MS_MAX = 30_000;
+
+/** True for a probe that was made and failed. */
+export const isFailure = (outcome: Outcome | undefined): outcome is Exclude<Outcome, 'open'> =>
+  outcome !== undefined && outcome !== 'open';
+
+/** Has no timer: without a question nothing is sent. */
+export class Observations {
+  readonly #components: Components;
+  readonly #hosts = new Map<string, Known<Host>>();
+  /** The oldest first. */
+  readonly #hops = new Map<string, KnownHop>();
+
+  constructor(components: Components) {
+    this.#components = components;
+  }
+
+  /** Runs `answer`, renews what it has used, and runs it again if that has changed. */
+  async around<T>(pace: Pace, answer: (traffic: Traffic) => Promise<T>): Promise<T> {
+    const cluster = this.#components.cluster();
+    const round = { pace, nodes: cluster.nodes };
+    for (const node of this.#hosts.keys()) if (!cluster.nodes.has(node)) this.#hosts.delete(node);
+    const cidrs = new Map<string, string>();
+    const outcomes = new Map<KnownHop, Outcome | undefined>();
+    const cidrsOf = (node: string) => this.#hosts.get(node)?.value?.cidrs;
+    const traffic: Traffic = {
+      ...cluster,
+      cidrsOf(node) {
+        if (!cidrs.has(node)) cidrs.set(node, `${cidrsOf(node)}`);
+        return cidrsOf(node);
+      },
+      outcomeOf: (hop) => {
+        const known = this.#knownOf(hop);
+        if (outcomes.size < HOPS_KEPT_MAX && !outcomes.has(known)) outcomes.set(known, known.value);
+        return known.value;
+      },
+    };
+    let result = await answer(traffic);
+    const ends = [...outcomes.keys()].flatMap(({ hop }) => [hop.from, hop.to]);
+    await this.#renewHosts(new Set([...cidrs.keys(), ...ends]), round);
+    // The addresses decide which node probes which.
+    if ([...cidrs].some(([node, used]) => used !== `${cidrsOf(node)}`)) {
+      outcomes.clear();
+      result = await answer(traffic);
+    }
+    await this.#renewHops([...outcomes.keys()], round);
+    // A list of problems costs much, and depends only on failures.
+    const matters = [...outcomes].some(([{ value }, used]) => isFailure(value) || isFailure(used));
+    const isChanged = [...outcomes].some(([{ value }, used]) => value !== used);
+    return isChanged && (matters || pace === PACES.object) ? answer(traffic) : result;
+  }
+
+  #knownOf(hop: Hop): KnownHop {
+    const key = `${hop.from} ${hop.to} ${hop.kind} ${hop.address} ${hop.port}`;
+    const known = this.#hops.get(key) ?? { hop, atMs: -Infinity };
+    this.#hops.set(key, known);
+    if (this.#hops.size > HOPS_KEPT_MAX) this.#hops.delete(this.#hops.keys().next().value ?? '');
+    return known;
+  }
+
+  async #renewHosts(names: ReadonlySet<string>, { pace, nodes }: Round): Promise<void> {
+    const due = [...names].flatMap((name) => {
+      const node = nodes.get(name);
+      const known = this.#hosts.get(name) ?? { atMs: -Infinity };
+      this.#hosts.set(name, known);
+      if (!node?.isConnected) Object.assign(known, { value: undefined, atMs: -Infinity });
+      const unmeteredMs = node?.role === 'replica' ? pace.recheckMs : pace.probeMs;
+      const isDue = this.#ageOf(known) >= (node?.isMetered ? pace.meteredMs : unmeteredMs);
+      return node?.isConnected && isDue ? { known, node } : [];
+    });
+    const asked = due.sort((a, b) => byAge(a.known, b.known)).slice(0, NODES_MAX);
+    for (const { known, node } of asked) {
+      known.pending ??= this.#ask(node, HOST_METHOD, null).then((answer) =>
+        this.#record(known, hostIn(answer)),
+      );
+    }
+    await Promise.all(asked.map(({ known }) => known.pending));
+  }
+
+  async #renewHops(used: readonly KnownHop[], round: Round): Promise<void> {
+    const stamps = new Map<string, string>();
+    const stampOf = ({ hop }: KnownHop) =>
+      [hop.from, hop.to]
+        .map((node) => {
+          if (!stamps.has(node)) stamps.set(node, this.#stampOf(node, round));
+          return stamps.get(node);
+        })
+        .join();
+    const due = used.filter((known) => this.#isDue(known, stampOf(known), round));
+    const chosen = due
+      .filter(({ pending }) => !pending)
+      .sort((a, b) => Number(isFailure(b.value)) - Number(isFailure(a.value)) || byAge(a, b))
+      .slice(0, round.pace.probesMax);
+    const byNode = [...Map.groupBy(chosen, ({ hop }) => hop.from)].slice(0, NODES_MAX);
+    const isFailing = (known: KnownHop) =>
+      round.pace !== PACES.object &&
+      isFailure(known.value) &&
+      this.#ageOf(known) < FAILURE_AGE_MS_MAX;
+    for (const [from, hops] of byNode) {
+      // Apart, since a node answers when its last probe has ended.
+      for (const batch of Map.groupBy(hops.slice(0, PROBES_MAX), isFailing).values()) {
+        for (const known of batch) known.stamp = stampOf(known);
+        this.#send(round.nodes.get(from), batch);
+      }
+    }
+    // Beyond the limits an old success counts no longer. The oldest are the first of the next question.
+    for (const known of due) if (!known.pending && known.value === 'open') known.value = undefined;
+    const ends = (hops: KnownHop[]) => Promise.all(new Set(hops.map(({ pending }) => pending)));
+    const recovery = Promise.withResolvers<unknown>();
+    const timer = this.#components.clock.after(RECOVERY_WAIT_MS, () => recovery.resolve(undefined));
+    void ends(due.filter(isFailing)).then(recovery.resolve);
+    await Promise.all([ends(due.filter((known) => !isFailing(known))), recovery.promise]);
+    timer.cancel();
+  }
+
+  #isDue(known: KnownHop, stamp: string, { pace, nodes }: Round): boolean {
+    const isSound = known.value === 'open' && known.stamp === stamp;
+    const ageMs = this.#ageOf(known);
+    if (known.pending) return true;
+    if (nodes.get(known.hop.from)?.isMetered || nodes.get(known.hop.to)?.isMetered) {
+      const failureMs = Math.min(pace.meteredMs, pace.probeMs);
+      return ageMs >= (isFailure(known.value) ? failureMs : pace.meteredMs);
+    }
+    return known.stamp !== stamp || ageMs >= (isSound ? pace.probeMs : pace.recheckMs);
+  }
+
+  /** Changes when the node's firewall, addresses, tunnels or link do. */
+  #stampOf(node: string, { nodes }: Round): string {
+    const { generation, cidrs } = this.#hosts.get(node)?.value ?? {};
+    const facts = [generation, cidrs, nodes.get(node)?.isConnected];
+    return `${crc32(`${facts} ${this.#components.podNetworkOf(node)}`)}`;
+  }
+
+  #send(node: TrafficNode | undefined, batch: readonly KnownHop[]): void {
+    const probes = batch.map(({ hop: { kind, address, port } }) => ({ kind, address, port }));
+    const pending = this.#ask(node, PROBE_METHOD, probes).then((answer) => {
+      const outcomes: readonly unknown[] = Array.isArray(answer) ? answer : [];
+      for (const [index, known] of batch.entries())
+        this.#record(
+          known,
+          OUTCOMES.find((one) => one === outcomes[index]),
+        );
+    });
+    for (const known of batch) known.pending = pending;
+  }
+
+  /** Undefined from a node that is down, or runs a release without probes. */
+  async #ask(node: TrafficNode | undefined, method: string, body: unknown): Promise<unknown> {
+    if (!node?.isConnected) return undefined;
+    const deadlineMs = ASK_DEADLINE_MS + (method === PROBE_METHOD ? PROBE_MS : 0);
+    return this.#components.mesh.request(node.peer, method, body, { deadlineMs }).catch(() => {});
+  }
+
+  #record<T>(known: Known<T>, value: T | undefined): void {
+    Object.assign(known, { value, atMs: this.#components.clock.monotonicMs(), pending: undefined });
+  }
+
+  #ageOf({ atMs }: Known<unknown>): number {
+    return this.#components.clock.monotonicMs() - atMs;
+  }
+}
+
+const byAge = (a: Known<unknown>, b: Known<unknown>): number => a.atMs - b.atMs || 0;
+
+/** A worker's answer may hold anything. */
+function hostIn(answer: unknown): Host | undefined {
+  const { cidrs, generation } = (answer ?? {}) as Record<string, unknown>;
+  if (!Array.isArray(cidrs) || typeof generation !== 'number') return undefined;
+  const isCidr = (one: unknown) => typeof one === 'string' && parseCidr(one) !== undefined;
+  return { cidrs: cidrs.slice(0, CIDRS_MAX).filter(isCidr), generation };
+}

@@ -1,0 +1,146 @@
+/** Finds the nodes that hold an address for clients, and one that can try it as a client would. */
+
+import { listPools, poolContains } from '../../../../../agents/common/address-pools.ts';
+import { isUndialable } from '../../../../../agents/common/undialable.ts';
+import type { Client } from '../../../../client/types.ts';
+import {
+  cidrAddress,
+  cidrContains,
+  familyOf,
+  formatRange,
+  hostCidr,
+  parseRange,
+} from '../../../../lib/ip.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import { NODES_MAX } from '../../../traffic/observations.ts';
+import { kubectl } from '../../common/commands.ts';
+import type { Finding } from '../../common/diagnosis.ts';
+import type { World } from '../../common/explainer.ts';
+import { mayReadAll, oncePerWorld } from '../../common/lookups.ts';
+import { listOf, refOf } from '../../common/refs.ts';
+import { nodeOf, notProbed, probersOf } from './hops.ts';
+
+export type Location = {
+  readonly address: string;
+  /** Undefined for a virtual address that no answering node has. */
+  readonly holder: string | undefined;
+  /** The other nodes of its network, each with its address there. */
+  readonly neighbours: readonly { readonly node: string; readonly source: string }[];
+  /** A node that has not told its networks, and so may be a neighbour too. */
+  readonly silentNode: string | undefined;
+};
+
+/** On an AddressPool: `true` if a router leads to its addresses, which lie in no node's network. */
+const ROUTED_ANNOTATION = 'skein.io/routed';
+
+const poolsOf = oncePerWorld(({ client }) => listPools(client as Client));
+
+/** By address. Those of an untrusted worker are its own word. */
+const nodesByAddress = oncePerWorld((world) => {
+  const trusted = [...world.traffic.nodes].filter(([, { role }]) => role !== 'untrusted-worker');
+  return new Map(
+    trusted.flatMap(([name]) =>
+      (nodeOf(world, name)?.status?.addresses ?? []).map(({ address }) => [address, name] as const),
+    ),
+  );
+});
+
+/** Only the addresses of trusted nodes and of pools have a Location: a status may name any other. */
+export function locate(address: string, world: World): Location | Finding {
+  const holder = nodesByAddress(world).get(address);
+  if (holder !== undefined) {
+    // Two sites behind NAT may use the same private network.
+    const isOpen = (name: string) => !isUndialable(nodeOf(world, name) ?? { metadata: { name } });
+    const others = probersOf(world)
+      .slice(0, NODES_MAX)
+      .filter((name) => name !== holder);
+    return {
+      address,
+      holder,
+      ...neighboursOf(address, isOpen(holder) ? others.filter(isOpen) : [], world),
+    };
+  }
+  const pool = poolsOf(world).find((one) => poolContains(one, address));
+  if (pool === undefined)
+    return notProbed(`${address} belongs to no trusted node and to no AddressPool`);
+  const wanted = Object.entries(pool.spec?.nodeSelector ?? {});
+  const nodes = probersOf(world).filter((name) =>
+    wanted.every(([key, value]) => nodeOf(world, name)?.metadata.labels?.[key] === value),
+  );
+  const isRouted = pool.metadata.annotations?.[ROUTED_ANNOTATION] === 'true';
+  const cause = isRouted ? undefined : whyOutside(address, nodes, world);
+  if (cause === undefined) return locateVirtual(address, nodes, world);
+  const culprit = refOf(pool as KubeObject);
+  const edit =
+    "Give the AddressPool addresses of the nodes' network, also in --load-balancer-addresses if a node has that";
+  const mark = kubectl('annotate', culprit, `${ROUTED_ANNOTATION}=true`);
+  const remedies = world.mayRead(culprit)
+    ? [
+        { text: edit, command: kubectl('edit', culprit) },
+        { text: 'If a router leads clients to these addresses, say so', command: mark },
+      ]
+    : [{ text: edit }];
+  return {
+    severity: 'error',
+    reason: 'AddressOutsideNetwork',
+    cause: `the pool address ${cause}`,
+    remedies,
+    culprit,
+  };
+}
+
+/** The finding of an `--api-address` that no client reaches. */
+export function evaluateApiAddress(world: World): Finding | undefined {
+  const { apiAddress, nodes } = world.traffic;
+  const replicas = probersOf(world).filter((name) => nodes.get(name)?.role === 'replica');
+  const cause = apiAddress && whyOutside(apiAddress, replicas, world);
+  if (!cause) return undefined;
+  const text =
+    "Set --api-address to a free address of the nodes' network, restart that node, and get new kubeconfigs";
+  return {
+    severity: 'warning',
+    reason: 'AddressOutsideNetwork',
+    cause: `The API address ${cause}`,
+    remedies: [{ text }],
+  };
+}
+
+function locateVirtual(address: string, nodes: readonly string[], world: World): Location {
+  const asked = nodes.slice(0, NODES_MAX);
+  const holders = asked.filter((name) =>
+    world.traffic.cidrsOf(name)?.map(cidrAddress).includes(address),
+  );
+  const others = asked.filter((name) => !holders.includes(name));
+  return { address, holder: holders[0], ...neighboursOf(address, others, world) };
+}
+
+function neighboursOf(
+  address: string,
+  nodes: readonly string[],
+  world: World,
+): Pick<Location, 'neighbours' | 'silentNode'> {
+  const neighbours = nodes.flatMap((node) => {
+    const cidr = networksOf(node, address, world)?.find((one) => cidrContains(one, address));
+    return cidr === undefined ? [] : { node, source: cidrAddress(cidr) };
+  });
+  return { neighbours, silentNode: nodes.find((node) => !world.traffic.cidrsOf(node)) };
+}
+
+/** Undefined unless all `nodes` have told their networks, and none has the address. */
+function whyOutside(address: string, nodes: readonly string[], world: World): string | undefined {
+  if (nodes.length === 0 || nodes.length > NODES_MAX) return undefined;
+  const cidrs = nodes.flatMap((node) => networksOf(node, address, world));
+  if (cidrs.some((cidr) => cidr === undefined || cidrContains(cidr, address))) return undefined;
+  const networks = new Set(cidrs.flatMap((cidr = '') => parseRange(cidr) ?? []).map(formatRange));
+  const isShown = networks.size > 0 && mayReadAll(world, 'Node');
+  return `${address} lies in no network of the nodes${isShown ? `, which are in ${listOf([...networks])}` : ''}`;
+}
+
+/** Of the family of `address`, and without single addresses, such as the virtual ones. */
+function networksOf(node: string, address: string, { traffic }: World): string[] | undefined {
+  return traffic
+    .cidrsOf(node)
+    ?.filter(
+      (cidr) => familyOf(cidr) === familyOf(address) && cidr !== hostCidr(cidrAddress(cidr)),
+    );
+}

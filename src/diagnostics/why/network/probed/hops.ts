@@ -1,0 +1,98 @@
+/** What the checks of entries and of pods share: the nodes, the policies, and the words for a hop. */
+
+import { nodeAliases, podEndpoint } from '../../../../../agents/node/policy/endpoint.ts';
+import { proxyUidOf } from '../../../../../agents/node/policy/ingress-proxy.ts';
+import { decideConnection } from '../../../../../agents/node/policy/verdict.ts';
+import type { Remedy } from '../../../../contracts/diagnostics.ts';
+import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
+import { cidrAddress, familyOf, ofFamily } from '../../../../lib/ip.ts';
+import type { Node, Pod } from '../../../../resources/generated/kinds.ts';
+import { type Finding, fine, unknown } from '../../common/diagnosis.ts';
+import type { World } from '../../common/explainer.ts';
+import { oncePerWorld } from '../../common/lookups.ts';
+import { refTo } from '../../common/refs.ts';
+import { policiesOf } from '../proxy-policies.ts';
+
+/** A port of a ready pod, at an address that is the pod's for certain. */
+export type PodPort = {
+  readonly pod: Pod;
+  readonly node: string;
+  readonly address: string;
+  readonly port: number;
+};
+
+/** The time in which nodes set up rules, routes and addresses for a new Service or pod. */
+export const SETTLING_MS = 15_000;
+
+export const FAILURES = {
+  refused: 'is refused',
+  unreachable: 'finds no way there',
+  timeout: 'gets no answer',
+} as const;
+
+/** A hop that works. Like all findings of hops, its cause is a clause. */
+export const reached = (clause: string): Finding => fine('Reached', clause);
+export const notProbed = (clause: string): Finding => unknown('NotProbed', clause);
+
+/** The finding of a probe without an outcome. */
+export function silent(world: World, node: string): Finding {
+  const why = 'it is down or busy, or runs an older release';
+  return notProbed(`${nameOf(world, node)} has made no probe (${why})`);
+}
+
+/** `node a`, for those who may get it. */
+export function nameOf(world: World, node: string): string {
+  return world.mayRead(refTo('Node', undefined, node)) ? `node ${node}` : 'a node';
+}
+
+/** The remedy for a firewall on one of the nodes. */
+export function openFirewall(world: World, ...nodes: readonly string[]): Remedy {
+  const names = [...new Set(nodes.map((node) => nameOf(world, node)))].join(' and on ');
+  return { text: `Get the commands that open the firewall, on ${names}`, command: 'skein doctor' };
+}
+
+export function nodeOf({ client }: World, name: string): Node | undefined {
+  return client.informer('Node').get({ name });
+}
+
+/** A node's podCIDR of the family of `address`. */
+export function podCidrOf(world: World, node: string, address: string): string | undefined {
+  return ofFamily(nodeOf(world, node)?.spec?.podCIDRs ?? [], familyOf(address));
+}
+
+/** A node's address in the pod network, of the family of `address`. */
+export function tunnelOf(world: World, node: string, address: string): string | undefined {
+  const cidr = podCidrOf(world, node, address);
+  return cidr && cidrAddress(cidr);
+}
+
+/** The connected nodes whose word counts, the cheapest to ask first. */
+export const probersOf = oncePerWorld(({ traffic }): string[] => {
+  const usable = [...traffic.nodes].flatMap(([name, { isConnected, isMetered, role }]) => {
+    const cost = 2 * Number(isMetered) + Number(role !== 'replica');
+    return isConnected && role !== 'untrusted-worker' ? { name, cost } : [];
+  });
+  return usable
+    .sort((a, b) => a.cost - b.cost || (a.name < b.name ? -1 : 1))
+    .map((one) => one.name);
+});
+
+/**
+ * True if the NetworkPolicies admit a sender. A node's own probe passes for its ingress proxy; a
+ * `client` has that address, and has entered through the node.
+ */
+export function* admits(
+  world: World,
+  { pod, address, port }: PodPort,
+  sender: { readonly node: string; readonly client?: string },
+): Steps<boolean> {
+  const { asWritten, forMarked } = yield* policiesOf(pod.metadata.namespace ?? '', world);
+  const node = nodeOf(world, sender.node);
+  if (asWritten.length === 0 || node === undefined) return node !== undefined;
+  const from = { ip: sender.client ?? tunnelOf(world, sender.node, address) ?? '' };
+  const to = { ip: address, endpoint: podEndpoint(pod) };
+  const isMarked = sender.client === undefined && proxyUidOf(node) !== undefined;
+  const input = { policies: isMarked ? forMarked : asWritten, aliases: nodeAliases(node) };
+  yield;
+  return decideConnection({ from, to, protocol: 'TCP', port }, 'ingress', input).kind !== 'denied';
+}

@@ -1,0 +1,198 @@
+/** Joins the hops of a client's path to a verdict: entry address, proxy, pods. */
+
+import { isIngressService } from '../../../../../agents/cluster/ingress/decide-service.ts';
+import { balancerCondition } from '../../../../../agents/common/load-balancers.ts';
+import type { Socket } from '../../../../../agents/common/routing/model.ts';
+import { parseKey } from '../../../../client/keys.ts';
+import { endsStep, type Steps } from '../../../../lib/event-loop/time-budget.ts';
+import { familyOf } from '../../../../lib/ip.ts';
+import type { Service, ServicePort } from '../../../../resources/generated/kinds.ts';
+import { type Finding, isFault, msSince } from '../../common/diagnosis.ts';
+import type { World } from '../../common/explainer.ts';
+import { lookUp } from '../../common/lookups.ts';
+import { titleOf } from '../../common/refs.ts';
+import { gravest, hasService, type Served, type Use } from '../served.ts';
+import { locate } from './addresses.ts';
+import { type Entry, tryEntry } from './entries.ts';
+import { nodeOf, notProbed, reached, SETTLING_MS } from './hops.ts';
+import { otherNodeFor, targetsOf, tryPod } from './pods.ts';
+
+/** The sockets and backends of an Ingress, a Gateway or a route. */
+export type Path = { readonly sockets: Iterable<Socket>; readonly uses: Iterable<Use> };
+
+type Entered = { readonly findings: Finding[]; readonly holders: string[] };
+
+/** Of one object. */
+const PORTS_MAX = 16;
+const ADDRESSES_MAX = 16;
+const BACKENDS_MAX = 32;
+/** Proxies that try each pod. */
+const SENDERS_MAX = 3;
+const EVIDENCE_MAX = 20;
+
+/** `sound`, if probes confirm it for a Service that has endpoints. */
+export function* probeService(service: Service, sound: Finding, world: World): Steps<Finding> {
+  const title = titleOf(service);
+  if (isIngressService(service))
+    return conclude(title, [notProbed('ask about an Ingress or Gateway behind it')], sound);
+  const { ports = [], clusterIP, internalTrafficPolicy } = service.spec;
+  const findings = beyond(ports.length, PORTS_MAX, 'ports');
+  let closedPorts = 0;
+  for (const port of ports.slice(0, PORTS_MAX)) {
+    const isTcp = (port.protocol ?? 'TCP') === 'TCP';
+    const { pods, notes } = isTcp
+      ? yield* targetsOf(service, port, world)
+      : { pods: [], notes: [notProbed(`${port.protocol} port ${port.port} cannot be probed`)] };
+    const ofPods: Finding[] = [];
+    for (const pod of pods) {
+      const senders = internalTrafficPolicy === 'Local' ? [] : otherNodeFor(pod, world);
+      ofPods.push(...(yield* tryPod(pod, senders, world)));
+    }
+    const entered = yield* tryEntries({ service, servicePort: port, behind: pods }, world);
+    // A probe of an entry ends at a pod, and so fails with it.
+    const isEffect = ({ reason }: Finding) =>
+      reason === 'EntryUnreachable' && ofPods.some(({ severity }) => severity !== 'ok');
+    findings.push(...notes, ...ofPods, ...entered.findings.filter((one) => !isEffect(one)));
+    if (ofPods.some(({ reason }) => reason === 'NotListening')) closedPorts++;
+  }
+  // Charts declare ports that their settings leave unused, and a headless Service may only give names.
+  const soften = (finding: Finding): Finding => {
+    if (finding.reason !== 'NotListening') return finding;
+    if (clusterIP === 'None') return notProbed(finding.cause);
+    return closedPorts < ports.length ? { ...finding, severity: 'warning' } : finding;
+  };
+  return conclude(title, findings.map(soften), sound);
+}
+
+/**
+ * The verdict on an object that proxies serve. `found` is that of the cluster's state, and stands
+ * unless probes show worse; without it the verdict is `sound`, if they confirm that.
+ */
+export function* probeServed(
+  of: Served,
+  path: Path,
+  { found, sound }: { readonly found: Finding | undefined; readonly sound: Finding },
+): Steps<Finding> {
+  if (found?.severity === 'error' || found?.severity === 'critical') return found;
+  const { findings, holders } = yield* trySockets([...new Set(path.sockets)], of.world);
+  const senders = [...new Set(holders)].slice(0, SENDERS_MAX);
+  findings.push(...(yield* tryBackends(path.uses, senders, of.world)));
+  const isEarly = msSince(of.world, of.object.metadata.creationTimestamp) < SETTLING_MS;
+  const probed = conclude(of.title, isEarly ? findings.map(asEarly) : findings, sound);
+  return isFault(probed) ? probed : (found ?? probed);
+}
+
+function* trySockets(sockets: readonly Socket[], world: World): Steps<Entered> {
+  const all: Entered = { findings: beyond(sockets.length, PORTS_MAX, 'ports'), holders: [] };
+  for (const { ingressService, port, protocol } of sockets.slice(0, PORTS_MAX)) {
+    const service = world.client.informer('Service').get(parseKey(ingressService));
+    const servicePort = service && protocol !== 'UDP' && tcpPortOf(service, port);
+    if (!service || !servicePort) {
+      all.findings.push(notProbed(`${protocol} port ${port} cannot be probed`));
+      continue;
+    }
+    const { findings, holders } = yield* tryEntries(
+      { service, servicePort, behind: 'proxy' },
+      world,
+    );
+    all.findings.push(...findings);
+    all.holders.push(...holders);
+  }
+  return all;
+}
+
+function* tryBackends(
+  uses: Iterable<Use>,
+  proxies: readonly string[],
+  world: World,
+): Steps<Finding[]> {
+  const findings: Finding[] = [];
+  const seen = new Set<string>();
+  for (const { backend } of uses) {
+    const { namespace, service: name, port } = backend;
+    if (endsStep()) yield;
+    if (seen.has(`${namespace}/${name}:${port}`)) continue;
+    if (seen.add(`${namespace}/${name}:${port}`).size > BACKENDS_MAX) break;
+    const service = hasService(backend) ? lookUp(world, 'Service', { namespace, name }) : 'missing';
+    const used = typeof service !== 'string' && tcpPortOf(service, port);
+    if (typeof service === 'string' || !used) {
+      findings.push(notProbed('a backend or auth-url outside the cluster is not probed'));
+      continue;
+    }
+    const { pods, notes } = yield* targetsOf(service, used, world);
+    findings.push(...notes);
+    for (const pod of pods) {
+      const senders = proxies.length > 0 ? proxies : otherNodeFor(pod, world);
+      findings.push(...(yield* tryPod(pod, senders, world)));
+    }
+  }
+  return [...findings, ...beyond(seen.size, BACKENDS_MAX, 'backends')];
+}
+
+function* tryEntries(
+  entry: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
+  world: World,
+): Steps<Entered> {
+  const { service, servicePort } = entry;
+  const { type, externalIPs = [] } = service.spec;
+  const findings = externalIPs.length > 0 ? [notProbed('externalIPs are not probed')] : [];
+  const holders: string[] = [];
+  if (type !== 'LoadBalancer' && type !== 'NodePort') return { findings, holders };
+  const port = (type === 'NodePort' && servicePort.nodePort) || servicePort.port;
+  const addresses = addressesOf(entry, world);
+  if (addresses.length === 0) findings.push(notProbed(`port ${port} has no IP address to try`));
+  if (addresses.length > ADDRESSES_MAX)
+    findings.push(reached(`${ADDRESSES_MAX} of ${addresses.length} addresses were tried`));
+  const since =
+    balancerCondition(service)?.lastTransitionTime ?? service.metadata.creationTimestamp;
+  for (const address of addresses.slice(0, ADDRESSES_MAX)) {
+    const location = locate(address, world);
+    yield;
+    if ('severity' in location) {
+      findings.push(location);
+      continue;
+    }
+    const found = yield* tryEntry({ ...entry, ...location, port }, world);
+    findings.push(...(msSince(world, since) < SETTLING_MS ? found.map(asEarly) : found));
+    if (location.holder !== undefined) holders.push(location.holder);
+  }
+  return { findings, holders };
+}
+
+/** A node port is tried at the nodes of the pods, which serve it with either traffic policy. */
+function addressesOf(
+  { service, servicePort, behind }: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
+  world: World,
+): string[] {
+  if (service.spec.type === 'LoadBalancer') {
+    return (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ports }) =>
+      ip && (ports?.some(({ port }) => port === servicePort.port) ?? true) ? ip : [],
+    );
+  }
+  const ofPods = (behind === 'proxy' ? [] : behind).flatMap(
+    (pod) =>
+      nodeOf(world, pod.node)?.status?.addresses?.find(
+        ({ type, address }) => type === 'InternalIP' && familyOf(address) === familyOf(pod.address),
+      )?.address ?? [],
+  );
+  return [...new Set(ofPods)];
+}
+
+function conclude(title: string, findings: readonly Finding[], sound: Finding): Finding {
+  const worst = gravest(findings) ?? notProbed('it has no port of its own to try');
+  const others = findings.filter((one) => one.severity === 'ok' || one.cause !== worst.cause);
+  const lines = [...new Set(others.map(({ cause }) => `Probe: ${cause}`))].slice(0, EVIDENCE_MAX);
+  const evidence = [...lines.map((text) => ({ text })), ...(sound.evidence ?? [])];
+  if (worst.severity === 'ok') return { ...sound, evidence };
+  const effect = isFault(worst) ? 'fails clients' : 'has no known fault, but is not verified';
+  return { ...worst, cause: `${title} ${effect}: ${worst.cause}`, evidence };
+}
+
+const asEarly = (finding: Finding): Finding =>
+  isFault(finding) ? notProbed(`it is new, and so far ${finding.cause}`) : finding;
+
+const beyond = (count: number, most: number, what: string): Finding[] =>
+  count > most ? [notProbed(`only its first ${most} ${what} are probed`)] : [];
+
+const tcpPortOf = ({ spec }: Service, port: number): ServicePort | undefined =>
+  spec.ports?.find((one) => one.port === port && (one.protocol ?? 'TCP') === 'TCP');

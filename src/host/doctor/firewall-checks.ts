@@ -1,0 +1,187 @@
+/** Finds what other firewalls refuse of a node's traffic, and gives the commands that admit it. */
+
+import { PROXY_PORTS } from '../../../agents/common/routing/ingress-services.ts';
+import { readFirewalls } from '../../../agents/node/common/firewall/read.ts';
+import {
+  type Firewall,
+  type Packet,
+  refuses,
+} from '../../../agents/node/common/firewall/verdict.ts';
+import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
+import { RESOLVER_PORT } from '../../../agents/node/common/resolver-address.ts';
+import { WIREGUARD_PORTS } from '../../../agents/node/network/encryption.ts';
+import { VXLAN_PORT } from '../../../agents/node/network/links.ts';
+import type { MemberStatus } from '../../control/types.ts';
+import { atOnce } from '../../lib/event-loop/time-budget.ts';
+import { familyOf, type IpFamily, parseIp } from '../../lib/ip.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
+import { type Finding, orElse, warning } from './finding.ts';
+
+export type FirewallSite = Pick<NodeConfig, 'apiPort' | 'meshPort'> & {
+  readonly podCidrs: readonly string[];
+  /** The other nodes; undefined unless this one runs. */
+  readonly peers: readonly Pick<MemberStatus, 'node' | 'role' | 'addresses'>[] | undefined;
+};
+
+/** A rule that accepts. Ports may be a range: `80-90`. */
+type Opening = {
+  readonly from?: string;
+  readonly to?: string;
+  readonly ports?: readonly [protocol: Packet['protocol'], ports: number | string];
+};
+
+type Need = {
+  readonly what: string;
+  /** The need is unmet if one of these is refused. */
+  readonly samples: readonly Packet[];
+  readonly openings: readonly Opening[];
+  /** A site may do without it, so it is named only beside another. */
+  readonly isOptional?: true;
+};
+
+const ANY_NODE = '<node>';
+
+/** Changes no rule. */
+export async function checkFirewall(site: FirewallSite): Promise<Finding[]> {
+  const unmet: { firewall: Firewall; need: Need }[] = [];
+  for (const family of new Set(site.podCidrs.map(familyOf))) {
+    for (const firewall of await readFirewalls(openNftables(), family)) {
+      // The node admits the pods there itself when it starts.
+      if (!site.peers && firewall.hook === 'forward' && firewall.chains.has('DOCKER-USER'))
+        continue;
+      for (const need of needsOf(site, family))
+        if (need.samples.some((packet) => atOnce(refuses(firewall, packet))))
+          unmet.push({ firewall, need });
+    }
+  }
+  const findings = [...Map.groupBy(unmet, ({ firewall }) => nameOf(firewall))].map(
+    ([name, own]) => {
+      const commands = own.flatMap(({ firewall, need }) =>
+        need.openings.map((opening) => commandOf(firewall, opening)),
+      );
+      if (name === 'firewalld') commands.push('firewall-cmd --reload');
+      const hasPlaceholder = commands.some((command) => command.includes(ANY_NODE));
+      const head = hasPlaceholder ? `run, with each other node's address for ${ANY_NODE}:` : 'run:';
+      const detail = `${name} refuses ${[...new Set(own.map(({ need }) => need.what))].join(', ')}`;
+      const isNeeded = own.some(({ need }) => !need.isOptional);
+      return isNeeded && warning(detail, [head, ...new Set(commands)].join('\n'));
+    },
+  );
+  return orElse(
+    findings,
+    'no rule of another firewall closes the ways of nodes, pods or Ingresses',
+  );
+}
+
+function needsOf(site: FirewallSite, family: IpFamily): Need[] {
+  const { apiPort, meshPort, peers } = site;
+  const pods = site.podCidrs.filter((cidr) => familyOf(cidr) === family);
+  const nodes = (peers ?? []).flatMap(({ node, role, addresses }) =>
+    addresses
+      .flatMap((address) => /^\/ip[46]\/([^/]+)\/tcp\/\d+(\/p2p\/\w+)?$/.exec(address)?.[1] ?? [])
+      .filter((ip) => parseIp(ip) !== undefined && familyOf(ip) === family && !ip.includes('%'))
+      .map((ip) => ({ node, role, ip })),
+  );
+  const clients = { except: [...pods, ...nodes.map(({ ip }) => ip)] };
+  const input = (from: Packet['from'], protocol: Packet['protocol'], port: number): Packet => ({
+    hook: 'input',
+    from,
+    protocol,
+    port,
+  });
+  const ofNode = (from: Packet['from']) => [
+    input(from, 'tcp', meshPort),
+    input(from, 'tcp', apiPort),
+    input(from, 'udp', VXLAN_PORT),
+  ];
+  const nodePorts = [
+    ['tcp', meshPort],
+    ['tcp', apiPort],
+    ['udp', VXLAN_PORT],
+    ['udp', WIREGUARD_PORTS.join('-')],
+  ] as const;
+  return [
+    ...(peers
+      ? []
+      : [{ what: 'other nodes', samples: ofNode(clients), openings: [{ from: ANY_NODE }] }]),
+    ...nodes.map(({ node, role, ip: from }) => ({
+      what: `node ${node}`,
+      samples: ofNode(from),
+      openings:
+        role === 'untrusted-worker' ? nodePorts.map((ports) => ({ from, ports })) : [{ from }],
+    })),
+    ...pods.flatMap((cidr): Need[] => [
+      {
+        what: 'pods',
+        samples: [input(cidr, 'udp', RESOLVER_PORT), input(cidr, 'tcp', apiPort)],
+        openings: [{ from: cidr }],
+      },
+      {
+        what: 'clients of Ingresses and Gateways',
+        samples: [{ ...input(clients, 'tcp', PROXY_PORTS.first), to: cidr, isTranslated: true }],
+        openings: [{ to: cidr, ports: ['tcp', `${PROXY_PORTS.first}-${PROXY_PORTS.last}`] }],
+      },
+      {
+        what: 'forwarding from pods',
+        samples: [{ ...input(cidr, 'tcp', 80), hook: 'forward' }],
+        openings: [{ from: cidr }],
+      },
+      {
+        what: 'clients of node ports and load balancers',
+        samples: [{ ...input(clients, 'tcp', 80), hook: 'forward', to: cidr, isTranslated: true }],
+        openings: [{ to: cidr }],
+      },
+    ]),
+    {
+      what: 'clients of the API',
+      samples: [input(clients, 'tcp', apiPort)],
+      openings: [{ ports: ['tcp', apiPort] }],
+      isOptional: true,
+    },
+  ];
+}
+
+function nameOf({ program, table }: Firewall): string {
+  return program === 'nft' ? `the table ${table}` : program;
+}
+
+function commandOf({ program, family, table, chain, hook }: Firewall, opening: Opening): string {
+  const { from, to, ports: [protocol, ports] = [] } = opening;
+  const span = `${ports}`.replace('-', ':');
+  const words = (...parts: readonly (string | false | undefined)[]) =>
+    parts.filter(Boolean).join(' ');
+  if (program === 'ufw') {
+    const target = protocol ? `to ${to ?? 'any'} port ${span} proto ${protocol}` : to && `to ${to}`;
+    return words('ufw', hook === 'forward' && 'route', 'allow', from && `from ${from}`, target);
+  }
+  if (program === 'firewalld')
+    return `firewall-cmd --permanent ${firewalldOption(opening, family)}`;
+  if (program === 'nft') {
+    const ip = family === 'IPv4' ? 'ip' : 'ip6';
+    const addresses = [from && `${ip} saddr ${from}`, to && `${ip} daddr ${to}`];
+    return words(
+      'nft insert rule',
+      table,
+      chain,
+      ...addresses,
+      protocol && `${protocol} dport ${ports}`,
+      'accept',
+    );
+  }
+  const addresses = [from && `-s ${from}`, to && `-d ${to}`];
+  return words(
+    program,
+    '-I',
+    chain,
+    ...addresses,
+    protocol && `-p ${protocol} --dport ${span}`,
+    '-j ACCEPT',
+  );
+}
+
+function firewalldOption({ from, to, ports }: Opening, family: IpFamily): string {
+  if (ports === undefined) return `--zone=trusted --add-source=${from ?? to}`;
+  const [protocol, port] = ports;
+  if (from === undefined) return `--add-port=${port}/${protocol}`;
+  return `--add-rich-rule='rule family=${family.toLowerCase()} source address=${from} port port=${port} protocol=${protocol} accept'`;
+}

@@ -1,0 +1,95 @@
+/**
+ * Half-open TCP connections, which test a port without reaching its program. A socket filter drops
+ * the SYN-ACK, so the handshake never ends and the server accepts nothing; the socket's count of
+ * dropped packets shows that it came.
+ */
+
+import { constants } from 'node:os';
+import { SkeinError } from '../errors.ts';
+import { familyOf, parseIp } from '../ip.ts';
+import { koffi } from './ffi.ts';
+
+/** `refused`: by a reset or ICMP port unreachable. `unreachable`: any other error. */
+export type SynAnswer = 'open' | 'refused' | 'unreachable';
+
+export type HalfOpen = {
+  /** Undefined while nothing has answered. */
+  answer(): SynAnswer | undefined;
+  close(): void;
+};
+
+const AF = { IPv4: 2, IPv6: 10 };
+const SOCK_STREAM_NONBLOCK_CLOEXEC = 0x80801;
+const SOL_SOCKET = 1;
+const SO = { ERROR: 4, ATTACH_FILTER: 26, MARK: 36, MEMINFO: 55 };
+const SK_MEMINFO_DROPS = 8;
+
+const libc = koffi.load('libc.so.6');
+const Instruction = koffi.struct({ code: 'uint16_t', jt: 'uint8_t', jf: 'uint8_t', k: 'uint32_t' });
+const Program = koffi.struct({ length: 'uint16_t', instructions: koffi.pointer(Instruction) });
+const socket = libc.func('int socket(int domain, int type, int protocol)');
+const connect = libc.func('int connect(int fd, const void *address, uint32_t bytes)');
+const close = libc.func('int close(int fd)');
+const getOption = libc.func('int getsockopt(int fd, int level, int name, void *to, void *bytes)');
+const setOption = libc.func('int setsockopt(int fd, int level, int name, void *value, int bytes)');
+const setProgram = libc.func('setsockopt', 'int', [
+  'int',
+  'int',
+  'int',
+  koffi.pointer(Program),
+  'int',
+]);
+
+/** Classic BPF: load the flags of the TCP header, and keep the packet unless SYN is set. */
+const DROP_SYN = [
+  { code: 0x30, jt: 0, jf: 0, k: 13 },
+  { code: 0x45, jt: 0, jf: 1, k: 0x02 },
+  { code: 0x06, jt: 0, jf: 0, k: 0 },
+  { code: 0x06, jt: 0, jf: 0, k: 0xffff },
+];
+
+/** Sends a SYN with the packet mark `mark`. Must be closed. Throws network-failed without a socket. */
+export function sendSyn(address: string, port: number, mark: number): HalfOpen {
+  const target = socketAddress(address, port);
+  const fd: number = socket(AF[familyOf(address)], SOCK_STREAM_NONBLOCK_CLOEXEC, 0);
+  const program = { length: DROP_SYN.length, instructions: DROP_SYN };
+  const isReady =
+    fd >= 0 &&
+    setProgram(fd, SOL_SOCKET, SO.ATTACH_FILTER, program, koffi.sizeof(Program)) === 0 &&
+    setOption(fd, SOL_SOCKET, SO.MARK, Uint32Array.of(mark), 4) === 0;
+  if (!isReady) {
+    const text = `the kernel gives no socket for a probe: error ${koffi.errno()}`;
+    if (fd >= 0) close(fd);
+    throw new SkeinError('network-failed', text);
+  }
+  const isSent =
+    connect(fd, target, target.length) === 0 || koffi.errno() === constants.errno.EINPROGRESS;
+  let error = isSent ? 0 : koffi.errno();
+  return {
+    answer() {
+      error ||= readOption(fd, SO.ERROR, 0);
+      if (error !== 0) return error === constants.errno.ECONNREFUSED ? 'refused' : 'unreachable';
+      return readOption(fd, SO.MEMINFO, SK_MEMINFO_DROPS) > 0 ? 'open' : undefined;
+    },
+    close: () => void close(fd),
+  };
+}
+
+function readOption(fd: number, name: number, index: number): number {
+  const values = new Uint32Array(index + 1);
+  getOption(fd, SOL_SOCKET, name, values, Uint32Array.of(values.byteLength));
+  return values[index] ?? 0;
+}
+
+/** A `sockaddr_in` or `sockaddr_in6`. */
+function socketAddress(address: string, port: number): Buffer {
+  const value = parseIp(address);
+  if (value === undefined) throw new SkeinError('network-failed', `${address} is no IP address`);
+  const family = familyOf(address);
+  const [size, offset, digits] = family === 'IPv4' ? [16, 4, 8] : [28, 8, 32];
+  const bytes = Buffer.alloc(size);
+  bytes.writeUInt16LE(AF[family], 0);
+  bytes.writeUInt16BE(port, 2);
+  bytes.write(value.toString(16).padStart(digits, '0'), offset, 'hex');
+  return bytes;
+}

@@ -1,0 +1,118 @@
+import t from 'tap';
+import {
+  Observations,
+  PACES,
+  type Pace,
+  type TrafficNode,
+} from '../../../src/diagnostics/traffic/observations.ts';
+import { HOST_METHOD, PROBES_MAX, type Probe } from '../../../src/diagnostics/traffic/protocol.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
+import { replica } from '../why/situations/fake-traffic.ts';
+
+/** Node a probes ports on node b. */
+function start(b: Partial<TrafficNode> = {}) {
+  const clock = new VirtualClock();
+  const nodes = new Map([
+    ['a', replica('a')],
+    ['b', { ...replica('b'), ...b }],
+  ]);
+  const state = {
+    outcome: 'open' as unknown,
+    generation: 1,
+    podNetwork: '',
+    probes: 0,
+    requestsToB: 0,
+  };
+  const request = async (peer: string, method: string, body: unknown) => {
+    if (peer === 'b') state.requestsToB++;
+    if (method === HOST_METHOD)
+      return { cidrs: [], generation: peer === 'b' ? state.generation : 0 };
+    state.probes += (body as Probe[]).length;
+    const outcome = await state.outcome;
+    return (body as Probe[]).map(() => outcome);
+  };
+  const observations = new Observations({
+    ...{ clock, mesh: { request }, podNetworkOf: () => state.podNetwork },
+    cluster: () => ({ nodes, apiAddress: undefined }),
+  });
+  const ask = (pace: Pace, afterMs = 0, length = 1) => {
+    clock.advance(afterMs);
+    return observations.around(pace, async ({ outcomeOf }) =>
+      Array.from({ length }, (_, port) =>
+        outcomeOf({ kind: 'port', from: 'a', to: 'b', address: '10.244.1.2', port }),
+      ),
+    );
+  };
+  return { state, ask, clock };
+}
+
+for (const [name, pace] of Object.entries(PACES)) {
+  t.test(`observations: a success counts only for the age of the pace ${name}`, async (t) => {
+    const { state, ask } = start();
+    await ask(pace);
+    state.outcome = 'timeout';
+    t.strictSame(await ask(pace, pace.probeMs - 1), ['open']);
+    t.strictSame(await ask(pace, 1), ['timeout']);
+    state.outcome = 'open';
+    t.strictSame(await ask(pace, pace.recheckMs), ['open']);
+  });
+}
+
+for (const change of [{ generation: 2 }, { podNetwork: 'True' }]) {
+  t.test(
+    `observations: a change of a node's ${Object.keys(change)} repeats its probes`,
+    async (t) => {
+      const { state, ask } = start();
+      await ask(PACES.alerts);
+      Object.assign(state, change, { outcome: 'timeout' });
+      t.strictSame(await ask(PACES.alerts, PACES.alerts.recheckMs), ['timeout']);
+    },
+  );
+}
+
+for (const [node, counts] of [
+  [{}, { probes: 12, requestsToB: 180 }],
+  [{ role: 'worker' }, { probes: 12, requestsToB: 12 }],
+  [{ isMetered: true }, { probes: 1, requestsToB: 1 }],
+] as const) {
+  t.test(
+    `observations: the cost of an idle hour with alerts, ${JSON.stringify(node)}`,
+    async (t) => {
+      const { state, ask } = start(node);
+      for (let round = 0; round < 360; round++) await ask(PACES.alerts, 10_000);
+      t.has(state, counts);
+    },
+  );
+}
+
+t.test('observations: a malformed answer ends a success', async (t) => {
+  const { state, ask } = start();
+  t.strictSame(await ask(PACES.object), ['open']);
+  state.outcome = { open: true };
+  t.strictSame(await ask(PACES.object, 2000), [undefined]);
+});
+
+t.test('observations: questions at one time share a probe', async (t) => {
+  const { state, ask } = start();
+  t.strictSame(await Promise.all([ask(PACES.object), ask(PACES.object)]), [['open'], ['open']]);
+  t.equal(state.probes, 1);
+});
+
+t.test('observations: beyond the limit nothing is a success, and all get their turn', async (t) => {
+  const { ask } = start();
+  const first = await ask(PACES.object, 0, PROBES_MAX + 1);
+  t.equal(first.indexOf(undefined), PROBES_MAX);
+  const second = await ask(PACES.object, 2000, PROBES_MAX + 1);
+  t.equal(second.lastIndexOf(undefined), PROBES_MAX - 1);
+});
+
+t.test('observations: a known failure does not hold up a survey', async (t) => {
+  const { state, ask, clock } = start();
+  state.outcome = 'timeout';
+  await ask(PACES.overview);
+  state.outcome = new Promise(() => {});
+  const answer = ask(PACES.overview, 2000);
+  await new Promise(setImmediate);
+  clock.advance(500);
+  t.strictSame(await answer, ['timeout']);
+});

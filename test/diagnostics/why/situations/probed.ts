@@ -1,0 +1,205 @@
+/** Verdicts that rest on probes. Node a has the address and the proxy; the pods run on node b. */
+
+import t, { type Test } from 'tap';
+import { POOL_KIND } from '../../../../agents/common/address-pools.ts';
+import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
+import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
+import type { Hop } from '../../../../src/diagnostics/traffic/observations.ts';
+import type { Outcome } from '../../../../src/diagnostics/traffic/protocol.ts';
+import { replica } from './fake-traffic.ts';
+import { inDefault, Scene } from './harness.ts';
+import { addIngress, addRoute, openIngressService } from './routing.ts';
+import { create, key, patch, serveWeb } from './steps.ts';
+
+type Step = (scene: Scene) => unknown;
+
+const SERVICE = inDefault('Service', 'web');
+const ROUTE = { apiVersion: 'gateway.networking.k8s.io/v1', kind: 'HTTPRoute', ...key('web') };
+const OUTSIDE = '198.51.100.7';
+
+const isEntry = ({ kind }: Hop) => kind === 'entry';
+const isPod = ({ kind, address }: Hop) => kind === 'port' && !address.endsWith('.0');
+const isTunnelled = ({ kind, from, to }: Hop) => kind === 'port' && from !== to;
+const isRemotePod = (hop: Hop) => isPod(hop) && isTunnelled(hop);
+
+const HOPS: readonly (readonly [(hop: Hop) => boolean, Outcome, reason: string, RegExp])[] = [
+  [isEntry, 'timeout', 'EntryUnreachable', /from node b to 192.0.2.1:80 gets no answer/],
+  [({ kind }) => kind === 'input', 'refused', 'BlockedByFirewall', /sees as 10.244.9.0:28000/],
+  [
+    ({ kind, port }) => kind === 'port' && port === 28_000,
+    'refused',
+    'ProxyNotAnswering',
+    /node a/,
+  ],
+  [isTunnelled, 'timeout', 'PodUnreachable', /pod network carries nothing to node b/],
+  [isRemotePod, 'timeout', 'PodUnreachable', /node b, which does not forward/],
+  [isPod, 'refused', 'NotListening', /is ready, but does not listen/],
+  [isPod, 'timeout', 'PodNotAnswering', /even from its own node/],
+];
+
+const edit =
+  (spec: object): Step =>
+  (scene) =>
+    patch(scene, 'Service', 'web', { spec });
+const giveAddress = (scene: Scene, ip: string) =>
+  patch(scene, 'Service', 'web', { status: { loadBalancer: { ingress: [{ ip }] } } });
+const forgePodIp =
+  (ip: string): Step =>
+  (scene) => {
+    const { name = '' } = scene.cluster.list('Pod')[0]?.metadata ?? {};
+    return patch(scene, 'Pod', name, { status: { podIP: ip, podIPs: [{ ip }] } });
+  };
+const isTo =
+  (ip: string) =>
+  ({ address, port }: Hop) =>
+    address === ip && port !== 6443;
+
+/** After the step no such hop may be tried, and the Service has that severity. */
+const UNTRIED: Record<string, readonly [Step, (hop: Hop) => boolean, severity: string]> = {
+  'a forged address': [(scene) => giveAddress(scene, OUTSIDE), isEntry, 'unknown'],
+  'an external IP': [edit({ externalIPs: [OUTSIDE] }), isTo(OUTSIDE), 'unknown'],
+  'a forged pod IP': [forgePodIp(OUTSIDE), isTo(OUTSIDE), 'unknown'],
+  "a node's IP as a pod's": [forgePodIp('10.244.8.1'), isTo('10.244.8.1'), 'unknown'],
+  "another pod's IP": [forgePodIp('10.244.8.3'), isTo('10.244.8.3'), 'unknown'],
+  'an entry with a hand-written endpoint': [
+    (scene) =>
+      create(scene, 'EndpointSlice', 'own', {
+        metadata: { ...key('own'), labels: { 'kubernetes.io/service-name': 'web' } },
+        addressType: 'IPv4',
+        ports: [{ name: scene.cluster.list('Service')[0]?.spec.ports?.[0]?.name ?? '', port: 22 }],
+        endpoints: [{ addresses: [OUTSIDE] }],
+      }),
+    isEntry,
+    'unknown',
+  ],
+  'an entry whose source ranges admit no node': [
+    edit({ loadBalancerSourceRanges: [`${OUTSIDE}/32`] }),
+    isEntry,
+    'unknown',
+  ],
+  'what a NetworkPolicy closes': [
+    (scene) =>
+      create(scene, 'NetworkPolicy', 'own', {
+        spec: { podSelector: {}, ingress: [{ from: [{ podSelector: {} }] }] },
+      }),
+    (hop) => isEntry(hop) || isRemotePod(hop),
+    'unknown',
+  ],
+  UDP: [edit({ ports: [{ port: 53, targetPort: 8080, protocol: 'UDP' }] }), () => true, 'unknown'],
+  'an entry from an untrusted worker': [
+    ({ traffic }) => traffic.nodes.set('b', { ...replica('b'), role: 'untrusted-worker' }),
+    isEntry,
+    'ok',
+  ],
+  'an entry from behind NAT': [
+    (scene) =>
+      patch(scene, 'Node', 'b', { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'a' } } }),
+    isEntry,
+    'ok',
+  ],
+};
+
+async function start(test: Test, setUp: Step): Promise<Scene> {
+  const scene = await Scene.start(test, { controllers: ['ingress'] });
+  await patch(scene, 'Node', 'a', { spec: { unschedulable: true } });
+  await setUp(scene);
+  await patch(scene, 'Node', 'a', { spec: { unschedulable: false } });
+  scene.laterMs = 60_000;
+  return scene;
+}
+
+async function balanceWeb(scene: Scene): Promise<void> {
+  await serveWeb(scene, { type: 'LoadBalancer' });
+  await giveAddress(scene, '192.0.2.1');
+}
+
+function fail(
+  { traffic }: Scene,
+  isHit: (hop: Hop) => boolean,
+  outcome: Outcome | undefined,
+): void {
+  traffic.answer = (hop) => (isHit(hop) ? outcome : 'open');
+}
+
+/** Declares the tests of each hop of Ingresses and routes, and of what is never probed. */
+export function testHops(): void {
+  for (const [subject, add] of [
+    [inDefault('Ingress', 'web'), addIngress({})],
+    [ROUTE, addRoute({}, {})],
+  ] as const) {
+    t.test(`why: the hop at which an ${subject.kind} fails`, async (t) => {
+      const scene = await start(t, (scene) => add(scene).then(() => openIngressService(scene)));
+      await scene.settle(() => scene.problems().length === 0);
+      t.match(scene.explain(subject), { severity: 'ok', cause: /served/ });
+      for (const [isHit, outcome, reason, cause] of HOPS) {
+        fail(scene, isHit, outcome);
+        t.match(scene.explain(subject), { severity: 'error', reason, cause }, reason);
+        t.match(scene.problems(), { length: 1, 0: { reason, outage: Object } }, 'it is one outage');
+        fail(scene, isHit, undefined);
+        t.match(scene.explain(subject), { severity: 'unknown', cause: /has made no probe/ });
+      }
+      fail(scene, isTunnelled, 'timeout');
+      scene.mayRead = ({ kind }) => kind !== 'Node';
+      t.notMatch(
+        JSON.stringify(scene.explain(subject)),
+        /node [ab]\b/,
+        'hidden nodes are not named',
+      );
+    });
+  }
+  for (const [name, [step, isForbidden, severity]] of Object.entries(UNTRIED)) {
+    t.test(`why: no probe of ${name}`, async (t) => {
+      const scene = await start(t, balanceWeb);
+      t.equal(scene.explain(SERVICE)?.severity, 'ok');
+      t.ok(scene.traffic.asked.splice(0).some(isEntry));
+      await step(scene);
+      t.equal(scene.explain(SERVICE)?.severity, severity);
+      t.strictSame(scene.traffic.asked.filter(isForbidden), []);
+    });
+  }
+}
+
+/** Declares the tests of Services' ports and addresses. */
+export function testProbedServices(): void {
+  t.test('why: a pod that has just started, or an unused port, is no outage', async (t) => {
+    const ports = [
+      { name: 'web', port: 80, targetPort: 8080 },
+      { name: 'metrics', port: 9090 },
+    ];
+    const scene = await start(t, (scene) => serveWeb(scene, { ports }));
+    fail(scene, ({ port }) => port === 9090, 'refused');
+    t.match(scene.explain(SERVICE), { severity: 'warning', reason: 'NotListening' });
+    fail(scene, isPod, 'refused');
+    t.match(scene.explain(SERVICE), { severity: 'error' });
+    scene.laterMs = 30_000;
+    t.match(scene.explain(SERVICE), { severity: 'unknown', cause: /has just started/ });
+  });
+
+  t.test('why: a pool address needs an owner, and a network of the nodes', async (t) => {
+    const scene = await start(t, balanceWeb);
+    const { traffic } = scene;
+    await writeDefaultPool(scene.client, ['192.0.2.240/32']);
+    await giveAddress(scene, '192.0.2.240');
+    fail(scene, isEntry, 'unreachable');
+    await scene.settle(() => scene.problems().length > 0);
+    t.equal(scene.explain(SERVICE)?.reason, 'AddressNotAnnounced');
+    traffic.cidrs = { a: ['192.0.2.1/25', '192.0.2.240/32'] };
+    t.equal(scene.explain(SERVICE)?.severity, 'unknown', 'the networks of b are not known');
+    traffic.cidrs['b'] = ['192.0.2.2/25'];
+    const cause = /192.0.2.240 lies in no network of the nodes, which are in 192.0.2.0\/25$/;
+    t.match(scene.problems(), [{ subject: { kind: 'AddressPool' }, cause, outage: SERVICE }]);
+    await patch(scene, POOL_KIND, 'default', {
+      metadata: { annotations: { 'skein.io/routed': 'true' } },
+    });
+    t.strictSame(scene.problems(), []);
+  });
+
+  t.test("why: the API's address needs a network of the replicas", async (t) => {
+    const scene = await Scene.start(t);
+    await create(scene, 'Service', 'kubernetes', { spec: { ports: [{ port: 443 }] } });
+    scene.traffic.apiAddress = '192.0.2.239';
+    t.strictSame(scene.problems(), []);
+    scene.traffic.apiAddress = OUTSIDE;
+    t.match(scene.problems(), [{ cause: `The API address ${OUTSIDE} lies in no network` }]);
+  });
+}
