@@ -133,6 +133,8 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/witness': [
     'src/lib',
+    'src/contracts',
+    'agents',
     'src/mesh',
     'src/consensus',
     'src/control',

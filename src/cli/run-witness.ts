@@ -6,9 +6,9 @@ import { joinHostPort } from '../lib/ip.ts';
 import { createLogger } from '../lib/logger.ts';
 import { nameAsGiven, settingOf } from '../settings/config.ts';
 import { SETTING_KEYS, type SettingKey, variableOf } from '../settings/settings.ts';
+import { WITNESS_DATA_DIR } from '../witness/service-paths.ts';
 import { type GivenSettings, readSiteSettings, SITE_SETTING_KEYS } from '../witness/site-file.ts';
 import { say, sayAside } from './output.ts';
-import { WITNESS_DATA_DIR } from './service-unit.ts';
 import type { SettingFlags } from './settings-flags.ts';
 import { askWitness, witnessDataDir } from './witness-commands.ts';
 

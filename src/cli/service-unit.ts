@@ -5,6 +5,13 @@ import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
 import { hasSystemd } from '../host/node-process.ts';
 import { GROUP_WEIGHT, OOM_SCORE_ADJUST } from '../host/own-priority.ts';
+import {
+  INSTALLER,
+  INSTALLER_SOCKET,
+  TRUSTED_KEYS_DIR,
+  WITNESS_DATA_DIR,
+  WITNESS_UNIT,
+} from '../witness/service-paths.ts';
 
 /** The path of this `skein` program. */
 export const PROGRAM = fileURLToPath(new URL('../../scripts/skein', import.meta.url));
@@ -12,10 +19,6 @@ export const PROGRAM = fileURLToPath(new URL('../../scripts/skein', import.meta.
 export const PACKAGED_PROGRAM = '/usr/lib/skein/scripts/skein';
 /** Holds the token while `skein join` waits for the service. */
 export const JOIN_TOKEN_FILE = '/run/skein-join-token';
-
-export const WITNESS_UNIT = 'skein-witness.service';
-/** The `StateDirectory` of that unit. */
-export const WITNESS_DATA_DIR = '/var/lib/skein-witness';
 
 /** True for the Debian package at a terminal. A program that starts a node expects it as its child. */
 export function isServiceDefault(): boolean {
@@ -72,10 +75,12 @@ WantedBy=multi-user.target
 
 /** As `serviceUnit`, for a witness. Its settings are saved with its sites. */
 export function witnessUnit(program: string): string {
+  const isPackaged = program === PACKAGED_PROGRAM;
+  const needed = `network-online.target${isPackaged ? ` ${INSTALLER}.socket` : ''}`;
   return `[Unit]
 Description=Skein witness
-Wants=network-online.target
-After=network-online.target
+Wants=${needed}
+After=${needed}
 StartLimitIntervalSec=0
 
 [Service]
@@ -83,7 +88,7 @@ ExecStart="${program.replaceAll('%', '%%')}" up --witness --foreground --data-di
 Restart=always
 RestartSec=2
 # A user of its own, which can write only these two directories.
-DynamicUser=yes
+DynamicUser=yes${isPackaged ? `\nSupplementaryGroups=${INSTALLER}` : ''}
 StateDirectory=skein-witness
 StateDirectoryMode=0700
 CacheDirectory=skein-witness
@@ -101,3 +106,32 @@ LimitCORE=0
 WantedBy=multi-user.target
 `;
 }
+
+/** The Debian package's files for the installer of a witness, by their paths below /usr/lib. */
+export const WITNESS_INSTALLER_FILES = {
+  'sysusers.d/skein.conf': `g ${INSTALLER} -\n`,
+  [`systemd/system/${INSTALLER}.socket`]: `[Unit]
+Description=Socket of the installer of the Skein witness
+
+[Socket]
+ListenStream=${INSTALLER_SOCKET}
+SocketGroup=${INSTALLER}
+SocketMode=0660
+RemoveOnStop=yes
+`,
+  [`systemd/system/${INSTALLER}.service`]: `[Unit]
+Description=Installer of the Skein witness
+ConditionPathExistsGlob=${TRUSTED_KEYS_DIR}/*.pub
+# So both always run the same version.
+PartOf=${WITNESS_UNIT}
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart=${PACKAGED_PROGRAM} witness installer
+StateDirectory=${INSTALLER}
+StateDirectoryMode=0700
+RestrictAddressFamilies=AF_UNIX AF_NETLINK
+NoNewPrivileges=yes
+ProtectHome=yes
+`,
+};

@@ -5,7 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { hasSystemd } from '../host/node-process.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
-import { PROGRAM, WITNESS_UNIT, witnessUnit } from './service-unit.ts';
+import { WITNESS_UNIT } from '../witness/service-paths.ts';
+import { PROGRAM, witnessUnit } from './service-unit.ts';
 
 /** A small board takes long to load the program. */
 const START_DEADLINE_MS = 180_000;

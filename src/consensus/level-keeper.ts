@@ -7,7 +7,7 @@
 
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
-import { hasCode, messageOf, type SkeinError } from '../lib/errors.ts';
+import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { encodeGroupCommand } from './group-command.ts';
@@ -31,6 +31,8 @@ export type LevelOptions = {
   readonly raiseAfterMs?: number;
   /** Whether the applied state forbids a higher level for now. Default: it never does. */
   readonly isHeld?: () => Promise<boolean>;
+  /** Whether this member may yet return to another version. Default: it never may. */
+  readonly isOnTrial?: (() => Promise<boolean>) | undefined;
 };
 
 /** A member's supported levels, and its version's name. */
@@ -43,7 +45,7 @@ export type LevelReport = {
   readonly members: ReadonlyMap<NodeId, MemberLevels>;
 };
 
-export type LevelKeeperComponents = {
+export type LevelKeeperComponents = Pick<LevelOptions, 'isOnTrial'> & {
   readonly mesh: Mesh;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -93,8 +95,13 @@ export class LevelKeeper {
   }
 
   start(): void {
-    const { mesh, level } = this.#components;
-    mesh.serve(LEVELS_METHOD, async () => ({ ...this.#own, level: level() }));
+    const { mesh, level, isOnTrial } = this.#components;
+    mesh.serve(LEVELS_METHOD, async () => {
+      // The others take that as NOT_SERVED: they raise no level, and ask again.
+      if (isOnTrial && (await isOnTrial()))
+        throw new SkeinError('remote-failed', 'this version is on trial');
+      return { ...this.#own, level: level() };
+    });
     for (const { peer, connected } of mesh.peers()) if (connected) this.connected(peer);
   }
 

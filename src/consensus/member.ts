@@ -284,6 +284,7 @@ export class Member implements ConsensusMember {
       product = 'unnamed',
       raiseAfterMs,
       isHeld,
+      isOnTrial,
     } = this.#options.levels ?? {};
     return new LevelKeeper(
       {
@@ -291,6 +292,7 @@ export class Member implements ConsensusMember {
         clock,
         logger,
         level: () => stateMachine.level,
+        isOnTrial,
         hold: isHeld && { isHeld, readBarrier: () => this.readBarrier() },
         propose: (data) => void this.#append([data]),
         // A witness' word must not end a replica, which meets the true level in the log.

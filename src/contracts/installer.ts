@@ -18,7 +18,7 @@ export type PackageTerms = {
 
 /** Where a node that lacks a package gets it: from one of `from`, or else from `url`. */
 export type PackageSources = {
-  /** Names of replicas whose report lists the digest. */
+  /** Names of replicas whose report lists the digest. A witness gets their peer ids. */
   readonly from: readonly string[];
   readonly url?: string;
 };
@@ -72,6 +72,10 @@ export type Installation = {
   readonly canUndo: boolean;
 };
 
+/** True until the attempt has reached one of its ends. */
+export const isUnderWay = (installation: Installation | undefined): boolean =>
+  ['Installing', 'Trial', 'RollingBack'].includes(installation?.phase ?? '');
+
 export type InstallerReport = {
   /** Of the running process. */
   readonly version: string;
@@ -85,7 +89,7 @@ export type InstallerReport = {
 
 export interface Installers {
   /**
-   * Sends an order to a replica or worker, which may be this node. Rejects if the node does not
+   * Sends an order to a replica, worker or witness, which may be this node. Rejects if the node does not
    * answer; with version-unsupported if its release takes no orders, or it is still starting; with
    * config-invalid if it cannot obey an `undo`.
    */

@@ -58,16 +58,18 @@ const SOCKET_PATH_BYTES_MAX = 107;
 const SOCKET_MODE = 0o600;
 
 /**
- * Listens on `socketPath`, replacing the socket of a dead process. Rejects with config-invalid when
- * the path is too long.
+ * Listens on a path, replacing the socket of a dead process, or on a socket that systemd has passed.
+ * Rejects with config-invalid when the path is too long.
  */
 export async function serveControl(
-  socketPath: string,
+  socket: string | { readonly fd: number },
   routes: ControlRoutes,
   log: Logger,
 ): Promise<ControlServer> {
-  checkSocketPath(socketPath);
-  await rm(socketPath, { force: true });
+  if (typeof socket === 'string') {
+    checkSocketPath(socket);
+    await rm(socket, { force: true });
+  }
   const server = http.createServer((request, response) => {
     answer(request, routes).then(
       (value) => {
@@ -90,12 +92,12 @@ export async function serveControl(
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      server.listen(socketPath, resolve);
+      server.listen(socket, resolve);
     });
   } finally {
     process.umask(before);
   }
-  await chmod(socketPath, SOCKET_MODE);
+  if (typeof socket === 'string') await chmod(socket, SOCKET_MODE);
   return {
     close: () =>
       new Promise((resolve) => {

@@ -7,6 +7,8 @@ export type SiteView = {
   /** How many replicas the cluster has, and with how many the witness is connected. */
   readonly replicas: number;
   readonly connected: number;
+  /** The cluster's feature level. */
+  readonly level: number | undefined;
   readonly term: number;
   readonly commit: number;
 };

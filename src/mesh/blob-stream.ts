@@ -17,6 +17,7 @@ const PROTOCOLS = {
   replica: '/skein/blobs/1',
   worker: '/skein/worker/blobs/1',
   packages: '/skein/worker/packages/1',
+  witnessPackages: '/skein/witness/packages/1',
   site: '/skein/fleet/blobs/1',
 } as const;
 
@@ -61,9 +62,10 @@ export function serveWorkerBlobs(
   mesh.handle(PROTOCOLS.worker, (stream) => serve(stream, sourceFor(stream.peer), clock));
 }
 
-/** Lets every node read the packages of upgrades from `source`. Call once per mesh. */
+/** Lets every node and witness read the packages of upgrades from `source`. Call once per mesh. */
 export function servePackages(mesh: Mesh, source: BlobSource, clock: Clock): void {
-  mesh.handle(PROTOCOLS.packages, (stream) => serve(stream, source, clock));
+  for (const protocol of [PROTOCOLS.packages, PROTOCOLS.witnessPackages])
+    mesh.handle(protocol, (stream) => serve(stream, source, clock));
 }
 
 /** Lets each site of a hub read the blobs of its own source, compressed. */

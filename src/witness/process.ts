@@ -3,8 +3,13 @@
 import { stat } from 'node:fs/promises';
 import { flushCompileCache } from 'node:module';
 import { controlSocketPath } from '../control/client.ts';
-import { type ControlRoutes, checkSocketPath, serveControl } from '../control/server.ts';
-import type { WitnessReport } from '../control/witness-types.ts';
+import {
+  type ControlRoutes,
+  ControlStream,
+  checkSocketPath,
+  serveControl,
+} from '../control/server.ts';
+import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
 import { dataPaths, takeDataDir } from '../data-directory/data-dir.ts';
 import { keepIdleMemoryLow, releaseAfterStart } from '../host/idle-memory.ts';
 import { releaseMemory } from '../host/release-memory.ts';
@@ -17,9 +22,14 @@ import { entropyRandom } from '../lib/random.ts';
 import { VERSION } from '../lib/version.ts';
 import { parseToken } from '../mesh/join-token.ts';
 import { type GivenSettings, readSiteSettings } from './site-file.ts';
+import type { SiteComponents } from './site-run.ts';
 import { Sites } from './sites.ts';
+import type { UpgradeRelay } from './upgrade/relay.ts';
 
 export type WitnessProcess = { stop(): Promise<void> };
+
+/** As many as a leader takes. */
+const FAULTS_MAX = 64;
 
 /**
  * Starts the sites in `root`, with `settings` saved in each, and serves the control socket. Rejects with
@@ -32,7 +42,8 @@ export async function startWitnessProcess(
   checkSocketPath(controlSocketPath(root));
   await refuseForeign(root);
   const lock = await takeDataDir(root);
-  const sites = new Sites({ clock, random: entropyRandom(), logger: log }, root);
+  const upgrades = upgradesOf(root, () => sites.list());
+  const sites: Sites = new Sites({ clock, random: entropyRandom(), logger: log, upgrades }, root);
   const memory = { clock, log, releaseHeaps: () => releaseMemory({ clock, log }) };
   const endIdleMemory = keepIdleMemoryLow({
     ...memory,
@@ -61,6 +72,22 @@ export async function startWitnessProcess(
   }
 }
 
+function upgradesOf(root: string, sites: () => SiteReport[]): SiteComponents['upgrades'] {
+  let relay: UpgradeRelay | undefined;
+  return {
+    async obey(site, order, signal) {
+      const { UpgradeRelay, packagedInstaller } = await import('./upgrade/relay.ts');
+      relay ??= new UpgradeRelay({ clock, sites, installer: packagedInstaller(root) });
+      return relay.obey(site, order, signal);
+    },
+    faults: () =>
+      sites()
+        .filter(({ state }) => state === 'failing' || state === 'starting')
+        .map(({ id }) => `site ${id}`)
+        .slice(0, FAULTS_MAX),
+  };
+}
+
 function routesOf(sites: Sites, onJoined: () => void): ControlRoutes {
   const read = (settings: unknown) =>
     readSiteSettings({ flags: isRecord(settings) ? settings : {}, environment: {} });
@@ -71,6 +98,12 @@ function routesOf(sites: Sites, onJoined: () => void): ControlRoutes {
     'POST /sites/await': ({ id }) => sites.joined(String(id)).finally(onJoined),
     'POST /sites/leave': ({ site, force }) => sites.leave(String(site), force === true),
     'POST /sites/settings': ({ settings }) => sites.configure(read(settings)).then(() => ({})),
+    'POST /sites/package': async ({ source, digest, offset }) => {
+      const ended = new AbortController();
+      const request = { image: '', digest: String(digest), offset: Number(offset) };
+      const { chunks } = await sites.openPackage(String(source), request, ended.signal);
+      return new ControlStream(chunks, () => ended.abort());
+    },
     '*': () => {
       const text = 'this is a witness, not a node; see: skein witness list';
       throw new SkeinError('config-invalid', text);

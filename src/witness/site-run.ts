@@ -1,14 +1,16 @@
 /** One start of a site: its mesh and its member of the Raft group, until either ends. */
 
 import { readdir } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
 import { StoredEntries } from '../consensus/wal/stored-entries.ts';
 import { createWitness, type Witness } from '../consensus/witness/witness.ts';
+import type { BlobRequest, OpenBlob } from '../contracts/blobs.ts';
 import type { SiteView } from '../control/witness-types.ts';
 import { sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
-import { ifMissing } from '../lib/missing-files.ts';
+import { exists, ifMissing } from '../lib/missing-files.ts';
 import { VERSION } from '../lib/version.ts';
 import { decideSuperseded } from '../membership/joining/superseded.ts';
 import { forwardSplitQuestions } from '../membership/split/protocol.ts';
@@ -17,11 +19,23 @@ import {
   PEERS_METHOD,
   parsePeerList,
   REMOVED_METHOD,
+  WITNESS_HEALTH_METHOD,
   WITNESS_LEAVE_METHOD,
+  WITNESS_ORDER_METHOD,
 } from '../membership/witness-protocol.ts';
 import { checkClaim, nextStart, type Refusal } from '../mesh/introduction.ts';
 import { createMesh, type MeshComponents, type MeshNode } from '../mesh/mesh.ts';
+import { GUARD_RUNTIME_DIR } from './service-paths.ts';
 import { meshOptionsOf, type SavedSite, sitePaths } from './site-file.ts';
+
+export type SiteComponents = MeshComponents & {
+  /** What the process, which all sites share, does for the upgrade of one. */
+  readonly upgrades: {
+    obey(site: string, order: unknown, signal: AbortSignal): Promise<unknown>;
+    /** A new version must add none. */
+    faults(): readonly string[];
+  };
+};
 
 export type SiteEnd =
   | { readonly kind: 'removed' }
@@ -40,7 +54,7 @@ const ANNOUNCE_BACKOFF = { initialMs: 200, maxMs: 30_000 };
 const REQUEST_DEADLINE_MS = 30_000;
 
 export class SiteRun {
-  readonly #components: MeshComponents;
+  readonly #components: SiteComponents;
   readonly #options: SiteRunOptions;
   readonly #mesh: MeshNode;
   readonly #stopping = new AbortController();
@@ -49,7 +63,7 @@ export class SiteRun {
   #diverged: readonly string[] = [];
   #witness: Witness | undefined;
 
-  private constructor(components: MeshComponents, options: SiteRunOptions, mesh: MeshNode) {
+  private constructor(components: SiteComponents, options: SiteRunOptions, mesh: MeshNode) {
     this.#components = components;
     this.#options = options;
     this.#mesh = mesh;
@@ -58,7 +72,7 @@ export class SiteRun {
   }
 
   /** Rejects with data-damaged, config-invalid or the error of the disk; nothing runs then. */
-  static async start(components: MeshComponents, options: SiteRunOptions): Promise<SiteRun> {
+  static async start(components: SiteComponents, options: SiteRunOptions): Promise<SiteRun> {
     const { directory, saved } = options;
     const mesh = await createMesh(components, meshOptionsOf(directory, saved.file.settings));
     const run = new SiteRun(components, options, mesh);
@@ -79,9 +93,19 @@ export class SiteRun {
       voter: confState?.voters.includes(this.#mesh.self) ?? false,
       replicas: replicas.length,
       connected: replicas.filter(({ connected }) => connected).length,
+      level: this.#witness?.levels().level,
       term,
       commit,
     };
+  }
+
+  /** Reads the package of an upgrade from a replica. */
+  async openPackage(peer: string, request: BlobRequest, signal: AbortSignal): Promise<OpenBlob> {
+    const { remoteBlobs } = await import('../mesh/blob-stream.ts');
+    return remoteBlobs(this.#mesh, peer, this.#components.clock, 'witnessPackages').open(
+      request,
+      signal,
+    );
   }
 
   /** Asks the cluster to remove this witness. The answer may be lost after a success. */
@@ -127,7 +151,10 @@ export class SiteRun {
         onRoles: (roles) => mesh.followRoles(roles),
         onDiverged: (peers) => this.#onDiverged(peers),
       },
-      { levels: { product: VERSION }, onFatal: (error) => onEnd(endFor(error)) },
+      {
+        levels: { product: VERSION, isOnTrial: () => exists(GUARD_RUNTIME_DIR) },
+        onFatal: (error) => onEnd(endFor(error)),
+      },
     );
     // Before any connection, and so before any promise.
     if (!settled && (await hasLog(log))) await saved.save({ settled: true });
@@ -149,6 +176,15 @@ export class SiteRun {
       this.#admit();
       await written.catch((error: unknown) => onEnd({ kind: 'failed', error }));
       return {};
+    });
+    const { upgrades } = this.#components;
+    this.#mesh.serve(WITNESS_ORDER_METHOD, async (order, from, signal) => {
+      fromReplica(from);
+      return upgrades.obey(basename(this.#options.directory), order, signal);
+    });
+    this.#mesh.serve(WITNESS_HEALTH_METHOD, async (_body, from) => {
+      fromReplica(from);
+      return { incarnation: String(this.#mesh.incarnation), faults: upgrades.faults() };
     });
     this.#mesh.serve(REMOVED_METHOD, async (_body, from) => {
       fromReplica(from);

@@ -6,10 +6,9 @@ import { basename } from 'node:path';
 import type { SiteReport } from '../control/witness-types.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
-import type { MeshComponents } from '../mesh/mesh.ts';
 import { defaultAdvertiseAddress, watchAddress } from '../settings/default-address.ts';
 import { type GivenSettings, rejoinRemedy, type SavedSite, sitePaths } from './site-file.ts';
-import { type SiteEnd, SiteRun } from './site-run.ts';
+import { type SiteComponents, type SiteEnd, SiteRun } from './site-run.ts';
 
 const RESTART_BACKOFF = { initialMs: 1000, maxMs: 30_000 };
 /** After a run of this length the backoff begins anew. */
@@ -23,7 +22,7 @@ type Interruption = SiteEnd | { readonly kind: 'restart' };
 export class Site {
   readonly id: string;
   readonly saved: SavedSite;
-  readonly #components: MeshComponents;
+  readonly #components: SiteComponents;
   readonly #directory: string;
   #run: SiteRun | undefined;
   #problem: string | undefined;
@@ -34,7 +33,7 @@ export class Site {
   readonly #over: Promise<void>;
 
   /** Starts the site, unless it has ended. */
-  constructor(components: MeshComponents, directory: string, saved: SavedSite) {
+  constructor(components: SiteComponents, directory: string, saved: SavedSite) {
     this.id = basename(directory);
     this.saved = saved;
     this.#directory = directory;
@@ -46,6 +45,11 @@ export class Site {
   /** Resolves when its first start has succeeded or failed. */
   get started(): Promise<void> {
     return this.#started.promise;
+  }
+
+  /** Undefined between two starts. */
+  get run(): SiteRun | undefined {
+    return this.#run;
   }
 
   report(): SiteReport {

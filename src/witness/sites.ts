@@ -3,11 +3,11 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import type { BlobRequest, OpenBlob } from '../contracts/blobs.ts';
 import type { SiteReport } from '../control/witness-types.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { exists, ifMissing } from '../lib/missing-files.ts';
 import type { JoinToken } from '../mesh/join-token.ts';
-import type { MeshComponents } from '../mesh/mesh.ts';
 import { settingOf } from '../settings/config.ts';
 import { joinSite } from './join-site.ts';
 import { Site } from './site.ts';
@@ -18,6 +18,7 @@ import {
   type SiteSettings,
   sitePaths,
 } from './site-file.ts';
+import type { SiteComponents } from './site-run.ts';
 
 type Join = {
   readonly tokenId: string;
@@ -34,7 +35,7 @@ const SITE_ID = /^[0-9a-f]{8}$/;
 const PORTS_MAX = 1000;
 
 export class Sites {
-  readonly #components: MeshComponents;
+  readonly #components: SiteComponents;
   readonly #directory: string;
   readonly #sites = new Map<string, Site>();
   readonly #joins = new Map<string, Join>();
@@ -43,7 +44,7 @@ export class Sites {
   /** Joins begin one at a time, so that two do not choose the same port. */
   #beginning: Promise<unknown> = Promise.resolve();
 
-  constructor(components: MeshComponents, root: string) {
+  constructor(components: SiteComponents, root: string) {
     this.#components = components;
     this.#directory = `${root}/sites`;
   }
@@ -73,6 +74,14 @@ export class Sites {
       sites.map(({ saved }) => saved),
     );
     for (const site of sites) await site.configure(given);
+  }
+
+  /** Reads a package from the replica that `source` names as `<site>/<peer id>`. */
+  async openPackage(source: string, request: BlobRequest, signal: AbortSignal): Promise<OpenBlob> {
+    const [id = '', peer = ''] = source.split('/');
+    const run = this.#sites.get(id)?.run;
+    if (run === undefined) throw new SkeinError('peer-unreachable', 'the site is not running');
+    return run.openPackage(peer, request, signal);
   }
 
   list(): SiteReport[] {

@@ -1,11 +1,15 @@
 /** The service of a witness in the Debian package, from its join to `apt purge`. */
 
-import { writeFile } from 'node:fs/promises';
+import { copyFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import type { NodeStatusReport } from '../../src/control/types.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import { testdir } from '../support/testdir.ts';
 import { builtPackage } from './support/built-package.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
+import { NODE_FLAGS, SignedPackages } from './support/signed-packages.ts';
+import { statusOf, upgradesOf } from './support/upgraded-cluster.ts';
 
 const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
 const MAIN_PID = 'systemctl show --value --property=MainPID skein-witness';
@@ -22,7 +26,7 @@ await Promise.all(
     await host.run(INSTALL);
   }),
 );
-await node.run('skein up --service');
+await node.run(`skein up ${NODE_FLAGS}`);
 
 const connected = () =>
   waitFor('the witness to be connected', async () => {
@@ -56,6 +60,45 @@ await t.test(
     t.not(await witness.run(MAIN_PID), before, 'the upgrade has restarted it');
     await witness.reboot();
     t.match(await connected(), / metered /);
+  },
+);
+
+await t.test(
+  'witness service: skein upgrade includes it, once its machine trusts the key',
+  { timeout: 0 },
+  async (t) => {
+    const [built, next] = [`${testdir(t)}/skein.deb`, `${VERSION}+next`];
+    await writeFile(built, deb);
+    const packages = new SignedPackages(built);
+    await copyFile((await packages.variant(next)).path, `${node.root}/srv/next.deb`);
+    for (const { root } of hosts) await writeFile(`${root}/srv/key.pub`, packages.publicKey);
+    await node.run('skein upgrade keys add /srv/key.pub');
+    const version = async () =>
+      JSON.parse((await witness.tryRun('skein witness list -o json')).stdout).version;
+    t.match(await node.tryRun('skein upgrade --stable 1 /srv/next.deb'), {
+      code: 1,
+      stdout: /but not the witness .*skein witness trust/,
+    });
+    t.strictSame([(await statusOf(node)).version, await version()], [next, VERSION]);
+    t.equal(await witness.run(`${MAIN_PID}-installer`), '0', 'nothing has run as root');
+
+    await witness.run('skein witness trust /srv/key.pub');
+    const told = async () => (await statusOf(node)).witnesses?.[0]?.version;
+    const upgrade = node.run('skein upgrade --stable 10 /srv/next.deb');
+    const isOnTrial = async () =>
+      (await upgradesOf(node)).some(({ status }) => status?.nodes.at(-1)?.reason === 'OnTrial');
+    await Promise.race([upgrade, waitFor('its trial', isOnTrial, 300_000)]);
+    t.notOk(await told(), 'on trial it tells no cluster its version and levels');
+    t.match(await upgrade, new RegExp(`^${witness.plan.name} +Upgraded`, 'm'));
+    await waitFor('its version', async () => (await told()) === next);
+    t.match(await witness.run(`cat /proc/$(${MAIN_PID})/status`), /^CapEff:\t0+$/m);
+    t.equal(
+      await witness.run('stat -c "%a %U %G" /run/skein-witness-installer.sock'),
+      '660 root skein-witness-installer',
+    );
+
+    t.match(await node.run('skein upgrade --undo'), 'every change of this Upgrade is undone');
+    t.equal(await version(), VERSION);
   },
 );
 

@@ -22,6 +22,7 @@ import {
   waitingFor,
 } from './gates.ts';
 import {
+  isWitness,
   lasting,
   type Memory,
   type NodeView,
@@ -34,6 +35,7 @@ import {
 } from './round.ts';
 import { stage } from './staging.ts';
 import { continueInstalling, continueUndoing, installationOf, turnStep } from './turns.ts';
+import { reviewWitnesses, stageWitnesses } from './witnesses.ts';
 
 export type Decision = {
   readonly status: UpgradeStatus;
@@ -46,7 +48,7 @@ export type Decision = {
 export function decideUpgrade(input: Omit<Round, 'status'>): Decision {
   const { upgrade, memory, monotonicMs, nowMs } = input;
   const before = upgrade.status ?? { phase: 'Pending', nodes: [] };
-  const members = new Set(input.nodes.map(({ name }) => name));
+  const members = new Set([...input.nodes, ...input.witnesses].map(({ name }) => name));
   const nodes = before.nodes.filter(({ name, state }) => members.has(name) || state === 'Failed');
   const {
     status,
@@ -120,16 +122,19 @@ function replaces(next: Upgrade, old: Upgrade): boolean {
 }
 
 function rollOut(round: Round): Step {
-  const { status, orders, note } = stage(round);
-  if (note) return { status, orders, note };
+  const ofNodes = stage(round);
+  const isNodeLeft =
+    ofNodes.note || inState(ofNodes.status, 'Staged').some(({ name }) => !isWitness(round, name));
+  const staging = isNodeLeft ? ofNodes : stageWitnesses({ ...round, status: ofNodes.status });
+  const { status, note } = staging;
+  if (note) return { ...staging, note };
   const [next] = inOrder(round, inState(status, 'Staged'));
   const time = isoSeconds(round.nowMs);
   if (next === undefined) {
     // A failed Upgrade would hold the level for good, although no node is left to change.
     if (round.others.some((other) => isInPhase(other, 'Failed')))
       return enter(status, 'Upgrading', 'it takes over from the Upgrade that has failed');
-    if (inState(status, 'Upgraded').length === 0) return complete({ ...round, status });
-    return soak({ ...round, status: { ...status, phase: 'Soaking', soakStartTime: time } });
+    return endRollOut({ ...round, status });
   }
   const obstacle = obstacleToInstall(round);
   if (obstacle) return { status, note: obstacle };
@@ -150,6 +155,22 @@ function rollOut(round: Round): Step {
   );
 }
 
+function endRollOut(round: Round): Step {
+  const { status, note } = reviewWitnesses(round);
+  if (inState(status, 'Upgraded').length === 0) {
+    if (note === undefined) return complete(status);
+    // A repetition that has changed nothing leaves the wait, and the undo, to the Upgrade before.
+    const isRepetition = round.others.some(
+      (other) => isInPhase(other, 'Soaking') && other.status?.version === status.version,
+    );
+    const { reason, message } = note;
+    if (isRepetition)
+      return { status: { ...status, phase: 'Superseded' }, note: { reason, message } };
+  }
+  const soakStartTime = isoSeconds(round.nowMs);
+  return soak({ ...round, status: { ...status, phase: 'Soaking', soakStartTime } });
+}
+
 function stop(
   status: UpgradeStatus,
   { name, reason = 'Failed', message, fromVersion }: NodeProgress,
@@ -164,34 +185,25 @@ function stop(
 }
 
 function soak(round: Round): Step {
-  const { upgrade, status, nodes, nowMs } = round;
+  const { upgrade, nodes, nowMs } = round;
+  const { status, note } = reviewWitnesses(round);
+  if (note) return { status, note };
   const { soakSeconds } = upgrade.spec;
-  if (soakSeconds === 0) return complete(round);
+  if (soakSeconds === 0) return complete(status);
   const endMs = deadlineStartMs(upgrade, status.soakStartTime, nowMs) + soakSeconds * 1000;
   if (nowMs < endMs) {
     const undoing = `"skein upgrade --undo" works until ${isoSeconds(endMs)}`;
-    return enter(
-      status,
-      'Soaking',
-      `the nodes run ${status.version}, and ${undoing}${witnessAdvice(round)}`,
-    );
+    return enter(status, 'Soaking', `the nodes run ${status.version}, and ${undoing}`);
   }
   const sick = nodes.find(({ isReady }) => !isReady);
-  if (sick === undefined) return complete(round);
+  if (sick === undefined) return complete(status);
   const message = `the soak time goes on, because ${sick.name} is not ready`;
   const remedy = 'repair it, or run "skein upgrade" with --undo or --finish';
   return { status, note: { reason: 'NodeUnavailable', message, remedy, patienceMs: PATIENCE_MS } };
 }
 
-const complete = (round: Round): Step =>
-  enter(round.status, 'Completed', `the nodes run ${round.status.version}${witnessAdvice(round)}`);
-
-function witnessAdvice({ witnesses, status }: Round): string {
-  const names = witnesses.flatMap(({ name, version }) => (version === status.version ? [] : name));
-  return names.length === 0
-    ? ''
-    : `; upgrade the witness ${names.join(', ')} with apt on its machine`;
-}
+const complete = (status: UpgradeStatus): Step =>
+  enter(status, 'Completed', `the nodes run ${status.version}`);
 
 function undo(round: Round): Step {
   // A person may have installed another version.
@@ -202,15 +214,25 @@ function undo(round: Round): Step {
       : one;
   });
   const status = { ...round.status, nodes };
-  const left = inOrder(round, inState(status, 'Upgraded'));
+  const upgraded = inOrder(round, inState(status, 'Upgraded'));
+  const staying = upgraded.filter(
+    (one) => isWitness(round, one.name) && one.report && !installationOf(round, one)?.canUndo,
+  );
+  const left = upgraded.filter((one) => !staying.includes(one));
   const obstacles = left.map((node) => obstacleToReturn(round, node));
   const next = left[obstacles.indexOf(undefined)];
   const turn = nodes.find(({ name }) => name === next?.name);
   if (turn) return turnStep({ ...round, status }, { ...turn, state: 'Undoing' });
   const [note] = obstacles;
-  return note
-    ? { status, note }
-    : enter(status, 'Undone', 'every change of this Upgrade is undone');
+  if (note) return { status, note };
+  if (staying.length === 0)
+    return enter(status, 'Undone', 'every change of this Upgrade is undone');
+  const names = staying.map(({ name }) => name).join(', ');
+  return enter(
+    status,
+    'Undone',
+    `the nodes have returned, and the witness ${names} keeps ${status.version}, which its other clusters may need`,
+  );
 }
 
 function obstacleToReturn(round: Round, node: NodeView): Note | undefined {

@@ -1,5 +1,6 @@
 /** When a node may be restarted, which one is next, and whether it has come back healthy. Pure. */
 
+import { isUnderWay } from '../../../src/contracts/installer.ts';
 import {
   describeWindow,
   isWindowOpen,
@@ -9,7 +10,14 @@ import {
   type NodeProgress,
   type Upgrade,
 } from '../../../src/resources/upgrades/upgrade.ts';
-import { type NodeView, type Note, PATIENCE_MS, type Round, type World } from './round.ts';
+import {
+  type NodeView,
+  type Note,
+  PATIENCE_MS,
+  type Round,
+  WITNESS_PATIENCE_MS,
+  type World,
+} from './round.ts';
 
 /** Why no installation may begin now; undefined if one may. */
 export function obstacleToInstall(round: Round): Note | undefined {
@@ -19,6 +27,15 @@ export function obstacleToInstall(round: Round): Note | undefined {
   }
   const rebooting = rebootOf(round.nodes);
   if (rebooting) return rebooting;
+  const changing = round.witnesses.find(({ report }) => isUnderWay(report?.installation));
+  if (changing) {
+    return {
+      reason: 'WitnessChanging',
+      message: `waiting for the witness ${changing.name}, which another cluster upgrades`,
+      remedy: 'see "journalctl -u skein-upgrade-guard" there',
+      patienceMs: WITNESS_PATIENCE_MS,
+    };
+  }
   const sick = round.nodes.find(({ isReady, report, health }) => !(isReady && report && health));
   const name = sick?.name ?? round.voters.down[0];
   if (name !== undefined) return unavailable(name);
@@ -57,8 +74,11 @@ export function unavailable(name: string): Note {
   };
 }
 
-/** Those whose loss costs the least come first: sick nodes, workers, learners, voters, the leader. */
-export function inOrder({ nodes, voters }: World, chosen: readonly NodeProgress[]): NodeView[] {
+/** Those whose loss costs the least come first: sick nodes, witnesses, workers, learners, voters, the leader. */
+export function inOrder(
+  { nodes, witnesses, voters }: World,
+  chosen: readonly NodeProgress[],
+): NodeView[] {
   const names = new Set(chosen.map(({ name }) => name));
   const rank = ({ name, isReady, isReplica }: NodeView): number => {
     if (!isReady || voters.down.includes(name)) return 0;
@@ -66,7 +86,9 @@ export function inOrder({ nodes, voters }: World, chosen: readonly NodeProgress[
     if (name === voters.leader) return 4;
     return voters.groups.flat().includes(name) ? 3 : 2;
   };
-  return nodes.filter(({ name }) => names.has(name)).sort((a, b) => rank(a) - rank(b));
+  return [...witnesses, ...nodes]
+    .filter(({ name }) => names.has(name))
+    .sort((a, b) => rank(a) - rank(b));
 }
 
 /** What is worse on the node than before its turn; undefined if nothing is. */

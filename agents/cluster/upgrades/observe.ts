@@ -36,16 +36,32 @@ export async function observe(context: Context, upgrade: Upgrade): Promise<World
     const isRebooting = node?.metadata.annotations?.[REBOOT_ANNOTATION] !== undefined;
     return { ...member, isReady: isNodeReady(node ?? {}), isRebooting, ...said?.get(member.name) };
   });
+  const witnesses = ports.witnesses().map((witness) => {
+    const own = said?.get(witness.name);
+    return {
+      ...witness,
+      isReplica: false,
+      isReady: own?.health !== undefined,
+      isRebooting: false,
+      ...own,
+    };
+  });
   return {
     nodes,
     voters,
-    witnesses: ports.witnesses(),
+    witnesses,
     level: ports.level(),
     keys: keys.map(({ spec }) => spec.publicKey.trim()),
     nowMs: clock.nowMs(),
     monotonicMs: clock.monotonicMs(),
   };
 }
+
+/** All nodes, and the witnesses that have an installer. */
+export const takersOfOrders = (ports: UpgradePorts): { readonly name: string }[] => [
+  ...ports.members(),
+  ...ports.witnesses().filter(({ isTooOld }) => !isTooOld),
+];
 
 /** Returns the answers that came. */
 export async function send(context: Context, orders: readonly Order[]): Promise<Answer[]> {
@@ -68,7 +84,7 @@ async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string,
     // The others matter only until its installation has begun.
     if (own.report === undefined || own.report.installation?.id === idOf(upgrade)) return said;
   }
-  const others = context.ports.members().filter(({ name }) => !said.has(name));
+  const others = takersOfOrders(context.ports).filter(({ name }) => !said.has(name));
   await inBatches(others, async ({ name }) => said.set(name, await ask(context, name)));
   return said;
 }

@@ -4,6 +4,14 @@ import type { Installers } from '../../../src/contracts/installer.ts';
 
 export type Member = { readonly name: string; readonly isReplica: boolean };
 
+export type WitnessMember = {
+  readonly name: string;
+  /** Undefined unless it is connected, and past its trial. */
+  readonly version: string | undefined;
+  /** Its release takes no orders. */
+  readonly isTooOld: boolean;
+};
+
 /** By the names of nodes and witnesses. */
 export type Voters = {
   readonly leader: string;
@@ -24,7 +32,7 @@ export type UpgradePorts = {
   readonly installers: Installers;
   /** Without witnesses. */
   members(): readonly Member[];
-  witnesses(): readonly { readonly name: string; readonly version: string | undefined }[];
+  witnesses(): readonly WitnessMember[];
   level(): number;
   observeVoters(): Promise<Voters>;
   /** Rejects unless the node has caught up with the cluster's state. */

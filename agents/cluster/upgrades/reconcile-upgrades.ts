@@ -17,7 +17,7 @@ import { isNodeReady } from '../../common/host-state.ts';
 import { sameStatus } from '../../common/writes.ts';
 import { addNodeIndex } from '../common/pod-index.ts';
 import { decideUpgrade } from './decide-upgrade.ts';
-import { type Context, observe, send } from './observe.ts';
+import { type Context, observe, send, takersOfOrders } from './observe.ts';
 import { idOf, type Memory, type World } from './round.ts';
 
 const KIND = UPGRADES as KindName;
@@ -148,7 +148,7 @@ class Rounds {
     const order = { action: 'release', id: idOf(upgrade), digests } as const;
     await send(
       this.#context,
-      this.#context.ports.members().map(({ name }) => ({ node: name, order })),
+      takersOfOrders(this.#context.ports).map(({ name }) => ({ node: name, order })),
     );
     await this.#setFinalizers(
       upgrade,

@@ -10,7 +10,7 @@ import type {
   Upgrade,
   UpgradeStatus,
 } from '../../../src/resources/upgrades/upgrade.ts';
-import type { Member, OwnHealth, UpgradePorts, Voters } from './ports.ts';
+import type { Member, OwnHealth, Voters, WitnessMember } from './ports.ts';
 
 export type Order = { readonly node: string; readonly order: InstallerOrder };
 export type Answer = Order & { readonly report: InstallerReport };
@@ -26,7 +26,7 @@ export type NodeView = Member & {
 
 export type World = {
   readonly nodes: readonly NodeView[];
-  readonly witnesses: ReturnType<UpgradePorts['witnesses']>;
+  readonly witnesses: readonly (NodeView & WitnessMember)[];
   readonly voters: Voters;
   readonly level: number;
   readonly keys: readonly string[];
@@ -38,7 +38,7 @@ export type World = {
 export type Memory = {
   /** To the orders of the round before. */
   readonly answers: readonly Answer[];
-  /** The process on trial that has been healthy in every round. */
+  /** The process on trial that has been healthy in every round, or the unchanged wait for witnesses. */
   readonly stable?: Lasting | undefined;
   readonly fault?: Lasting | undefined;
 };
@@ -72,6 +72,9 @@ export type Step = {
 /** For what usually passes by itself, such as a node's restart. */
 export const PATIENCE_MS = 60_000;
 
+/** For a witness, which may be busy with the upgrade of another cluster. */
+export const WITNESS_PATIENCE_MS = 600_000;
+
 /** Continues `before` if it is about the same thing. */
 export const lasting = (what: string, before: Lasting | undefined, nowMs: number): Lasting =>
   before?.what === what ? before : { what, sinceMs: nowMs };
@@ -79,8 +82,8 @@ export const lasting = (what: string, before: Lasting | undefined, nowMs: number
 /** The id of the Upgrade's installations. */
 export const idOf = ({ metadata }: Upgrade): string => metadata.uid ?? '';
 
-export const viewOf = ({ nodes }: World, name: string): NodeView | undefined =>
-  nodes.find((node) => node.name === name);
+export const viewOf = ({ nodes, witnesses }: World, name: string): NodeView | undefined =>
+  nodes.find((node) => node.name === name) ?? witnesses.find((one) => one.name === name);
 
 /** Undefined if the Upgrade has no package for the node's architecture. */
 export function termsFor(
@@ -103,3 +106,10 @@ export function answerOf(
 export function withNode(status: UpgradeStatus, node: NodeProgress): UpgradeStatus {
   return { ...status, nodes: status.nodes.map((one) => (one.name === node.name ? node : one)) };
 }
+
+/** A machine that the status lacks is Pending. */
+export const recordedOf = ({ status }: Round, name: string): NodeProgress =>
+  status.nodes.find((one) => one.name === name) ?? { name, state: 'Pending' };
+
+export const isWitness = ({ witnesses }: World, name: string): boolean =>
+  witnesses.some((one) => one.name === name);

@@ -14,6 +14,7 @@ import {
   type Order,
   PATIENCE_MS,
   type Round,
+  recordedOf,
   termsFor,
   viewOf,
 } from './round.ts';
@@ -23,11 +24,12 @@ type Staging = { status: UpgradeStatus; orders: Order[]; note?: Note | undefined
 type Failure = { readonly reason: string; readonly message: string };
 
 /** Failures that often end without a person. */
-const PASSING = [
+export const PASSING = [
   'DpkgUnavailable',
   'InstallationUnderWay',
   'PackageUnavailable',
   'TransferInterrupted',
+  'WitnessNeeded',
 ];
 
 export function stage(round: Round): Staging {
@@ -37,7 +39,8 @@ export function stage(round: Round): Staging {
     const before = known.get(node.name) ?? { name: node.name, state: 'Pending' };
     return progressOf(round, node, { before, version });
   });
-  const status = { ...round.status, ...(version && { version }), nodes };
+  const witnesses = round.witnesses.map(({ name }) => recordedOf(round, name));
+  const status = { ...round.status, ...(version && { version }), nodes: [...nodes, ...witnesses] };
   const pending = nodes.filter(({ state }) => state === 'Pending');
   if (pending.length === 0) return { status, orders: [] };
   if (round.keys.length === 0) {
@@ -67,7 +70,8 @@ function versionOf(round: Round): string | undefined {
   return undefined;
 }
 
-function progressOf(
+/** What a machine's report, and its answer to `prepare`, make of its state. */
+export function progressOf(
   round: Round,
   { name, report }: NodeView,
   { before, version }: { before: NodeProgress; version: string | undefined },
@@ -97,12 +101,13 @@ function progressOf(
 }
 
 /** Compares only the leading numbers, so builds of one release may follow in any order. */
-function isOlder(version: string, other: string): boolean {
+export function isOlder(version: string, other: string): boolean {
   const release = (text: string): string => /^[\d.]*/.exec(text)?.[0] ?? '';
   return release(version).localeCompare(release(other), 'en', { numeric: true }) < 0;
 }
 
-function supply(
+/** The orders that bring one package to those of `pending` that need it. */
+export function supply(
   round: Round,
   { digest, url }: UpgradePackage,
   pending: readonly NodeView[],

@@ -7,6 +7,7 @@ import { obstacleToInstall, regressionOf } from './gates.ts';
 import {
   answerOf,
   idOf,
+  isWitness,
   lasting,
   type NodeView,
   type Round,
@@ -28,10 +29,11 @@ export function turnStep(round: Round, turn: NodeProgress, order?: InstallerOrde
   const { name, state, fromVersion, message } = turn;
   const isBack = state === 'Undoing' || state === 'Undone';
   const what = `${name} ${isBack ? `returns to ${fromVersion}` : `changes to ${round.status.version}`}`;
+  const service = isWitness(round, name) ? 'skein-witness' : 'skein';
   const note = {
     reason: isBack ? 'Undoing' : 'Upgrading',
     message: message ? `${what}: ${message}` : what,
-    remedy: 'this takes too long, so see "journalctl -u skein -u skein-upgrade-guard" there',
+    remedy: `this takes too long, so see "journalctl -u ${service} -u skein-upgrade-guard" there`,
     patienceMs: (TURN_SECONDS + confirmSecondsOf(round)) * 1000,
   };
   return {

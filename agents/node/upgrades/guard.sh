@@ -78,7 +78,7 @@ repack() {
 # install_package <file> <version>: the node runs on while dpkg unpacks, until postrm stops it.
 # The triggers of other packages wait until the node runs: they are slow, and their failure is not ours.
 install_package() {
-  SKEIN_UPGRADE_GUARD=1 timeout --kill-after=10 $DPKG_SECONDS_MAX \
+  SKEIN_UPGRADE_GUARD=1 SKEIN_UPGRADE_SERVICE=$service timeout --kill-after=10 $DPKG_SECONDS_MAX \
     dpkg --refuse-unsafe-io --force-confold --force-downgrade --no-triggers --install "$1" </dev/null >log 2>&1 || return
   # dpkg also exits with 0 when a setting of the machine makes it skip the package.
   is_installed "$2" && return
@@ -98,8 +98,8 @@ is_program_whole() {
 # node_service <start or restart>: a failure shows in the trial.
 node_service() {
   systemctl daemon-reload || :
-  systemctl reset-failed skein.service || :
-  timeout $START_SECONDS_MAX systemctl "$1" skein.service || :
+  systemctl reset-failed "$service.service" || :
+  timeout $START_SECONDS_MAX systemctl "$1" "$service.service" || :
 }
 
 start_installed() {
@@ -144,18 +144,18 @@ install_new() {
 
 # Counts its sleeps, so a jump of the clock changes nothing. Each boot grants the whole time again.
 watch_trial() {
-  timeout $START_SECONDS_MAX systemctl start skein.service || :
+  timeout $START_SECONDS_MAX systemctl start "$service.service" || :
   waited=0
   while [ "$phase" = Trial ]; do
-    crashes=$(systemctl show --value --property=NRestarts skein.service) || :
+    crashes=$(systemctl show --value --property=NRestarts "$service.service") || :
     if [ -e undo ]; then
       become RollingBack 'it was undone on request'
     elif [ -e confirm ]; then
       become Confirmed
     elif [ "${crashes:-0}" -ge $CRASHES_MAX ]; then
-      become RollingBack "version $to crashed $crashes times; journalctl -u skein on the node says why"
+      become RollingBack "version $to crashed $crashes times; journalctl -u $service on the node says why"
     elif [ $((waited += 1)) -gt "$seconds" ]; then
-      become RollingBack "version $to was not confirmed healthy within $seconds s; see journalctl -u skein on the node"
+      become RollingBack "version $to was not confirmed healthy within $seconds s; see journalctl -u $service on the node"
     else
       sleep 1
     fi
@@ -219,11 +219,11 @@ run() {
 # At a boot, cancels the start of a node whose files may be of two versions.
 hold() {
   case $phase in
-    Installing | RollingBack) systemctl --quiet is-active skein.service || systemctl stop skein.service ;;
+    Installing | RollingBack) systemctl --quiet is-active "$service.service" || systemctl stop "$service.service" ;;
   esac
 }
 
 [ -e state ] || exit 0
 { read -r phase; read -r why || :; } <state
-{ read -r _; read -r from; read -r to; read -r seconds; } <attempt
+{ read -r _; read -r from; read -r to; read -r seconds; read -r _; read -r service; } <attempt
 case $1 in hold | run | repack) "$1" ;; *) exit 2 ;; esac

@@ -5,7 +5,7 @@
 
 import { chmod, copyFile, mkdir, open, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Installation } from '../../../src/contracts/installer.ts';
+import { type Installation, isUnderWay } from '../../../src/contracts/installer.ts';
 import { exists, ifMissing } from '../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../src/lib/private-file.ts';
 import { type Machine, Refusal, THIS_MACHINE } from './machine.ts';
@@ -27,7 +27,7 @@ const UNIT_TEXT = `[Unit]
 Description=Guard of an upgrade of Skein
 ConditionPathExists=${DIRECTORY}/state
 RequiresMountsFor=${DIRECTORY}
-Before=skein.service
+Before=skein.service skein-witness.service
 StartLimitIntervalSec=0
 
 [Service]
@@ -35,14 +35,12 @@ ExecStartPre=-/bin/sh ${DIRECTORY}/guard.sh hold
 ExecStart=/bin/sh ${DIRECTORY}/guard.sh run
 Restart=on-failure
 RestartSec=5
+# Tells a witness that its version may not last.
+RuntimeDirectory=skein-upgrade-guard
 SyslogIdentifier=skein-upgrade-guard
 # It must outlast a new version that takes all memory.
 OOMScoreAdjust=-1000
 `;
-
-/** True until the attempt has reached one of its ends. */
-export const isUnderWay = (installation: Installation | undefined): boolean =>
-  ['Installing', 'Trial', 'RollingBack'].includes(installation?.phase ?? '');
 
 /** Make one call at a time. */
 export class Guard {
@@ -79,7 +77,7 @@ export class Guard {
 
   /** Replaces the attempt before, and its way back. Rejects if that has not ended. */
   async begin({ id, path, version, confirmSeconds }: Attempt): Promise<void> {
-    const { root, run, node } = this.#machine;
+    const { root, run, node, service = 'skein' } = this.#machine;
     await this.requireIdle();
     await this.#removeAll();
     await mkdir(this.#directory, { mode: 0o700 });
@@ -87,7 +85,7 @@ export class Guard {
     const copy = await open(this.#path('new.deb'));
     await copy.sync().finally(() => copy.close());
     await writePrivateFile(this.#path('guard.sh'), await readFile(SCRIPT));
-    const attempt = [id, node.version, version, Math.ceil(confirmSeconds), this.#dataDir];
+    const attempt = [id, node.version, version, Math.ceil(confirmSeconds), this.#dataDir, service];
     await writePrivateFile(this.#path('attempt'), `${attempt.join('\n')}\n`);
     await mkdir(dirname(root + UNIT_LINK), { recursive: true });
     await writePrivateFile(root + UNIT_FILE, UNIT_TEXT);

@@ -1,17 +1,18 @@
 /** Carries out the leader's orders on one node. */
 
-import type {
-  Installation,
-  InstallerOrder,
-  InstallerReport,
-  PackageFacts,
-  Preparation,
+import {
+  type Installation,
+  type InstallerOrder,
+  type InstallerReport,
+  isUnderWay,
+  type PackageFacts,
+  type Preparation,
 } from '../../../src/contracts/installer.ts';
 import { abortError } from '../../../src/lib/async.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { KeyedMutex } from '../../../src/lib/keyed-mutex.ts';
-import { Guard, isUnderWay } from './guard.ts';
+import { Guard } from './guard.ts';
 import { type Machine, Refusal, THIS_MACHINE } from './machine.ts';
 import { PackageStore, type PackageStoreDeps, type Progress } from './package-store.ts';
 import { checkPackaged, preflight } from './preflight.ts';
@@ -21,6 +22,10 @@ type Deps = PackageStoreDeps &
   PreparationsDeps & {
     /** Rejects if this version would not start again with config.yaml as it is now. */
     readonly checkConfigFile: () => Promise<void>;
+    /** Rejects with a Refusal before a package is fetched. Default: `checkPackaged`. */
+    readonly checkMachine?: (machine: Machine) => Promise<void>;
+    /** Rejects with a Refusal if a verified package is unwanted. Default: none is. */
+    readonly checkFacts?: (facts: PackageFacts) => Promise<void>;
   };
 
 export class Installer {
@@ -115,7 +120,8 @@ export class Installer {
 
   async #prepare(order: PackageOrder, progress: Progress): Promise<PackageFacts | undefined> {
     const { signal } = progress;
-    if (order.action !== 'fetch') await checkPackaged(this.#machine);
+    const { checkMachine = checkPackaged, checkFacts } = this.#deps;
+    if (order.action !== 'fetch') await checkMachine(this.#machine);
     const path = await this.packages.get(order.digest, { from: [], ...order }, progress);
     if (order.action === 'fetch') return undefined;
     // The checks take dpkg's lock, which would make a guard's dpkg fail.
@@ -125,6 +131,7 @@ export class Installer {
       throw new Refusal('SettingsInvalid', text);
     });
     const facts = await preflight(this.#machine, path, order);
+    await checkFacts?.(facts);
     if (order.action === 'install') {
       await this.#inTurn(signal, () =>
         this.#guard.begin({ ...order, path, version: facts.version }),

@@ -12,6 +12,8 @@ export type Machine = {
   readonly run: (program: string, ...args: string[]) => Promise<string>;
   /** As dpkg names it. */
   readonly architecture: string;
+  /** The service that the guard restarts and watches. Default: skein. */
+  readonly service?: string;
   /** The node's process, and the directory that it runs from. */
   readonly node: { readonly pid: number; readonly version: string; readonly directory: string };
 };
@@ -43,6 +45,8 @@ type Reason =
   | 'FeatureLevelUnsupported'
   | 'NotPackaged'
   | 'NotAService'
+  | 'NodeOnMachine'
+  | 'Downgrade'
   | 'SettingsInvalid'
   | 'PackageStateUnclean'
   | 'DpkgUnavailable'

@@ -22,10 +22,13 @@ const APT_OFFLINE = [
   'Dir::Cache::srcpkgcache=',
 ].map((option) => `--option=${option}`);
 
+/** True if this process is the Debian package's program. */
+export const isPackaged = ({ node }: Machine): boolean => resolve(node.directory) === PRODUCT;
+
 /** Checks that the node is the Debian package's program, run by its service. */
 export async function checkPackaged(machine: Machine): Promise<void> {
   const { node } = machine;
-  if (resolve(node.directory) !== PRODUCT) {
+  if (!isPackaged(machine)) {
     const text = `the node runs from ${node.directory}, not from the Debian package; upgrade it the way it was installed`;
     throw new Refusal('NotPackaged', text);
   }
@@ -98,7 +101,7 @@ async function checkDpkgFree({ run }: Machine): Promise<void> {
 }
 
 /** Returns the size of the installed package in bytes. */
-async function checkInstalled({ run, node }: Machine): Promise<number> {
+async function checkInstalled({ run, node, service = 'skein' }: Machine): Promise<number> {
   const format = ['Status', 'Version', 'Installed-Size'].map((name) => `\${${name}}`).join('\t');
   const shown = await run('dpkg-query', '--show', `--showformat=${format}`, 'skein');
   const [status = '', version, sizeKib] = shown.split('\t');
@@ -109,7 +112,7 @@ async function checkInstalled({ run, node }: Machine): Promise<number> {
   }
   if (version !== node.version) {
     throw unclean(
-      `${version} is installed, but ${node.version} runs; run "systemctl restart skein"`,
+      `${version} is installed, but ${node.version} runs; run "systemctl restart ${service}"`,
     );
   }
   return Number(sizeKib) * 1024;

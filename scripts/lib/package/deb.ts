@@ -9,13 +9,14 @@ import { createProgram } from '../../../src/cli/program.ts';
 import {
   PACKAGED_PROGRAM,
   serviceUnit,
-  WITNESS_UNIT,
+  WITNESS_INSTALLER_FILES,
   witnessUnit,
 } from '../../../src/cli/service-unit.ts';
 import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
 import { SCOPE_DROP_IN } from '../../../src/host/node-process.ts';
 import { LEVELS_FIELD } from '../../../src/lib/package-fields.ts';
 import { VERSION } from '../../../src/lib/version.ts';
+import { WITNESS_UNIT } from '../../../src/witness/service-paths.ts';
 import { bundle } from './bundle.ts';
 import { bashCompletion, fishCompletion, zshCompletion } from './completions.ts';
 import { copyDocuments } from './documents.ts';
@@ -52,6 +53,7 @@ export function buildDeb(root: string, out: string, architecture: Architecture):
       [`usr/lib/systemd/system/${WITNESS_UNIT}`]: witnessUnit(PACKAGED_PROGRAM),
       [`usr/lib/systemd/system/${SCOPE_DROP_IN.path}`]: SCOPE_DROP_IN.text,
     });
+    await writeFiles(join(stage, 'usr/lib'), WITNESS_INSTALLER_FILES);
     await mkdir(join(stage, 'usr/bin'));
     await addControl(root, stage, architecture);
     await symlink(relative('/usr/bin', PACKAGED_PROGRAM), join(stage, 'usr/bin/skein'));

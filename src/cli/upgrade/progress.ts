@@ -9,6 +9,7 @@ import {
   isInPhase,
   type Phase,
   type Upgrade,
+  WITNESS_NOT_UPGRADED,
 } from '../../resources/upgrades/upgrade.ts';
 import { formatTable, say, sayAside } from '../output.ts';
 import { upgradesAt } from './objects.ts';
@@ -34,7 +35,8 @@ export async function follow(
   for (let told = ''; ; await pause(LOOK_MS)) {
     const upgrade = await reread(dataDir, started);
     const healthy = findCondition(upgrade, 'Healthy');
-    if (isInPhase(upgrade, ...goals)) return say(describe(upgrade));
+    const isWhole = healthy?.reason !== WITNESS_NOT_UPGRADED;
+    if (isWhole && isInPhase(upgrade, ...goals)) return say(describe(upgrade));
     if (healthy === undefined) continue;
     const isFault =
       healthy.status === 'False' && healthy.observedGeneration === upgrade.metadata.generation;
@@ -49,6 +51,8 @@ export async function follow(
 
 function outlookOf(upgrade: Upgrade): string {
   if (hasEnded(upgrade) || isInPhase(upgrade, 'Failed')) return 'the upgrade did not succeed';
+  if (findCondition(upgrade, 'Healthy')?.reason === WITNESS_NOT_UPGRADED)
+    return 'the upgrade is incomplete until each witness has the version';
   const cancel = isInPhase(upgrade, 'Staging') ? '; "skein upgrade --cancel" gives it up' : '';
   return `the upgrade is held up, and goes on by itself once that is mended${cancel}`;
 }

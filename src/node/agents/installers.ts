@@ -6,6 +6,8 @@ import type { InstallerOrder, Installers } from '../../contracts/installer.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import { peerOfNode, readMembers } from '../../membership/members.ts';
+import { WITNESS_ORDER_METHOD } from '../../membership/witness-protocol.ts';
+import { witnessOfName } from '../../membership/witness-records.ts';
 import { remoteBlobs, servePackages } from '../../mesh/blob-stream.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
@@ -18,12 +20,21 @@ const BUNDLES_PREFIX = '/skein.io/bundles/';
 
 const loadMessages = () => import('../../../agents/node/upgrades/messages.ts');
 
-/** The installers of all nodes, for the leader. */
+/** The installers of all nodes and witnesses, for the leader. */
 export function installersOf({ core: { mesh, store } }: Pick<Context, 'core'>): Installers {
   return {
     async send(node, order, signal) {
       const { parseReport } = await loadMessages();
       const options = { deadlineMs: ORDER_DEADLINE_MS, signal };
+      const witness = witnessOfName(store, node);
+      if (witness !== undefined) {
+        const sources = 'from' in order && {
+          from: order.from.map((one) => peerOfNode(store, one)),
+        };
+        return parseReport(
+          await mesh.request(witness.peer, WITNESS_ORDER_METHOD, { ...order, ...sources }, options),
+        );
+      }
       try {
         return parseReport(
           await mesh.request(peerOfNode(store, node), ORDER_METHOD, order, options),

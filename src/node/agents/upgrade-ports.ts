@@ -1,10 +1,12 @@
 /** Connects Upgrades with consensus, the mesh and the nodes' health checks. */
 
 import type { OwnHealth, UpgradePorts } from '../../../agents/cluster/upgrades/ports.ts';
+import { WITNESS_LEVEL } from '../../consensus/versions.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { listOf, type Shape, withFields } from '../../lib/shapes.ts';
 import { peerOfNode, readAllNodes, readMembers } from '../../membership/members.ts';
-import { readWitnesses } from '../../membership/witness-records.ts';
+import { WITNESS_HEALTH_METHOD } from '../../membership/witness-protocol.ts';
+import { readWitnesses, witnessOfName } from '../../membership/witness-records.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import { installersOf } from './installers.ts';
 
@@ -53,16 +55,18 @@ export async function upgradePorts({
       return [...names].sort().map((name) => ({ name, isReplica: replicas.has(name) }));
     },
     witnesses: () =>
-      readWitnesses(store).map(({ node, peer }) => ({
-        name: node,
-        version: consensus.levels().members.get(peer)?.product,
-      })),
+      readWitnesses(store).map(({ node, peer }) => {
+        const { product, max } = consensus.levels().members.get(peer) ?? {};
+        return { name: node, version: product || undefined, isTooOld: max === WITNESS_LEVEL };
+      }),
     level: () => consensus.levels().level,
     observeVoters: nodeChaosPorts(core, shared.clock).observeVoters,
     async healthOf(node, signal) {
-      const peer = peerOfNode(store, node);
+      const witness = witnessOfName(store, node);
+      const peer = witness?.peer ?? peerOfNode(store, node);
+      const method = witness ? WITNESS_HEALTH_METHOD : HEALTH_METHOD;
       const options = { deadlineMs: HEALTH_DEADLINE_MS, signal };
-      const answer = await mesh.request(peer, HEALTH_METHOD, {}, options);
+      const answer = await mesh.request(peer, method, {}, options);
       if (isHealth(answer)) return answer as OwnHealth;
       throw new SkeinError('data-damaged', `${node} gave no usable report of its health`);
     },

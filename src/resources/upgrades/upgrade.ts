@@ -55,6 +55,9 @@ export const UPGRADE_KEYS = 'upgradekeys.skein.io';
 /** On the Node whose turn it is, until it is Ready again: the name of the Upgrade. */
 export const UPGRADING_ANNOTATION = 'skein.io/upgrading';
 
+/** The reason of Healthy while all nodes have the version, and a witness lacks it. */
+export const WITNESS_NOT_UPGRADED = 'WitnessNotUpgraded';
+
 export const DEFAULT_SECONDS = { stable: 30, healthTimeout: 300, soak: 86_400 } as const;
 
 export const END_PHASES = ['Completed', 'Undone', 'Superseded'] as const;

@@ -3,7 +3,12 @@
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { HUB_UNDO_ANNOTATION } from '../../../../src/resources/fleet/artifacts.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { hasEnded, isInPhase, type Upgrade } from '../../../../src/resources/upgrades/upgrade.ts';
+import {
+  hasEnded,
+  isInPhase,
+  type Upgrade,
+  WITNESS_NOT_UPGRADED,
+} from '../../../../src/resources/upgrades/upgrade.ts';
 
 type Health = {
   readonly state: 'Ready' | 'Progressing' | 'Failed';
@@ -23,6 +28,9 @@ export function upgradeHealth(object: KubeObject): Health {
   const { message } = healthy;
   // No node has run the version, so a dead node or a missing key does not stop other sites.
   if (healthy.status === 'False' && isInPhase(upgrade, 'Pending', 'Staging'))
+    return { state: 'Failed', reason: 'NotApplicable', message };
+  // Nor does a witness that was left out say anything against the version.
+  if (healthy.reason === WITNESS_NOT_UPGRADED)
     return { state: 'Failed', reason: 'NotApplicable', message };
   if (healthy.status === 'False') return { state: 'Failed', message };
   if (isInPhase(upgrade, 'Undone') && !upgrade.metadata.annotations?.[HUB_UNDO_ANNOTATION]) {

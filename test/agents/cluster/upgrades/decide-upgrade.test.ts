@@ -143,11 +143,70 @@ t.test('upgrades: no node returns once the level has risen', async (t) => {
   const site = started();
   site.witness = true;
   site.run(200);
-  t.match(site.state('a'), 'upgrade the witness');
+  t.match(site.state('a'), /^Soaking False WitnessNotUpgraded: .*release 0.4.0/);
   site.level++;
   site.change('a', { undo: true });
   site.run(100);
   t.match([site.state('a'), site.versions()], [/False LevelRaised/, '6666']);
+});
+
+function withWitness(soakSeconds = 600): Rollout {
+  const site = new Rollout('n1', 'n2', 'wit');
+  site.get('wit').architecture = 'arm64';
+  site.create('a', '6', { soakSeconds });
+  return site;
+}
+
+t.test('upgrades: a witness changes last, and returns unless it has to stay', async (t) => {
+  for (const canUndo of [true, false]) {
+    const site = withWitness();
+    site.run(200);
+    t.strictSame(site.changes, ['n2:6', 'n1:6', 'wit:6']);
+    t.match(site.state('a'), 'Soaking True');
+    site.get('wit').become('Confirmed', canUndo);
+    site.change('a', { undo: true });
+    site.run(200);
+    t.equal(site.versions(), canUndo ? '555' : '556');
+    t.match(site.state('a'), canUndo ? /^Undone.*every change/ : /^Undone.*wit keeps 6/);
+  }
+});
+
+t.test('upgrades: none completes while a witness lacks the version', async (t) => {
+  for (const [refusal, seconds] of Object.entries({ NoTrustedKey: 100, WitnessNeeded: 700 })) {
+    const site = withWitness(0);
+    site.get('wit').refusal = refusal;
+    site.run(seconds);
+    t.equal(site.versions(), '665');
+    t.match(site.state('a'), /^Soaking False WitnessNotUpgraded: .*wit \(it is refused.*by hand/);
+    site.create('again', '6');
+    site.run(seconds);
+    t.match(
+      [site.state('a'), site.state('again')],
+      [/^Soaking/, /^Superseded.*but not the witness/],
+    );
+    site.get('wit').version = '7';
+    site.run(1);
+    t.match(site.state('a'), 'Completed True');
+  }
+});
+
+t.test('upgrades: no node changes while another cluster upgrades the witness', async (t) => {
+  const site = withWitness();
+  const send = site.send.bind(site);
+  const installation = {
+    id: 'other',
+    phase: 'Installing',
+    fromVersion: '5',
+    toVersion: '6',
+    message: '',
+    canUndo: false,
+  } as const;
+  site.send = (name, order) => {
+    const report = send(name, order);
+    return report && name === 'wit' ? { ...report, installation } : report;
+  };
+  site.run(100);
+  t.match([site.state('a'), site.versions()], ['True WitnessChanging', '555']);
 });
 
 t.test('maintenance window: it belongs to the day of its start, in its zone', async (t) => {

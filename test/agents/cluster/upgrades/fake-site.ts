@@ -48,6 +48,11 @@ export class Machine {
     this.name = name;
   }
 
+  /** Names of witnesses begin with wit. */
+  get isWitness(): boolean {
+    return this.name.startsWith('wit');
+  }
+
   /** Names of workers begin with w. */
   get isReplica(): boolean {
     return !this.name.startsWith('w');
@@ -90,7 +95,7 @@ export class Machine {
 export class FakeSite {
   machines: Machine[];
   leader: string;
-  /** Whether the witness, if there is one, answers. */
+  /** Whether a further witness, which takes no orders, answers. */
   witness: boolean | undefined;
   /** Such as `n2:6`, at each change of a version. */
   readonly changes: string[] = [];
@@ -111,7 +116,7 @@ export class FakeSite {
 
   voters(): Voters {
     const all = [
-      ...this.machines.filter(({ isReplica }) => isReplica),
+      ...this.machines.filter(({ isReplica, isWitness }) => isReplica || isWitness),
       ...(this.witness === undefined ? [] : [{ name: 'witness', isUp: this.witness }]),
     ];
     const down = all.flatMap(({ name, isUp }) => (isUp ? [] : name));

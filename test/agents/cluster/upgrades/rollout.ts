@@ -106,7 +106,10 @@ export class Rollout extends FakeSite {
 
   #observe(): World {
     const { level, keys, nowMs } = this;
-    const nodes = this.machines.map((one) => ({
+    const all = this.machines.map((one) => ({
+      isWitness: one.isWitness,
+      isTooOld: false,
+      version: one.isUp && !one.isChanging ? one.version : undefined,
       name: one.name,
       isReplica: one.isReplica,
       isReady: one.isUp && one.defect !== 'unready',
@@ -114,10 +117,20 @@ export class Rollout extends FakeSite {
       report: this.fails() ? undefined : this.send(one.name, { action: 'report' }),
       health: this.fails() ? undefined : one.health(),
     }));
-    const witnesses = this.witness === undefined ? [] : [{ name: 'witness', version: '5' }];
+    const old = {
+      name: 'witness',
+      version: '5',
+      isTooOld: true,
+      isReplica: false,
+      isReady: false,
+      isRebooting: false,
+    };
     return {
-      nodes,
-      witnesses,
+      nodes: all.filter(({ isWitness }) => !isWitness),
+      witnesses: [
+        ...all.filter(({ isWitness }) => isWitness),
+        ...(this.witness === undefined ? [] : [old]),
+      ],
       voters: this.voters(),
       level,
       keys,

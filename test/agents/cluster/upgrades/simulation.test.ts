@@ -26,18 +26,17 @@ function disturb(site: Rollout, random: Random, second: number): void {
   if (random.chance(0.005)) site.change(name, { undo: true });
   if (random.chance(0.003)) site.delete(name);
   if (random.chance(0.005)) site.machines.push(new Machine(`w-${second}`));
-  if (random.chance(0.01) && !machine.isReplica)
+  if (random.chance(0.01) && !machine.isReplica && !machine.isWitness)
     site.machines = site.machines.filter((one) => one !== machine);
-  if (site.witness !== undefined) site.witness = random.chance(0.95);
   machine.refusal = random.chance(0.03) ? 'DpkgUnavailable' : undefined;
-  site.rebooting = random.chance(0.03) ? machine.name : undefined;
+  site.rebooting = random.chance(0.03) && !machine.isWitness ? machine.name : undefined;
 }
 
 /** Returns the phases in which the Upgrades have come to rest. */
 function simulate(seed: number): string[] {
   const random = seededRandom(seed);
   const site = new Rollout(...random.pick(SITES));
-  if (site.machines.length === 2) site.witness = true;
+  if (site.machines.length === 2) site.machines.push(new Machine('wit'));
   random.pick(site.machines).architecture = 'arm64';
   if (random.chance(0.4))
     random.pick(site.machines).defects[random.pick(['6', '7'])] = random.pick(DEFECTS);
@@ -51,7 +50,6 @@ function simulate(seed: number): string[] {
   }
   Object.assign(site, { fails: () => false, rebooting: undefined });
   for (const machine of site.machines) machine.refusal = undefined;
-  if (site.witness === false) site.witness = true;
   const all = () => [...site.upgrades.values()];
   const rests = () => all().every((one) => hasEnded(one) || isInPhase(one, 'Failed'));
   site.run(3000, rests);

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
@@ -10,6 +11,8 @@ import type { InstallerOrder } from '../../../../src/contracts/installer.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { checkConfigFile } from '../../../../src/settings/find-config-file.ts';
+import { witnessInstaller } from '../../../../src/witness/upgrade/installer-service.ts';
+import { trustKey } from '../../../../src/witness/upgrade/trusted-keys.ts';
 import { testdir } from '../../../support/testdir.ts';
 import { until } from '../../../support/until.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
@@ -187,4 +190,33 @@ t.test('installer: malformed messages are refused', async (t) => {
     t.throws(() => parseOrder(order), { code: 'data-damaged' });
   }
   t.throws(() => parseReport({ version: '1' }), { code: 'data-damaged' });
+});
+
+await test("that of a witness obeys the machine's keys, and goes only forward", async (t, machine) => {
+  const seen = machine.seenBy('1');
+  const withoutNode: Machine['run'] = async (...command) =>
+    command.includes('skein.service') ? '0' : seen.run(...command);
+  const outcomeOf = async (version: string, { run = withoutNode, from = ['replica'] } = {}) => {
+    const bytes = await smallPackage(version);
+    const source = { open: async () => ({ sizeBytes: 0, chunks: Readable.from([bytes]) }) };
+    const obey = witnessInstaller(
+      { log: silentLogger, packagesOf: () => source },
+      { ...seen, run },
+    );
+    const terms = {
+      id: 'a',
+      digest: `sha256:${hash('sha256', bytes)}`,
+      keys: [TRUSTED_KEY],
+      level: 3,
+    };
+    const order = { action: 'prepare', ...terms, from, url: 'no URL' };
+    await until(async () => (await obey(order)).preparation?.phase !== 'Working');
+    return (await obey(order)).preparation;
+  };
+  t.match(await outcomeOf('2', { from: [] }), { message: /no node offers it/ }, 'it tries no URL');
+  t.match(await outcomeOf('2'), { reason: 'UntrustedSignature', message: /skein witness trust/ });
+  await trustKey(TRUSTED_KEY, machine.root);
+  t.has(await outcomeOf('0.9'), { reason: 'Downgrade' });
+  t.has(await outcomeOf('2', { run: seen.run }), { reason: 'NodeOnMachine' });
+  t.has(await outcomeOf('2'), { phase: 'Ready' });
 });
