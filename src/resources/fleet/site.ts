@@ -53,3 +53,7 @@ export const ROTATIONS_MAX = 128;
 export const SITE_NAME_PATTERN = '^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$';
 /** The peer id of an Ed25519 key. */
 export const PUBLIC_KEY_PATTERN = '^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$';
+
+/** True if the site runs release 0.4.0, which reports 0.3 or 0.4. */
+export const runsRelease04 = ({ status }: Site): boolean =>
+  /^0\.[34]\./.test(status?.version ?? '');

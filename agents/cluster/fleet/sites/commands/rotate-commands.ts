@@ -5,7 +5,12 @@ import { hasCode, SkeinError } from '../../../../../src/lib/errors.ts';
 import { TimeBudget } from '../../../../../src/lib/event-loop/time-budget.ts';
 import { isConditionTrue } from '../../../../../src/resources/common/conditions.ts';
 import type { HubRotationOrder, Outcome } from '../../../../../src/resources/fleet/membership.ts';
-import { CONNECTED, ROTATIONS_MAX, type Site } from '../../../../../src/resources/fleet/site.ts';
+import {
+  CONNECTED,
+  ROTATIONS_MAX,
+  runsRelease04,
+  type Site,
+} from '../../../../../src/resources/fleet/site.ts';
 import { hubOf, sitesOf } from '../../common/site-objects.ts';
 import { changeIdentity, hubIdentityIn } from '../hub/hub-identity.ts';
 import { replaceHubKey } from '../hub/hub-key.ts';
@@ -18,12 +23,10 @@ import { awaitDistrust, requireHubKey, withdrawToken } from './hub-commands.ts';
 
 type HubOutcome = Outcome & { readonly pending: number };
 
-/** Longer than the longest pause between two dials of a site. */
+/** Longer than the longest pause between two dials of a site that is not refused. */
 const RETURN_WAIT_MS = 90_000;
 const LOOK_MS = 1000;
 const NAMES_MAX = 20;
-/** What release 0.4.0, which knows no successions, calls itself. */
-const UNABLE_VERSION = '0.3.0';
 
 /** Prepares the hub's next key, or puts one in use and waits for the sites. */
 export async function rotateHub(
@@ -41,13 +44,16 @@ export async function rotateHub(
     await replaceHubKey(components, fresh);
     return awaitSites(components, [
       'All tokens are withdrawn. Make a backup now: sites refuse a hub that is restored from an earlier one.',
+      'Sites and Bundles stay. Look for those of an intruder: kubectl get sites,bundles',
     ]);
   }
   if (action === 'finish') {
-    if (hubIdentityIn(client)?.nextKey !== undefined) {
-      await refuseUnableSites(components);
-      await replaceHubKey(components);
-    }
+    if (hubIdentityIn(client)?.nextKey === undefined)
+      return awaitSites(components, [
+        'That was the last rotation. Nothing has changed now, since no further key was prepared.',
+      ]);
+    await refuseUnableSites(components);
+    await replaceHubKey(components);
     return awaitSites(components, []);
   }
   await refuseUnableSites(components);
@@ -116,7 +122,7 @@ async function refuseUnableHub(
 }
 
 async function refuseUnableSites(components: CommandComponents): Promise<void> {
-  const unable = await sitesWhere(components, isUnable);
+  const unable = await sitesWhere(components, runsRelease04);
   if (unable.length === 0) return;
   throw invalid(
     `sites of release 0.4.0 would lose the hub: ${namesOf(unable)}; first upgrade them with "skein fleet upgrade", or revoke them`,
@@ -132,14 +138,14 @@ async function awaitSites(
   const hubKey = hubIdentityIn(client)?.successions?.at(-1)?.to;
   if (hubKey === undefined) throw invalid('no rotation has begun; run "skein fleet rotate hub"');
   const look = () => sitesWhere(components, ({ status }) => status?.hubKey !== hubKey);
-  const isExpected = (site: Site) => isConditionTrue(site, CONNECTED) && !isUnable(site);
+  const isExpected = (site: Site) => isConditionTrue(site, CONNECTED) && !runsRelease04(site);
   const endMs = clock.monotonicMs() + RETURN_WAIT_MS;
   let pending = await look();
   while (pending.some(isExpected) && clock.monotonicMs() < endMs) {
     await sleep(LOOK_MS, clock);
     pending = await look();
   }
-  const unable = pending.filter(isUnable);
+  const unable = pending.filter(runsRelease04);
   const lines = [
     `The hub has the key ${hubKey}, and has deleted the old one.`,
     ...advice,
@@ -168,8 +174,6 @@ async function sitesWhere(
   }
   return found;
 }
-
-const isUnable = ({ status }: Site): boolean => status?.version === UNABLE_VERSION;
 
 function namesOf(sites: readonly Site[]): string {
   const names = sites.slice(0, NAMES_MAX).map(({ metadata }) => metadata.name);

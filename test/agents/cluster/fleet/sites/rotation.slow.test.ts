@@ -54,7 +54,7 @@ t.test('hub key: offline sites and old tokens follow over several rotations', as
   await fleet.add('typed');
   await run('typed', (at) => at.join({ token }));
   await until(() => ['north', 'south', 'declared'].every((name) => atSite(name) === GOOD));
-  t.equal((await rotateHub('finish')).pending, 0);
+  t.match(await rotateHub('finish'), { pending: 0, lines: { 1: /Nothing has changed now/ } });
   t.strictSame(warningsOf(fleet), []);
   const isTaken = async (text: string) =>
     site('south').verify(text, await hub().renewSignature(text, signature));
