@@ -118,7 +118,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/node/pods/volumes/': [...VOLUMES, ...labs('soak')],
   'agents/node/policy/': labs('network', 'dual-stack', 'ipv6-only'),
   'agents/node/proxy/': [...SERVICES, ...labs('docker-rules', 'mesh')],
-  'agents/cluster/upgrades/': labs('rollout', 'debian-package-worker'),
+  'agents/cluster/upgrades/': labs('rollout', 'debian-package-worker', 'debian-package-witness'),
   'src/cli/upgrade/': labs('rollout'),
   'agents/node/upgrades/': [
     ...labs('debian-package', 'upgrade', 'rollout'),
