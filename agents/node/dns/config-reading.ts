@@ -18,6 +18,8 @@ export type ConfigWarning = {
 
 export type CustomConfig = {
   readonly forwards: Map<string, (Upstream | 'host')[]>;
+  /** The zones whose servers are asked in their order. */
+  readonly sequentialZones: Set<string>;
   records: DnsRecord[];
   /** The longest time for which an outside answer is cached. */
   cacheSeconds: number;

@@ -25,6 +25,7 @@ export function readCustomConfig(
 ): CustomConfig {
   const config: CustomConfig = {
     forwards: new Map(),
+    sequentialZones: new Set(),
     records: [],
     cacheSeconds: CACHE_SECONDS,
     ttlSeconds: TTL_SECONDS,

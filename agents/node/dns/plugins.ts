@@ -20,6 +20,8 @@ type Scope = ServerBlock & {
 
 /** Plugins of stock Corefiles that are built in, or concern only CoreDNS's own process. */
 const BUILT_IN = ['errors', 'health', 'ready', 'prometheus', 'loop', 'reload', 'loadbalance'];
+/** Unbound picks one of the fast servers at random; the relay keeps an order. */
+const POLICIES = ['random', 'sequential'];
 /** The default of `cache`, and the most that `ttl` of `kubernetes` takes. */
 const HOUR_SECONDS = 3600;
 
@@ -70,6 +72,13 @@ function readForward(plugin: Plugin, { zones, serves, forwarded }: Scope): void 
   const { context } = plugin;
   const [, first = '', ...servers] = plugin.words;
   const from = normalizeName(first);
+  // Unbound has a fixed limit of queries.
+  const options = optionsOf(
+    plugin,
+    (option, [value = '']) =>
+      option === 'max_concurrent' || (option === 'policy' && POLICIES.includes(value)),
+  );
+  const [policy] = options.get('policy') ?? [];
   const covered = zones.filter((zone) => isInZone(zone, from));
   for (const zone of covered.length > 0 ? covered : [from]) {
     if (forwarded.has(zone)) {
@@ -81,12 +90,8 @@ function readForward(plugin: Plugin, { zones, serves, forwarded }: Scope): void 
     }
     forwarded.add(zone);
     addForward(context, zone, servers);
+    context.config.sequentialZones[policy === 'sequential' ? 'add' : 'delete'](zone);
   }
-  // Unbound has a fixed limit of queries, and picks one of the fast servers at random.
-  optionsOf(
-    plugin,
-    (option, [value]) => option === 'max_concurrent' || (option === 'policy' && value === 'random'),
-  );
 }
 
 function checkForwarded({ zones, forwarded, context }: Scope): void {

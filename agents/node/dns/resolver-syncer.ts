@@ -159,13 +159,13 @@ export class ResolverSyncer {
     const hasRules = await this.#table.apply(new Map([['dns', rules]]));
 
     this.#custom ??= this.#readConfigMaps();
-    const { cacheSeconds, ttlSeconds, records, forwards: wanted } = this.#custom;
+    const { cacheSeconds, ttlSeconds, records, sequentialZones, forwards: wanted } = this.#custom;
     this.#resolvConf ??= this.#readResolvConf();
     const resolvConf = await this.#resolvConf;
     this.#files.searchDomains.addOfHost(searchDomainsOf(resolvConf));
     const direct = resolveForwards(wanted, resolvConf, [...addresses, ...clusterIps]);
     const { forwards, problem } = await relay
-      .sync(direct)
+      .sync(direct, sequentialZones)
       .catch((error: unknown) => ({ forwards: direct, problem: problemOf(error) }));
     await runYielding(this.#records.flush(this.#files), clock);
     const customNames = records.map(({ name }) => name);

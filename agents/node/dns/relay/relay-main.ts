@@ -1,6 +1,6 @@
 /**
- * The relay's process. Each argument is a StubDomain as JSON. It passes each query on once, by the
- * protocol it came with: retries, the choice of a server and the cache are Unbound's.
+ * The relay's process. Each argument is a RelayedZone as JSON. It passes each query on once, by the
+ * protocol it came with: retries, the choice of a route and the cache are Unbound's.
  */
 
 import { createSocket } from 'node:dgram';
@@ -11,8 +11,10 @@ import { framed, messagesOf, overUdp } from '../../../../src/lib/dns-transport.t
 import { zoneOf } from '../records.ts';
 import type { Upstream } from '../unbound-config.ts';
 import { flatten } from './flatten.ts';
-import { type Route, routesOf, type StubDomain } from './routes.ts';
+import { ServersInOrder } from './in-order.ts';
+import { type RelayedZone, type Route, routesOf } from './routes.ts';
 
+type ServedRoute = Route & { readonly inOrder: ServersInOrder };
 type Exchange = (query: Buffer, server: Upstream, signal: AbortSignal) => Promise<Buffer>;
 
 const DEADLINE_MS = 5000;
@@ -20,17 +22,18 @@ const DEADLINE_MS = 5000;
 const QUERIES_MAX = 512;
 const SERVFAIL = 2;
 
-const stubs = process.argv.slice(2).map((text) => JSON.parse(text) as StubDomain);
-const allZones = new Set(stubs.map(([zone]) => zone));
+const zones = process.argv.slice(2).map((text) => JSON.parse(text) as RelayedZone);
+const allZones = new Set(zones.map(([zone]) => zone));
 let pending = 0;
 
 process.setgroups?.([]);
 process.setgid?.('unbound');
 process.setuid?.('unbound');
-for (const route of routesOf(stubs).values()) await listen(route);
+for (const route of routesOf(zones).values())
+  await listen({ ...route, inOrder: new ServersInOrder(route.servers) });
 
 /** TCP comes last: the agent takes a connection to the last route as the sign of readiness. */
-async function listen(route: Route): Promise<void> {
+async function listen(route: ServedRoute): Promise<void> {
   const { address, port } = route.listener;
   const udp = createSocket('udp4', async (query, from) => {
     const reply = await relay(query, route, overUdp);
@@ -42,7 +45,7 @@ async function listen(route: Route): Promise<void> {
   await once(tcp.listen(port, address), 'listening');
 }
 
-async function serve(client: Socket, route: Route): Promise<void> {
+async function serve(client: Socket, route: ServedRoute): Promise<void> {
   client.on('error', () => {}).setTimeout(2 * DEADLINE_MS, () => client.destroy());
   for await (const query of messagesOf(client)) {
     void relay(query, route, overTcp).then((reply) => reply && client.write(framed(reply)));
@@ -50,7 +53,11 @@ async function serve(client: Socket, route: Route): Promise<void> {
 }
 
 /** Undefined if the server is silent, or the query is not for it. */
-async function relay(query: Buffer, route: Route, exchange: Exchange): Promise<Buffer | undefined> {
+async function relay(
+  query: Buffer,
+  route: ServedRoute,
+  exchange: Exchange,
+): Promise<Buffer | undefined> {
   const zoneAtServer = (name: string) => {
     const zone = zoneOf(name, allZones);
     return route.zones.has(zone) ? zone : undefined;
@@ -61,15 +68,19 @@ async function relay(query: Buffer, route: Route, exchange: Exchange): Promise<B
   try {
     const { id, questions = [] } = packet.decode(query);
     // Until its reload, Unbound has the routes of the former configuration.
-    if (zoneAtServer(questions[0]?.name.toLowerCase() ?? '') === undefined) return undefined;
+    const zone = zoneAtServer(questions[0]?.name.toLowerCase() ?? '');
+    if (zone === undefined) return undefined;
     const signal = AbortSignal.timeout(DEADLINE_MS);
-    reply = await exchange(query, route.server, signal).catch(() =>
-      // A closed port or a missing route sends Unbound to the next server at once.
-      signal.aborted
-        ? undefined
-        : packet.encode({ id, questions, type: 'response', flags: SERVFAIL }),
-    );
-    return reply && flatten(reply, zoneAtServer);
+    reply = await route.inOrder
+      .ask((server) => exchange(query, server, signal))
+      .catch(() =>
+        // A closed port or a missing route sends Unbound to the next server at once.
+        signal.aborted
+          ? undefined
+          : packet.encode({ id, questions, type: 'response', flags: SERVFAIL }),
+      );
+    // A public name may point into a stub domain, whose servers Unbound then has to ask.
+    return reply && zone !== '.' ? flatten(reply, zoneAtServer) : reply;
   } catch {
     // Unbound may understand a reply that the decoder does not.
     return reply;

@@ -1,4 +1,4 @@
-/** Runs the relay between Unbound and the servers of stub domains, as a daemon, while there are any. */
+/** Runs the relay as a daemon, while there are stub domains or servers to ask in order. */
 
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -9,7 +9,7 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 import { VERSION } from '../../../../src/lib/version.ts';
 import { Daemon } from '../../common/daemon.ts';
 import type { Upstream } from '../unbound-config.ts';
-import { routeKey, routesOf } from './routes.ts';
+import { relayedZones, routeKey, routesOf } from './routes.ts';
 
 type Forwards = ReadonlyMap<string, readonly Upstream[]>;
 
@@ -36,27 +36,28 @@ export class StubRelay {
     this.#clock = clock;
   }
 
-  /** Starts, adopts or stops the relay for the zones of `forwards` other than `.`. */
-  async sync(forwards: Forwards): Promise<Relayed> {
-    const stubs = [...forwards].filter(([zone]) => zone !== '.');
-    const routes = routesOf(stubs);
+  /** Starts, adopts or stops the relay for the zones of `forwards` that need it. */
+  async sync(forwards: Forwards, sequentialZones: ReadonlySet<string>): Promise<Relayed> {
+    const zones = relayedZones(forwards, sequentialZones);
+    const routes = routesOf(zones);
     const last = [...routes.values()].at(-1)?.listener;
     if (last === undefined) {
       if (existsSync(this.#daemon.directory)) await this.remove();
       return { forwards };
     }
-    const args = [...NODE_FLAGS, PROGRAM, ...stubs.map((stub) => JSON.stringify(stub))];
+    const args = [...NODE_FLAGS, PROGRAM, ...zones.map((zone) => JSON.stringify(zone))];
     // The version replaces the relay of a former release.
     const command = { program: process.execPath, package: 'nodejs', args, env: { VERSION } };
     if ((await this.#daemon.ensure(command)) === 'started') this.#isReady = await this.#await(last);
     else this.#isReady ||= await accepts(last);
     if (!this.#isReady) {
-      const problem = `the relay for stub domains does not run: ${this.#daemon.lastOutput()}`;
+      const problem = `the relay for stub domains and "policy sequential" does not run: ${this.#daemon.lastOutput()}`;
       return { forwards, problem };
     }
     const relayed = new Map(forwards);
-    const listenerOf = (server: Upstream) => routes.get(routeKey(server))?.listener ?? server;
-    for (const [zone, servers] of stubs) relayed.set(zone, servers.map(listenerOf));
+    const listenerOf = (group: readonly Upstream[]) =>
+      routes.get(routeKey(group))?.listener ?? group;
+    for (const [zone, groups] of zones) relayed.set(zone, groups.flatMap(listenerOf));
     return { forwards: relayed };
   }
 

@@ -156,6 +156,35 @@ test('dns: ConfigMaps give stub domains, hosts and upstreams, whose last answers
   t.equal(stale, 'NOERROR, A 192.0.2.11');
 });
 
+test('dns: with policy sequential a server is asked only while those before it are down', async (t, rig) => {
+  const site = await startUpstream(t, '127.0.0.1:5301', '192.0.2.11');
+  const fallback = await startUpstream(t, '127.0.0.1:5302', '192.0.2.12');
+  const closed = '127.0.0.1:5309';
+  rig.configure('coredns-custom', {
+    'order.override': `forward . ${closed} 127.0.0.1:5301 127.0.0.1:5302 {\npolicy sequential\n}`,
+  });
+  const answersFor = async (domain: string) => {
+    const answers = new Set<string>();
+    for (let host = 0; host < 20; host++) answers.add(await rig.ask(`h${host}.${domain} A`));
+    return [...answers];
+  };
+  await rig.expect('first.example A', 'NOERROR, A 192.0.2.11');
+  void rig.ask('lame.example A').catch(() => {});
+  await waitUntil('a health check', async () => site.asked.includes('.'));
+  t.strictSame(await answersFor('up.example'), ['NOERROR, A 192.0.2.11']);
+  t.strictSame(fallback.asked, [], 'one slow name does not make a server count as down');
+
+  site.isSilent = true;
+  await rig.expect('second.example A', 'NOERROR, A 192.0.2.12');
+  t.strictSame(await answersFor('down.example'), ['NOERROR, A 192.0.2.12']);
+
+  site.isSilent = false;
+  await rig.ask('third.example A');
+  t.strictSame(await answersFor('back.example'), ['NOERROR, A 192.0.2.11']);
+  t.notMatch(fallback.asked.join(), 'h19.back');
+  t.strictSame(rig.events, []);
+});
+
 test('dns: a Corefile gives the answers of CoreDNS, or a warning', async (t, rig) => {
   const recorded = parse(readFileSync(COREFILE_RECORDING, 'utf8'));
   t.teardown(await startServers());

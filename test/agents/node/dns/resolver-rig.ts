@@ -132,14 +132,14 @@ export class ResolverRig {
 
 export type MockUpstream = { readonly asked: string[]; isSilent: boolean };
 
-/** Answers every A query with `answer`, and names that begin with `no.` with NXDOMAIN. */
+/** Answers every A query with `answer`, but `no.*` with NXDOMAIN and `lame.*` not at all. */
 export async function startUpstream(t: Test, at: string, answer: string): Promise<MockUpstream> {
   const upstream: MockUpstream = { asked: [], isSilent: false };
   const socket = createSocket('udp4', (query, from) => {
     const { id, questions = [] } = packet.decode(query);
     const name = questions[0]?.name ?? '';
     upstream.asked.push(name);
-    if (upstream.isSilent) return;
+    if (upstream.isSilent || name.startsWith('lame.')) return;
     const exists = !name.startsWith('no.');
     const soa = { mname: 'ns', rname: 'admin', minimum: 600 };
     const reply = packet.encode({
