@@ -8,6 +8,7 @@ import {
   issuerAskedBy,
   type TlsCertificate,
 } from '../../../src/resources/certificates/issuance/kinds.ts';
+import { wildcardOf } from '../../common/routing/ingress/server-names.ts';
 import type { SecretRequest } from '../../common/routing/issuance/secret-requests.ts';
 import { isWithin } from '../common/rfc2136/names.ts';
 import type { Note } from './common/faults.ts';
@@ -70,9 +71,14 @@ function whyRefused(
   return undefined;
 }
 
-/** True if there is a certificate, and it has all these hosts. */
+/** The names to order. Let's Encrypt refuses a name beside the wildcard that covers it. */
+export const namesToOrder = (hosts: readonly string[]): string[] =>
+  hosts.filter((host) => host.startsWith('*') || !hosts.includes(wildcardOf(host)));
+
+/** True if there is a certificate, and it is valid for all these hosts. */
 export const covers = (stored: Stored | undefined, hosts: readonly string[]): stored is Stored =>
-  stored !== undefined && hosts.every((host) => stored.names.includes(host));
+  stored !== undefined &&
+  hosts.every((host) => stored.names.includes(host) || stored.names.includes(wildcardOf(host)));
 
 /** The time until a certificate has to be issued; 0 if that is now. */
 export function dueInMs(

@@ -16,7 +16,7 @@ import { afterFault, Fault, faultOf, pauseOf, remainingMs } from './common/fault
 import { type IssuerSetup, zoneOf } from './common/issuer-setup.ts';
 import { digestOf, type Issued, secretWith, storedIn } from './common/tls-secret.ts';
 import { type Tracked, trackIssuer } from './common/tracked.ts';
-import { covers, dueInMs } from './decide-certificate.ts';
+import { covers, dueInMs, namesToOrder } from './decide-certificate.ts';
 
 /** What the routing translation says of one Secret. */
 export type Demand = Pick<OrderContext, 'httpServiceOf'> & {
@@ -87,7 +87,7 @@ async function noteChanges(work: Filling, certificateDigest: string | undefined)
   const { certificate, setup } = work;
   const { hosts } = certificate.object.spec;
   const acme = setup.kind === 'acme' ? setup : undefined;
-  const byHttp = hosts.filter((host) => acme && !zoneOf(acme, host));
+  const byHttp = namesToOrder(hosts).filter((host) => acme && !zoneOf(acme, host));
   const http01 =
     acme && byHttp.length > 0 ? { thumbprint: acme.thumbprint, hosts: byHttp } : undefined;
   const requestDigest = digestOf(hosts, byHttp, setup.identity, acme?.thumbprint);

@@ -16,6 +16,7 @@ import type { ControllerContext } from '../../common/controller.ts';
 import { afterFault, Fault, pauseOf } from '../common/faults.ts';
 import { type AcmeSetup, zoneOf } from '../common/issuer-setup.ts';
 import { RECHECK_MS, type Tracked, trackIssuer } from '../common/tracked.ts';
+import { namesToOrder } from '../decide-certificate.ts';
 import { spendBudget } from './budget.ts';
 import { changeRecords } from './dns-records.ts';
 import { createOrderKey, orderKeyOf } from './order-key.ts';
@@ -61,7 +62,10 @@ async function place(context: OrderContext, session: Session): Promise<undefined
     ...afterFault(certificate.status, placing, { nowMs: clock.nowMs(), random }),
     isCounted: true,
   });
-  const identifiers = certificate.object.spec.hosts.map((value) => ({ type: 'dns', value }));
+  const identifiers = namesToOrder(certificate.object.spec.hosts).map((value) => ({
+    type: 'dns',
+    value,
+  }));
   const { url } = await session.client.createOrder({ identifiers });
   // The pause also gives a new host's address the time to reach DNS.
   return await wait(
@@ -97,7 +101,7 @@ async function resume(step: Step): Promise<KeyPair | undefined> {
     inFlight,
     session: { client },
   } = step;
-  const { hosts } = certificate.object.spec;
+  const hosts = namesToOrder(certificate.object.spec.hosts);
   const keyPem = orderKeyOf(step.client, certificate.object);
   if (keyPem === undefined)
     throw failure("The Secret with the order's key was deleted or changed; leave it alone");

@@ -306,10 +306,14 @@ await t.test(
     };
     for (const kind of [CERTIFICATES, 'Secret'] as const)
       t.teardown(client.informer(kind).subscribe(depose, undefined, { changesOnly: true }));
-    await world.create('Ingress', ingress('b/apps', ['*.apps.example.test', 'apps.example.test']));
+    await world.create(
+      'Ingress',
+      ingress('b/apps', ['*.apps.example.test', 'apps.example.test', 'till.apps.example.test']),
+    );
     await world.health('b/apps', 'Issued');
     t.ok(states.size >= 9, `${states.size} leaders`);
     t.ok(await shownFor('any.apps.example.test'));
+    t.ok(await shownFor('till.apps.example.test'));
     t.equal(pebble.orders(), orders + 1);
     t.strictSame(await bind.records(), zone);
     t.strictSame(secrets(), ['apps', 'astray', 'blog']);

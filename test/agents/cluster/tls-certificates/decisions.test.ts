@@ -7,9 +7,12 @@ import {
   remainingMs,
   retryAfterMs,
 } from '../../../../agents/cluster/tls-certificates/common/faults.ts';
+import type { Stored } from '../../../../agents/cluster/tls-certificates/common/tls-secret.ts';
 import {
+  covers,
   decideHosts,
   decideProgress,
+  namesToOrder,
 } from '../../../../agents/cluster/tls-certificates/decide-certificate.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { type Item, ingress, item } from '../../common/routing/ingress/world.ts';
@@ -87,6 +90,15 @@ t.test('certificates: who gets a host, and who keeps one that it has had', async
       name,
     );
   }
+});
+
+t.test('certificates: a wildcard stands for the hosts one label below it', async (t) => {
+  const needed = ['*.x.test', 'x.test', '*.a.x.test', 'c.b.x.test'];
+  const hosts = [...needed, 'till.x.test'];
+  const stored = (names: readonly string[]) => ({ names }) as Stored;
+  t.strictSame(namesToOrder(hosts), needed);
+  t.ok(covers(stored(needed), hosts));
+  for (const host of needed.slice(1)) t.notOk(covers(stored(['*.x.test']), [host]), host);
 });
 
 t.test('certificates: a ListenerSet gets no key for the host of an older one', async (t) => {
