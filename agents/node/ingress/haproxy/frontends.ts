@@ -155,6 +155,8 @@ function httpLines(listener: Listener, { hasAccessLog, script }: FrontendOptions
     // Most requests skip the remaining lines.
     'http-request allow unless scripted || { req.fhdr(content-length) -m found }',
     ...SHORTCUT_LINES,
+    // Before the script, so that a route's filter can remove them.
+    ...RESPONSE_LINES,
     ...script.frontend,
     // A body that trickles in must not hold an endpoint. One without a length may be a stream.
     'http-request wait-for-body time 20s at-least 16k if { req.fhdr(content-length) -m found }',
@@ -162,6 +164,12 @@ function httpLines(listener: Listener, { hasAccessLog, script }: FrontendOptions
     'default_backend not-found',
   ];
 }
+
+/** Adds the headers that the Ingress conformance features expect, if the backend has left them out. */
+const RESPONSE_LINES = [
+  'http-response add-header server skein unless { res.fhdr(server) -m found }',
+  'http-response add-header date %[date,http_date] unless { res.fhdr(date) -m found }',
+];
 
 /** The headers that a backend takes for facts from the proxy. */
 const OWN_HEADERS =

@@ -59,6 +59,11 @@ const grpc = await listen(
 const live = createServer((_, response) => response.write('data: first\n\n'));
 new WebSocketServer({ server: live }).on('connection', (socket) => socket.send('welcome'));
 
+const terse = createServer(({ url }, response) => {
+  response.sendDate = false;
+  response.writeHead(200, url === '/own' ? { server: 'shop', date: 'today' } : {}).end();
+});
+
 const retry = { attempts: 0, statuses: [], onTimeout: false };
 const verified = (serverName: string, pem = ca) => ({ tls: { serverName, authorities: { pem } } });
 const hosts = [
@@ -80,6 +85,7 @@ const hosts = [
   hostTo('.deep.shop.test', a),
   hostTo('grpc.test', targetAt(grpc, { protocol: 'h2' })),
   hostTo('live.test', targetAt(await listen(t, live))),
+  hostTo('terse.test', targetAt(await listen(t, terse))),
   hostTo('unverified.test', targetAt(secure, { tls: {} })),
   hostTo('verified.test', targetAt(secure, { protocol: 'h2', ...verified('inner.test') })),
   hostTo('wrong-name.test', targetAt(secure, { ...verified('other.test'), retry })),
@@ -160,6 +166,13 @@ const slowBody = once(uploader, 'data')
 t.test('haproxy: it listens on every address, also on one that no device has', async (t) => {
   t.same(result, { ports: [HTTP, HTTPS, MIXED, TCP, BEHIND, PROXIED], refused: [] });
   t.equal((await ask('::1', `http://a.test:${HTTP}/`)).echo?.headers['x-real-ip'], '::1');
+});
+
+t.test("haproxy: a response gets Server and Date, unless it has the backend's", async (t) => {
+  t.match((await get('terse.test')).headers, { server: 'skein', date: /^\w{3}, .* GMT$/ });
+  const own = 'GET /own HTTP/1.0\r\nHost: terse.test\r\n\r\n';
+  const fields = (await exchange(HTTP, own)).match(/^(server|date): .*/gm);
+  t.strictSame([...(fields ?? [])], ['server: shop', 'date: today']);
 });
 
 t.test('haproxy: the most specific host and the first matching rule get a request', async (t) => {
