@@ -41,7 +41,7 @@ export async function labKill(options: LabKillOptions): Promise<LabKilled> {
     const processes = lab.processesOf(host);
     if (options.wholeHost) {
       await unplug(lab.plan, host); // First: a machine without power is silent, it does not refuse connections.
-      await killHost(host, processes);
+      await killHost(lab.plan, host, processes);
       if (!options.isSynced) await crashDataDisk(host);
       await removeHostLink(lab.plan, host);
       await removeCgroups(lab.plan, host);

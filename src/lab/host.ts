@@ -6,7 +6,7 @@
  */
 
 import { spawn } from 'node:child_process';
-import { mkdir, readFile, rmdir } from 'node:fs/promises';
+import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { POWER_SWITCH } from '../faults/node/whole-machine.ts';
 import { type ProcessId, signalProcess, waitGone } from '../faults/signals.ts';
@@ -105,15 +105,28 @@ export async function waitForInit(host: HostPlan, init: ProcessId): Promise<void
 }
 
 /** Kills everything on the host at once, as a power cut does. */
-export async function killHost(host: HostPlan, { init }: HostProcesses): Promise<void> {
+export async function killHost(
+  plan: LabPlan,
+  host: HostPlan,
+  { init }: HostProcesses,
+): Promise<void> {
   await signalProcess(init, 'SIGKILL');
   // A pause that ended on the host has left its nsenter stopped, which is outside.
   for (const process of await processesIn(host.netns)) await signalProcess(process, 'SIGCONT');
+  await thawContainers(plan, host);
   const gone = await waitGone(init, START_DEADLINE_MS);
   await endAllIn(host.netns);
   // An nsenter that has stopped with its child reaps nothing, and init cannot end before it does.
   if (gone || (await waitGone(init, START_DEADLINE_MS))) return;
   throw new SkeinError('deadline-exceeded', `process ${init?.pid} of a host outlives SIGKILL`);
+}
+
+/** With cgroup v1 a process that a pod-failure, a backup or `docker pause` froze dies only then. */
+async function thawContainers(plan: LabPlan, host: HostPlan): Promise<void> {
+  const root = `/sys/fs/cgroup/freezer${cgroupOf(plan, host)}`;
+  for (const file of await linesOf('find', [root, '-name', 'freezer.state'])) {
+    await writeFile(file, 'THAWED').catch(() => {}); // Its container may be gone by now.
+  }
 }
 
 /** Runs a program on the host in this terminal; resolves with its exit code, as in a shell. */

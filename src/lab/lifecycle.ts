@@ -200,7 +200,7 @@ export async function labDown(name: string, report: Report): Promise<void> {
     await Promise.all(
       lab.plan.hosts.map(async (host) => {
         await lab.look(host);
-        await killHost(host, lab.processesOf(host));
+        await killHost(lab.plan, host, lab.processesOf(host));
         await removeCgroups(lab.plan, host);
       }),
     );

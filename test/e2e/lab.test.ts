@@ -4,7 +4,8 @@
  */
 
 import { spawn } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { leftoversOf } from '../../src/lab/leftovers.ts';
 import { claimLab } from './support/claim.ts';
@@ -204,6 +205,20 @@ t.test('lab: down removes what crashed', async (t) => {
     else process.kill(id.pid, 'SIGKILL');
   }
   t.not((await leftoversOf(A, index)).length, 0, 'there is something to remove');
+  await done(t, A, 'down');
+  await nothingLeft(t, A, index);
+});
+
+t.test('lab: down ends a process that is frozen, as in a pod-failure', async (t) => {
+  await done(t, A, 'up', '--nodes', '1');
+  const { index, hosts } = await labFile(A);
+  const [root, file, frozen] = existsSync('/sys/fs/cgroup/freezer')
+    ? ['/sys/fs/cgroup/freezer', 'freezer.state', 'FROZEN']
+    : ['/sys/fs/cgroup', 'cgroup.freeze', '1'];
+  const group = `${root}/skein-lab-${A}-node1/frozen`;
+  await mkdir(group, { recursive: true });
+  await writeFile(`${group}/cgroup.procs`, `${hosts['node1']?.['dockerd']?.pid}`);
+  await writeFile(`${group}/${file}`, frozen);
   await done(t, A, 'down');
   await nothingLeft(t, A, index);
 });

@@ -77,7 +77,7 @@ export class DebianHost {
 
   /** Ends the host's processes at once, and removes its link. */
   async cutPower(): Promise<void> {
-    await killHost(this.plan, this.#lab.processesOf(this.plan));
+    await killHost(this.#lab.plan, this.plan, this.#lab.processesOf(this.plan));
     await removeCgroups(this.#lab.plan, this.plan);
     await removeHostLink(this.#lab.plan, this.plan);
   }
