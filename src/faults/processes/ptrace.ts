@@ -21,7 +21,7 @@ const SIGTRAP = 5;
 const WAIT_FLAGS = 0x40000001;
 const AUDIT_ARCH_X86_64 = 0xc000003e;
 /** Offsets in `struct user` of x86-64. */
-const REGISTER = { result: 80, number: 120 } as const;
+const REGISTER = { result: 80, secondArgument: 104, number: 120 } as const;
 
 /** Why a thread has stopped. A `signal` must be passed on when the thread goes on. */
 export type Stop = { readonly tid: number } & (
@@ -118,4 +118,9 @@ export function cancelSyscall(tid: number): void {
 /** At the exit of a system call: it returns `result`. */
 export function setResult(tid: number, result: number): void {
   ptrace(REQUEST.pokeUser, tid, REGISTER.result, result);
+}
+
+/** A program expects the register to be as it was after the call. */
+export function setSecondArgument(tid: number, value: number): void {
+  ptrace(REQUEST.pokeUser, tid, REGISTER.secondArgument, value);
 }

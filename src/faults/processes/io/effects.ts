@@ -2,12 +2,13 @@
 
 import { closeSync, constants, fstatSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { type Memory, withMemory } from '../memory.ts';
-import { cancelSyscall, setResult } from '../ptrace.ts';
+import { cancelSyscall, setResult, setSecondArgument } from '../ptrace.ts';
 import type { Count } from '../serve.ts';
 import { ATTRIBUTES_BYTES, overrideAttributes } from './attributes.ts';
 import { type IoAction, type IoFault, type Mistake, mistakesIn, pathMatcher } from './fault.ts';
-import { type Caller, descriptorOf, methodsOf, pathOf } from './operands.ts';
-import { CLOSE, type Data, fileCall, type Operand } from './system-calls.ts';
+import { spelledBelow } from './links.ts';
+import { type Caller, descriptorOf, findSubmitted, methodsOf, pathOf } from './operands.ts';
+import { CLOSE, type Data, fileCall, IO_SUBMIT, type Operand } from './system-calls.ts';
 
 /** What the tracer does for a call: hold the thread before it, or call `atExit` after it. */
 export type Effect = { readonly delayMs?: number; readonly atExit?: (result: number) => void };
@@ -29,9 +30,11 @@ export function effectsOf(
   count: Count,
 ): (number: number, caller: Caller) => Effect | undefined {
   const { action, percent } = fault;
-  const isHit = pathMatcher(fault);
+  const fits = pathMatcher(fault);
+  const isHit = (tid: number, path: string): boolean =>
+    path.startsWith('/') && (fits(path) || fits(spelledBelow(tid, fault.directory, path) ?? path));
   const matches = (caller: Caller, operand: Operand): boolean =>
-    isHit(pathOf(caller, operand)) &&
+    isHit(caller.tid, pathOf(caller, operand)) &&
     (fault.methods.length === 0 ||
       methodsOf(caller, operand).some((method) => fault.methods.includes(method)));
   return (number, caller) => {
@@ -40,7 +43,11 @@ export function effectsOf(
     if (changed !== undefined && (data === undefined || !changed.includes(data.kind)))
       return undefined;
     if (Math.random() * 100 >= percent) return undefined;
-    if (!operands.some((operand) => matches(caller, operand))) return undefined;
+    if (number === IO_SUBMIT) {
+      const first = findSubmitted(caller, matches);
+      if (first < 0) return undefined;
+      if (first > 0 && action.kind === 'fault') return submitOnly(caller, first);
+    } else if (!operands.some((operand) => matches(caller, operand))) return undefined;
     if (action.kind === 'latency') {
       count('operationsDelayed');
       return { delayMs: action.delayMs };
@@ -53,6 +60,12 @@ export function effectsOf(
     }
     return data && { atExit: (result) => change(action, { ...caller, data, result }, count) };
   };
+}
+
+/** As the kernel does before a request that it refuses. The program's next call starts with that. */
+function submitOnly({ tid, args }: Caller, requests: number): Effect {
+  setSecondArgument(tid, requests);
+  return { atExit: () => setSecondArgument(tid, Number(args[1])) };
 }
 
 type Finished = Caller & { readonly data: Data; readonly result: number };

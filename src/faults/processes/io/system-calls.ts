@@ -103,6 +103,18 @@ const ROWS: readonly (readonly [number[], string, FileCall | ((args: Args) => Fi
 const CALLS = new Map(ROWS.flatMap(([numbers, , call]) => numbers.map((number) => [number, call])));
 
 export const CLOSE = 3;
+/** It names its files in memory, not in its arguments. */
+export const IO_SUBMIT = 209;
+
+/** By IOCB_CMD_*: the operand of a request of io_submit, with its descriptor as the one argument. */
+export const SUBMITTED: Readonly<Record<number, Operand>> = {
+  0: byFd('read'),
+  1: byFd('write'),
+  2: byFd('fsync'),
+  3: byFd('fsync'),
+  7: byFd('read'),
+  8: byFd('write'),
+};
 
 /** The methods that a call on the descriptor of a directory is, in place of those of a file. */
 export const ON_DIRECTORY: Readonly<Record<string, string>> = {

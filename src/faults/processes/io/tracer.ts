@@ -1,10 +1,12 @@
 /** Traces the system calls of processes, and applies a fault's effects to them. */
 
 import { threadsOf } from '../containers.ts';
+import type { Orders } from '../orders.ts';
 import { attach, detach, interrupt, nextStop, resume, type Stop, syscallOf } from '../ptrace.ts';
 import type { Count, ProcessFault } from '../serve.ts';
 import { type Effect, effectsOf } from './effects.ts';
 import type { IoFault } from './fault.ts';
+import { requireDirectory } from './links.ts';
 
 /** After so long with one stop after another, timers get their turn. */
 const TURN_MS = 2;
@@ -26,12 +28,14 @@ export class Tracer implements ProcessFault<IoFault> {
     process.on('SIGCHLD', () => this.#handleStops());
   }
 
-  async hold(pid: number): Promise<void> {
+  async hold(pid: number, { fault }: Orders<IoFault>): Promise<void> {
     for (const tid of threadsOf(pid)) {
       this.#held.add(tid);
       this.#leaving.delete(tid);
       if (!this.#traced.has(tid) && attach(tid, true)) this.#traced.add(tid);
     }
+    // Last, so that a directory which the program makes later is hit from its first use.
+    requireDirectory(pid, fault.directory);
   }
 
   releaseOthers(): void {

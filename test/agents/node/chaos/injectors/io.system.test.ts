@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { ioInjector } from '../../../../../agents/node/chaos/injectors/processes.ts';
 import { endLease, testLease } from '../../../../faults/support/lease.ts';
@@ -63,6 +63,45 @@ t.test('fault: every way to name a file, in children too; close still closes', a
     `child_process.spawnSync('/bin/cat', ['notes.txt'], { env: {} }).stderr.toString()`,
   );
   t.match(stderr, /Input\/output error/);
+});
+
+t.test('fault: volumePath and the program may each go through a linked directory', async (t) => {
+  const root = await scratch(t);
+  mkdirSync(`${root}/run/db`, { recursive: true });
+  symlinkSync(`${root}/run`, `${root}/absolute`);
+  symlinkSync('run/../run', `${root}/relative`);
+  const volumePath = `${root}/absolute/db`;
+  const fault = { action: 'fault', errno: 28, methods: ['write', 'mkdir'] };
+  const { run } = await disturb(t, { ...fault, volumePath, path: `${volumePath}/*.db` });
+  for (const way of ['absolute', 'relative', 'run']) {
+    t.equal(await run(`fs.writeFileSync('${root}/${way}/db/a.db', 'x')`), 'ENOSPC', way);
+    t.equal(await run(`fs.mkdirSync('${root}/${way}/db/b.db')`), 'ENOSPC', way);
+    t.equal(await run(`fs.writeFileSync('${root}/${way}/db/a.txt', 'x')`), null, way);
+    t.equal(await run(`fs.writeFileSync('${root}/${way}/db.db', 'x')`), null, way);
+  }
+});
+
+t.test('a container without volumePath says so', async (t) => {
+  const fault = { action: 'fault', errno: 5, volumePath: '/no/such/volume' };
+  const [{ target }, lease] = [await startProgram(t), await testLease(t)];
+  const context = injectorContext({ lease, spec: { fault }, targets: [target] });
+  t.match(await ioInjector.inject(context), [{ phase: 'Failed', message: /has no \/no\/such/ }]);
+});
+
+t.test('fault: io_submit takes the requests before the first that is hit', async (t) => {
+  const scene = await disturb(t, { action: 'fault', errno: 28, methods: ['write'] }, '*.db');
+  // io_setup, then io_submit with a write to each of the files.
+  const perl = `syscall 206, 8, $context = pack "Q"; $data = "new";
+    @iocbs = map { open $file{$_}, "+<", $_; pack "x16 S x2 L P Q x24", 1, fileno $file{$_}, $data, 3 } @ARGV;
+    $taken = syscall 209, unpack("Q", $context), 0 + @iocbs, $list = pack "(P)*", @iocbs;
+    print $taken < 0 ? -($! + 0) : $taken`;
+  const submit = (...files: string[]) =>
+    scene.run(`+child_process.execFileSync('perl', ${JSON.stringify(['-e', perl, ...files])})`);
+  t.equal(await submit('notes.txt', 'notes.txt'), 2);
+  t.equal(await submit('notes.txt', 'data.db'), 1);
+  t.equal(await submit('data.db', 'notes.txt'), -28);
+  t.equal(scene.content(), 'x'.repeat(64));
+  await scene.counted('operationsFailed', 1);
 });
 
 t.test('percent: that share of the calls is hit, and counted', async (t) => {
