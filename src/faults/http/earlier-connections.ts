@@ -13,6 +13,10 @@ export type EarlierOptions = {
   readonly proxyPortMax: number;
 };
 
+/** The end of a connection that is in the pod. */
+type Side = 'server' | 'client';
+
+/** `address` and `port` are the client's. */
 type Established = {
   readonly address: string;
   readonly port: number;
@@ -21,6 +25,8 @@ type Established = {
   readonly isQuiet: boolean;
 };
 
+/** The words of `ss` for the server's port and for the client's address. */
+const FILTERS = { server: ['sport', 'dst'], client: ['dport', 'src'] } as const;
 const SETS = { IPv4: 'earlier4', IPv6: 'earlier6' } as const;
 /** The first four bytes of a request. */
 const METHODS = ['GET ', 'HEAD', 'POST', 'PUT ', 'PATC', 'DELE', 'OPTI'];
@@ -50,55 +56,81 @@ export function earlierRules(): string {
     }`;
 }
 
-/** Puts the port's connections from outside the pod into the sets, and closes the quiet ones. */
+/** Puts the connections to the port that enter or leave the pod into the sets, and closes quiet ones. */
 export async function endEarlierConnections(
   pod: PodNetwork,
-  { table, port, uid, proxyPortMax }: EarlierOptions,
+  options: EarlierOptions,
 ): Promise<void> {
-  const own = ['sport', '=', `:${port}`];
-  const isEarlier = (one: Established) =>
-    one.uid !== uid && one.port > proxyPortMax && !isLocal(pod, one.address);
-  const list = async () =>
-    parseSockets(await runInPod(pod, ['ss', '-HOtnie', 'state', 'connected', ...own])).filter(
-      isEarlier,
+  for (const side of ['server', 'client'] as const) {
+    const earlier = await listEarlier(pod, side, options);
+    if (earlier.length === 0) continue;
+    const elements = earlier.map(
+      ({ address, port }) =>
+        `add element ${options.table} ${SETS[familyOf(address)]} { ${address} . ${port} }\n`,
     );
-  const earlier = await list();
-  if (earlier.length === 0) return;
-  const elements = earlier.map(
-    ({ address, port }) =>
-      `add element ${table} ${SETS[familyOf(address)]} { ${address} . ${port} }\n`,
-  );
-  await runInPod(pod, ['nft', '-f', '-'], elements.join(''));
-  // Only now can no request arrive on a connection that is found quiet.
-  const keys = new Set(earlier.map(peerOf));
-  const quiet = (await list()).filter((one) => one.isQuiet && keys.has(peerOf(one))).map(peerOf);
-  for (let first = 0; first < quiet.length; first += CLOSED_AT_ONCE) {
-    const peers = quiet.slice(first, first + CLOSED_AT_ONCE).map((peer) => `dst ${peer}`);
-    await runInPod(pod, ['ss', '-HKtn', ...own, 'and', `( ${peers.join(' or ')} )`]);
+    await runInPod(pod, ['nft', '-f', '-'], elements.join(''));
+    // Only now can no request pass on a connection that is found quiet.
+    const keys = new Set(earlier.map(clientOf));
+    const quiet = (await listEarlier(pod, side, options)).filter(
+      (one) => one.isQuiet && keys.has(clientOf(one)),
+    );
+    const [serverPort, client] = FILTERS[side];
+    for (let first = 0; first < quiet.length; first += CLOSED_AT_ONCE) {
+      const clients = quiet
+        .slice(first, first + CLOSED_AT_ONCE)
+        .map((one) => `${client} ${clientOf(one)}`);
+      const filter = `${serverPort} = :${options.port} and ( ${clients.join(' or ')} )`;
+      await runInPod(pod, ['ss', '-HKtn', filter]);
+    }
   }
 }
 
-const peerOf = ({ address, port }: Established): string => `[${address}]:${port}`;
+async function listEarlier(
+  pod: PodNetwork,
+  side: Side,
+  { port, uid, proxyPortMax }: EarlierOptions,
+): Promise<Established[]> {
+  const list = async (end: Side, ...filters: string[]) => {
+    const filter = [`${FILTERS[end][0]} = :${port}`, ...filters].join(' and ');
+    return parseSockets(await runInPod(pod, ['ss', '-HOtnie', 'state', 'connected', filter]), end);
+  };
+  if (side === 'server') {
+    return (await list(side)).filter(
+      (one) => one.uid !== uid && one.port > proxyPortMax && !isLocal(pod, one.address),
+    );
+  }
+  const own = ['127.0.0.0/8', ...['::1', ...pod.ips].map((ip) => `[${ip}]`)];
+  const outgoing = await list(side, ...own.map((address) => `not dst ${address}`));
+  // A socket that the proxy has not yet accepted may have no user.
+  const proxied = new Set(
+    (await list('server')).filter((one) => one.uid === uid || one.uid === 0).map(clientOf),
+  );
+  return outgoing.filter((one) => one.uid !== uid && !proxied.has(clientOf(one)));
+}
+
+const clientOf = ({ address, port }: Established): string => `[${address}]:${port}`;
 
 function isLocal({ ips }: PodNetwork, address: string): boolean {
   return ips.includes(address) || address === '::1' || address.startsWith('127.');
 }
 
 /** Reads the lines of `ss -HOtnie`. It leaves out a number that is 0. */
-export function parseSockets(text: string): Established[] {
+export function parseSockets(text: string, side: Side = 'server'): Established[] {
   return text.split('\n').flatMap((line) => {
-    const [state, unread, unsent, , peer = ''] = line.trim().split(/\s+/);
-    const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(peer) ?? [];
+    const [state, unread, unsent, local = '', peer = ''] = line.trim().split(/\s+/);
+    const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(side === 'server' ? peer : local) ?? [];
     if ((state !== 'ESTAB' && state !== 'SYN-RECV') || parseIp(host) === undefined) return [];
     const number = (name: string) => Number(new RegExp(` ${name}:(\\d+)`).exec(line)?.[1] ?? 0);
-    const [sentAgoMs, receivedAgoMs] = [number('lastsnd'), number('lastrcv')];
+    const sent = { agoMs: number('lastsnd'), segments: number('data_segs_out') };
+    const received = { agoMs: number('lastrcv'), segments: number('data_segs_in') };
+    const [answers, requests] = side === 'server' ? [sent, received] : [received, sent];
     // The times are in ticks of the kernel. Within one, a request without an answer is a segment more.
     const hasAnswered =
-      sentAgoMs === receivedAgoMs
-        ? number('data_segs_out') >= number('data_segs_in')
-        : sentAgoMs < receivedAgoMs;
+      answers.agoMs === requests.agoMs
+        ? answers.segments >= requests.segments
+        : answers.agoMs < requests.agoMs;
     const isEmpty = unread === '0' && unsent === '0';
-    const isQuiet = isEmpty && sentAgoMs >= QUIET_MS && hasAnswered;
+    const isQuiet = isEmpty && answers.agoMs >= QUIET_MS && hasAnswered;
     return [{ address: unmappedIp(host), port: Number(port), uid: number('uid'), isQuiet }];
   });
 }

@@ -4,14 +4,14 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { crc32 } from 'node:zlib';
-import { familyOf, type IpFamily, joinHostPort } from '../../lib/ip.ts';
+import { familyOf, joinHostPort } from '../../lib/ip.ts';
 import { type PodNetwork, type ProxyPlan, tableOf, WHILE_LEASED } from '../proxy/pod-proxies.ts';
-import { FIRST_UID, LOOPBACK, type ProxyReport } from '../proxy/report.ts';
+import { FIRST_UID, LOOPBACK, type ProxyReport, SLOTS } from '../proxy/report.ts';
 import type { Change, FaultLease } from '../types.ts';
 import { earlierRules, endEarlierConnections } from './earlier-connections.ts';
 import type { HttpFault } from './http-fault.ts';
 
-export type HttpProxyConfig = { readonly fault: HttpFault; readonly families: readonly IpFamily[] };
+export type HttpProxyConfig = { readonly fault: HttpFault; readonly ips: readonly string[] };
 
 /** The proxy connects to the application from the ports up to this one. */
 export const SOURCE_PORT_MAX = 1023;
@@ -28,24 +28,30 @@ export async function httpPlan(
   pod: PodNetwork,
   fault: HttpFault,
 ): Promise<ProxyPlan> {
-  const config: HttpProxyConfig = { fault, families: pod.ips.map(familyOf) };
+  const config: HttpProxyConfig = { fault, ips: pod.ips };
   const { port } = fault;
   const earlier = { table: tableOf(lease), port, proxyPortMax: SOURCE_PORT_MAX };
   return {
     program: PROGRAM,
     config,
-    changes: await routeChanges(lease, pod, port),
-    rules: (report) => rulesOf(pod, port, report),
+    changes: [...(await routeChanges(lease, pod, port)), markChange(lease)],
+    rules: (report) =>
+      incomingRules(pod, port, report) + outgoingRules(config, markOf(lease), report),
     finish: ({ slot }) => endEarlierConnections(pod, { ...earlier, uid: FIRST_UID + slot }),
   };
 }
 
-/** The application's answers to the proxy have the client's address, and must stay in the pod. */
+/** Of the lease's outgoing connections, and its routing table: far from the numbers that people use. */
+const markOf = (lease: FaultLease): number => 2 ** 30 + (crc32(lease.id) >>> 2);
+
+/** Marked packets stay in the pod, and so do answers to the proxy, which have the client's address. */
 async function routeChanges(lease: FaultLease, pod: PodNetwork, port: number): Promise<Change[]> {
-  // Far from the numbers that people give to their routing tables.
-  const table = `table ${2 ** 30 + (crc32(lease.id) >>> 2)}`;
+  const table = `table ${markOf(lease)}`;
   const route = `local default dev lo ${table}`;
-  const rule = `ipproto tcp sport ${port} dport 1-${SOURCE_PORT_MAX} ${table}`;
+  const rules = [
+    `ipproto tcp sport ${port} dport 1-${SOURCE_PORT_MAX}`,
+    `fwmark ${markOf(lease)}`,
+  ].map((selector) => `rule add priority 1 ${selector} ${table}\n`);
   const inverse = join(lease.directory, `${pod.id}.routes`);
   await writeFile(inverse, `route replace ${route}\nroute del ${route}\nrule flush ${table}\n`);
   return pod.ips.map((ip) => {
@@ -53,13 +59,25 @@ async function routeChanges(lease: FaultLease, pod: PodNetwork, port: number): P
     return {
       name: `routes${option}`,
       apply: ['ip', option, '-batch', '-'],
-      input: `route replace ${route}\nrule add priority 1 ${rule}\n`,
+      input: `route replace ${route}\n${rules.join('')}`,
       undo: ['ip', option, '-batch', inverse],
     };
   });
 }
 
-function rulesOf({ ips }: PodNetwork, port: number, { slot, ports }: ProxyReport): string {
+/** A table of its own outlasts the proxy, so that outgoing connections can finish at the end. */
+function markChange(lease: FaultLease): Change {
+  const [table, mark] = [`${tableOf(lease)}-marks`, markOf(lease)];
+  const hook = `type route hook output priority ${PRIORITY + 1}`;
+  const rule = `ct direction original ct mark ${mark} meta mark set ${mark}`;
+  return {
+    name: 'marks',
+    apply: ['nft', `table ${table} { chain marks { ${hook}; ${rule}; }; }`],
+    undo: ['nft', `add table ${table}; delete table ${table}`],
+  };
+}
+
+function incomingRules({ ips }: PodNetwork, port: number, { slot, ports }: ProxyReport): string {
   const redirects = ips.map((address, index) => {
     const ip = familyOf(address) === 'IPv4' ? 'ip' : 'ip6';
     const listener = joinHostPort(LOOPBACK[familyOf(address)], ports[index] ?? 0);
@@ -80,6 +98,38 @@ function rulesOf({ ips }: PodNetwork, port: number, { slot, ports }: ProxyReport
     }
     chain from-proxy {
       type filter hook output priority ${PRIORITY};
-      meta skuid ${FIRST_UID + slot} tcp dport ${port} meta mark set ${FIRST_MARK + slot}
+      meta skuid ${FIRST_UID + slot} tcp dport ${port} fib daddr type local meta mark set ${FIRST_MARK + slot}
+    }`;
+}
+
+/** If no proxy takes a SYN, its retransmission and all later connections pass it by. */
+function outgoingRules(
+  { ips, fault }: HttpProxyConfig,
+  mark: number,
+  { slot, ports }: ProxyReport,
+): string {
+  const redirects = ips.map(familyOf).map((family, index) => {
+    const listener = joinHostPort(LOOPBACK[family], ports[index] ?? 0);
+    return `meta l4proto tcp tproxy ${family === 'IPv4' ? 'ip' : 'ip6'} to ${listener} accept`;
+  });
+  const isSyn = `tcp dport ${fault.port} tcp flags syn / syn,ack`;
+  // What this proxy or a later one of the chain passes on must not come back.
+  const isPassedOn = `meta skuid ${FIRST_UID + slot}-${FIRST_UID + SLOTS}`;
+  return `
+    set refused { type nf_proto; flags dynamic; size 8; }
+    chain to-servers {
+      type filter hook output priority ${PRIORITY - slot};
+      oif lo accept
+      ${isPassedOn} accept
+      tcp dport ${fault.port} jump earlier
+      ${WHILE_LEASED} meta nfproto != @refused ${isSyn} ct mark set ${mark}
+    }
+    chain outgoing-to-proxy {
+      ${redirects.join('\n')}
+      add @refused { meta nfproto } ct mark set 0 drop
+    }
+    chain from-pod {
+      type filter hook prerouting priority ${PRIORITY};
+      meta mark ${mark} ${isSyn} goto outgoing-to-proxy
     }`;
 }

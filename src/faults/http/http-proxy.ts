@@ -1,9 +1,9 @@
-/** The HTTP proxy's process. It announces a port for each address family of its configuration. */
+/** The HTTP proxy's process. It announces a port for each of the pod's addresses. */
 
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { systemClock } from '../../lib/clock.ts';
-import type { IpFamily } from '../../lib/ip.ts';
+import { familyOf, type IpFamily } from '../../lib/ip.ts';
 import { becomeProxy } from '../proxy/proxy-process.ts';
 import { LOOPBACK } from '../proxy/report.ts';
 import { Connection } from './connection.ts';
@@ -11,7 +11,7 @@ import type { HttpCounter } from './http-fault.ts';
 import type { HttpProxyConfig } from './http-plan.ts';
 import { Link } from './link.ts';
 import { BodyChanger } from './new-body.ts';
-import { acceptTransparently, connectAs } from './transparent.ts';
+import { acceptTransparently, connectAs, open } from './transparent.ts';
 
 const CONNECTIONS_MAX = 2000;
 /** Finds clients that have vanished, as the application's own keep-alive probes no longer can. */
@@ -24,7 +24,7 @@ const { config, count, announce } = await becomeProxy<HttpProxyConfig, HttpCount
 const { fault } = config;
 const bodies = new BodyChanger(fault);
 const connections = new Set<Connection>();
-const servers = await Promise.all(config.families.map(listen));
+const servers = await Promise.all(config.ips.map(familyOf).map(listen));
 process.once('SIGTERM', finish);
 announce(servers.map((server) => (server.address() as AddressInfo).port));
 
@@ -40,7 +40,13 @@ function accept(socket: Socket): void {
   const { remoteAddress, localAddress, localPort } = socket;
   const isRedirected = localPort === fault.port && remoteAddress && localAddress;
   if (!isRedirected || !makeRoom()) return void client.reset();
-  const connect = async () => new Link(await connectAs(remoteAddress, localAddress, localPort));
+  const isIncoming = config.ips.includes(localAddress);
+  const connect = async () =>
+    new Link(
+      await (isIncoming
+        ? connectAs(remoteAddress, localAddress, localPort)
+        : open({ host: localAddress, port: localPort })),
+    );
   const connection = new Connection(client, { fault, bodies, clock: systemClock, count, connect });
   connections.add(connection);
   socket.once('close', () => connections.delete(connection));

@@ -41,7 +41,8 @@ export async function connectAs(source: string, host: string, port: number): Pro
 
 type Ends = { host: string; port: number; localAddress?: string; localPort?: number };
 
-async function open(ends: Ends): Promise<Socket> {
+/** Connects; by default from the pod's address. */
+export async function open(ends: Ends): Promise<Socket> {
   const family = familyOf(ends.host);
   const fd: number = newSocket(FAMILIES[family].domain, SOCK_STREAM_CLOEXEC, 0);
   try {

@@ -1,4 +1,4 @@
-/** HTTPChaos: requests to a port of some pods, or their responses, are aborted, delayed or changed. */
+/** HTTPChaos: requests to and from some pods, or their responses, are aborted, delayed or changed. */
 
 import { forbidden, invalid, notSupported, required, tooLong } from '../common/field-errors.ts';
 import type { FieldError } from '../types.ts';

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import t, { type Test } from 'tap';
 import { httpChaos } from '../../../../../agents/node/chaos/injectors/http-chaos.ts';
@@ -18,18 +18,14 @@ const pod = await proxiedPod(t);
 const seen: string[] = [];
 const held: (() => void)[] = [];
 /** Answers with the client's address and the header X-Via; /held when the test says so. */
-const server = createServer({ keepAliveTimeout: 0 }, ({ url = '', socket, headers }, response) => {
+const serve: RequestListener = ({ url = '', socket, headers }, response) => {
   seen.push(url);
   const answer = () =>
     response.end(`<${unmappedIp(socket.remoteAddress ?? '')} ${headers['x-via'] ?? '-'}>`);
   if (url === '/held') held.push(answer);
   else answer();
-});
-await once(
-  pod.inside('pod', () => server.listen(80)),
-  'listening',
-);
-t.teardown(() => server.close().closeAllConnections());
+};
+const [server, remote] = [await listenIn('pod'), await listenIn('neighbour')];
 const before = await pod.state();
 
 const ABORT = { target: 'Request', port: 80, path: '/bad', abort: true };
@@ -40,10 +36,26 @@ const via = (name: string) => ({
 });
 const SLOW = { timeout: 120_000 };
 
-async function open(family: IpFamily = 'IPv4', from = 'neighbour', port = 80): Promise<Socket> {
+async function listenIn(label: 'pod' | 'neighbour') {
+  const one = createServer({ keepAliveTimeout: 0 }, serve);
+  await once(
+    pod.inside(label, () => one.listen(80)),
+    'listening',
+  );
+  t.teardown(() => one.close().closeAllConnections());
+  return one;
+}
+
+const OUTWARDS = { from: 'pod', to: NEIGHBOUR };
+type Way = { from?: string; to?: Record<IpFamily, string>; port?: number };
+
+async function open(
+  family: IpFamily = 'IPv4',
+  { from = 'neighbour', to = POD, port = 80 }: Way = {},
+): Promise<Socket> {
   const socket = tcpSocketIn(pod.namespaces.path(from), family === 'IPv4' ? 4 : 6).unref();
   socket.allowHalfOpen = false;
-  await once(socket.connect(port, POD[family]), 'connect');
+  await once(socket.connect(port, to[family]), 'connect');
   return socket.on('error', () => {}).resume();
 }
 
@@ -76,7 +88,11 @@ t.test(
       kept.push(await open(family));
       t.equal(await get(kept.at(-1) as Socket), `${NEIGHBOUR[family]} -`);
       t.equal(await getOnce('/bad', family), 'closed');
-      t.equal(await getOnce('/bad', family, 'pod'), `${POD[family]} -`, 'not from the pod itself');
+      t.equal(
+        await getOnce('/bad', family, { from: 'pod' }),
+        `${POD[family]} -`,
+        'not from the pod itself',
+      );
     }
     t.match(await counters(), { requestsAborted: 2 });
     const facts = await readFile(`/proc/${await proxyPid()}/status`, 'utf8');
@@ -106,11 +122,38 @@ t.test('HTTPChaos: no connection from before escapes, and no answer is cut', SLO
   server.closeAllConnections();
 });
 
+t.test(
+  'HTTPChaos: hits the requests that the pod sends, also after earlier ones',
+  SLOW,
+  async (t) => {
+    const quiet = await Promise.all(FAMILIES.map((family) => open(family, OUTWARDS)));
+    const inner = await open('IPv4', { from: 'pod' });
+    for (const socket of [...quiet, inner]) await get(socket);
+    const busy = await open('IPv4', OUTWARDS);
+    const answer = get(busy, '/held');
+    await until(() => held.length === 1);
+    const { counters } = await inject(t, ABORT);
+    await until(() => quiet.every((socket) => socket.destroyed), 'the quiet ones are closed');
+    held.pop()?.();
+    t.equal(await answer, `${POD.IPv4} -`);
+    t.equal(await get(busy, '/bad'), 'closed');
+    t.equal(await get(inner, '/bad'), `${POD.IPv4} -`, 'a connection within the pod stays');
+    for (const family of FAMILIES) {
+      t.equal(await getOnce('/bad', family, OUTWARDS), 'closed');
+      t.equal(await getOnce('/', family, OUTWARDS), `${POD[family]} -`);
+    }
+    t.match(await counters(), { requestsAborted: 2 });
+    for (const one of [server, remote]) one.closeAllConnections();
+  },
+);
+
 t.test('HTTPChaos: its end lets delayed requests through', SLOW, async (t) => {
   const { lease, counters } = await inject(t, { target: 'Request', port: 80, delay: '1h' });
   const answers = Promise.all(Array.from({ length: 50 }, () => getOnce()));
-  await until(async () => (await counters())['requestsDelayed'] === 50);
+  const outgoing = getOnce('/', 'IPv4', OUTWARDS);
+  await until(async () => (await counters())['requestsDelayed'] === 51);
   await endLease(lease);
+  t.equal(await outgoing, `${POD.IPv4} -`);
   t.same(new Set(await answers), new Set([`${NEIGHBOUR.IPv4} -`]));
 });
 
@@ -121,6 +164,7 @@ t.test(
     const first = await inject(t, via('a'));
     for (const name of ['b', 'c', 'd']) await inject(t, via(name));
     for (const one of FAMILIES) t.equal(await getOnce('/', one), `${NEIGHBOUR[one]} a, b, c, d`);
+    t.equal(await getOnce('/', 'IPv6', OUTWARDS), `${POD.IPv6} a, b, c, d`);
     const fifth = await inject(t, via('e'));
     t.match(fifth.status, {
       phase: 'Failed',
@@ -153,6 +197,7 @@ t.test(
         ),
       'measure rejects',
     );
+    t.equal(await getOnce('/', 'IPv4', OUTWARDS), `${POD.IPv4} -`);
     t.equal(await getOnce(), `${NEIGHBOUR.IPv4} -`);
     await httpChaos.inject(context);
     t.equal(await getOnce(), `${NEIGHBOUR.IPv4} a`);
@@ -175,7 +220,7 @@ t.test('HTTPChaos: the rules expire in the kernel unless they are renewed', SLOW
 
 t.test('HTTPChaos: a closed port stays closed, and hostNetwork is refused', SLOW, async (t) => {
   const { context } = await inject(t, { ...ABORT, port: 81 });
-  await t.rejects(open('IPv4', 'neighbour', 81), { code: 'ECONNREFUSED' });
+  await t.rejects(open('IPv4', { port: 81 }), { code: 'ECONNREFUSED' });
   const targets = [{ ...pod.target, running: { ...pod.target.running, hostNetwork: true } }];
   t.match(await httpChaos.inject({ ...context, targets }), [{ message: /has hostNetwork/ }]);
   t.equal(await pod.state(), before);
