@@ -180,7 +180,7 @@ async function chaosPorts(
   const { runningPodsOf } = await import('./pods/running-pods.ts');
   const { runtime, readBarrier } = deps.pods;
   const watchPods = runningPodsOf({ ...deps, runtime, networks: () => sandboxesOf(network) });
-  return { readBarrier, watchPods, holdDown };
+  return { readBarrier, watchPods, holdDown, members: deps.members };
 }
 
 function containerFinder(openPorts: () => Promise<ChaosPorts>): BackupHost['containersOf'] {

@@ -63,7 +63,7 @@ t.test('node chaos: faults outlast 30 s without Skein, and spare the quorum', as
 
   await Promise.all(['kill', 'cut'].map((name) => chaos.pause(KIND, name)));
   t.has(await finished('kill'), { effect: 'Proven', counters: { processesKilled: 1 } });
-  t.ok((await finished('cut')).counters?.['packetsDropped']);
+  t.has(await finished('cut'), { effect: 'Proven', counters: { nodesIsolated: 1 } });
   t.ok(await answers(leader));
   t.ok(await reaches(other, WORKER));
   t.notMatch(await cluster.onHost(WORKER, ['nft', 'list', 'tables']), 'chaos');

@@ -5,6 +5,7 @@ import { isUndialable } from '../../agents/common/undialable.ts';
 import { KEYS_ANNOTATION } from '../../agents/node/network/encryption.ts';
 import type { PathsReport } from '../../src/contracts/paths.ts';
 import type { Node } from '../../src/resources/generated/kinds.ts';
+import { ChaosNamespace } from './support/chaos.ts';
 import { type ClusterOptions, TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';
 
@@ -63,6 +64,17 @@ await t.test(
     await cluster.readdress('node4', cluster.spareAddress(0));
     t.ok(await meets('node3', 'node4', 'node1'), 'after a change of address');
     t.strictSame(await published(), before, 'nothing was written');
+
+    const chaos = await ChaosNamespace.start(t, cluster, 'cut');
+    // A worker with relayed peers; then the relay, whose peers all come from routers.
+    for (const node of ['node4', 'node1']) {
+      const fault = { action: 'partition', duration: '10s', allowQuorumLoss: true };
+      await chaos.create('NodeChaos', node, { ...fault, target: { nodes: [node] } });
+      await waitFor(`the cut of ${node}`, () => ping('node3', 'node4').then(() => false, Boolean));
+      const status = await chaos.until('NodeChaos', node, 'Finished');
+      t.has(status, { effect: 'Proven', counters: { nodesIsolated: 1, peersReached: 0 } }, node);
+      t.ok(await meets('node3', 'node4', 'node1'), 'after the partition');
+    }
   },
 );
 

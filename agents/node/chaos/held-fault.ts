@@ -22,6 +22,7 @@ export type HeldFaultComponents = {
   readonly injectorOf: (kind: FaultKind) => Promise<Injector>;
   readonly pods: () => RunningPods;
   readonly dataDirectory: string;
+  readonly members: InjectorContext['members'];
   /** Called after changes were made or undone. */
   readonly onChanged: () => void;
 };
@@ -50,7 +51,7 @@ export class HeldFault {
 
   /** Makes the fault match the Injection, the pods, and the deadline of the lease. */
   async inject(injection: Injection, lease: FaultLease): Promise<void> {
-    const { agent, injectorOf, pods, onChanged, dataDirectory } = this.#components;
+    const { agent, injectorOf, pods, onChanged, dataDirectory, members } = this.#components;
     const { client, clock, log, nodeName } = agent;
     const { spec, metadata, status } = injection;
     const signal = this.#signal;
@@ -64,6 +65,7 @@ export class HeldFault {
       const exec: RunningPods['exec'] = (...args) => pods().exec(...args);
       const context = {
         ...{ client, clock, log, nodeName, spec, targets, lease, signal, exec, dataDirectory },
+        members,
         injection: { name: metadata.name, uid: metadata.uid ?? '' },
       };
       this.#last = { context, inputs };

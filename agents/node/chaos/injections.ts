@@ -99,6 +99,7 @@ class Injections {
       runDirectory: this.#runDirectory,
       places: this.#places,
       dataDirectory: this.#ports.dataDirectory,
+      members: this.#ports.members,
       pods: () => this.#pods(),
       onChanged: () => this.#holdDown(),
     });

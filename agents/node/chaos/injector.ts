@@ -7,6 +7,7 @@ import type {
   Target,
   TargetStatus,
 } from '../../../src/resources/chaos/injection.ts';
+import type { Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import type { RunningContainer, RunningPod, RunningPods } from '../common/running-pods.ts';
 
@@ -24,6 +25,7 @@ export type InjectorContext = Pick<NodeAgentContext, 'client' | 'clock' | 'log' 
   readonly signal: AbortSignal;
   readonly exec: RunningPods['exec'];
   readonly dataDirectory: string;
+  readonly members: Pick<Members, 'addresses' | 'peerPorts' | 'links' | 'answeringLinks'>;
 };
 
 export type Measured = { readonly counters: Counters; readonly results?: unknown };

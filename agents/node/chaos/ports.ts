@@ -3,7 +3,7 @@
 import type { KindName } from '../../../src/client/types.ts';
 import { type FaultKind, INJECTION_KIND } from '../../../src/resources/chaos/injection.ts';
 import type { WatchRunningPods } from '../common/running-pods.ts';
-import type { Injector } from './injector.ts';
+import type { Injector, InjectorContext } from './injector.ts';
 
 /** The client's types know only built-in kinds. */
 export const INJECTIONS = INJECTION_KIND as KindName;
@@ -14,6 +14,7 @@ export type ChaosPorts = {
   readonly watchPods: WatchRunningPods;
   /** On the disk that a NodeChaos slows or fills. */
   readonly dataDirectory: string;
+  readonly members: InjectorContext['members'];
   /** Names all sandboxes whose pods count as not Ready, and are not probed. */
   readonly holdDown: (sandboxIds: ReadonlySet<string>) => void;
   /** Default: the table in injectors.ts. */

@@ -26,6 +26,8 @@ export type MeshLink = {
   /** True if our address is translated on the way, be it one to one. */
   readonly behindNat: boolean;
   readonly peerBehindNat: boolean;
+  /** For a direct link: the peer's address as we see it. */
+  readonly address?: string;
   /** Our address as the peer sees it. Release 0.3.0 does not say. */
   readonly seenAs?: string;
   /** Absent if the peer has not tried. */
@@ -63,8 +65,12 @@ export interface Members {
   ): () => void;
   /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. Never on a worker. */
   followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
+  /** This node's ports for the mesh and WireGuard, which peers also reach through NAT. */
+  readonly peerPorts: readonly { readonly protocol: 'tcp' | 'udp'; readonly port: number }[];
   /** The links in use: of a worker, that with its home and those on demand. */
   links(): readonly MeshLink[];
+  /** Pings over each of them, and resolves within 2 s with those whose peer has answered. */
+  answeringLinks(): Promise<readonly MeshLink[]>;
   /** Calls `changed` after changes of `links()`. */
   followLinks(changed: () => void): () => void;
   /** True while this node knows a leader. */

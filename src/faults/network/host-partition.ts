@@ -16,6 +16,14 @@ export type HostPartition = {
   readonly peers: readonly string[];
   /** `to` drops what the host sends to its peers, `from` what it receives. */
   readonly direction: 'to' | 'from' | 'both';
+  /**
+   * Ports of the host that are cut off from every address but `except`. A peer behind NAT comes from
+   * an address that can change, and that other clients share. Default: none.
+   */
+  readonly closed?: {
+    readonly ports: readonly { readonly protocol: 'tcp' | 'udp'; readonly port: number }[];
+    readonly except: readonly string[];
+  };
   /** The host's TCP connections from this range of its ports to these ports pass. Default: none. */
   readonly spared?: {
     readonly localPorts: readonly [first: number, last: number];
@@ -23,13 +31,18 @@ export type HostPartition = {
   };
 };
 
-type Way = Readonly<Record<'name' | 'hook' | 'link' | 'peer' | 'ownPort' | 'peerPort', string>>;
+type Way = Readonly<
+  Record<'name' | 'hook' | 'link' | 'own' | 'peer' | 'ownPort' | 'peerPort', string>
+>;
+
+const DROP = 'counter name packetsDropped drop';
 
 // After NAT and before connection tracking: where a cable would be.
 const SENT: Way = {
   name: 'sent',
   hook: 'postrouting priority 450',
   link: 'oifname',
+  own: 'saddr',
   peer: 'daddr',
   ownPort: 'sport',
   peerPort: 'dport',
@@ -38,6 +51,7 @@ const RECEIVED: Way = {
   name: 'received',
   hook: 'prerouting priority -450',
   link: 'iifname',
+  own: 'daddr',
   peer: 'saddr',
   ownPort: 'dport',
   peerPort: 'sport',
@@ -49,9 +63,9 @@ const RECEIVED: Way = {
  */
 export async function partitionHost(
   lease: FaultLease,
-  { peers, direction, spared }: HostPartition,
+  { peers, direction, spared, closed = { ports: [], except: [] } }: HostPartition,
 ): Promise<void> {
-  checkAddresses(peers);
+  checkAddresses([...peers, ...closed.except]);
   const spare = ({ ownPort, peerPort }: Way): string[] => {
     if (spared === undefined || spared.peerPorts.length === 0) return [];
     const ports = `{ ${[...new Set(spared.peerPorts)].join(', ')} }`;
@@ -65,14 +79,21 @@ export async function partitionHost(
       NEIGHBOUR_DISCOVERY,
       `${way.link} "lo" accept`,
       ...spare(way),
-      ...(['IPv4', 'IPv6'] as const).flatMap((family) => {
-        const set = setOf(peers, family);
-        return set
-          ? [`${SYNTAX[family].ip} ${way.peer} ${set} counter name packetsDropped drop`]
-          : [];
-      }),
+      ...forPeers(way, peers, DROP),
+      ...forPeers(way, closed.except, 'accept'),
+      ...closed.ports.map(
+        ({ protocol, port }) =>
+          `${protocol} ${way.ownPort} ${port} fib ${way.own} type local ${DROP}`,
+      ),
     ],
   });
   const chains = { to: [SENT], from: [RECEIVED], both: [SENT, RECEIVED] }[direction].map(chain);
   await replaceTables(lease, [{ family: 'inet', objects: ['counter packetsDropped {}'], chains }]);
+}
+
+function forPeers(way: Way, addresses: readonly string[], verdict: string): string[] {
+  return (['IPv4', 'IPv6'] as const).flatMap((family) => {
+    const set = setOf(addresses, family);
+    return set ? [`${SYNTAX[family].ip} ${way.peer} ${set} ${verdict}`] : [];
+  });
 }

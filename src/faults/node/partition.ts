@@ -1,22 +1,19 @@
 /** Cuts a node off from others, except for the stand-in's questions. */
 
-import { partitionHost } from '../network/host-partition.ts';
+import { type HostPartition, partitionHost } from '../network/host-partition.ts';
 import { readCounters, renewNetworkFault } from '../network/tables.ts';
 import type { Action } from './action.ts';
 import { INQUIRY_PORTS } from './confirm.ts';
 
-export type PartitionRequest = {
-  /** Addresses and ranges. */
-  readonly peers: readonly string[];
-  readonly direction: 'both' | 'to' | 'from';
+export type PartitionRequest = Omit<HostPartition, 'spared'> & {
   readonly apiPorts: readonly number[];
 };
 
 export const partition: Action<PartitionRequest, PartitionRequest> = {
   prepare: async (request) => request,
-  async strike({ peers, direction, apiPorts }, lease) {
+  async strike({ apiPorts, ...cut }, lease) {
     const spared = { localPorts: INQUIRY_PORTS, peerPorts: apiPorts };
-    await partitionHost(lease, { peers, direction, spared });
+    await partitionHost(lease, { ...cut, spared });
     return async () => {
       await renewNetworkFault(lease);
       return readCounters(lease);

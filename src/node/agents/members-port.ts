@@ -1,6 +1,11 @@
 /** The port through which node agents see the member records and the mesh. */
 
-import { type Members, restAfterNodesMs } from '../../../agents/node/common/members.ts';
+import {
+  type Members,
+  type MeshLink,
+  restAfterNodesMs,
+} from '../../../agents/node/common/members.ts';
+import { WIREGUARD_PORTS } from '../../../agents/node/network/encryption.ts';
 import type { Client } from '../../client/types.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -18,6 +23,7 @@ import {
 import { isMetered } from '../../membership/metered.ts';
 import { followOutOfReach } from '../../membership/out-of-reach.ts';
 import { readWorkers, WORKERS_PREFIX } from '../../membership/worker-records.ts';
+import type { PeerPath } from '../../mesh/paths.ts';
 import type { RequestOptions } from '../../mesh/types.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -91,14 +97,16 @@ export function membersPort(
         config.nodeName,
         changed,
       ),
-    links() {
-      const nodes = new Map(readAllNodes(store).map(({ peer, node }) => [peer, node]));
-      return mesh.paths().map((path) => ({
-        ...path,
-        node: nodes.get(path.peer),
-        isRelayed: path.via !== undefined,
-      }));
-    },
+    peerPorts: [
+      { protocol: 'tcp', port: config.meshPort },
+      ...WIREGUARD_PORTS.map((port) => ({ protocol: 'udp' as const, port })),
+    ],
+    links: () => linksOf(store, mesh.paths()),
+    answeringLinks: async () =>
+      linksOf(
+        store,
+        (await mesh.measurePaths()).filter((path) => path.roundTripMs !== undefined),
+      ),
     followLinks: (changed) => mesh.onPath(() => changed()),
     followApiAddress: (changed) =>
       uplink ? () => {} : followApiNames(store, () => changed(readApiNames(store).endpoint)),
@@ -126,4 +134,13 @@ export function membersPort(
       };
     },
   };
+}
+
+function linksOf(store: CommonCore['store'], paths: readonly PeerPath[]): MeshLink[] {
+  const nodes = new Map(readAllNodes(store).map(({ peer, node }) => [peer, node]));
+  return paths.map((path) => ({
+    ...path,
+    node: nodes.get(path.peer),
+    isRelayed: path.via !== undefined,
+  }));
 }

@@ -13,6 +13,7 @@ import { parseDurationMs } from '../../../../src/resources/chaos/duration.ts';
 import type { Counters, NodeOrder } from '../../../../src/resources/chaos/injection.ts';
 import { drainNoteOf, type NodeChaosSpec } from '../../../../src/resources/chaos/node-chaos.ts';
 import type { Injector, InjectorContext } from '../injector.ts';
+import { cutOf, measurePartition } from './node-partition.ts';
 
 export const nodeChaos: Injector = {
   async inject(context) {
@@ -35,6 +36,7 @@ export const nodeChaos: Injector = {
     if (action === 'drain') return { counters: drainCounters(context) };
     if (existsSync(failureFile(context))) return { counters: {} };
     requireStandIn(context);
+    if (action === 'partition') return { counters: await measurePartition(context) };
     if (action !== 'clock-shift') return { counters: savedCounters(context.lease) };
     const shiftMs = bootedAtMs() - Number(readFileSync(clockFile(context), 'utf8'));
     return { counters: { clockShiftSeconds: Math.round(Math.abs(shiftMs) / 1000) } };
@@ -59,7 +61,7 @@ async function start(context: InjectorContext): Promise<void> {
   const isMomentary = action === 'restart' || (action === 'kill' && duration === undefined);
   const words = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   await startNodeFault(
-    faultOf(specOf(context), spec.nodeOrder, process.env[CONTROL_BLOCK_VARIABLE]),
+    faultOf(context, spec.nodeOrder, process.env[CONTROL_BLOCK_VARIABLE]),
     { inquiry: { ...access, ...injection }, outlastsSilence, isMomentary },
     { lease, node: { pid: process.pid, words, dataDirectory } },
   );
@@ -73,10 +75,11 @@ function requireStandIn({ lease }: InjectorContext): void {
 
 /** With the `controlBlock` of the lab's shim, the faults of disk and clock go through that. */
 function faultOf(
-  spec: NodeChaosSpec,
+  context: InjectorContext,
   order: NodeOrder,
   controlBlock: string | undefined,
 ): NodeFault {
+  const spec = specOf(context);
   const { action, process = 'skein', direction = 'both', iops = 0, percent = 100 } = spec;
   switch (action) {
     case 'kill':
@@ -85,7 +88,7 @@ function faultOf(
       return { action, process };
     case 'partition': {
       const apiPorts = order.servers.map((server) => Number(server.split(':').at(-1)));
-      return { action, direction, peers: order.peers ?? [], apiPorts: [...new Set(apiPorts)] };
+      return { action, direction, ...cutOf(context), apiPorts: [...new Set(apiPorts)] };
     }
     case 'slow-disk': {
       if (controlBlock === undefined) return { action: 'throttle', iops };

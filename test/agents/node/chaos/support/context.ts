@@ -8,6 +8,14 @@ import type { InjectionSpec } from '../../../../../src/resources/chaos/injection
 export type ContextParts = Partial<Omit<InjectorContext, 'spec'>> &
   Pick<InjectorContext, 'lease' | 'targets'> & { readonly spec: Partial<InjectionSpec> };
 
+/** Of a node that is alone. */
+export const NO_MEMBERS: InjectorContext['members'] = {
+  addresses: () => ({ nodes: [], ranges: [] }),
+  peerPorts: [],
+  links: () => [],
+  answeringLinks: async () => [],
+};
+
 /** Fills in what `parts` leaves out. Without a `client`, any use of the client throws. */
 export function injectorContext(parts: ContextParts): InjectorContext {
   const nodeName = parts.nodeName ?? 'node1';
@@ -29,6 +37,7 @@ export function injectorContext(parts: ContextParts): InjectorContext {
   const place = {
     injection: { name: 'test', uid: 'uid-of-injection' },
     dataDirectory: '/nonexistent',
+    members: NO_MEMBERS,
   };
   const agent = { client, clock: systemClock, log: silentLogger, signal, exec };
   return { ...agent, ...place, ...parts, nodeName, spec };

@@ -19,6 +19,7 @@ import { allKinds } from '../../../../../src/resources/registry.ts';
 import { createLocalStore } from '../../../../support/local-store.ts';
 import { installChaosDefinitions } from '../../../cluster/chaos-definitions/install.ts';
 import { processAgentDeps } from '../../common/agent-deps.ts';
+import { NO_MEMBERS } from './context.ts';
 
 export const NODE = 'node-a';
 
@@ -45,6 +46,7 @@ export async function startAgent(
     readBarrier: async () => {},
     holdDown: () => {},
     dataDirectory: '/nonexistent',
+    members: NO_MEMBERS,
     watchPods: () => ({ find: async () => [], exec: () => Promise.reject(new Error('no pods')) }),
     ...ports,
   });
