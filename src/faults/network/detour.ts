@@ -13,7 +13,12 @@ import { readLinks, unlessGone } from './pod-links.ts';
 import { readCounters, tableName } from './tables.ts';
 import { netemOptions, rootLines } from './traffic-control.ts';
 
-type Qdisc = { readonly kind: string; readonly packets: number; readonly drops: number };
+type Qdisc = {
+  readonly kind: string;
+  readonly packets: number;
+  readonly drops: number;
+  readonly overlimits: number;
+};
 
 const DELAY_LINE = 'delay-line';
 const SLOT_NAME = 'skein-chaos-slot-';
@@ -54,9 +59,14 @@ export async function measureDetour(
     ? await measureDelayLine(lease)
     : netemCounters(await readQdiscs(a), effect, entered);
   if (effect.bucket === undefined) return counters;
-  const buckets = (await readQdiscs(b)).find(({ kind }) => kind === 'htb');
+  const qdiscs = await readQdiscs(b);
+  const timesThrottled = qdiscs.reduce(
+    (sum, one) => sum + (one.kind === 'tbf' ? one.overlimits : 0),
+    0,
+  );
+  const buckets = qdiscs.find(({ kind }) => kind === 'htb');
   const packetsDropped = (counters['packetsDropped'] ?? 0) + (buckets?.drops ?? 0);
-  return { ...counters, packetsDropped, packetsShaped: buckets?.packets ?? 0 };
+  return { ...counters, packetsDropped, packetsShaped: buckets?.packets ?? 0, timesThrottled };
 }
 
 export async function runTc(lines: readonly string[]): Promise<void> {
@@ -107,8 +117,11 @@ async function takeSlot(device: string): Promise<number> {
 async function impair(lease: FaultLease, detour: Detour, effect: Effect): Promise<void> {
   const netem = ['qdisc', 'add', 'dev', detour.a, 'root', 'netem', ...netemOptions(effect)];
   const isFirst = !(await lease.names()).includes(DELAY_LINE);
+  // netem counts neither duplicates nor corruption, so without a delay nothing would prove them.
+  const isCountable = effect.delay !== undefined || !(effect.duplicate || effect.corrupt);
   if (
     isFirst &&
+    isCountable &&
     (await runCommand('tc', netem).then(
       () => true,
       () => false,

@@ -37,8 +37,8 @@ export type ChaosStatus = {
     readonly containerRecords?: readonly ChaosRecord[];
   };
   readonly phase?: 'Waiting' | 'Injecting' | 'Injected' | 'Recovering' | 'Paused' | 'Finished';
-  /** `Proven` by a counter above zero. `NoEffect` is final only when the phase is `Finished`. */
-  readonly effect?: 'Pending' | 'Proven' | 'NoEffect';
+  /** `Inconclusive`: only a part was observed. It is final only when the phase is `Finished`. */
+  readonly effect?: 'Pending' | 'Proven' | 'NoEffect' | 'Inconclusive';
   readonly message?: string;
   /** Counts all targets, also those for which `containerRecords` has no room. */
   readonly targets?: {

@@ -32,8 +32,11 @@ export function decideEvents(before: ChaosStatus | undefined, now: ChaosStatus):
   if (became('AllRecovered') && wasRunningOrRecovering(before)) {
     events.push(['Normal', 'Recovered', 'The fault has ended on all nodes']);
   }
-  if (now.effect === 'NoEffect' && before?.effect !== 'NoEffect') {
-    events.push(['Warning', 'NoEffect', now.message ?? '']);
+  if (
+    (now.effect === 'NoEffect' || now.effect === 'Inconclusive') &&
+    before?.effect !== now.effect
+  ) {
+    events.push(['Warning', now.effect, now.message ?? '']);
   }
   if (became('Finished')) {
     const counted = Object.entries(now.counters ?? {}).map(([name, count]) => `${name} ${count}`);

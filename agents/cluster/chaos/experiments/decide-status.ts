@@ -6,7 +6,7 @@ import type {
   ExperimentRecordSpec,
   RecordedTarget,
 } from '../../../../src/resources/chaos/experiment-record.ts';
-import type { Counters, Injection } from '../../../../src/resources/chaos/injection.ts';
+import type { Injection } from '../../../../src/resources/chaos/injection.ts';
 import { REPLACE_ANNOTATION } from '../../../../src/resources/chaos/kinds.ts';
 import type {
   ChaosCondition,
@@ -14,6 +14,7 @@ import type {
   ChaosStatus,
 } from '../../../../src/resources/chaos/status.ts';
 import type { Plan } from '../common/targeting.ts';
+import { decideEffect } from './decide-effect.ts';
 import {
   FAILURE_LENGTH_MAX,
   RECORDS_MAX,
@@ -60,8 +61,16 @@ export function decideStatus(inputs: StatusInputs): ChaosStatus {
   const isAllInjected = isSelected && targets.injected === targets.selected;
   const phase = phaseOf(inputs, isAllInjected);
   const counters = sumCounters([record.counters, ...live.map(({ status }) => status?.counters)]);
-  const isDue = phase === 'Finished' || inputs.isEffectDue;
-  const effect = hasEffect(counters) ? 'Proven' : isDue ? 'NoEffect' : 'Pending';
+  // Until the end, a target without a report may be a pod that is just starting.
+  const isMissed = ({ failure, injectedCount }: TargetState) =>
+    failure !== undefined || (injectedCount === 0 && phase === 'Finished');
+  const { effect, reason } = decideEffect({
+    kind: record.experiment.kind,
+    counters,
+    selected: targets.selected,
+    missed: states.filter(isMissed).length,
+    isDue: phase === 'Finished' || inputs.isEffectDue,
+  });
   // As in Chaos Mesh, a kill that has happened stays injected.
   const hasKilled = plan.course === 'instant' && targets.injected > 0;
   const isStopped = !hasKilled && (isPaused || record.endedAtMs !== undefined);
@@ -89,7 +98,7 @@ export function decideStatus(inputs: StatusInputs): ChaosStatus {
       summaryOf(phase, targets, inputs),
       record.blocked?.message,
       firstFailure(states),
-      effect === 'NoEffect' && isSelected ? 'No effect: nothing was counted.' : undefined,
+      isSelected ? reason : undefined,
     ]
       .filter((sentence) => sentence !== undefined)
       .join(' '),
@@ -101,11 +110,6 @@ export function decideStatus(inputs: StatusInputs): ChaosStatus {
 }
 
 const timeOf = (ms: number) => new Date(ms).toISOString();
-
-/** Counters such as `packetsSeen` tell what passed by, not what was disturbed. */
-function hasEffect(counters: Counters): boolean {
-  return Object.entries(counters).some(([name, count]) => count > 0 && !name.endsWith('Seen'));
-}
 
 function condition(type: ChaosCondition['type'], holds: boolean): ChaosCondition {
   return { type, status: holds ? 'True' : 'False' };

@@ -1,12 +1,21 @@
 /** PodChaos on a node: pod-failure and container-kill. The leader carries out pod-kill itself. */
 
 import { heldDown, setHeldDown } from '../../../../src/faults/pods/held-down.ts';
-import { freezing, isFrozen, refusing } from '../../../../src/faults/pods/pod-failure.ts';
+import {
+  freezing,
+  hasStopped,
+  isFrozen,
+  refusing,
+} from '../../../../src/faults/pods/pod-failure.ts';
 import { addToTally, tallyOf } from '../../../../src/faults/pods/tally.ts';
+import { identify, waitGone } from '../../../../src/faults/signals.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { sandboxPidOf } from '../../common/running-pods.ts';
 import type { Injector, InjectorContext, RunningPod } from '../injector.ts';
 import { containerOf, injectEach } from './per-target.ts';
+
+/** A process ends only when it has left the kernel, and with cgroup v1 only when it is not frozen. */
+const EXIT_DEADLINE_MS = 15_000;
 
 export const podChaos: Injector = {
   inject: (context) => injectorFor(context).inject(context),
@@ -25,13 +34,23 @@ const containerKill: Injector = {
     return injectEach(targets, async (target) => {
       if (killed.has(target.id)) return true;
       const pid = containerOf(target)?.pid;
-      if (pid === undefined) return false;
+      const victim = pid === undefined ? undefined : await identify(pid);
+      if (victim === undefined) return false;
       const apply = ['busybox', 'kill', '-KILL', String(pid)] as const;
-      await lease.change({ name: target.id, apply, undo: ['busybox', 'true'], process: pid });
+      await lease.change({
+        name: target.id,
+        apply,
+        undo: ['busybox', 'true'],
+        process: victim.pid,
+      });
+      const isGone = await waitGone(victim, EXIT_DEADLINE_MS);
+      addToTally(lease, 'containersKilled', String(pid), Number(isGone));
       return true;
     });
   },
-  measure: async ({ lease }) => ({ counters: { containersKilled: (await lease.names()).length } }),
+  measure: async ({ lease }) => ({
+    counters: { containersKilled: tallyOf(lease, 'containersKilled') },
+  }),
 };
 
 const podFailure: Injector = {
@@ -45,14 +64,13 @@ const podFailure: Injector = {
       if (!ids.has(name)) await lease.revert(name);
     }
     for (const id of heldDown(lease)) setHeldDown(lease, id, ids.has(id));
-    return injectEach(wanted, async ({ running, pod }) => {
+    return injectEach(wanted, async ({ running }) => {
       if (running === undefined) return false;
       const { sandboxId, hostNetwork, containers } = running;
       const changes = await Promise.all(containers.map((one) => freezing(one.id, one)));
       // First, so that no liveness probe fails.
       setHeldDown(lease, sandboxId, true);
       for (const change of changes) await lease.change(change);
-      addToTally(lease, 'podsFailed', pod?.uid ?? sandboxId, 1);
       if (!hostNetwork) await lease.change(refusing(sandboxId, lease.id, sandboxPidOf(running)));
       return true;
     });
@@ -64,6 +82,18 @@ const podFailure: Injector = {
     for (const container of containers.filter(({ id }) => onRecord.has(id))) {
       if (await isFrozen(container).catch(() => true)) continue;
       throw new SkeinError('command-failed', `the container ${container.name} was thawed`);
+    }
+    for (const { running, pod } of targets) {
+      if (running === undefined || !isToFail(running)) continue;
+      const stopped = await Promise.all(
+        running.containers.map((one) => onRecord.has(one.id) && hasStopped(one).catch(() => false)),
+      );
+      addToTally(
+        lease,
+        'podsFailed',
+        pod?.uid ?? running.sandboxId,
+        Number(stopped.every(Boolean)),
+      );
     }
     return { counters: { podsFailed: tallyOf(lease, 'podsFailed') } };
   },

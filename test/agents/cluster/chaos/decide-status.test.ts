@@ -18,6 +18,12 @@ const reported = (phase: string, counters = {}) => ({
     },
   ],
 });
+const due = (counters: object, phase = 'Injected') => ({
+  ...reported(phase, counters),
+  isEffectDue: true,
+});
+const OF_NODES = { experiment: { kind: 'NodeChaos' } };
+const ISOLATED = { packetsDropped: 1, nodesIsolated: 1 };
 const hitOn = (nodeName: string) => ({ targets: [{ ...TARGET, nodeName, injectedCount: 1 }] });
 
 /** The verdict is the phase, the effect, the conditions `All…` that hold, and whether a target failed. */
@@ -37,7 +43,41 @@ const CASES: Record<string, readonly [verdict: string, inputs: object, record?: 
   ],
   'packets only passed': [
     'Injected NoEffect AllInjected',
-    { ...reported('Injected', { packetsSeen: 9, packetsDropped: 0 }), isEffectDue: true },
+    {
+      ...reported('Injected', { packetsShaped: 9, packetsMatched: 9, packetsDropped: 0 }),
+      isEffectDue: true,
+    },
+  ],
+  'a target failed': [
+    'Injecting Inconclusive failed',
+    due({ packetsDropped: 1 }, 'Failed'),
+    hitOn('a'),
+  ],
+  'a target that is new': [
+    'Injecting Proven',
+    due({ packetsDropped: 1 }),
+    { targets: [TARGET, { ...TARGET, nodeName: 'b' }] },
+  ],
+  'a target that was never hit': [
+    'Finished Inconclusive AllRecovered',
+    {},
+    { ...ENDED, counters: { packetsDropped: 1 }, targets: [TARGET, ...hitOn('b').targets] },
+  ],
+  'a drain that only cordoned': [
+    'Injected NoEffect AllInjected',
+    due({ nodesCordoned: 1 }),
+    OF_NODES,
+  ],
+  'a partition': ['Injected Proven AllInjected', due(ISOLATED), OF_NODES],
+  'a partition that only dropped': [
+    'Injected Inconclusive AllInjected',
+    due({ packetsDropped: 1 }),
+    OF_NODES,
+  ],
+  'a partition with a gap': [
+    'Injected Inconclusive AllInjected',
+    due({ ...ISOLATED, peersReached: 1 }),
+    OF_NODES,
   ],
   'not yet undone': ['Recovering Pending AllInjected', reported('Injected'), ENDED],
   paused: ['Paused Pending AllRecovered', { isPaused: true }],
@@ -60,7 +100,7 @@ t.test('chaos: an experiment claims only what its nodes report', async (t) => {
       conditions = [],
     } = decideStatus({
       ...{ live: [], plan: {}, lostNodes: new Set(), nowMs: 0, ...inputs },
-      record: { targets: [TARGET], ...record },
+      record: { experiment: { kind: 'NetworkChaos' }, targets: [TARGET], ...record },
     } as unknown as StatusInputs);
     const holding = conditions.flatMap(({ type, status }) =>
       status === 'True' && type.startsWith('All') ? type : [],

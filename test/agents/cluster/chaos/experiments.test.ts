@@ -66,7 +66,7 @@ t.test('experiments: a fault holds for its duration, and its counters outlast it
 
 t.test('experiments: counters that only saw traffic are no effect', async (t) => {
   const chaos = await ChaosCluster.start(t);
-  chaos.counters = { packetsSeen: 7, packetsDropped: 0 };
+  chaos.counters = { packetsShaped: 7, packetsDropped: 0 };
   await chaos.addPods('web', ['a']);
   await chaos.cluster.lead('chaos');
   await chaos.create('PodChaos', 'x', FAILURE);
@@ -74,7 +74,7 @@ t.test('experiments: counters that only saw traffic are no effect', async (t) =>
   chaos.cluster.clock.advance(15_000);
   await chaos.cluster.until('no effect', () => chaos.reasons('x').includes('NoEffect'), 1000);
   t.match(chaos.status('PodChaos', 'x'), { effect: 'NoEffect', message: /No effect/ });
-  chaos.counters = { packetsSeen: 9, packetsDropped: 2 };
+  chaos.counters = { packetsShaped: 9, packetsDropped: 2 };
   await chaos.answer();
   await chaos.cluster.until('proven', () => chaos.status('PodChaos', 'x')?.effect === 'Proven');
 });

@@ -209,7 +209,7 @@ t.test('game day: the leader samples readiness and metrics, and pods run command
 t.test('game day: a fault without effect, without targets or refused proves nothing', async (t) => {
   const probed = await start(t);
   const { chaos } = probed;
-  chaos.counters = { packetsSeen: 7 };
+  chaos.counters = { packetsShaped: 7 };
   const nobody = failure('nobody', {
     selector: { labelSelectors: { app: 'none' } },
     duration: '1h',

@@ -281,10 +281,13 @@ t.test('each sender has its own bandwidth or rate towards its targets', async (t
       const socket = await connect(netnsPath, at(address));
       return echoMs(socket, 500_000).finally(() => socket.destroy());
     };
+    await hundreds(client.netnsPath, at(one.ips[0]));
+    t.has(await counters(), { timesThrottled: 0 }, 'below the rate');
     const both = await Promise.all([transfer(client, SERVICES.one), transfer(two, one.ips[0])]);
     // A shared bucket would need 4 s.
     for (const ms of both) within(t, ms, [1950, 3500], `${fault.action}, 500 kB`);
-    const { packetsShaped = 0 } = await counters();
+    const { packetsShaped = 0, timesThrottled } = await counters();
+    t.ok(timesThrottled);
     within(t, packetsShaped, [690, 2000], 'packetsShaped');
     await transfer(client, two.ips[0]);
     within(

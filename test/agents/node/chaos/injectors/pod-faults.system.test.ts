@@ -98,6 +98,7 @@ for (const version of CGROUP_VERSIONS) {
 t.test('pod-failure: a pod that is being deleted runs again, and stays counted', async (t) => {
   const { container, lease, on, context, before } = await setUp(t, { action: 'pod-failure' });
   await podChaos.inject(context);
+  await until(async () => (await podChaos.measure(context)).counters['podsFailed'] === 1);
   const later = on(changed(container.target, { isTerminating: true }));
   t.same(await podChaos.inject(later), []);
   t.same([await container.state(), heldDown(lease)], [before, []]);
