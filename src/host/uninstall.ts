@@ -143,20 +143,23 @@ async function volumesAtRisk(dataDir: string): Promise<string | undefined> {
 
 /** Workers cannot leave, or take over, once their last replica is gone. */
 function requireNoWorkers(
-  node: string,
+  { node, pid }: { readonly node: string; readonly pid: number | undefined },
   workers: readonly string[] | undefined,
   { force, report }: UninstallOptions,
 ): void {
   if (workers?.length === 0) return;
   const problem = `${node} is the only replica, and ${describeWorkers(workers)} cannot go on without one`;
-  // Neither the node nor its log answers, so it serves no worker now either.
-  if (force || workers === undefined) {
+  // A stopped node whose log cannot be read will serve no worker again.
+  if (force || (workers === undefined && pid === undefined)) {
     report(`${problem}; run "skein uninstall --force" on each`);
     return;
   }
+  const remedy = workers
+    ? 'Uninstall or remove the workers first, or add a second replica'
+    : 'Repeat this when skein status answers, or stop the node first';
   throw new SkeinError(
     'config-invalid',
-    `${problem}; nothing was deleted. Uninstall or remove the workers first, or add a second replica; --force ends the cluster all the same`,
+    `${problem}; nothing was deleted. ${remedy}; --force ends the cluster all the same`,
   );
 }
 
@@ -168,7 +171,8 @@ async function leaveCluster(
   const { force, report } = options;
   const cluster = await observeCluster(dataDir, options);
   if (cluster === undefined) return;
-  if (cluster.role === 'only-replica') return requireNoWorkers(node, cluster.workers, options);
+  if (cluster.role === 'only-replica')
+    return requireNoWorkers({ node, pid }, cluster.workers, options);
   const others = cluster.replicas;
   const risk = await volumesAtRisk(dataDir);
   if (risk !== undefined && !force) {

@@ -129,6 +129,15 @@ const CASES: Record<string, readonly [Case, steps: string, error?: RegExp]> = {
     '',
     /workers \(x\)/,
   ],
+  'and while it runs without answering': [
+    { ...ONLY_REPLICA, workers: false },
+    '',
+    /status answers/,
+  ],
+  'but not with a damaged log': [
+    { ...ONLY_REPLICA, workers: false, host: { pid: undefined } },
+    'disabled deleted',
+  ],
   '--force leaves the workers behind': [{ ...ONLY_REPLICA, force: true }, 'disabled deleted'],
   'the question names the workers': [
     { ...ONLY_REPLICA, ...DECLINED, keepData: true },
