@@ -3,7 +3,8 @@
  * cannot reach a majority multicasts its signed address record to the link. Members that receive it
  * take the record and dial. They do not answer: a non-member learns only that the sender exists,
  * not which machines form a cluster; a forged beacon has no valid signature, and a replayed one is
- * not new. A worker without a home does the same, but ignores the beacons of others.
+ * not new. A worker without a home does the same, but ignores the beacons of others. A replay of
+ * its beacon costs a dial, one at a time, and only while there is no link with it.
  */
 
 import type { Clock, Timer } from '../lib/clock.ts';

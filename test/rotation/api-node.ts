@@ -38,6 +38,8 @@ export type ApiNodeSettings = {
   readonly apiPort: number;
   readonly meshPort: number;
   readonly replicasMax?: number;
+  /** By multicast on loopback. Default: off. */
+  readonly localDiscovery?: 'fallback';
 };
 
 export type ApiNode = {
@@ -51,7 +53,7 @@ const NO_SOURCES = { health: [], diagnostics: {} } as unknown as ApiSources;
 
 export function configOf(settings: ApiNodeSettings) {
   const local = { advertiseAddress: '127.0.0.1', bindAddress: '127.0.0.1', localDiscovery: 'off' };
-  const flags = { ...settings, ...local, kubeletPort: 0, diskReserveMib: 16 };
+  const flags = { ...local, ...settings, kubeletPort: 0, diskReserveMib: 16 };
   return resolveConfig({ flags, environment: {} });
 }
 

@@ -1,4 +1,4 @@
-/** The life of a trusted worker among real replicas: join, recovery of the cluster, promotion, removal. */
+/** The life of a trusted worker among real replicas: join, recovery, promotion, removal, new addresses. */
 
 import t from 'tap';
 import { callControl } from '../../src/control/client.ts';
@@ -82,4 +82,20 @@ t.test('workers: a worker follows the survivor of a recovery, and is promoted th
       ({ message }) => /granted once/.test(message),
     ),
   );
+});
+
+t.test('workers: a worker finds its replica when both have new addresses', async (t) => {
+  const site = await realNodes(t, 1);
+  const withNewPorts = async (name: string) =>
+    ({ ...(await site.settingsOf(name)), localDiscovery: 'fallback' }) as const;
+  const settings = await withNewPorts('office');
+  const office = await site.startReplica(settings);
+  await until(() => nodeRoles(office.core.store).roleOf('office') === 'replica');
+  const { token } = await post<{ token: string }>(settings, '/tokens');
+  await (await site.startWorker(await withNewPorts('till'), token)).stop();
+  await office.stop();
+  const { mesh } = (await site.startReplica(await withNewPorts('office'))).core;
+  const { uplink } = (await site.startWorker(await withNewPorts('till'))).core;
+  await until(() => uplink.home !== undefined);
+  t.equal(uplink.home, mesh.self);
 });
