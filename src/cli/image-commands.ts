@@ -87,8 +87,13 @@ async function load(path: string, { dataDir, allNodes = false }: Loading): Promi
   }
   const source = path === '-' ? process.stdin : createReadStream(path);
   const socket = controlSocketPath(dataDir);
-  const { names } = await uploadControl<{ names: string[] }>(socket, '/images', source);
+  const { names, warning } = await uploadControl<{ names: string[]; warning?: string }>(
+    socket,
+    '/images',
+    source,
+  );
   for (const name of names) say(`loaded ${name}`);
+  if (warning !== undefined) sayAside(`skein: ${warning}`);
   if (!allNodes) return;
   const { nodes } = await listImages(dataDir);
   const failed = await Promise.all(

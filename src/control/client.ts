@@ -3,7 +3,9 @@
  * directory that only root can open. It works without certificates and without a quorum.
  */
 
+import { existsSync } from 'node:fs';
 import type { IncomingMessage, RequestOptions } from 'node:http';
+import { dirname } from 'node:path';
 import { ERROR_CODES, type ErrorCode, SkeinError } from '../lib/errors.ts';
 import { http } from '../lib/node-http.ts';
 
@@ -141,9 +143,13 @@ function unanswered(socketPath: string, cause: unknown): SkeinError {
   const remedy = denied
     ? 'permission is denied; run this command as root'
     : 'is "skein up" running on this machine, and is --data-dir the same?';
+  // The service of a witness keeps its data beside a node's. `skein up` would create a cluster there.
+  const dataDir = dirname(socketPath);
+  const isWitness = !existsSync(dataDir) && existsSync(`${dataDir}-witness`);
+  const advice = isWitness ? 'this is a witness, not a node; see: skein witness list' : remedy;
   return new SkeinError(
     'peer-unreachable',
-    `no Skein process answers at ${socketPath}: ${remedy}`,
+    `no Skein process answers at ${socketPath}: ${advice}`,
     { cause, retryable: true },
   );
 }

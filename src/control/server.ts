@@ -42,7 +42,7 @@ export type ControlHandler = (
 
 /**
  * Handlers by `METHOD /path`; a path ending in `/` matches everything one level below it, and the key
- * `*` every other request.
+ * `*` every other request, without its body.
  */
 export type ControlRoutes = Readonly<Record<string, ControlHandler | ControlUpload>>;
 
@@ -125,6 +125,8 @@ async function answer(request: IncomingMessage, routes: ControlRoutes): Promise<
   if (!handler)
     throw new SkeinError('config-invalid', `no such request: ${request.method} ${path}`);
   if (handler instanceof ControlUpload) return upload(request, handler);
+  // The fallback refuses uploads too, and its reason is more useful than their size.
+  if (!exact && !parent) return upload(request, new ControlUpload(async () => handler({}, path)));
   const body = await readBody(request);
   return handler(body, decodePath(path));
 }

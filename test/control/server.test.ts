@@ -7,6 +7,7 @@ import { callControl } from '../../src/control/client.ts';
 import { type ControlRoutes, serveControl } from '../../src/control/server.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
+import { testdir } from '../support/testdir.ts';
 
 const ROUTES: ControlRoutes = {
   'GET /status': () => ({ well: true }),
@@ -161,3 +162,10 @@ t.test(
     });
   },
 );
+
+t.test('control: the machine of a witness is not told to start a node', async (t) => {
+  const ask = (directories: Record<string, Record<string, never>>) =>
+    callControl(`${testdir(t, directories)}/skein/skein.sock`, { method: 'GET', path: '/status' });
+  await t.rejects(ask({ 'skein-witness': {} }), /a witness, not a node/);
+  await t.rejects(ask({ 'skein-witness': {}, skein: {} }), /is "skein up" running/);
+});

@@ -1,11 +1,14 @@
 /** The routes of a worker's control socket. What needs the store or the keys is refused. */
 
+import { readdir } from 'node:fs/promises';
 import type { ActorSystem } from '../../actors/types.ts';
+import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { onlyOnReplicas } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { ifMissing } from '../../lib/missing-files.ts';
 import { VERSION } from '../../lib/version.ts';
 import { workerOfNode } from '../../membership/worker-records.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
@@ -35,13 +38,15 @@ const STATUS_DEADLINE_MS = 3000;
 const LEAVE_DEADLINE_MS = 30_000;
 const CHAOS_STOP_DEADLINE_MS = 55_000;
 const CUT_OFF_REMEDY = 'check its network, and run skein status on a replica';
+const IMAGES_STAY =
+  'no other node copies images from a worker; for pods on other nodes, load them on a replica';
 
 export function workerRoutes(components: WorkerControlComponents): ControlRoutes {
   const { core, config, clock, actors, images } = components;
   return {
     'GET /status': () => reportStatus(components),
     'GET /actors': () => actors.tree(),
-    'GET /manifests': () => [],
+    'GET /manifests': () => skippedManifests(config),
     'GET /clocks': async (): Promise<MemberClock[]> => {
       const sentMs = clock.nowMs();
       const home = await askHome(core);
@@ -57,12 +62,25 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
       core.uplink.request(CHAOS_STOP_METHOD, null, {
         deadlineMs: CHAOS_STOP_DEADLINE_MS,
       }) as Promise<object>,
-    'POST /images': new ControlUpload(async (archive) => ({ names: await images.load(archive) })),
+    'POST /images': new ControlUpload(async (archive) => ({
+      names: await images.load(archive),
+      warning: IMAGES_STAY,
+    })),
     '*': () => {
       const members = core.membership.replicas;
       throw new SkeinError('config-invalid', onlyOnReplicas({ node: config.nodeName, members }));
     },
   };
+}
+
+async function skippedManifests({ manifestsDir, nodeName }: NodeConfig): Promise<ManifestStatus[]> {
+  const files = await readdir(manifestsDir).catch(ifMissing([]));
+  return files.map((file) => ({
+    file,
+    state: 'Skipped',
+    message: 'a worker applies no manifests; put it into the folder of a replica',
+    ...{ node: nodeName, checksum: '', copies: [], objects: [], obsolete: [] },
+  }));
 }
 
 /** Undefined without a home, or without its answer. */
