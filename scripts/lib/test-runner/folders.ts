@@ -65,7 +65,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
   'src/witness/': [...labs('witness', 'rolled-back-disks'), ...SPLITS, ...INSTALLED],
-  'src/workers/': labs('workers', 'upgrade-last'),
+  'src/workers/': labs('workers', 'roles', 'upgrade-last'),
 
   'agents/common/': EVERY_LAB,
   'agents/common/routing/': labs('ingress'),
@@ -134,6 +134,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'scripts/package': INSTALLED,
   'scripts/packaging/': [...INSTALLED, ...labs('rollout-last')],
   'scripts/skein': [...COMMANDS, ...INSTALLED],
+  'docs/reference/roles.md': labs('roles'),
   'docs/start/reference-site/': labs('reference-site'),
   'test/fixtures/': [...CLIENTS, ...STORED],
 };
