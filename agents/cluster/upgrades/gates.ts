@@ -27,7 +27,11 @@ export function obstacleToInstall(round: Round): Note | undefined {
   }
   const rebooting = rebootOf(round.nodes);
   if (rebooting) return rebooting;
-  const changing = round.witnesses.find(({ report }) => isUnderWay(report?.installation));
+  // Only the word of a voter counts, which could as well hold the upgrade up by being down.
+  const changing = round.witnesses.find(
+    ({ name, report }) =>
+      isUnderWay(report?.installation) && round.voters.groups.flat().includes(name),
+  );
   if (changing) {
     return {
       reason: 'WitnessChanging',

@@ -207,6 +207,9 @@ t.test('upgrades: no node changes while another cluster upgrades the witness', a
   };
   site.run(100);
   t.match([site.state('a'), site.versions()], ['True WitnessChanging', '555']);
+  site.voters = () => ({ leader: site.leader, groups: [['n1', 'n2']], down: [] });
+  site.run(100, () => site.changes.length > 0);
+  t.equal(site.versions(), '565', 'unless it has no vote');
 });
 
 t.test('maintenance window: it belongs to the day of its start, in its zone', async (t) => {
