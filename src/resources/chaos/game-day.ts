@@ -69,7 +69,7 @@ export type SteadyProbe = {
   readonly exec?: ExecProbe;
   readonly metric?: MetricProbe;
   /**
-   * `Continuous`: the limits hold over each step, from its fault to its recovery. `Edge`: they hold
+   * `Continuous`: the limits hold over the worst seconds of each step. `Edge`: they hold
    * before the fault and after the recovery. Default: `Continuous` for `http` and `tcp`, else `Edge`.
    */
   readonly mode?: 'Continuous' | 'Edge';
@@ -81,7 +81,7 @@ export type SteadyProbe = {
   readonly maxErrorPercent?: number;
   /** For `http`, `tcp` and `exec`. Default: only the timeout. */
   readonly maxLatency?: string;
-  /** The share of the successful samples that must be within `maxLatency`. Default: 99. */
+  /** The share of the answers and timeouts that must be within `maxLatency`. Default: 99. */
   readonly latencyPercentile?: number;
 };
 
@@ -113,8 +113,17 @@ export type GameDaySpec = {
 /** `Baseline` verifies the steady state. Only `Finished` has a verdict. */
 export type GameDayPhase = 'Baseline' | 'Running' | 'Paused' | 'Finished';
 
-/** `slow` counts successful samples above `maxLatency`. */
-export type Tally = { readonly samples: number; readonly errors: number; readonly slow: number };
+export type Tally = {
+  readonly samples: number;
+  readonly errors: number;
+  /** The successful samples above `maxLatency`. */
+  readonly slow: number;
+  /** The errors that are also above `maxLatency`, since no answer came. Absent: none. */
+  readonly timeouts?: number;
+};
+
+/** How many seconds had each tally, whose key is `samples/errors/slow/timeouts`. */
+export type Histogram = Readonly<Record<string, number>>;
 
 /** An answer of `skein why`, without its evidence. */
 export type Cause = {
@@ -131,6 +140,8 @@ export type ProbeResult = Tally & {
   /** The longest time without a sample. */
   readonly gapMaxMs?: number;
   readonly lastSampleAtMs?: number;
+  /** Of a `Continuous` probe, until its step has ended. */
+  readonly histogram?: Histogram;
   /** Its first sample that failed or was slow. */
   readonly firstError?: { readonly atMs: number; readonly message: string };
   /** What `skein why` said of the probe's Service or workload then; absent if it saw nothing wrong. */

@@ -177,10 +177,12 @@ export function addSeconds(first: ProbeSecond, second: ProbeSecond): ProbeSecond
 }
 
 export function addTallies(first: Tally, second: Tally): Tally {
+  const timeouts = (first.timeouts ?? 0) + (second.timeouts ?? 0);
   return {
     samples: first.samples + second.samples,
     errors: first.errors + second.errors,
     slow: first.slow + second.slow,
+    ...(timeouts > 0 && { timeouts }),
   };
 }
 

@@ -16,7 +16,7 @@ import {
   type ExplainedSecond,
   emptyResults,
   evaluateStep,
-  NO_SAMPLES,
+  missedFault,
   notRecovered,
   notSteady,
   unsampled,
@@ -25,6 +25,7 @@ import {
 } from './evaluate.ts';
 import { followFault, type SeenFault } from './follow-fault.ts';
 import { withEntries, withSecond } from './plot.ts';
+import { histogramWith, NO_SAMPLES } from './worst-seconds.ts';
 
 export type Seen = SeenFault & {
   /** The samples before this time are complete. */
@@ -134,15 +135,24 @@ function countStep(status: Status, row: Row, moment: Moment): Status {
   const { probes, goesOnAfterFailure } = moment.game;
   const index = currentIndex(status);
   const before = status.steps[index];
-  if (before === undefined || row.atMs < secondOf(before.startedAtMs ?? 0)) return status;
-  const step = { ...before, probes: counted(before.probes ?? [], row) };
+  if (before === undefined) return status;
+  const hasLasted =
+    !!moment.game.steps[index]?.durationMs && row.atMs === secondOf(before.faultEndedAtMs ?? -1);
+  const missed = hasLasted && before.reason === undefined && missedFault(probes, before);
+  const results = (before.probes ?? []).map((result, at) => {
+    const [probe, seen] = [probes[at], { atMs: row.atMs, second: row.seconds[at] }];
+    return probe?.isContinuous
+      ? { ...result, histogram: histogramWith(result, probe, seen) }
+      : result;
+  });
+  const step = { ...before, ...missed, probes: counted(results, row) };
   const next = { ...status, steps: status.steps.with(index, step) };
   if (status.settling === undefined || row.atMs < status.settling.fromMs) return next;
   const { settling, isFull, isLast, waitedMs } = settle(status.settling, row, moment.game);
   const unsteady = isFull ? unsteadiness(probes, settling, step.probes) : undefined;
   if (!isFull || (unsteady && !isLast)) return { ...next, settling };
 
-  const { breach, gap } = evaluateStep(probes, step.probes);
+  const { breach, gap } = evaluateCurrent(next, moment);
   const doubt = step.reason && { reason: step.reason, message: step.message ?? '' };
   const finding =
     (unsteady && notRecovered(unsteady, settling)) ??
@@ -155,10 +165,22 @@ function countStep(status: Status, row: Row, moment: Moment): Status {
   const times = { endedAtMs: row.atMs + 1000, ...(!unsteady && { recoveryMs: waitedMs }) };
   const ended = {
     ...next,
-    steps: next.steps.with(index, { ...step, ...finding, phase, ...times }),
+    steps: next.steps.with(index, { ...withoutHistograms(step), ...finding, phase, ...times }),
   };
   const goesOn = unsteady === undefined && (phase === 'Passed' || goesOnAfterFailure);
   return goesOn ? startNextStep(ended, moment) : finish(ended, moment);
+}
+
+/** The span of the limits is as long as the shortest step with this fault: nothing slow widens it. */
+function evaluateCurrent(status: Status, { game, nowMs }: Moment) {
+  const index = currentIndex(status);
+  const { probes = [], startedAtMs = 0, faultEndedAtMs = nowMs } = status.steps[index] ?? {};
+  const faultMs = Math.min(game.steps[index]?.durationMs ?? 0, faultEndedAtMs - startedAtMs);
+  return evaluateStep(game.probes, probes, secondOf(faultMs) + game.steadyForMs);
+}
+
+function withoutHistograms({ probes = [], ...step }: StepStatus): StepStatus {
+  return { ...step, probes: probes.map(({ histogram: _evaluated, ...result }) => result) };
 }
 
 /** Moves the window on by one second. `isLast`: a later window would begin too late. */
@@ -185,16 +207,16 @@ function startNextStep({ settling: _over, ...status }: Status, moment: Moment): 
     phase: 'Injecting',
     experiment: `${game.prefix}-${index + 1}`,
     startedAtMs: nowMs,
-    probes: emptyResults(game.probes, secondOf(nowMs)),
+    probes: emptyResults(game.probes, status.countedUntilMs),
   };
   return { ...status, phase: 'Running', steps: status.steps.with(index, step) };
 }
 
 /** The step under way is run again afterwards. If it is beyond a limit, that would hide its failure. */
 function pause({ settling: _over, ...status }: Status, moment: Moment): Status {
-  const { game, nowMs } = moment;
+  const { nowMs } = moment;
   const index = currentIndex(status);
-  const { breach } = evaluateStep(game.probes, status.steps[index]?.probes ?? []);
+  const { breach } = evaluateCurrent(status, moment);
   if (breach !== undefined) {
     const message = `${breach.message} The GameDay was paused before the end of this step.`;
     return cutShort(status, moment, { ...breach, message });
@@ -229,7 +251,12 @@ function cutShort(status: Status, moment: Moment, finding: Finding): Status {
   const step = status.steps[index];
   if (step === undefined) return finish(status, moment, { ...finding, outcome });
   const times = { faultEndedAtMs: step.faultEndedAtMs ?? nowMs, endedAtMs: nowMs };
-  const steps = status.steps.with(index, { ...step, ...finding, phase: outcome, ...times });
+  const steps = status.steps.with(index, {
+    ...withoutHistograms(step),
+    ...finding,
+    phase: outcome,
+    ...times,
+  });
   return finish({ ...status, steps }, moment, { ...finding, outcome, step: index });
 }
 

@@ -5,15 +5,24 @@ import type {
   Finding,
   ProbeResult,
   Settling,
+  StepStatus,
   Tally,
 } from '../../../../src/resources/chaos/game-day.ts';
 import type { PlannedProbe } from '../../../../src/resources/chaos/game-day-plan.ts';
-import { addTallies, type ProbeSecond } from '../../../../src/resources/chaos/probes.ts';
+import { addTallies, type ProbeSecond, secondOf } from '../../../../src/resources/chaos/probes.ts';
+import { NO_SAMPLES, worstSeconds } from './worst-seconds.ts';
 
 /** With what `skein why` said in that second, if it saw something wrong. */
 export type ExplainedSecond = ProbeSecond & { readonly why?: Cause };
 
-export const NO_SAMPLES: Tally = { samples: 0, errors: 0, slow: 0 };
+/** At most `percent` of a whole may be bad. */
+type Limit = {
+  readonly reason: Finding['reason'];
+  readonly percent: number;
+  /** Follows `3 of 10`. */
+  readonly text: string;
+  countsOf(tally: Tally): readonly [bad: number, whole: number];
+};
 
 /** Beyond its interval, a probe may lack samples this long: a prober is replaced, a leader elected. */
 const GAP_MS = { ofNodes: 5_000, ofLeader: 10_000 };
@@ -54,6 +63,7 @@ export function unsteadiness(
 ): Finding | undefined {
   const windows = results.map((result, index) => ({
     ...result,
+    timeouts: 0,
     ...seconds.map((tallies) => tallies[index] ?? NO_SAMPLES).reduce(addTallies, NO_SAMPLES),
   }));
   return firstBreach(probes, windows) ?? unsampled(windows);
@@ -76,10 +86,11 @@ export function notRecovered(unsteady: Finding, { allowedMs }: Settling): Findin
   return { ...unsteady, reason: 'NotRecovered', message };
 }
 
-/** What is wrong with the continuous probes over a whole step. */
+/** What is wrong with the continuous probes in a step, whose limits hold over its worst `spanMs`. */
 export function evaluateStep(
   probes: readonly PlannedProbe[],
   results: readonly ProbeResult[],
+  spanMs: number,
 ): { readonly breach: Finding | undefined; readonly gap: Finding | undefined } {
   const continuous = probes.filter(({ isContinuous }) => isContinuous);
   const gaps = continuous.flatMap((probe): Finding[] => {
@@ -89,7 +100,29 @@ export function evaluateStep(
     const message = `Probe ${name} has no samples for ${gapMaxMs / 1000} s.`;
     return [{ reason: 'SamplesMissing', probe: name, message }];
   });
-  return { breach: firstBreach(continuous, results), gap: gaps[0] };
+  return { breach: firstBreach(continuous, results, spanMs), gap: gaps[0] };
+}
+
+/**
+ * The first continuous probe that has missed the whole fault, which may be shorter than an allowed
+ * gap. The step's results must reach to the second in which the fault ended.
+ */
+export function missedFault(
+  probes: readonly PlannedProbe[],
+  step: StepStatus,
+): Finding | undefined {
+  const { startedAtMs = 0, injectedAtMs = 0, faultEndedAtMs = 0, probes: results = [] } = step;
+  // A new leader may see the injection only together with its end.
+  const fromMs = [injectedAtMs, startedAtMs]
+    .map(secondOf)
+    .find((atMs) => atMs < secondOf(faultEndedAtMs));
+  if (fromMs === undefined) return undefined;
+  const probe = probes.find(
+    (one) => one.isContinuous && (resultOf(one, results)?.lastSampleAtMs ?? 0) < fromMs,
+  )?.name;
+  if (probe === undefined) return undefined;
+  const message = `Probe ${probe} took no sample while the fault held. If the fault is shorter than the probe's interval, change one of them.`;
+  return { reason: 'SamplesMissing', probe, message };
 }
 
 /** The first probe without any sample. */
@@ -107,10 +140,11 @@ const resultOf = (probe: PlannedProbe, results: readonly ProbeResult[]) =>
 function firstBreach(
   probes: readonly PlannedProbe[],
   results: readonly ProbeResult[],
+  spanMs?: number,
 ): Finding | undefined {
   const breaches = probes.flatMap((probe) => {
     const result = resultOf(probe, results);
-    const breach = result && breachOf(probe, result);
+    const breach = result && breachOf(probe, result, spanMs);
     if (!result || !breach) return [];
     const { atMs = 0, message = '' } = result.firstError ?? {};
     const why = result.why ?? results.find((other) => other.why)?.why;
@@ -120,21 +154,44 @@ function firstBreach(
   return breaches.sort((a, b) => a.atMs - b.atMs)[0];
 }
 
-function breachOf(probe: PlannedProbe, { samples, errors, slow }: Tally): Finding | undefined {
-  const { maxErrorPercent, latencyPercentile, slowMs } = probe;
-  if (exceeds(errors, samples, maxErrorPercent)) {
-    const message = `${errors} of ${samples} samples failed (${share(errors, samples, maxErrorPercent)})`;
-    return { reason: 'ErrorsAboveLimit', message };
+/** Over the worst `spanMs` of the result, or else over all of it. */
+function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs?: number): Finding | undefined {
+  const count = spanMs && Math.floor(spanMs / Math.max(1000, probe.intervalMs));
+  for (const { reason, percent, text, countsOf } of limitsOf(probe)) {
+    const excessOf = (tally: Tally) => {
+      const [bad, whole] = countsOf(tally);
+      return bad * 100 - whole * percent;
+    };
+    const tally = count ? worstSeconds(result, count, excessOf) : result;
+    // A share exactly at the limit is within it, also if the limit is 100 - 99.9.
+    if (excessOf(tally) <= 1e-6) continue;
+    const [bad, whole] = countsOf(tally);
+    const when = spanMs && tally.samples < result.samples ? ` in the worst ${spanMs / 1000} s` : '';
+    return { reason, message: `${bad} of ${whole} ${text}${when} (${share(bad, whole, percent)})` };
   }
-  const [answers, allowed] = [samples - errors, 100 - latencyPercentile];
-  if (!exceeds(slow, answers, allowed)) return undefined;
-  const message = `${slow} of ${answers} answers took more than ${slowMs} ms (${share(slow, answers, allowed)})`;
-  return { reason: 'LatencyAboveLimit', message };
+  return undefined;
 }
 
-/** A share exactly at the limit is within it, also if the limit is 100 - 99.9. */
-const exceeds = (part: number, whole: number, percent: number) =>
-  part * 100 > whole * percent + 1e-6;
+function limitsOf({ maxErrorPercent, latencyPercentile, slowMs }: PlannedProbe): Limit[] {
+  return [
+    {
+      reason: 'ErrorsAboveLimit',
+      percent: maxErrorPercent,
+      text: 'samples failed',
+      countsOf: ({ samples, errors }) => [errors, samples],
+    },
+    {
+      reason: 'LatencyAboveLimit',
+      percent: 100 - latencyPercentile,
+      text: `samples took more than ${slowMs} ms`,
+      // Without the timeouts, an answer that is too slow would pass by being slower still.
+      countsOf: ({ samples, errors, slow, timeouts = 0 }) => [
+        slow + timeouts,
+        samples - errors + timeouts,
+      ],
+    },
+  ];
+}
 
 function share(part: number, whole: number, allowedPercent: number): string {
   const text = (percent: number) => `${Number(percent.toPrecision(3))} %`;

@@ -49,9 +49,11 @@ export function queryOf(
   return object ? { ...common, type: 'Object', object } : { ...common, type: 'External' };
 }
 
+/** Each of the pods named in `expected` must have a value. */
 export function checkMetric(
   probe: MetricProbe,
   values: readonly MetricValue[],
+  expected: readonly string[],
 ): string | undefined {
   const { min, max } = probe;
   for (const { name, milli } of values) {
@@ -59,7 +61,9 @@ export function checkMetric(
     if (min !== undefined && milli < milliOf(quantityOf(min))) return `${is}, below ${min}`;
     if (max !== undefined && milli > milliOf(quantityOf(max))) return `${is}, above ${max}`;
   }
-  return undefined;
+  const named = new Set(values.map(({ name }) => name));
+  const silent = expected.find((name) => !named.has(name));
+  return silent && `${probe.name} has no value for the pod ${silent}`;
 }
 
 function selectorOf(labels: Readonly<Record<string, string>> = {}): string {

@@ -80,11 +80,20 @@ export class WatchedProbe {
     const deadline = { deadlineMs: this.#probe.timeoutMs, clock, signal, what: 'the query' };
     this.#isAsking = true;
     const failure = await withDeadline((inner) => customMetrics(user, query, inner), deadline).then(
-      (values) => checkMetric(metric, values),
+      (values) => checkMetric(metric, values, this.#expectedPods(metric)),
       (error: unknown) => `${metric.name} cannot be read: ${messageOf(error)}`,
     );
     this.#isAsking = false;
     this.run.record(failure);
+  }
+
+  /** A steady state needs the value of every ready pod. During a fault a new pod has none yet. */
+  #expectedPods({ pods }: MetricProbe): string[] {
+    if (pods === undefined || this.#probe.isContinuous) return [];
+    const { client, reference } = this.#watcher;
+    return podsWith(client, { namespace: reference.namespace, labels: pods.labelSelectors })
+      .filter(isPodReady)
+      .map(({ metadata }) => metadata.name);
   }
 
   async #explain(): Promise<void> {

@@ -101,7 +101,8 @@ export class Sampler {
     if (result === undefined) {
       // The answer may have waited unread.
       if (awakeMs < timeoutMs / 2) return;
-      this.#add({ ...sample, errors: 1, message: `no answer within ${timeoutMs} ms` });
+      const late = slowMs < timeoutMs && { timeouts: 1 };
+      this.#add({ ...sample, ...late, errors: 1, message: `no answer within ${timeoutMs} ms` });
     } else if (result.kind === 'failure') {
       this.#add({ ...sample, errors: 1, message: result.message.slice(0, MESSAGE_LENGTH_MAX) });
     } else if (result.kind === 'success' && (latencyMs <= slowMs || awakeMs > slowMs)) {

@@ -133,6 +133,8 @@ t.test('game day: limits and modes decide what a step may cost', async (t) => {
       [300, { maxLatency: '200ms' }, 'LatencyAboveLimit'],
       [300, { maxLatency: '200ms', latencyPercentile: 30 }, 'SteadyStateHeld'],
       [1500, {}, 'ErrorsAboveLimit'],
+      [1500, { maxErrorPercent: 90 }, 'SteadyStateHeld'],
+      [1500, { maxErrorPercent: 90, maxLatency: '200ms' }, 'LatencyAboveLimit'],
     ] as const
   ).entries()) {
     probed.application = () => (isFaulty(probed) ? during : 5);
@@ -168,11 +170,15 @@ t.test('game day: no fault starts on an unsteady state, nor without samples', as
     [{ ready: { kind: 'Deployment', name: 'shop' } }, 'Deployment shop does not exist'],
     [{ metric: { name: 'queue', pods: WEB, max: 10 } }, 'queue of web-1 is 12, above 10'],
     [
+      { metric: { name: 'queue', pods: WEB, max: 20 }, mode: 'Edge' },
+      'queue has no value for the pod web-2',
+    ],
+    [
       { exec: { ...WEB, container: 'db', command: ['true'] } },
       'app=web and a container db is ready',
     ],
   ] as const) {
-    const name = Object.keys(probe).join();
+    const name = Object.keys(probe).join('-');
     const { verdict } = await play(probed, { steadyState: [HOME, { name, ...probe }] }, name);
     t.match(verdict, { outcome: 'Inconclusive', reason: 'NotSteady', probe: name, message });
   }

@@ -26,6 +26,7 @@ type Terms = Partial<GameDaySpec> & {
 const FAULT = { name: 'kill', kind: 'PodChaos', spec: {} } as const;
 const TWICE = { faults: [FAULT, FAULT] };
 const GOES_ON = { ...TWICE, onFailure: 'Continue' } as const;
+const LASTING = { faults: [{ ...FAULT, spec: { duration: '1s' } }] };
 const UNPROVEN = { effect: 'None' };
 const OF_LEADER = {
   steadyState: [{ name: 'p', ready: { kind: 'Pod', name: 'db' }, mode: 'Continuous' }],
@@ -86,7 +87,7 @@ const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> =
   'an error before the fault': ['.x .', 'Inconclusive NotSteady: Skipped'],
   'one before it that is reported late': [
     '.. x .',
-    'Passed SteadyStateHeld: Passed',
+    'Failed ErrorsAboveLimit: Failed',
     { lagMs: 1000 },
   ],
   'an error during it': ['.. x. .', 'Failed ErrorsAboveLimit: Failed,Skipped', TWICE],
@@ -94,7 +95,12 @@ const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> =
   'exactly at the limit': [
     '.. x. .',
     'Passed SteadyStateHeld: Passed',
-    { probe: { maxErrorPercent: 2.5 } },
+    { probe: { maxErrorPercent: 5 } },
+  ],
+  'seconds between samples are not among the worst': [
+    '._._ x_ ._ ._ ._',
+    'Passed SteadyStateHeld: Passed',
+    { probe: { maxErrorPercent: 5, interval: '2s' }, steadyFor: '4s' },
   ],
   'of a probe that only looks at the edges': [
     '.. xx xxx .',
@@ -106,6 +112,12 @@ const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> =
   'no recovery': ['.. x', 'Failed NotRecovered: Failed,Skipped', GOES_ON],
   'no samples after the fault': ['.. .. _', 'Inconclusive SamplesMissing: Inconclusive'],
   'a gap of 5 s': ['.. __ ___ .', 'Passed SteadyStateHeld: Passed'],
+  'one that covers a fault with a duration': [
+    '.. __ .',
+    'Inconclusive SamplesMissing: Inconclusive',
+    LASTING,
+  ],
+  'one just after that fault': ['.. ._ _ .', 'Passed SteadyStateHeld: Passed', LASTING],
   'a gap of 7 s': ['.. __ _____ .', 'Inconclusive SamplesMissing: Inconclusive'],
   'which an election explains': ['.. __ _____ .', 'Passed SteadyStateHeld: Passed', OF_LEADER],
   'no leader for minutes': ['.', 'Inconclusive SamplesMissing: Skipped', { lagMs: 121_000 }],
