@@ -1,7 +1,7 @@
 /** `skein chaos run` and `skein chaos try`: their flags and help. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { oneOf, percent, seconds, wholeNumber } from '../arguments.ts';
+import { percent, seconds, wholeNumber } from '../arguments.ts';
 import { withKubeconfig } from '../cluster-access.ts';
 import { EXIT_CODES, type RunFlags, type TryFlags } from './flags.ts';
 
@@ -39,8 +39,8 @@ export function addGameDayCommands(chaos: Command): void {
     .option('--print', 'print the GameDay instead of running it')
     .option(
       '--skip <faults>',
-      'leave out node, pod, leader or dependencies; separated by commas',
-      faultGroups,
+      'leave out node, pod, leader, dependencies or a fault by its name; separated by commas',
+      collectWords,
     )
     .option('--dependency <service>', 'a further Service that it calls; may be repeated', collect)
     .option(
@@ -98,9 +98,8 @@ async function withExitCode(
   process.exitCode = await action(await import('./actions.ts'));
 }
 
-function faultGroups(text: string, previous: readonly string[] = []): string[] {
-  const group = oneOf('node', 'pod', 'leader', 'dependencies');
-  return [...previous, ...text.split(',').map((word) => group(word.trim()))];
+function collectWords(text: string, previous: readonly string[] = []): string[] {
+  return [...previous, ...text.split(',').map((word) => word.trim())];
 }
 
 function collect(text: string, previous: readonly string[] = []): string[] {

@@ -1,7 +1,6 @@
 /** What `commands.ts`, which every `skein` loads, shares with `actions.ts`, which it loads late. */
 
 import type { KubeconfigFlags } from '../cluster-access.ts';
-import type { FaultGroup } from './application/plan.ts';
 
 export const EXIT_CODES = { passed: 0, notPassed: 1, noVerdict: 2, interrupted: 130 } as const;
 
@@ -14,7 +13,7 @@ export type RunFlags = KubeconfigFlags & {
 
 export type TryFlags = RunFlags & {
   readonly print?: boolean;
-  readonly skip?: readonly FaultGroup[];
+  readonly skip?: readonly string[];
   readonly dependency?: readonly string[];
   readonly path?: string;
   /** In seconds. */

@@ -119,7 +119,21 @@ t.test('try: dependencies are the Services that the configuration names', async 
     faults.filter((name) => name.startsWith('cut-')),
     ['cut-hidden', 'cut-cache', 'cut-ledger', 'cut-queue', 'cut-mail-out', 'cut-db-data'],
   );
-  t.strictSame(leftOut, [{ fault: 'cut-ext', reason: 'The Service ext selects no pods.' }]);
+  t.strictSame(
+    leftOut.filter(({ optional }) => !optional),
+    [{ fault: 'cut-ext', reason: 'The Service ext selects no pods.' }],
+  );
+});
+
+t.test('try: --skip takes groups and single faults, and no other word', async (t) => {
+  const objects = { deployments: [deployment('shop')] };
+  const { names, leftOut } = await planOf(objects, { skip: ['node', 'kill-leader'] });
+  t.strictSame(names, ['kill-pod']);
+  t.strictSame(
+    leftOut.flatMap(({ fault, optional }) => (optional ? fault : [])),
+    ['requests', 'lose-node', 'kill-leader', 'dependencies'],
+  );
+  await t.rejects(planOf(objects, { skip: ['cut-db'] }), /"cut-db" is none of node, /);
 });
 
 t.test('try: the node with the most pods is lost first', async (t) => {

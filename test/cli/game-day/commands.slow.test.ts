@@ -175,7 +175,7 @@ await t.test(
       ['run -', YAML.replace('10s', '10 s'), /spec\.faults\[1\]\.spec\.duration: .* such as/],
       ['run -', YAML.replace('faults:', 'draw: "2"\n  faults:'), /spec\.draw.*integer/],
       ['run -', YAML.replace('metadata:', 'metadata:\n  namespce: a'), /metadata\.namespce/],
-      ['try deploy/shop --skip nodes', '', /Expected node or pod/],
+      ['try deploy/shop --skip nodes', '', /"nodes" is none of node, pod, /],
     ] as const;
     for (const [line, input, message] of cases) {
       const run = start(line);

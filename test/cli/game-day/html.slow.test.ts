@@ -63,7 +63,7 @@ t.test('report: the JUnit file is XML, with a case for each fault', async (t) =>
     'steady state system-out',
     'kill-pod failure',
     'cut-db system-out',
-    'lose-node skipped',
+    'lose-node error',
   ]);
 });
 

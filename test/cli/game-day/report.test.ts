@@ -26,17 +26,23 @@ t.test('report: only a run that tested something and held has passed; JUnit agre
   };
   const leader = step(0, { name: 'kill-leader', kind: 'NodeChaos' });
   const without = (fault: string) => ({ leftOut: [{ fault, reason: 'Forbidden.' }] });
+  const excused = (fault: string) => ({
+    leftOut: [{ fault, reason: '', optional: true as const }],
+  });
   const cases = [
     ['Inconclusive', statusOf([inconclusive(0, 'FaultBlocked'), leader]), TRY],
     ['Inconclusive', statusOf([leader]), without('kill-pod')],
-    ['Passed', statusOf([step(0), leader]), without('lose-node')],
+    ['Inconclusive', statusOf([step(0), leader]), without('lose-node')],
+    ['Passed', statusOf([step(0), leader]), excused('lose-node')],
+    ['Passed', statusOf([step(0), leader]), excused('dependencies')],
+    ['Inconclusive', statusOf([leader]), excused('dependencies')],
     // The user has asked for nothing else, with --skip.
-    ['Passed', statusOf([leader]), without('requests')],
+    ['Passed', statusOf([leader]), excused('kill-pod')],
     ['Passed', statusOf([step(0), step(1)]), {}],
     ['Failed', statusOf([failedStep(0), step(1)]), {}],
     ['Inconclusive', statusOf([step(0), inconclusive(1, 'NoEffect')]), {}],
-    ['Passed', statusOf([step(0), inconclusive(1, 'NoEffect')]), TRY],
-    ['Passed', statusOf([inconclusive(0, 'FaultBlocked'), step(1)]), TRY],
+    ['Inconclusive', statusOf([step(0), inconclusive(1, 'NoEffect')]), TRY],
+    ['Inconclusive', statusOf([inconclusive(0, 'FaultBlocked'), step(1)]), TRY],
     ['Inconclusive', statusOf([inconclusive(0, 'FaultBlocked')]), TRY],
     ['Inconclusive', statusOf([step(0), inconclusive(1, 'SamplesMissing')]), TRY],
     [
@@ -83,17 +89,25 @@ t.test('report: JUnit shows a fault as passed only if it has, and blames one cas
   }
 });
 
-t.test('report: JUnit lists each fault that was left out once, as skipped', async (t) => {
-  const leftOut = [{ fault: 'lose-node', reason: 'Forbidden.' }];
-  const junit = toJunit(report(statusOf([step(0), inconclusive(1, 'NoEffect')]), { leftOut }));
-  t.strictSame(casesOf(junit), [
-    'steady state: passed',
-    'kill-pod: passed',
-    'cut-db: skipped',
-    'lose-node: skipped',
-  ]);
-  t.match(junit, '<skipped message="Forbidden."/>');
-});
+t.test(
+  'report: a fault that was left out is an error in JUnit, unless it is optional',
+  async (t) => {
+    const leftOut = [
+      { fault: 'lose-node', reason: 'Forbidden.' },
+      { fault: 'kill-leader', reason: 'Unwanted.', optional: true as const },
+    ];
+    const made = report(statusOf([step(0), inconclusive(1, 'NoEffect')]), { leftOut });
+    t.strictSame(casesOf(toJunit(made)), [
+      'steady state: passed',
+      'kill-pod: passed',
+      'cut-db: error',
+      'lose-node: error',
+      'kill-leader: skipped',
+    ]);
+    t.match(toJunit(made), '<error type="LeftOut" message="Forbidden.">');
+    t.match(made.summary, / --skip lose-node,cut-db\.$/);
+  },
+);
 
 t.test(
   'report: a fault that is drawn twice and fails once is not hidden by its pass',
@@ -115,9 +129,9 @@ t.test('report: the text says what broke first, with its cause and the advice', 
   const status = statusOf([failedStep(0), inconclusive(1, 'NoEffect')]);
   t.equal(
     describeReport(report(status, { ...TRY, advice: [advice] })),
-    `FAULT     KIND                    RESULT    RECOVERY
-kill-pod  PodChaos pod-kill       Failed    2.0 s
-cut-db    NetworkChaos partition  Left out  -
+    `FAULT     KIND                    RESULT        RECOVERY
+kill-pod  PodChaos pod-kill       Failed        2.0 s
+cut-db    NetworkChaos partition  Inconclusive  -
 
 Left out:
   cut-db: It was NoEffect.

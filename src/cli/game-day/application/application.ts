@@ -61,6 +61,8 @@ export async function readApplicationOf(
     const problem = `there is no ${kind} "${name}" in the namespace "${namespace}"${meant}`;
     throw new SkeinError('config-invalid', `${problem}, or you may not list it`);
   }
+  // Services that the user may not list must not pass for a workload without requests or dependencies.
+  if (found.services.length === 0) await api.get(`/api/v1/namespaces/${namespace}/services`);
   const named = [
     ...(await Promise.all(more.map((host) => readService(api, host, namespace)))),
     ...(await readDependencies(api, found, inventory)),

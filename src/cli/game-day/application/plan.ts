@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../lib/errors.ts';
 import type { GameDay, GameDayFault, SteadyProbe } from '../../../resources/chaos/game-day.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
-import { LEADER_FAULT, type LeftOut, REQUESTS_PROBE } from '../report/report.ts';
+import { LEADER_FAULT, type LeftOut, NO_DEPENDENCIES } from '../report/report.ts';
 import {
   hasSelector,
   nameOf,
@@ -12,20 +12,22 @@ import {
   servedPorts,
 } from './workloads.ts';
 
-export type FaultGroup = 'node' | 'pod' | 'leader' | 'dependencies';
-
 export type PlanOptions = {
   /** Of each fault that lasts. */
   readonly durationSeconds: number;
   readonly maxErrorPercent: number;
   /** Makes the probe HTTP. Default: the path of the readiness probe, or `/`. */
   readonly path?: string | undefined;
-  readonly skip: readonly FaultGroup[];
+  /** Faults, or the groups `node`, `pod`, `leader` and `dependencies`. */
+  readonly skip: readonly string[];
   readonly seed?: number | undefined;
 };
 
 export type Plan = { readonly gameDay: GameDay; readonly leftOut: readonly LeftOut[] };
 
+type Groups = Readonly<Record<string, readonly (GameDayFault | LeftOut)[]>>;
+
+const REQUESTS_PROBE = 'requests';
 const DEPENDENCIES_MAX = 10;
 const DELAY = '200ms';
 const HTTP_PORTS = [80, 3000, 8000, 8080];
@@ -46,9 +48,9 @@ export function planGameDay(
   }
   const duration = `${options.durationSeconds}s`;
   const requests = requestProbe(workload, options);
-  const { faults, leftOut } = dependencyFaults(workload, dependencies, duration);
+  const ofDependencies = dependencyFaults(workload, dependencies, duration);
   // The node comes first, since any other fault may move the pods away from it.
-  const groups: Record<FaultGroup, GameDayFault[]> = {
+  const groups: Groups = {
     node: [
       {
         name: 'lose-node',
@@ -70,18 +72,19 @@ export function planGameDay(
         spec: { action: 'kill', target: { role: 'leader' } },
       },
     ],
-    dependencies: faults,
+    dependencies: [...ofDependencies.faults, ...ofDependencies.leftOut],
   };
-  const isWanted = (group: string) => !options.skip.some((one) => one === group);
+  const { faults, leftOut } = applySkip(groups, options.skip);
   const spec = {
     steadyState: [...(requests ? [requests] : []), ...readyProbes(workload)],
-    faults: Object.entries(groups).flatMap(([group, some]) => (isWanted(group) ? some : [])),
+    faults,
     onFailure: 'Continue' as const,
     ...(options.seed !== undefined && { seed: options.seed }),
   };
-  const unprobed = {
+  const unprobed: LeftOut = {
     fault: REQUESTS_PROBE,
     reason: 'No Service selects a TCP port of its pods, so only their readiness is checked.',
+    optional: true,
   };
   return {
     gameDay: {
@@ -90,8 +93,32 @@ export function planGameDay(
       metadata: { name: `try-${name}`, namespace },
       spec,
     },
-    leftOut: [...(requests ? [] : [unprobed]), ...(isWanted('dependencies') ? leftOut : [])],
+    leftOut: [...(requests ? [] : [unprobed]), ...leftOut],
   };
+}
+
+/** Throws config-invalid for a word that names neither a group nor a fault. */
+function applySkip(groups: Groups, skip: readonly string[]) {
+  const faults: GameDayFault[] = [];
+  const leftOut: LeftOut[] = [];
+  const known = new Set(Object.keys(groups));
+  for (const [group, members] of Object.entries(groups)) {
+    for (const member of members) {
+      const fault = 'name' in member ? member.name : member.fault;
+      known.add(fault);
+      if (skip.includes(group) || skip.includes(fault)) {
+        if (fault !== NO_DEPENDENCIES)
+          leftOut.push({ fault, reason: 'It is named by --skip.', optional: true });
+      } else if ('name' in member) faults.push(member);
+      else leftOut.push(member);
+    }
+  }
+  const unknown = skip.find((word) => !known.has(word));
+  if (unknown === undefined) return { faults, leftOut };
+  throw new SkeinError(
+    'config-invalid',
+    `--skip: "${unknown}" is none of ${[...known].join(', ')}`,
+  );
 }
 
 function requestProbe(workload: PlacedWorkload, options: PlanOptions): SteadyProbe | undefined {
@@ -186,7 +213,7 @@ function dependencyFaults(
   if (services.length === 0) {
     const reason =
       'Its arguments, variables and ConfigMaps name no Service. Give one with --dependency.';
-    leftOut.push({ fault: 'dependencies', reason });
+    leftOut.push({ fault: NO_DEPENDENCIES, reason, optional: true });
   }
   return { faults, leftOut };
 }

@@ -8,7 +8,7 @@ import type {
 } from '../../../resources/chaos/game-day.ts';
 import { type Markup, markup } from './markup.ts';
 import { plotOf } from './plot.ts';
-import { type Advice, isLeftOut, type Report } from './report.ts';
+import type { Advice, Report } from './report.ts';
 import { STYLE } from './style.ts';
 import {
   causeOf,
@@ -53,7 +53,7 @@ ${mends.length > 0 && section('What would mend it', markup`<ul>${mends.map(advic
 ${table(
   'Faults',
   ['Fault', 'Start', 'Hit', 'Result', 'Probes'],
-  (status?.steps ?? []).map((step) => stepRow(report, step)),
+  (status?.steps ?? []).map(stepRow),
 )}
 ${table(
   'Left out',
@@ -108,16 +108,15 @@ function adviceMarkup({ problem, remedy, commands, faults }: Advice): Markup {
   return markup`<li><strong>${problem}</strong>${explained}<br>${remedy}.${commands.map((one) => markup`<pre>${one}</pre>`)}</li>\n`;
 }
 
-function stepRow(report: Report, step: StepStatus): Cell[] {
+function stepRow(step: StepStatus): Cell[] {
   const { name, phase, message, why, startedAtMs, recoveryMs, targets, probes = [] } = step;
   const note = (text: string | undefined) => text && markup`<div class="muted">${text}</div>`;
   const recovery = recoveryMs ? `Steady again after ${formatSeconds(recoveryMs)}.` : undefined;
-  const result = isLeftOut(report, step) ? 'Left out' : phase;
   return [
     markup`<strong>${name}</strong>${note(faultOf(step))}`,
     startedAtMs === undefined ? undefined : formatOffset(startedAtMs),
     markup`${targets && namesOf(targets)}${note(countersOf(step))}`,
-    markup`<strong class="${phase}">${result}</strong>${phase !== 'Passed' && note(message)}${note(recovery)}${note(why && causeOf(why))}`,
+    markup`<strong class="${phase}">${phase}</strong>${phase !== 'Passed' && note(message)}${note(recovery)}${note(why && causeOf(why))}`,
     markup`${probes.map((probe) => markup`<div class="tally">${probe.name}: ${tallyOf(probe)}</div>`)}`,
   ];
 }

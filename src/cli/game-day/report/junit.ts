@@ -2,7 +2,7 @@
 
 import type { StepStatus } from '../../../resources/chaos/game-day.ts';
 import { type Markup, markup } from './markup.ts';
-import { isLeftOut, type Report } from './report.ts';
+import type { Report } from './report.ts';
 import { adviceLines } from './text.ts';
 import {
   causeOf,
@@ -32,15 +32,16 @@ export function toJunit(report: Report): string {
   const unplanned = report.leftOut
     .filter(({ fault }) => !steps.some(({ name }) => name === fault))
     .map(
-      ({ fault, reason }): Case => ({
+      ({ fault, reason, optional }): Case => ({
         name: fault,
         timeMs: 0,
-        result: 'skipped',
+        result: optional ? 'skipped' : 'error',
+        type: 'LeftOut',
         message: reason,
         details: [],
       }),
     );
-  const cases = [runCase(report, ofSteps), ...ofSteps, ...unplanned];
+  const cases = [runCase(report, [...ofSteps, ...unplanned]), ...ofSteps, ...unplanned];
   const count = (result: Case['result']) => cases.filter((one) => one.result === result).length;
   const suite = `${metadata.namespace}.${report.name}`;
   const totals = markup`name="${suite}" tests="${cases.length}" failures="${count('failure')}" errors="${count('error')}" time="${seconds(status?.countedUntilMs ?? 0)}"`;
@@ -70,7 +71,7 @@ function runCase(report: Report, ofSteps: readonly Case[]): Case {
 
 function stepCase(report: Report, step: StepStatus, index: number): Case {
   const { name, startedAtMs = 0, endedAtMs = startedAtMs, targets = [], probes = [], why } = step;
-  const result = isLeftOut(report, step) ? 'skipped' : RESULTS[step.phase];
+  const result = RESULTS[step.phase];
   return {
     // CI tells cases apart by name, and a drawn fault can come twice.
     name: report.gameDay.spec.draw === undefined ? name : `${index + 1} ${name}`,

@@ -23,12 +23,17 @@ export type Advice = {
 };
 
 /** A fault of `skein chaos try` that tested nothing. */
-export type LeftOut = { readonly fault: string; readonly reason: string };
+export type LeftOut = {
+  readonly fault: string;
+  readonly reason: string;
+  /** `--skip` names it, or the workload has nothing of the sort. Any other keeps the run from passing. */
+  readonly optional?: true;
+};
 
 /** The one fault of `try` that leaves the application alone. */
 export const LEADER_FAULT = 'kill-leader';
-/** The one entry of `leftOut` that is a probe. */
-export const REQUESTS_PROBE = 'requests';
+/** The entry of `leftOut` for a workload in which no dependency was found. */
+export const NO_DEPENDENCIES = 'dependencies';
 
 export type Report = {
   /** That of the file; the GameDay's own has a suffix. */
@@ -44,7 +49,7 @@ export type Report = {
 export type ReportInput = Pick<Report, 'name' | 'gameDay' | 'advice'> & {
   /** Why there is no verdict. */
   readonly problem?: string | undefined;
-  /** Given for `try`, whose faults are guesses: one that is blocked or has no effect is no failure. */
+  /** Given for `try`: what is not in its GameDay. */
   readonly leftOut?: readonly LeftOut[] | undefined;
 };
 
@@ -52,50 +57,58 @@ export function reportOf(input: ReportInput): Report {
   const { name, gameDay, advice, leftOut } = input;
   const steps = gameDay.status?.steps ?? [];
   const idle = leftOut === undefined ? [] : steps.filter(testedNothing);
+  const allLeftOut = [
+    ...(leftOut ?? []),
+    ...idle.map((one) => ({ fault: one.name, reason: one.message ?? '' })),
+  ];
   const failed = steps.find(({ phase }) => phase === 'Failed');
   return {
     name,
-    ...conclude(input, idle),
+    ...conclude(input, allLeftOut),
     ...(failed && { firstFailure: failureOf(failed) }),
     advice,
-    leftOut: [
-      ...(leftOut ?? []),
-      ...idle.map((one) => ({ fault: one.name, reason: one.message ?? '' })),
-    ],
+    leftOut: allLeftOut,
     gameDay: withoutSecrets(gameDay),
   };
 }
 
-/** True for a step that the report lists as left out. */
-export function isLeftOut({ leftOut }: Report, step: StepStatus): boolean {
-  return leftOut.some(({ fault }) => fault === step.name);
-}
-
+/** Never better than the verdict of the GameDay. */
 function conclude(
-  { gameDay, problem, leftOut = [] }: ReportInput,
-  idle: readonly StepStatus[],
+  { gameDay, problem }: ReportInput,
+  leftOut: readonly LeftOut[],
 ): Pick<Report, 'outcome' | 'summary'> {
   const { verdict, steps = [] } = gameDay.status ?? {};
   if (verdict === undefined) {
     return { outcome: 'NoVerdict', summary: `There is no verdict, since ${problem}.` };
   }
-  const tested = steps.filter((step) => !idle.includes(step) && step.phase !== 'Skipped');
+  const tested = steps.filter((step) => !testedNothing(step) && step.phase !== 'Skipped');
   const failed = steps.filter(({ phase }) => phase === 'Failed').map(({ name }) => name);
   if (verdict.outcome === 'Failed' && failed.length > 0) {
     const count = `${failed.length} of ${faults(tested.length)}`;
     const summary = `The application did not survive ${count}: ${[...new Set(failed)].join(', ')}.`;
     return { outcome: 'Failed', summary };
   }
-  const passed = steps.filter(({ phase }) => phase === 'Passed').length;
-  if (verdict.outcome !== 'Aborted' && passed > 0 && passed + idle.length === steps.length) {
-    const lacksFaults = idle.length > 0 || leftOut.some(({ fault }) => fault !== REQUESTS_PROBE);
-    if (lacksFaults && tested.every(({ name }) => name === LEADER_FAULT)) {
-      const summary = `Only ${LEADER_FAULT} was run: every fault that touches the application was left out.`;
-      return { outcome: 'Inconclusive', summary };
-    }
-    return { outcome: 'Passed', summary: `The application survived ${faults(passed)}.` };
+  const lacking = leftOut.filter(({ optional }) => !optional).map(({ fault }) => fault);
+  const lacksOnlyFaults =
+    verdict.outcome !== 'Aborted' &&
+    steps.every((step) => step.phase === 'Passed' || testedNothing(step));
+  if (lacking.length > 0 && lacksOnlyFaults) {
+    const remedy =
+      tested.length > 0 ? ` Remove the cause, or accept that with --skip ${lacking.join()}.` : '';
+    const summary = `It is not known whether the application survives ${lacking.join(', ')}.${remedy}`;
+    return { outcome: 'Inconclusive', summary };
   }
-  return { outcome: verdict.outcome, summary: verdict.message };
+  if (verdict.outcome !== 'Passed') return { outcome: verdict.outcome, summary: verdict.message };
+  const names = leftOut.map(({ fault }) => fault);
+  if (names.includes(NO_DEPENDENCIES) && tested.every(({ name }) => name === LEADER_FAULT)) {
+    const summary = `Only ${LEADER_FAULT} was run: every fault that touches the application was left out.`;
+    return { outcome: 'Inconclusive', summary };
+  }
+  const untried = names.length > 0 ? ` Not tried: ${names.join(', ')}.` : '';
+  return {
+    outcome: 'Passed',
+    summary: `The application survived ${faults(tested.length)}.${untried}`,
+  };
 }
 
 const faults = (count: number): string => `${count} ${count === 1 ? 'fault' : 'faults'}`;

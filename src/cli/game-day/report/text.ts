@@ -2,7 +2,7 @@
 
 import { escapeControls } from '../../describe-why.ts';
 import { formatTable } from '../../output.ts';
-import { type Advice, isLeftOut, type Report } from './report.ts';
+import type { Advice, Report } from './report.ts';
 import { causeOf, faultOf, firstBreakOf, formatSeconds, headlineOf } from './words.ts';
 
 /** The steps, what broke first, the advice, and the verdict as the last line. */
@@ -46,8 +46,8 @@ function stepTable(report: Report): string[] {
   const rows = (report.gameDay.status?.steps ?? []).map((step) => [
     step.name,
     faultOf(step),
-    isLeftOut(report, step) ? 'Left out' : step.phase,
-    step.recoveryMs === undefined || isLeftOut(report, step)
+    step.phase,
+    step.recoveryMs === undefined || step.phase === 'Inconclusive'
       ? undefined
       : formatSeconds(step.recoveryMs),
   ]);
