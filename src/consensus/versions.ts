@@ -67,6 +67,9 @@ export const WITNESS_LEVEL = 4;
 /** From this level on every member checks chaos experiments, and carries them out. */
 export const CHAOS_LEVEL = 4;
 
+/** From this level on every member can lead a Schedule of GameDays. */
+export const SCHEDULED_GAME_DAYS_LEVEL = 5;
+
 /** From this level on every member can lead the controllers of volumes, backups, upgrades and charts. */
 export const OWN_KINDS_LEVEL = 4;
 

@@ -38,6 +38,7 @@ t.test('a failed StatusCheck aborts a Workflow, and its fault ends', async (t) =
   });
   t.match(await ended('guarded'), {
     conditions: [Object, Object, { type: 'Aborted', status: 'True', reason: 'StatusCheckFailed' }],
+    verdict: { outcome: 'Failed' },
     steps: [
       Object,
       { phase: 'Failed' },
@@ -48,6 +49,22 @@ t.test('a failed StatusCheck aborts a Workflow, and its fault ends', async (t) =
   });
   await k.run('wait pods -l app=web --for=condition=Ready --timeout=60s');
   t.equal(await k.run('get chaos -o name'), 'workflow.chaos-mesh.org/guarded\n');
+});
+
+t.test('a Schedule runs a GameDay, and has its verdict', async (t) => {
+  const gameDay = {
+    steadyState: [{ name: 'home', http: { url: 'http://web/' }, mode: 'Edge' }],
+    faults: [{ name: 'kill', kind: 'PodChaos', spec: { ...ON_WEB, action: 'pod-kill' } }],
+    steadyFor: '2s',
+  };
+  await chaos.create('Schedule', 'drill', { schedule: '@every 2s', type: 'GameDay', gameDay });
+  await k.run('wait schedule/drill --for=jsonpath={.status.verdict.outcome}=Passed --timeout=90s');
+  t.match(await k.run('get gamedays -l managed-by=drill'), /^drill-\d+ +Finished +Passed/m);
+  await k.run('delete schedule drill');
+  await waitFor(
+    'the runs to go',
+    async () => (await k.run('get gamedays,podchaos -o name')) === '',
+  );
 });
 
 t.test("a Workflow follows a Task's output, and goes on after the leader's death", async (t) => {

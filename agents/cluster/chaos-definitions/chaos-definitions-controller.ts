@@ -7,7 +7,7 @@ import { type PreinstallOptions, preinstall } from '../common/preinstall.ts';
 import { EDIT_ROLE, ensureEditRole } from './edit-role.ts';
 
 /** Counts the released changes of the definitions, which src/resources/chaos/schemas/ has. */
-export const REVISION = 1;
+export const REVISION = 2;
 
 const NAME = 'chaos-definitions';
 

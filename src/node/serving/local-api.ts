@@ -11,6 +11,7 @@ import { OutlineReader } from '../../api/custom/outline.ts';
 import { usageKinds } from '../../api/usage/kinds.ts';
 import { createVerbs } from '../../api/verbs/index.ts';
 import { createLocalClient } from '../../client/local-client.ts';
+import { SCHEDULED_GAME_DAYS_LEVEL } from '../../consensus/versions.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { memberAuthorizer } from '../../membership/member-permissions.ts';
@@ -66,6 +67,7 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
       serviceCidrs: cidrsOf(cluster).serviceCidrs,
       clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
       whyNoPodRanges: () => whyNoPodRanges(core.consensus),
+      mayScheduleGameDays: () => core.consensus.levels().level >= SCHEDULED_GAME_DAYS_LEVEL,
       clusterId: cluster.clusterId,
       isUntrusted: (node) => {
         const worker = workerOfNode(store, node);

@@ -16,6 +16,7 @@ export const EMBEDDING_FIELDS = {
   TimeChaos: 'timeChaos',
   Schedule: 'schedule',
   Workflow: 'workflow',
+  GameDay: 'gameDay',
   StatusCheck: 'statusCheck',
 } as const satisfies Partial<Record<ExperimentKind, string>>;
 

@@ -1,4 +1,4 @@
-/** Schedule: creates an experiment or a Workflow at the times of a cron schedule. */
+/** Schedule: creates an experiment, a Workflow or a GameDay at the times of a cron schedule. */
 
 import { isZone, parseSchedule, type Schedule as Times } from '../batch/schedule.ts';
 import { invalid, notSupported } from '../common/field-errors.ts';
@@ -6,12 +6,12 @@ import type { ObjectReference } from '../generated/kinds.ts';
 import { type Embedding, embeddedIn, validateEmbedding } from './embedding.ts';
 import { POD_FAULT_KINDS } from './kinds.ts';
 import type { SpecRules } from './rules.ts';
-import type { Experiment } from './status.ts';
+import type { Experiment, RunVerdict } from './status.ts';
 
 /** Marks a run whose pause is the Schedule's, and ends with the Schedule's. */
 export const PAUSED_WITH_SCHEDULE = 'chaos.skein.io/paused-with-schedule';
 
-export const SCHEDULED_KINDS = [...POD_FAULT_KINDS, 'Workflow'] as const;
+export const SCHEDULED_KINDS = [...POD_FAULT_KINDS, 'Workflow', 'GameDay'] as const;
 
 export type ScheduledKind = (typeof SCHEDULED_KINDS)[number];
 
@@ -19,7 +19,7 @@ export type ScheduleSpec = Embedding<ScheduledKind> & {
   readonly schedule: string;
   readonly type: ScheduledKind;
   readonly concurrencyPolicy: 'Forbid' | 'Allow';
-  /** How many runs are kept. Unfinished ones always are. Default 1. */
+  /** How many runs are kept. Unfinished ones always are. Default 1, and 10 for GameDays. */
   readonly historyLimit?: number;
   /** A run that could not start within this time is left out. Default: it starts late. */
   readonly startingDeadlineSeconds?: number | null;
@@ -36,6 +36,10 @@ export type ScheduleStatus = {
   readonly waiting?: string;
   /** The name of a run that was stopped, and so holds the Schedule. */
   readonly stopped?: string;
+  /** On the newest run that has finished or was refused, which may be deleted by now. */
+  readonly verdict?: RunVerdict & { readonly run: string };
+  /** Why the last inconclusive run was so. Later runs do not clear it: a Workflow reads it at its end. */
+  readonly inconclusive?: string;
 };
 
 export type Schedule = Experiment<ScheduleSpec, ScheduleStatus>;

@@ -6,7 +6,7 @@ import { validateDuration } from './duration.ts';
 import type { HttpProbe } from './game-day.ts';
 import { type Check, rightsFor, validateRequest, validateStatusCodes } from './probes.ts';
 import type { SpecRules } from './rules.ts';
-import type { Experiment } from './status.ts';
+import type { Experiment, RunVerdict } from './status.ts';
 
 /**
  * On an experiment, Schedule, Workflow or GameDay: the StatusChecks whose failure aborts it, as
@@ -57,6 +57,8 @@ export type StatusCheckStatus = {
   readonly count?: number;
   readonly conditions?: readonly StatusCheckCondition[];
   readonly records?: readonly StatusCheckRecord[];
+  /** Once it is completed. Chaos Mesh has no such field. */
+  readonly verdict?: RunVerdict;
 };
 
 export type StatusCheck = Experiment<StatusCheckSpec, StatusCheckStatus>;

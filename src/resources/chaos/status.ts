@@ -1,6 +1,7 @@
 /** What all experiments share, with the status that Chaos Mesh gives them. */
 
 import type { KubeObject } from '../types.ts';
+import type { Outcome } from './game-day.ts';
 import type { Counters } from './injection.ts';
 import type { PodSelector } from './selector.ts';
 
@@ -50,6 +51,14 @@ export type ChaosStatus = {
   readonly startTime?: string;
   /** When it ended, or will end. */
   readonly endTime?: string;
+};
+
+/** The verdict on a run that has ended. `Completed`: its faults had an effect, and it had no check. */
+export type RunVerdict = {
+  readonly outcome: Outcome | 'Completed';
+  readonly reason: string;
+  /** Whole sentences. */
+  readonly message: string;
 };
 
 /** The fields of every kind that disturbs pods. Without a duration it runs until it is deleted. */

@@ -21,7 +21,7 @@ import {
 import type { Counters } from './injection.ts';
 import { isPodFaultKind, POD_FAULT_KINDS } from './kinds.ts';
 import type { Access, SpecRules } from './rules.ts';
-import type { Experiment } from './status.ts';
+import type { Experiment, RunVerdict } from './status.ts';
 import {
   type ConditionalBranch,
   readsStdout,
@@ -77,6 +77,8 @@ export type Step = {
   readonly effect?: string;
   readonly counters?: Counters;
   readonly message?: string;
+  /** Why the step, which has ended, proves less than its template asks for. */
+  readonly inconclusive?: string;
 };
 
 export type WorkflowCondition = {
@@ -92,6 +94,8 @@ export type WorkflowStatus = {
   readonly conditions?: readonly WorkflowCondition[];
   /** In the order of their start. */
   readonly steps?: readonly Step[];
+  /** Once it has ended. Chaos Mesh has no such field. */
+  readonly verdict?: RunVerdict;
 };
 
 export type Workflow = Experiment<WorkflowSpec, WorkflowStatus>;
@@ -132,7 +136,7 @@ export const workflowRules: SpecRules<WorkflowSpec> = {
   },
   embedded: ({ templates }, field) =>
     templates.flatMap((template, index) =>
-      isStepKind(template.templateType) && !nestsWorkflow(template)
+      isStepKind(template.templateType) && !schedulesNoExperiment(template)
         ? embeddedIn(template, template.templateType, `${field}.templates[${index}]`)
         : [],
     ),
@@ -192,14 +196,16 @@ function validateTemplate(template: Template, byName: Templates, field: string):
       forbidden(`${field}.${EMBEDDING_FIELDS[type]}.duration`, "use the template's deadline"),
     );
   }
-  if (nestsWorkflow(template)) {
-    errors.push(notSupported(`${field}.schedule.type`, 'Workflow', POD_FAULT_KINDS));
+  if (schedulesNoExperiment(template)) {
+    errors.push(
+      notSupported(`${field}.schedule.type`, template.schedule?.['type'], POD_FAULT_KINDS),
+    );
   }
   return errors;
 }
 
-function nestsWorkflow({ schedule }: Template): boolean {
-  return schedule?.['type'] === 'Workflow';
+function schedulesNoExperiment({ schedule }: Template): boolean {
+  return schedule?.['type'] === 'Workflow' || schedule?.['type'] === 'GameDay';
 }
 
 function validateReference(name: string, byName: Templates, field: string): FieldError[] {

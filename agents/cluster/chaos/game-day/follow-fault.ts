@@ -2,8 +2,8 @@
 
 import type { Finding, StepStatus } from '../../../../src/resources/chaos/game-day.ts';
 import type { PlannedStep } from '../../../../src/resources/chaos/game-day-plan.ts';
-import type { ChaosStatus, Experiment } from '../../../../src/resources/chaos/status.ts';
-import { findCondition } from '../../../../src/resources/common/conditions.ts';
+import type { Experiment } from '../../../../src/resources/chaos/status.ts';
+import { blocked, doubtOf } from '../common/doubt.ts';
 
 export type SeenFault = {
   readonly nowMs: number;
@@ -52,20 +52,4 @@ export function followFault(step: StepStatus, planned: PlannedStep, seen: SeenFa
   }
   if (ageMs <= planned.durationMs + OVERDUE_MS) return next;
   return end(next, blocked(`It did not finish in time. ${status?.message ?? ''}`.trim()));
-}
-
-/** A fault that hit fewer targets than it asked for proves less than its step claims. */
-function doubtOf(status: ChaosStatus, hasHit: boolean): Finding | undefined {
-  const selected = findCondition({ status }, 'Selected');
-  const isHeldBack = !!selected?.reason && selected.reason !== 'NoTargets';
-  if (!hasHit || isHeldBack || (status.targets?.failed ?? 0) > 0) {
-    return blocked(status.message ?? '');
-  }
-  if (status.effect === 'Proven') return undefined;
-  const message = 'The fault had no effect: nothing passed through it, so the step proves nothing.';
-  return { reason: 'NoEffect', message };
-}
-
-function blocked(detail: string): Finding {
-  return { reason: 'FaultBlocked', message: `The fault was not carried out as written. ${detail}` };
 }

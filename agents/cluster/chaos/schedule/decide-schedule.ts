@@ -2,6 +2,7 @@
 
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { specIn } from '../../../../src/resources/chaos/embedding.ts';
+import type { GameDay } from '../../../../src/resources/chaos/game-day.ts';
 import { isPaused } from '../../../../src/resources/chaos/kinds.ts';
 import {
   PAUSED_WITH_SCHEDULE,
@@ -14,7 +15,7 @@ import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { sinceMs } from '../../../common/times.ts';
 import { childOf, namePart } from '../common/children.ts';
 
-/** An experiment or a Workflow of a Schedule. */
+/** An experiment, Workflow or GameDay of a Schedule. */
 export type Run = Experiment<unknown, WorkflowStatus & { readonly phase?: string }>;
 
 export type ScheduleDecision = {
@@ -38,6 +39,8 @@ export type ScheduleDecision = {
 
 /** With `Allow` and without a duration, runs would pile up for ever. */
 const ACTIVE_MAX = 100;
+/** A GameDay is run for its result, which users compare with earlier ones. */
+const GAME_DAYS_KEPT = 10;
 
 /** `runs` are those of this Schedule, the oldest first. */
 export function decideSchedule(
@@ -47,7 +50,8 @@ export function decideSchedule(
 ): ScheduleDecision {
   const paused = isPaused(schedule);
   const active = runs.filter((run) => !isFinished(run));
-  const old = runs.slice(0, -(schedule.spec.historyLimit ?? 1));
+  const { type, historyLimit = type === 'GameDay' ? GAME_DAYS_KEPT : 1 } = schedule.spec;
+  const old = runs.slice(0, -historyLimit);
   return {
     stopped: runs.find(isStopped)?.metadata.name,
     active,
@@ -87,7 +91,7 @@ function decideStart(
 function obstacleOf({ spec }: Schedule, runs: readonly Run[]): string | undefined {
   const stopped = runs.find(isStopped);
   if (stopped) {
-    const remedy = hasStoppedStep(stopped) ? 'delete it' : 'resume or delete it';
+    const remedy = isStoppedForGood(stopped) ? 'delete it' : 'resume or delete it';
     return `${stopped.metadata.name} was paused or stopped: ${remedy} to go on`;
   }
   const active = runs.filter((run) => !isFinished(run));
@@ -106,7 +110,8 @@ function runAt(schedule: Schedule, dueMs: number): Experiment<unknown> {
   return childOf(schedule, { kind: spec.type, name, labels, spec: specIn(spec, spec.type) });
 }
 
-function isFinished({ kind, status }: Run): boolean {
+/** True for a run that has ended, in whichever way. */
+export function isFinished({ kind, status }: Run): boolean {
   return kind === 'Workflow' ? status?.endTime !== undefined : status?.phase === 'Finished';
 }
 
@@ -116,10 +121,15 @@ function isPausedWithSchedule({ metadata }: Run): boolean {
 
 /** By a user, a failed StatusCheck or `skein chaos stop`, which the next run must not undo. */
 function isStopped(run: Run): boolean {
-  return (isPaused(run) && !isPausedWithSchedule(run)) || hasStoppedStep(run);
+  return (isPaused(run) && !isPausedWithSchedule(run)) || isStoppedForGood(run);
 }
 
-/** True for a Workflow that was aborted because one of its experiments was stopped. */
-function hasStoppedStep(run: Run): boolean {
+/** True for an aborted GameDay, and for a Workflow that was aborted for a stopped experiment. */
+function isStoppedForGood(run: Run): boolean {
+  if (run.kind === 'GameDay') {
+    const { verdict, steps = [] } = (run as unknown as GameDay).status ?? {};
+    // After a step that has failed, the verdict does not tell of the abort.
+    return verdict?.outcome === 'Aborted' || steps.some(({ phase }) => phase === 'Aborted');
+  }
   return findCondition(run, 'Aborted')?.reason === STOPPED_REASON;
 }

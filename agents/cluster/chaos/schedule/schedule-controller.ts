@@ -22,6 +22,7 @@ import { addOwnerIndex, ownedBy } from '../../common/owner-index.ts';
 import { childWatch, createChild, lookAgain } from '../common/children.ts';
 import { writeStatus } from '../common/write-status.ts';
 import { decideSchedule, type Run } from './decide-schedule.ts';
+import { resultsOf } from './verdict.ts';
 
 const SCHEDULES = CHAOS_KINDS.Schedule as KindName;
 /** `spec.type` may change, so the runs of one Schedule may be of several kinds. */
@@ -55,7 +56,8 @@ async function reconcile(
 ): Promise<ReconcileResult> {
   const { metadata, status: before } = schedule;
   const nowMs = clock.nowMs();
-  const decision = decideSchedule(schedule, runsOf(client, schedule), nowMs);
+  const runs = runsOf(client, schedule);
+  const decision = decideSchedule(schedule, runs, nowMs);
   const { start, time = before?.time, waiting, stopped, active, againMs } = decision;
   for (const run of decision.pause) await setPause(client, run, 'true');
   for (const run of decision.resume) await setPause(client, run, null);
@@ -70,6 +72,11 @@ async function reconcile(
     ...(skipped && { skipped }),
     ...(waiting && { waiting }),
     ...(stopped && { stopped }),
+    ...resultsOf(
+      before,
+      runs,
+      refusal ? { run: start.metadata.name, message: refusal } : undefined,
+    ),
     ...(active.length > 0 && { active: active.map(referenceTo) }),
   });
   // Only now: until the status has the time of a run, its name keeps it from starting again.

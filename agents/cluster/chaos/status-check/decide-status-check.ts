@@ -3,6 +3,7 @@
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { parseDurationMs } from '../../../../src/resources/chaos/duration.ts';
 import type { ProbeResults } from '../../../../src/resources/chaos/probes.ts';
+import type { RunVerdict } from '../../../../src/resources/chaos/status.ts';
 import type {
   StatusCheckCondition,
   StatusCheckRecord,
@@ -53,7 +54,7 @@ export function decideStatusCheck(
   };
   return {
     startTime: status.startTime,
-    ...(ending && { completionTime: time }),
+    ...(ending && { completionTime: time, verdict: verdictOfCheck(spec, records) }),
     count,
     conditions: [
       condition('Completed', ending !== undefined, ending && `StatusCheck${ending}`),
@@ -63,6 +64,30 @@ export function decideStatusCheck(
     ],
     records: records.slice(-spec.recordsHistoryLimit),
   };
+}
+
+/** The verdict on a check that ends with these records. */
+export function verdictOfCheck(
+  { mode, failureThreshold, successThreshold }: StatusCheckSpec,
+  records: readonly StatusCheckRecord[],
+): RunVerdict {
+  const last = records.at(-1);
+  const reported = records.slice(-failureThreshold).findLast(({ message }) => message !== MISSING);
+  if (last === undefined || reported === undefined) {
+    const message = `No node has reported ${last ? 'its last executions' : 'an execution'}.`;
+    return { outcome: 'Inconclusive', reason: 'SamplesMissing', message };
+  }
+  if (endsWith(records, 'Failure', failureThreshold)) {
+    const message = `It has reached failureThreshold: ${reported.message}.`;
+    return { outcome: 'Failed', reason: 'FailureThresholdExceed', message };
+  }
+  if (endsWith(records, 'Success', mode === 'Synchronous' ? successThreshold : 1)) {
+    const message = 'It ended with a success, and never reached failureThreshold.';
+    return { outcome: 'Passed', reason: 'Succeeded', message };
+  }
+  const cause = last.outcome === 'Failure' ? ` Its last execution failed: ${last.message}.` : '';
+  const message = `It ended before a threshold was reached.${cause}`;
+  return { outcome: 'Inconclusive', reason: 'NoThresholdReached', message };
 }
 
 /** The start of the interval after that of the last record. */

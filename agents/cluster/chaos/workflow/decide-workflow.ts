@@ -16,6 +16,7 @@ import {
   type WorkflowStatus,
 } from '../../../../src/resources/chaos/workflow.ts';
 import { deadlineStartMs } from '../../../common/times.ts';
+import { type Abort, verdictOfWorkflow } from './verdict.ts';
 
 /** What is known of the object of a running step. */
 export type Observation =
@@ -27,6 +28,8 @@ export type Observation =
       readonly name: string;
       /** Of an experiment. */
       readonly measured?: { readonly effect?: string; readonly counters?: Counters };
+      /** Why the step would be inconclusive if it ended now. */
+      readonly doubt?: string | undefined;
       /** Of a finished Task. */
       readonly result?: TaskResult;
     };
@@ -38,8 +41,6 @@ export type WorkflowDecision = {
   /** Time until the next deadline. */
   readonly againMs: number | undefined;
 };
-
-type Abort = { readonly reason: string; readonly message: string };
 
 /** How long after its deadline a step waits for its experiment's recovery and last counters. */
 const RECOVERY_WAIT_MS = 5_000;
@@ -88,7 +89,7 @@ class Run {
     const now = isoSeconds(this.#nowMs);
     const status: WorkflowStatus = {
       startTime: this.#workflow.status?.startTime ?? now,
-      ...(isOver && { endTime: now }),
+      ...(isOver && { endTime: now, verdict: this.#verdict() }),
       conditions: conditionsOf(isOver, this.#abort),
       steps: this.#steps,
     };
@@ -98,6 +99,14 @@ class Run {
       endsAtMs: this.#endsAtMs,
       againMs: waits ? this.#wakeMs - this.#nowMs : undefined,
     };
+  }
+
+  #verdict() {
+    const steps = this.#steps.map((step) => ({
+      ...step,
+      source: templateOf(this.#workflow, step),
+    }));
+    return verdictOfWorkflow(steps, this.#abort);
   }
 
   /** `outerEndMs` is the earliest deadline above the step. */
@@ -194,12 +203,28 @@ class Run {
   #end(index: number, phase: Step['phase'], message?: string): void {
     if (!this.#isRunning(index)) return;
     const seen = this.#observed.get(index);
+    const inconclusive = phase !== 'Aborted' && this.#doubtOf(index);
     this.#update(index, {
       phase,
       endTime: new Date(this.#nowMs).toISOString(),
       ...(seen && 'measured' in seen && seen.measured),
       ...(message && { message }),
+      ...(inconclusive && { inconclusive }),
     });
+  }
+
+  /** What a step that ends now has left undone. */
+  #doubtOf(index: number): string | undefined {
+    const step = this.#steps[index] as Step;
+    const { templateType: type, children = [] } = templateOf(this.#workflow, step);
+    if (type === 'Suspend') return undefined;
+    const names = type === 'Serial' || type === 'Parallel' ? children : step.branches;
+    if (names !== undefined) {
+      const next = names[this.#childrenOf(index).length];
+      return next && `A deadline came before its step ${next} had started.`;
+    }
+    const seen = this.#observed.get(index);
+    return type !== 'Task' && seen && 'name' in seen ? seen.doubt : 'It ended without a result.';
   }
 
   #update(index: number, changes: Partial<Step>): void {

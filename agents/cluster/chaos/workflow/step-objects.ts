@@ -6,6 +6,7 @@ import { specIn } from '../../../../src/resources/chaos/embedding.ts';
 import { CHAOS_KINDS, isPaused, isPodFaultKind } from '../../../../src/resources/chaos/kinds.ts';
 import type { Schedule } from '../../../../src/resources/chaos/schedule.ts';
 import type { Experiment } from '../../../../src/resources/chaos/status.ts';
+import type { StatusCheck } from '../../../../src/resources/chaos/status-check.ts';
 import { podOf } from '../../../../src/resources/chaos/task.ts';
 import {
   isStepKind,
@@ -16,6 +17,8 @@ import {
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { childOf, namePart } from '../common/children.ts';
+import { doubtOf } from '../common/doubt.ts';
+import { verdictOfCheck } from '../status-check/decide-status-check.ts';
 import { type Observation, templateOf } from './decide-workflow.ts';
 
 export const WORKFLOW_LABEL = 'chaos-mesh.org/workflow';
@@ -74,13 +77,20 @@ export function observationOf(
       holds('Completed') &&
       statusCheck?.['mode'] !== 'Continuous' &&
       !holds('SuccessThresholdExceed');
-    if (holds('FailureThresholdExceed') || gaveUp) return { state: 'check-failed', name };
-    return { state: holds('Completed') ? 'finished' : 'running', name };
+    const { spec, status } = object as StatusCheck;
+    const { outcome, message } = verdictOfCheck(spec, status?.records ?? []);
+    const doubt = outcome === 'Inconclusive' ? message : undefined;
+    if (holds('FailureThresholdExceed') || gaveUp) return { state: 'check-failed', name, doubt };
+    return { state: holds('Completed') ? 'finished' : 'running', name, doubt };
   }
-  const stopped = type === 'Schedule' ? (object as Schedule).status?.stopped : undefined;
-  if (stopped !== undefined) return { state: 'paused', name };
-  const { phase, effect, counters } = (object as Experiment).status ?? {};
+  if (type === 'Schedule') {
+    const { stopped, verdict, inconclusive } = (object as Schedule).status ?? {};
+    const doubt = inconclusive ?? (verdict ? undefined : 'None of its runs has finished.');
+    return { state: stopped !== undefined || isPaused(object) ? 'paused' : 'running', name, doubt };
+  }
+  const { status } = object as Experiment;
+  const { phase, effect, counters } = status ?? {};
   const measured = { ...(effect && { effect }), ...(counters && { counters }) };
   const state = isPaused(object) ? 'paused' : phase === 'Finished' ? 'finished' : 'running';
-  return { state, name, measured };
+  return { state, name, measured, doubt: doubtOf(status)?.message };
 }

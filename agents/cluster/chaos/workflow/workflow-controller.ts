@@ -133,6 +133,9 @@ async function record(
   if (abort) events.event(subject, 'Warning', abort.reason, `Aborted: ${abort.message}`);
   else if (status.endTime)
     events.event(subject, 'Normal', 'WorkflowAccomplished', 'All steps have ended');
+  const { outcome, message = '' } = status.verdict ?? {};
+  if (!abort && (outcome === 'Failed' || outcome === 'Inconclusive'))
+    events.event(subject, 'Warning', outcome, message);
   return written as Workflow;
 }
 

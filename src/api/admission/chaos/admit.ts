@@ -15,7 +15,7 @@ import {
 } from '../../../resources/chaos/kinds.ts';
 import { type Review, reviewSpec } from '../../../resources/chaos/review.ts';
 import { asAdministrator } from '../../../resources/chaos/rules.ts';
-import { PAUSED_WITH_SCHEDULE } from '../../../resources/chaos/schedule.ts';
+import { PAUSED_WITH_SCHEDULE, type Schedule } from '../../../resources/chaos/schedule.ts';
 import type { Experiment } from '../../../resources/chaos/status.ts';
 import { GUARDS_ANNOTATION } from '../../../resources/chaos/status-check.ts';
 import { sameJson } from '../../../resources/common/equality.ts';
@@ -87,6 +87,10 @@ async function admitSpec(
     errors.unshift(forbidden('spec', `cannot be changed: delete the ${kind} and create it again`));
   }
   if (errors.length > 0) throw invalid(subjectOf(target), object.metadata.name, errors);
+  const schedulesGameDays = kind === 'Schedule' && (object as Schedule).spec.type === 'GameDay';
+  if (schedulesGameDays && !request.verbs.settings.mayScheduleGameDays()) {
+    refuse(request, 'spec.type: GameDay needs feature level 5: upgrade every node to release 0.5');
+  }
   // What a controller creates was admitted with its parent, whose author it names.
   if (!isSkein(request)) requireRights(request, needs);
   await requireOptIn(request, namespaces);

@@ -1,29 +1,35 @@
-/** Explains a GameDay or a StatusCheck by its verdict. That is history, and no problem of the cluster. */
+/** Explains chaos objects by their verdicts. Those are history, and no problem of the cluster. */
 
 import type { GameDay } from '../../../resources/chaos/game-day.ts';
 import { CHAOS_KINDS } from '../../../resources/chaos/kinds.ts';
+import type { Schedule } from '../../../resources/chaos/schedule.ts';
+import type { RunVerdict } from '../../../resources/chaos/status.ts';
 import type { StatusCheck } from '../../../resources/chaos/status-check.ts';
+import type { Workflow } from '../../../resources/chaos/workflow.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
-import { diagnose, fine } from '../common/diagnosis.ts';
-import type { Explainer } from '../common/explainer.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import { diagnose, type Finding, fine, isFault, unknown } from '../common/diagnosis.ts';
+import type { Explainer, World } from '../common/explainer.ts';
 import { titleOf } from '../common/refs.ts';
 import { genericExplainer } from '../generic.ts';
 
 const gameDayExplainer: Explainer<GameDay> = {
   mayHaveProblem: () => false,
   *explain(gameDay, world) {
-    if (gameDay.status === undefined) return yield* genericExplainer.explain(gameDay, world);
+    if (gameDay.status === undefined)
+      return yield* withoutVerdict(gameDay, world, 'has not started');
     const { phase, steps, verdict } = gameDay.status;
     const title = titleOf(gameDay);
     const evidence = steps.map((step) => ({ text: `${step.name}: ${step.message ?? step.phase}` }));
     if (verdict === undefined) {
-      return diagnose(gameDay, { ...fine(phase, `${title} is in the phase ${phase}`), evidence });
+      return diagnose(gameDay, {
+        ...unknown(phase, `${title} is in the phase ${phase}`),
+        evidence,
+      });
     }
-    const { outcome, reason, message, why } = verdict;
+    const { why } = verdict;
     return diagnose(gameDay, {
-      severity: outcome === 'Passed' ? 'ok' : 'warning',
-      reason,
-      cause: `${title} has the verdict ${outcome}. ${message}`,
+      ...findingOf(title, verdict),
       evidence: [...(why ? [{ text: `At that time: ${why.cause}` }] : []), ...evidence],
       remedies: why?.remedies ?? [],
     });
@@ -33,9 +39,11 @@ const gameDayExplainer: Explainer<GameDay> = {
 const statusCheckExplainer: Explainer<StatusCheck> = {
   mayHaveProblem: () => false,
   *explain(check, world) {
-    const last = check.status?.records?.at(-1);
-    if (last === undefined) return yield* genericExplainer.explain(check, world);
+    const { records, verdict } = check.status ?? {};
     const title = titleOf(check);
+    if (verdict?.outcome === 'Inconclusive') return diagnose(check, findingOf(title, verdict));
+    const last = records?.at(-1);
+    if (last === undefined) return yield* withoutVerdict(check, world, 'has no execution yet');
     if (last.outcome === 'Success') {
       return diagnose(check, fine('Succeeded', `the last execution of ${title} has succeeded`));
     }
@@ -49,8 +57,55 @@ const statusCheckExplainer: Explainer<StatusCheck> = {
   },
 };
 
+const workflowExplainer: Explainer<Workflow> = {
+  mayHaveProblem: () => false,
+  *explain(workflow, world) {
+    const { verdict, endTime } = workflow.status ?? {};
+    const title = titleOf(workflow);
+    if (verdict) return diagnose(workflow, findingOf(title, verdict));
+    return yield* withoutVerdict(
+      workflow,
+      world,
+      endTime ? 'has ended without a verdict' : 'has not ended',
+    );
+  },
+};
+
+const scheduleExplainer: Explainer<Schedule> = {
+  mayHaveProblem: () => false,
+  *explain(schedule, world) {
+    const { verdict, stopped, skipped } = schedule.status ?? {};
+    const title = titleOf(schedule);
+    const warn = (reason: string, cause: string) =>
+      diagnose(schedule, { severity: 'warning', reason, cause });
+    if (stopped)
+      return warn(
+        'RunStopped',
+        `${title} starts no run until its stopped run ${stopped} is deleted or goes on`,
+      );
+    if (skipped) return warn('RunSkipped', `${title} has left out its last run: ${skipped}`);
+    if (verdict === undefined) return yield* withoutVerdict(schedule, world, 'has no finished run');
+    return diagnose(schedule, findingOf(`the run ${verdict.run} of ${title}`, verdict));
+  },
+};
+
+/** A fault of any object, such as a stuck finalizer, comes before the lack of a verdict. */
+function* withoutVerdict(object: KubeObject, world: World, state: string) {
+  const generic = yield* genericExplainer.explain(object, world);
+  if (isFault(generic)) return generic;
+  const { evidence } = generic;
+  return diagnose(object, { ...unknown('NoVerdict', `${titleOf(object)} ${state}`), evidence });
+}
+
+function findingOf(title: string, { outcome, reason, message }: RunVerdict): Finding {
+  const severity = outcome === 'Passed' || outcome === 'Completed' ? 'ok' : 'warning';
+  return { severity, reason, cause: `${title} has the verdict ${outcome}. ${message}` };
+}
+
 /** By the names of their definitions. */
 export const VERDICT_EXPLAINERS = [
   [CHAOS_KINDS.GameDay, gameDayExplainer],
   [CHAOS_KINDS.StatusCheck, statusCheckExplainer],
+  [CHAOS_KINDS.Workflow, workflowExplainer],
+  [CHAOS_KINDS.Schedule, scheduleExplainer],
 ] as const;

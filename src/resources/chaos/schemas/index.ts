@@ -22,6 +22,7 @@ type KindSchema = {
 
 const condition = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
 
+const VERDICT = { Verdict: '.status.verdict.outcome' };
 const TIMED = { Duration: '.spec.duration', Phase: '.status.phase', Effect: '.status.effect' };
 const ACTING = { Action: '.spec.action', ...TIMED };
 
@@ -62,20 +63,24 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     columns: TIMED,
   },
   Schedule: {
-    description: 'Creates an experiment or a Workflow again and again.',
+    description: 'Creates an experiment, a Workflow or a GameDay again and again.',
     spec: Schedule,
-    columns: { Schedule: '.spec.schedule', Type: '.spec.type', Last: '.status.time' },
+    columns: { Schedule: '.spec.schedule', Type: '.spec.type', Last: '.status.time', ...VERDICT },
   },
   Workflow: {
     description: 'Runs experiments in series and in parallel.',
     spec: Workflow,
-    columns: { Accomplished: condition('Accomplished'), Aborted: condition('Aborted') },
+    columns: { Accomplished: condition('Accomplished'), Aborted: condition('Aborted'), ...VERDICT },
     hasStatusSubresource: true,
   },
   StatusCheck: {
     description: 'Checks an application over HTTP.',
     spec: StatusCheck,
-    columns: { Completed: condition('Completed'), Failed: condition('FailureThresholdExceed') },
+    columns: {
+      Completed: condition('Completed'),
+      Failed: condition('FailureThresholdExceed'),
+      ...VERDICT,
+    },
     hasStatusSubresource: true,
   },
   NodeChaos: {
@@ -90,7 +95,7 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     spec: GameDay,
     columns: {
       Phase: '.status.phase',
-      Verdict: '.status.verdict.outcome',
+      ...VERDICT,
       Reason: '.status.verdict.reason',
     },
     hasStatusSubresource: true,

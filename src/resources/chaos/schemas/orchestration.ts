@@ -30,6 +30,7 @@ export const Schedule = object({
   startingDeadlineSeconds: { ...integer, minimum: 1, nullable: true },
   ...EMBEDDED,
   workflow: anything,
+  gameDay: anything,
 });
 
 const template = object({

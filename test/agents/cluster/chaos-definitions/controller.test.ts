@@ -73,5 +73,5 @@ t.test('chaos definitions: the leader installs them once the level allows it', a
 t.test('chaos definitions: a change after a release needs a new revision', async (t) => {
   const text = JSON.stringify(ALL_CHAOS_KINDS.map(preinstalled));
   const digest = createHash('sha256').update(text).digest('hex').slice(0, 12);
-  t.same([REVISION, digest], [1, '7274432d7a33'], 'or existing clusters keep the old ones');
+  t.same([REVISION, digest], [2, 'ea40e8aae897'], 'or existing clusters keep the old ones');
 });

@@ -47,7 +47,7 @@ export async function startParents(t: Test, run: RunController) {
       await settle();
     },
     async report({ kind, metadata }: Loose, status: object) {
-      const options = ['StatusCheck', 'Workflow'].includes(kind)
+      const options = ['StatusCheck', 'Workflow', 'GameDay'].includes(kind)
         ? ({ subresource: 'status' } as const)
         : {};
       const patch = { type: 'merge', body: { status } } as const;

@@ -243,3 +243,46 @@ t.test('chaos admission: the audit log has the author, the namespaces and refusa
     { responseStatus: { code: 403, message: 'does not allow chaos experiments' } },
   ]);
 });
+
+t.test('chaos admission: a scheduled GameDay needs its rights and feature level 5', async (t) => {
+  let hasLevel = false;
+  const { api, create, patch, grant } = await startChaosApi(t, {
+    verbs: { mayScheduleGameDays: () => hasLevel },
+  });
+  const steadyState = [{ name: 'web', http: { url: 'http://web/' } }];
+  const daily = (kind: string, spec: object) => ({
+    schedule: '@daily',
+    type: 'GameDay',
+    gameDay: { steadyState, faults: [{ name: 'a', kind, spec }] },
+  });
+  const ofPods = daily('PodChaos', KILL);
+  t.match(await create('Schedule', ofPods), refused(403, 'feature level 5'));
+  hasLevel = true;
+  const as = await api.user('ada');
+  for (const [rules, answer] of [
+    [EDIT, refused(403, /spec.gameDay: .* create gamedays/)],
+    [
+      [...EVERY_VERB('skein.io'), { apiGroups: [''], resources: ['pods'], verbs: ['list'] }],
+      refused(403, 'services/proxy'),
+    ],
+    [EVERY_VERB(''), { code: 201 }],
+  ] as const) {
+    await grant('ada', [...rules], 'shop');
+    t.match(await create('Schedule', ofPods, { as }), answer);
+  }
+  await create('Schedule', daily('NodeChaos', { action: 'kill', target: { role: 'leader' } }), {
+    name: 'admins',
+  });
+  t.match(
+    await patch('Schedule', 'admins', { spec: { schedule: '@hourly' } }, as),
+    refused(403, 'cluster administrator'),
+  );
+  t.match(
+    await create('Schedule', daily('PodChaos', killIn('default'))),
+    refused(403, 'does not allow chaos'),
+  );
+  t.match(
+    await create('Workflow', workflowOf({ templateType: 'Schedule', schedule: ofPods })),
+    refused(422, 'Unsupported value: "GameDay"'),
+  );
+});

@@ -42,6 +42,8 @@ async function setReady(scene: Scene, isReady: boolean): Promise<void> {
 
 const pause = (kind: ChaosKind) => () => chaos.annotate(kind, 'x', { [PAUSE_ANNOTATION]: 'true' });
 
+const OF_NOBODY = { ...FAILURE, selector: { labelSelectors: { app: 'none' } } };
+
 const SITUATIONS: readonly Situation[] = [
   {
     name: 'a running experiment',
@@ -96,6 +98,30 @@ const SITUATIONS: readonly Situation[] = [
     subject: experiment('StatusCheck'),
     reason: 'FailureThresholdExceed',
     cause: /^StatusCheck default\/x has failed: Service default\/wbe does not exist$/,
+  },
+  {
+    name: 'a Workflow whose fault has selected nothing',
+    async setUp(scene) {
+      const templates = [
+        { name: 'fail', templateType: 'PodChaos', deadline: '1s', podChaos: OF_NOBODY },
+      ];
+      await disturb(scene, 'Workflow', { entry: 'fail', templates });
+      await scene.cluster.pass(7_000);
+    },
+    subject: experiment('Workflow'),
+    reason: 'StepInconclusive',
+    cause: /has the verdict Inconclusive. Step fail: The fault was not carried out/,
+  },
+  {
+    name: 'a Schedule whose last run has selected nothing',
+    async setUp(scene) {
+      const podChaos = { ...OF_NOBODY, duration: '1s' };
+      await disturb(scene, 'Schedule', { schedule: '@every 2s', type: 'PodChaos', podChaos });
+      await scene.cluster.pass(5_000);
+    },
+    subject: experiment('Schedule'),
+    reason: 'FaultBlocked',
+    cause: /the run x-\d+ of Schedule default\/x has the verdict Inconclusive/,
   },
   {
     name: 'a GameDay that has not passed',

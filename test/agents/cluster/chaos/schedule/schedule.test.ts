@@ -153,3 +153,46 @@ t.test('schedule: repeats a Workflow that has ended, unless a step was stopped',
   await remove(stopped);
   t.equal(list('Workflow').length, 2, 'the next run has started');
 });
+
+const GAME_DAYS = {
+  type: 'GameDay',
+  podChaos: undefined,
+  gameDay: {
+    steadyState: [{ name: 'web', ready: { kind: 'Pod', name: 'web' } }],
+    faults: [{ name: 'kill', kind: 'PodChaos', spec: POD_KILL }],
+  },
+};
+const endedAs = (outcome: string, ...phases: string[]) => ({
+  ...FINISHED,
+  steps: phases.map((phase) => ({ phase })),
+  verdict: { outcome, reason: 'Any', message: 'It ended.' },
+});
+
+t.test('schedule: keeps its GameDays, and a refused run replaces the last verdict', async (t) => {
+  const { cluster, list, schedule, pass, report } = await start(t, GAME_DAYS);
+  for (const [index, outcome] of ['Failed', 'Inconclusive', 'Passed'].entries()) {
+    await pass(60);
+    const run = list('GameDay')[index];
+    t.equal(run.metadata.annotations[AUTHOR_ANNOTATION], 'ada');
+    await report(run, endedAs(outcome));
+    t.match(schedule().status.verdict, { run: run.metadata.name, outcome });
+  }
+  t.equal(schedule().status.inconclusive, `Run ${list('GameDay')[1].metadata.name}: It ended.`);
+  const body = { metadata: { annotations: { [INJECT_ANNOTATION]: null } } };
+  await cluster.client.patch('Namespace', { name: 'default' }, { type: 'merge', body });
+  await pass(60);
+  t.equal(list('GameDay').length, 3);
+  t.match(schedule().status.verdict, { outcome: 'Inconclusive', message: /does not allow chaos/ });
+});
+
+t.test('schedule: an aborted GameDay holds it until it is deleted', async (t) => {
+  const { list, schedule, pass, report, remove } = await start(t, GAME_DAYS);
+  await pass(60);
+  for (const status of [endedAs('Aborted'), endedAs('Failed', 'Failed', 'Aborted')]) {
+    await report(list('GameDay')[0], status);
+    await pass(60);
+    t.equal(list('GameDay').length, 1);
+    t.match(schedule().status.waiting, /stopped: delete it/);
+    await remove(list('GameDay')[0]);
+  }
+});

@@ -18,10 +18,13 @@ const SPEC = {
 const START = { startTime: '2030-01-01T00:00:00Z' };
 
 /** `reported` has the errors of each execution. */
-function statusAt(nowMs: number, reported: readonly number[], before: StartedStatus = START) {
+function seenAt(nowMs: number, reported: readonly number[]) {
   const seconds = reported.map((errors, at) => ({ atMs: at * 5000, samples: 1, errors, slow: 0 }));
-  return decideStatusCheck(SPEC, before, { results: { seconds, untilMs: nowMs }, nowMs });
+  return { results: { seconds, untilMs: nowMs }, nowMs };
 }
+
+const statusAt = (nowMs: number, reported: readonly number[], before: StartedStatus = START) =>
+  decideStatusCheck(SPEC, before, seenAt(nowMs, reported));
 
 t.test('status check: it passes when its time is over and each execution is known', async (t) => {
   for (const [name, status, ending] of [
@@ -35,5 +38,21 @@ t.test('status check: it passes when its time is over and each execution is know
   ] as const) {
     t.equal(status.conditions?.[0]?.reason, ending ? `StatusCheck${ending}` : '', name);
     t.equal(status.completionTime !== undefined, ending !== undefined, name);
+  }
+});
+
+t.test('status check: the end of its time is a pass only after a success', async (t) => {
+  const patient = { failureThreshold: 3 };
+  for (const [more, reported, expected] of [
+    [patient, [1, 0], 'Passed Succeeded'],
+    [patient, [1, 1], 'Inconclusive NoThresholdReached'],
+    [patient, [0], 'Inconclusive NoThresholdReached'],
+    [patient, [], 'Inconclusive SamplesMissing'],
+    [{ mode: 'Synchronous', successThreshold: 3 }, [0, 0], 'Inconclusive NoThresholdReached'],
+    [{}, [0], 'Inconclusive SamplesMissing'],
+    [{}, [0, 1], 'Failed FailureThresholdExceed'],
+  ] as const) {
+    const { verdict } = decideStatusCheck({ ...SPEC, ...more }, START, seenAt(30_000, reported));
+    t.equal(`${verdict?.outcome} ${verdict?.reason}`, expected, JSON.stringify([more, reported]));
   }
 });
