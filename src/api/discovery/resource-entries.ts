@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { scaleFormOf } from '../../resources/apps/scale-forms.ts';
+import { CHAOS_MESH_GROUP, UNSUPPORTED_KINDS } from '../../resources/chaos/kinds.ts';
 import type { ResourceKind, ServedVersion } from '../../resources/types.ts';
 import { REVIEW_RESOURCES } from '../auth/reviews.ts';
 import { compareGroups, type KindCatalog, REPLACED_GROUP, type Serving } from './catalog.ts';
@@ -76,7 +77,24 @@ export function resourceEntries(
       subresources: [],
     });
   }
+  if (group === CHAOS_MESH_GROUP && entries.length > 0) entries.push(...unsupportedBeside(entries));
   return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** kubectl sends no request for a kind that is not listed, and so would never show its refusal. */
+function unsupportedBeside(served: readonly ResourceEntry[]): ResourceEntry[] {
+  return UNSUPPORTED_KINDS.filter((kind) => !served.some((one) => one.kind === kind)).map(
+    (kind) => ({
+      name: kind.toLowerCase(),
+      singular: kind.toLowerCase(),
+      namespaced: true,
+      kind,
+      verbs: [],
+      shortNames: [],
+      categories: [],
+      subresources: [],
+    }),
+  );
 }
 
 /** Groups with their versions: of kinds and of reviews. */

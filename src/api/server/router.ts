@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { OpenSite } from '../../contracts/site-access.ts';
 import { joinHostPort, unmappedIp } from '../../lib/ip.ts';
-import { whyNotServed } from '../../resources/chaos/kinds.ts';
+import { whyNotServed, whyUnsupported } from '../../resources/chaos/kinds.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Backend } from '../aggregation/backend.ts';
 import { forward } from '../aggregation/forward.ts';
@@ -194,6 +194,12 @@ export class Router {
   ): Promise<void> {
     const { catalog, streams, proxy, resources, builtInMetrics, diagnostics } = this.#components;
     const { verb } = attributes;
+    // Before the authorization, whose refusal would send the user to ask for a role.
+    const unsupported = whyUnsupported(path.group, path.plural);
+    if (unsupported !== undefined && !catalog.find(path.group, path.version, path.plural)) {
+      await catalog.refresh(exchange.signal);
+      if (!catalog.find(path.group, path.version, path.plural)) throw unknownPath(unsupported);
+    }
     // An explanation needs the permission for the object itself, so that existing roles work.
     const isWhy = path.subresource === 'why';
     this.#authorize(isWhy ? { ...attributes, subresource: '' } : attributes, exchange);

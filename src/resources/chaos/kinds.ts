@@ -42,6 +42,17 @@ export const POD_FAULT_KINDS = [
 
 export type PodFaultKind = (typeof POD_FAULT_KINDS)[number];
 
+/** Chaos Mesh's experiments that Skein lacks. In lower case, each is also the name of its resource. */
+export const UNSUPPORTED_KINDS = [
+  'AWSChaos',
+  'AzureChaos',
+  'BlockChaos',
+  'GCPChaos',
+  'JVMChaos',
+  'KernelChaos',
+  'PhysicalMachineChaos',
+] as const;
+
 /** The service account in kube-system of the controllers of all these kinds. */
 export const CHAOS_ACCOUNT = 'chaos-controller';
 
@@ -95,6 +106,16 @@ export function whyNotServed(group: string, plural: string): string | undefined 
   return group === CHAOS_MESH_GROUP
     ? `Skein does not carry out ${name}: install Chaos Mesh for it`
     : undefined;
+}
+
+/** The refusal for a resource of UNSUPPORTED_KINDS; undefined for any other. */
+export function whyUnsupported(group: string, plural: string): string | undefined {
+  if (group !== CHAOS_MESH_GROUP) return undefined;
+  const kind = UNSUPPORTED_KINDS.find((one) => one.toLowerCase() === plural);
+  return (
+    kind &&
+    `Skein does not carry out ${kind}: install Chaos Mesh for it, or use one of ${POD_FAULT_KINDS.join(', ')} and NodeChaos`
+  );
 }
 
 /** False for an object that was written unchecked, while Skein stood aside. It must not run. */

@@ -197,5 +197,5 @@ t.test('chaos admission: a kind that is not served is refused with the reason', 
       body: {},
     });
   t.match(await post('podchaos'), refused(404, 'feature level 4'));
-  t.match(await post('jvmchaos'), refused(404, 'does not carry out jvmchaos'));
+  t.match(await post('jvmchaos'), refused(404, 'does not carry out JVMChaos'));
 });
