@@ -13,6 +13,7 @@ const root = join(import.meta.dirname, '..');
 const CACHE = join(root, 'node_modules/.cache/skein-console');
 const SOURCES = [
   'src/console/**/*.{ts,tsx,css,html,svg,json}',
+  'src/plots/*.ts',
   'scripts/lib/package/console.ts',
   'package-lock.json',
 ];

@@ -5,7 +5,8 @@
  * - an import of a controller or node agent by another one, or by their common code;
  * - an import between agents/cluster/ and agents/node/, or of either by agents/common/;
  * - any package in raft/, and libp2p outside src/mesh/;
- * - in src/console/, which runs in a browser: Node's modules, and more than types of other layers;
+ * - in src/console/, which runs in a browser: Node's modules, and more than types of layers
+ *   other than src/plots/, which obeys the same rule;
  * - a cycle among the files and subfolders of any folder, `import type` and `import()` included.
  */
 
@@ -143,7 +144,8 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/membership',
     'src/host',
   ],
-  'src/console': ['src/contracts', 'src/resources'],
+  'src/plots': ['src/resources'],
+  'src/console': ['src/contracts', 'src/resources', 'src/plots'],
   'src/hollow': [
     'src/lib',
     'src/mesh',
@@ -174,13 +176,14 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/witness',
     'src/lab',
     'src/chaos',
+    'src/plots',
   ],
 };
 
 /** Outside the product: they may import everything, and no layer imports them. */
 const TOP = ['scripts/', 'test/'];
 
-const CONSOLE = 'src/console/';
+const IN_BROWSER = /^src\/(console|plots)\//;
 
 const IMPORT =
   /^\s*(?:import|export)\b[^'"]*?from\s*['"]([^'"]+)['"]|import\(\s*['"]([^'"]+)['"]\s*\)|^\s*import\s+['"]([^'"]+)['"]/gm;
@@ -223,7 +226,7 @@ export function whyForbidden(file: string, target: string): string | undefined {
 /** Why `file` may not import the package `name`, or undefined when it may. */
 function whyPackageForbidden(file: string, name: string): string | undefined {
   if (file.startsWith('raft/')) return 'raft imports nothing';
-  if (file.startsWith(CONSOLE) && name.startsWith('node:')) return 'the console runs in a browser';
+  if (IN_BROWSER.test(file) && name.startsWith('node:')) return 'the console runs in a browser';
   if (name === 'koffi' && file !== 'src/lib/linux/ffi.ts')
     return 'import koffi from src/lib/linux/ffi.ts';
   const isMisplaced = name.includes('libp2p') && !file.startsWith('src/mesh/');
@@ -232,7 +235,7 @@ function whyPackageForbidden(file: string, name: string): string | undefined {
 
 /** Why `statement` must be an `import type`, or undefined when it need not or is one. */
 function whyOnlyTypes(file: string, target: string, statement: string): string | undefined {
-  if (!file.startsWith(CONSOLE) || target.startsWith(CONSOLE)) return undefined;
+  if (!IN_BROWSER.test(file) || IN_BROWSER.test(target)) return undefined;
   const isOfTypes = /^\s*(import|export) type\b/.test(statement);
   return isOfTypes ? undefined : 'the console imports only types from other layers';
 }

@@ -6,7 +6,7 @@ import type { ChaosStopReport } from '../../src/contracts/chaos-stop.ts';
 import { apiVersionOf, CHAOS_KINDS, type ExperimentKind } from '../../src/resources/chaos/kinds.ts';
 import type { ChaosStatus } from '../../src/resources/chaos/status.ts';
 import { installChaosDefinitions, optIn } from '../agents/cluster/chaos-definitions/install.ts';
-import { SPEC, statusOf, step } from '../cli/game-day/support.ts';
+import { failedStep, SPEC, statusOf, step } from '../cli/game-day/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
 
@@ -25,8 +25,8 @@ const keyOf = (kind: ExperimentKind, name: string) => ({
 const annotationsOf = async (kind: ExperimentKind, name: string) =>
   (await c.client.get(definitionOf(kind), keyOf(kind, name))).metadata.annotations;
 
-async function create(kind: ExperimentKind, name: string, spec: unknown, annotations = {}) {
-  const metadata = { ...keyOf(kind, name), annotations };
+async function create(kind: ExperimentKind, name: string, spec: unknown, more = {}) {
+  const metadata = { ...keyOf(kind, name), ...more };
   await c.client.create(definitionOf(kind), {
     apiVersion: apiVersionOf(kind),
     kind,
@@ -123,7 +123,9 @@ t.test("chaos: stopping a GameDay's fault aborts the GameDay", async (t) => {
   const { verdict: _, ...status } = statusOf([step(0), step(1, { phase: 'Injecting' })]);
   await setStatus('GameDay', 'shop', { ...status, phase: 'Running' });
   const spec = { action: 'partition', target: { nodes: ['a'] }, duration: '10m' };
-  await create('NodeChaos', 'lose-node', spec, { 'skein.io/game-day': 'default/shop' });
+  await create('NodeChaos', 'lose-node', spec, {
+    annotations: { 'skein.io/game-day': 'default/shop' },
+  });
   await setStatus('NodeChaos', 'lose-node', injected(['a'], { counters: { packetsDropped: 31 } }));
   const stop = rowOf('lose-node').getByRole('button', { name: 'Stop GameDay shop' });
   await stop.waitFor();
@@ -133,6 +135,28 @@ t.test("chaos: stopping a GameDay's fault aborts the GameDay", async (t) => {
   await stop.click();
   await rowOf('shop').getByText('Stopping').waitFor();
   t.match(await annotationsOf('GameDay', 'shop'), { 'skein.io/abort': /console/ });
+});
+
+t.test('chaos: at any width every cell is in view, and none covers another', async (t) => {
+  const name = 'delay-between-the-checkout-and-its-database-1893456000';
+  await create('NetworkChaos', name, SPEC.faults[1]?.spec);
+  const pods = ['default/checkout-frontend-canary-54bf4b897d-ttbch/metrics-exporter'];
+  await setStatus(
+    'NetworkChaos',
+    name,
+    injected(pods, { counters: { packetsDelayed: 1_200_300 } }),
+  );
+  await rowOf(name).getByText('packets delayed').waitFor();
+  for (const width of [360, 800, 1100, 1200, 1300, 1920]) {
+    await page.setViewportSize({ width, height: 900 });
+    await screenshot(page, `chaos-${width}`);
+    const hidden =
+      await page.evaluate(`[...document.querySelectorAll('.chaos td:not(:empty)')].filter((cell) => {
+      const [own, next, table] = [cell, cell.nextElementSibling, cell.closest('section')].map((one) => one?.getBoundingClientRect());
+      return own.right > table.right + 1 || (next?.top === own.top && next.left < own.right - 1);
+    }).map((cell) => cell.textContent)`);
+    t.strictSame(hidden, [], `${width} px`);
+  }
 });
 
 t.test('chaos: on a phone, Stop is in view and pauses the experiment', async (t) => {
@@ -162,3 +186,37 @@ t.test('chaos: stopping all says what may go on', async (t) => {
   await page.locator('.toast.error', { hasText: 'b was not reached: cut.' }).waitFor();
   t.strictSame(methods, ['POST']);
 });
+
+t.test(
+  'chaos: a Schedule leads to its GameDays, each with its plot and the other runs',
+  async (t) => {
+    await create('Schedule', 'weekly', { schedule: '@weekly', type: 'GameDay', gameDay: SPEC });
+    const owner = {
+      apiVersion: apiVersionOf('Schedule'),
+      kind: 'Schedule',
+      name: 'weekly',
+      uid: 'u',
+    };
+    const metadata = { labels: { 'managed-by': 'weekly' }, ownerReferences: [owner] };
+    for (const [name, first] of [
+      ['weekly-1', failedStep(0, '<b>refused</b>')],
+      ['weekly-2', step(0)],
+    ] as const) {
+      await create('GameDay', name, SPEC, metadata);
+      await setStatus('GameDay', name, statusOf([first, step(1)]));
+    }
+    await page.setViewportSize({ width: 1300, height: 1300 });
+    await page.getByRole('link', { name: 'weekly', exact: true }).click();
+    const runs = page.getByRole('region', { name: 'Runs' });
+    await runs.getByRole('link', { name: 'weekly-2' }).click();
+    const plot = page.getByRole('img', { name: /^Errors and latency/ });
+    await plot.waitFor();
+    t.equal(await plot.locator('.step.Passed').count(), 2);
+    await runs.getByRole('link', { name: 'weekly-1' }).click();
+    await plot.locator('.step.Failed').waitFor();
+    await runs.getByText('<b>refused</b>').waitFor();
+    t.strictSame(await runs.locator('.badge').allInnerTexts(), ['Passed', 'Failed']);
+    await screenshot(page, 'game-day');
+    t.strictSame(await accessibilityFaults(page), []);
+  },
+);

@@ -38,6 +38,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/contracts/': EVERY_LAB,
   'src/control/': [...COMMANDS, ...STORED],
   'src/data-directory/': [...STORED, ...COMMANDS, ...labs('disk')],
+  'src/plots/': ['test/console/chaos'],
   'src/diagnostics/': labs('console'),
   'src/diagnostics/alerts/': labs('alerts'),
   'src/diagnostics/traffic/': labs('traffic'),

@@ -1,7 +1,8 @@
 /** What has happened between two readings of a GameDay's status, as lines for a terminal. Pure. */
 
+import { formatOffset } from '../../plots/game-day.ts';
 import type { GameDayStatus, StepStatus } from '../../resources/chaos/game-day.ts';
-import { formatOffset, namesOf, outcomeOf } from './report/words.ts';
+import { namesOf, outcomeOf } from './report/words.ts';
 
 /** `key` stays when the text changes, as it does when a fault gains a target. */
 type Line = { readonly key: string; readonly atMs: number; readonly text: string };

@@ -23,6 +23,8 @@ export type RunEnd = {
   readonly problem?: string;
 };
 
+/** The console finds the other kept runs of a file or workload by it. */
+const RUN_OF_LABEL = 'skein.io/run-of';
 const POLL_MS = 1000;
 /** For the controller's first status, and for its verdict after an abort. */
 const CONTROLLER_MS = 60_000;
@@ -118,7 +120,8 @@ async function abort(api: Api, gameDay: GameDay): Promise<void> {
 function withOwnName(gameDay: GameDay): GameDay {
   const prefix = gameDay.metadata.name.slice(0, NAME_LENGTH_MAX).replace(/[-.]+$/, '');
   const name = `${prefix}-${randomBytes(3).toString('hex')}`;
-  return { ...gameDay, metadata: { ...gameDay.metadata, name } };
+  const labels = { [RUN_OF_LABEL]: prefix, ...gameDay.metadata.labels };
+  return { ...gameDay, metadata: { ...gameDay.metadata, name, labels } };
 }
 
 function longestFaultMs({ spec }: GameDay): number {

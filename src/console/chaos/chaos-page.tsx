@@ -179,6 +179,7 @@ function Effect({ status }: { readonly status: ChaosStatus | undefined }) {
   return (
     <>
       {status?.effect === 'NoEffect' && <Badge tone="warning">No effect</Badge>}
+      {status?.effect === 'Inconclusive' && <Badge tone="warning">Not proven</Badge>}
       {Object.entries(status?.counters ?? {}).map((counter) => (
         <div key={counter[0]}>{describeCounter(counter)}</div>
       ))}

@@ -2,10 +2,10 @@
 
 import type { GameDay } from '../../resources/chaos/game-day.ts';
 import type { Schedule } from '../../resources/chaos/schedule.ts';
-import type { Experiment } from '../../resources/chaos/status.ts';
+import type { Experiment, RunVerdict } from '../../resources/chaos/status.ts';
 import type { Workflow } from '../../resources/chaos/workflow.ts';
 import type { KindRef, KubeObject } from '../api/types.ts';
-import type { Tone } from '../ui/tone.ts';
+import { type Tone, VERDICT_TONES } from '../ui/tone.ts';
 
 export type Row = {
   readonly object: KubeObject;
@@ -28,7 +28,7 @@ const ofChaosMesh = (kind: string): KindRef => ({ apiVersion: 'chaos-mesh.org/v1
 const ofSkein = (kind: string): KindRef => ({ apiVersion: 'skein.io/v1', kind });
 
 /** The kinds that start experiments. */
-export const STARTER_KINDS = [ofSkein('GameDay'), ...['Workflow', 'Schedule'].map(ofChaosMesh)];
+export const STARTER_KINDS = [...['Workflow', 'Schedule'].map(ofChaosMesh), ofSkein('GameDay')];
 
 export const EXPERIMENT_KINDS = [
   ...['Pod', 'Network', 'Stress', 'DNS', 'HTTP', 'IO', 'Time'].map((one) =>
@@ -36,13 +36,6 @@ export const EXPERIMENT_KINDS = [
   ),
   ofSkein('NodeChaos'),
 ];
-
-const VERDICT_TONES = {
-  Passed: 'ok',
-  Failed: 'error',
-  Inconclusive: 'warning',
-  Aborted: 'neutral',
-} as const;
 
 /** The active ones first, then the newest. An owner must come before what it owns in `objects`. */
 export function rowsOf(objects: readonly KubeObject[]): Row[] {
@@ -123,8 +116,7 @@ function ofExperiment({ status }: Experiment): Omit<Row, 'object'> {
 
 function ofGameDay({ status }: GameDay): Omit<Row, 'object'> {
   const { verdict, phase = 'Waiting', steps = [] } = status ?? {};
-  if (verdict)
-    return { ...over(verdict.outcome, verdict.message), tone: VERDICT_TONES[verdict.outcome] };
+  if (verdict) return ofVerdict(verdict);
   const at = steps.findIndex((step) => step.phase === 'Injecting' || step.phase === 'Recovering');
   const step = steps[at];
   return active(
@@ -134,12 +126,17 @@ function ofGameDay({ status }: GameDay): Omit<Row, 'object'> {
 }
 
 function ofWorkflow({ status }: Workflow): Omit<Row, 'object'> {
+  if (status?.verdict) return ofVerdict(status.verdict);
   const holding = (type: string) =>
     status?.conditions?.find((one) => one.type === type && one.status === 'True');
   const end = holding('Aborted') ?? holding('Accomplished');
   if (end) return over(end.type, end.message);
   const running = status?.steps?.filter(({ phase }) => phase === 'Running') ?? [];
   return active('Running', running.map(({ template }) => template).join(', '));
+}
+
+function ofVerdict({ outcome, message }: RunVerdict): Omit<Row, 'object'> {
+  return { ...over(outcome, message), tone: VERDICT_TONES[outcome] ?? 'neutral' };
 }
 
 function active(state: string, message: string | undefined): Omit<Row, 'object'> {

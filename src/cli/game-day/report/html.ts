@@ -1,13 +1,13 @@
 /** The report as one HTML page, which has no script and loads nothing. Pure. */
 
+import { formatOffset, plotOf } from '../../../plots/game-day.ts';
 import type {
   Cause,
   GameDayStatus,
   SteadyProbe,
   StepStatus,
 } from '../../../resources/chaos/game-day.ts';
-import { type Markup, markup } from './markup.ts';
-import { plotOf } from './plot.ts';
+import { type Markup, markup, markupOf } from './markup.ts';
 import type { Advice, Report } from './report.ts';
 import { STYLE } from './style.ts';
 import {
@@ -15,7 +15,6 @@ import {
   countersOf,
   faultOf,
   firstBreakOf,
-  formatOffset,
   formatSeconds,
   headlineOf,
   namesOf,
@@ -48,7 +47,7 @@ export function toHtml(report: Report): string {
 <p class="muted">Namespace ${metadata.namespace}${facts}</p>
 <p class="verdict ${outcome}"><strong>${headlineOf(report)}.</strong> ${summary}</p>
 ${first && section('What broke first', markup`<p>${first.text}</p>${first.why ? causeMarkup(first.why) : markup`<p>${causeOf(undefined)}</p>`}`)}
-${status && section('Errors and latency', figureOf(status, report.firstFailure?.atMs))}
+${status && section('Errors and latency', markupOf(plotOf(status)))}
 ${mends.length > 0 && section('What would mend it', markup`<ul>${mends.map(adviceMarkup)}</ul>`)}
 ${table(
   'Faults',
@@ -83,16 +82,6 @@ function table(title: string, columns: readonly string[], rows: readonly Cell[][
 /** On a narrow screen it scrolls sideways, also by keyboard. */
 function scrolling(label: string, content: Markup): Markup {
   return markup`<div class="scrolls" role="group" aria-label="${label}" tabindex="0">${content}</div>`;
-}
-
-function figureOf(status: GameDayStatus, brokeAtMs: number | undefined): Markup {
-  const probes = status.series.map(
-    ({ name }, index) => markup`<li><span class="key series-${index}"></span>${name}</li>`,
-  );
-  const broke =
-    brokeAtMs !== undefined && markup`<li><span class="key broke"></span>first failure</li>`;
-  return markup`<ul class="legend">${probes}<li><span class="key shade"></span>fault</li>${broke}</ul>
-${scrolling('Plot', plotOf(status, brokeAtMs))}`;
 }
 
 function causeMarkup({ subject, cause, remedies }: Cause): Markup {

@@ -1,5 +1,6 @@
 /** HTML and XML from templates in which every value is text, unless it is itself markup. Pure. */
 
+import type { Shape } from '../../../plots/shape.ts';
 import { escapeControls } from '../../describe-why.ts';
 
 export class Markup {
@@ -16,6 +17,13 @@ type Value = Markup | string | number | undefined | false | readonly Value[];
 /** A tag for templates. Attributes must stand in quotes. */
 export function markup(parts: TemplateStringsArray, ...values: readonly Value[]): Markup {
   return new Markup(parts.map((part, index) => part + sourceOf(values[index])).join(''));
+}
+
+/** The markup of a plot, or of a part of one. */
+export function markupOf({ tag, attributes, children }: Shape): Markup {
+  const pairs = Object.entries(attributes).map(([name, value]) => markup` ${name}="${value}"`);
+  const content = children.map((child) => (typeof child === 'string' ? child : markupOf(child)));
+  return markup`<${tag}${pairs}>${content}</${tag}>`;
 }
 
 function sourceOf(value: Value): string {

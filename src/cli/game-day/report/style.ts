@@ -2,19 +2,12 @@
 
 import { markup } from './markup.ts';
 
-/** A GameDay has at most ten probes. Beyond the colour, the dashes tell them apart. */
-const SERIES = ['#2a6fdb', '#c8620a', '#0e8a72', '#a04bc4', '#c73a64'].map(
-  (colour, index) => markup`.series-${index}, .series-${index + 5} { --colour: ${colour}; }
-.line.series-${index + 5} { stroke-dasharray: 6 3; }
-.key.series-${index + 5} { border-top-style: dashed; }
-`,
-);
-
 export const STYLE = markup`
 :root {
   color-scheme: light dark;
   --bg: #f6f7f9; --surface: #fff; --border: #dde1e7; --text: #1a212c; --muted: #566070;
   --ok: #17693a; --warning: #805200; --error: #b3261e;
+  --series-1: #2a6fdb; --series-2: #c8620a; --series-3: #0e8a72; --series-4: #a04bc4; --series-5: #c73a64;
 }
 @media (prefers-color-scheme: dark) {
   :root {
@@ -47,19 +40,4 @@ th, td { padding: 0.4rem 1rem 0.4rem 0; text-align: left; vertical-align: baseli
 td { border-top: 1px solid var(--border); }
 td .muted { min-width: 9rem; overflow-wrap: anywhere; }
 td:first-child, .tally { white-space: nowrap; }
-.legend { display: flex; flex-wrap: wrap; gap: 0.25rem 1.25rem; padding: 0; list-style: none; }
-.legend li { margin: 0; }
-.key { display: inline-block; width: 1.25rem; margin-right: 0.4rem; border-top: 3px solid var(--colour); vertical-align: middle; }
-.key.shade { height: 0.8rem; border: 0; background: var(--muted); opacity: 0.25; }
-.key.broke { border-top: 2px dotted var(--error); }
-svg { display: block; width: 100%; min-width: 48rem; }
-svg text { fill: var(--muted); font-size: 12px; }
-svg .title { fill: var(--text); font-weight: 600; }
-svg .grid { stroke: var(--border); }
-svg .line { fill: none; stroke: var(--colour); stroke-width: 2; }
-svg .broke { stroke: var(--error); stroke-width: 1.5; stroke-dasharray: 2 3; }
-svg circle { fill: var(--muted); stroke: var(--surface); }
-.step rect { fill: var(--tone, var(--muted)); opacity: 0.11; }
-.step .fault { opacity: 0.25; }
-.step text { fill: var(--text); }
-${SERIES}`;
+`;

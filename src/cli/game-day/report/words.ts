@@ -1,15 +1,10 @@
 /** The phrases that the terminal and the report's files share. Pure. */
 
+import { formatOffset } from '../../../plots/game-day.ts';
 import type { Cause, ProbeResult, StepStatus } from '../../../resources/chaos/game-day.ts';
 import type { Report } from './report.ts';
 
 const NAMES_MAX = 3;
-
-/** The time since the start of the run: `1:05`. */
-export function formatOffset(ms: number): string {
-  const seconds = Math.max(0, Math.floor(ms / 1000));
-  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`;
-}
 
 export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 

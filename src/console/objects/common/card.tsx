@@ -32,7 +32,9 @@ export function PlainTable(props: {
           {props.rows.map((cells, row) => (
             <tr key={row}>
               {cells.map((cell, column) => (
-                <td key={column}>{cell}</td>
+                <td key={column} data-column={props.columns[column]}>
+                  {cell}
+                </td>
               ))}
             </tr>
           ))}

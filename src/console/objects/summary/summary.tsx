@@ -6,6 +6,7 @@ import type { Ingress, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject, Selection } from '../../api/types.ts';
 import { LiveTable } from '../../tables/live-table.tsx';
 import { Age } from '../../ui/age.tsx';
+import { lazy } from '../../ui/lazy.tsx';
 import { listHref } from '../../ui/location.ts';
 import { ObjectLink } from '../../ui/object-link.tsx';
 import { Card, PlainTable } from '../common/card.tsx';
@@ -26,6 +27,8 @@ import { IngressRules } from './ingress-rules.tsx';
 
 type Props = { readonly object: KubeObject };
 
+const GameDays = lazy(() => import('./game-day.tsx').then((module) => module.GameDays));
+
 const SELECT_PODS = new Set([
   ...['Service', 'ReplicationController', 'Job.batch', 'PodDisruptionBudget.policy'],
   ...['Deployment.apps', 'StatefulSet.apps', 'DaemonSet.apps', 'ReplicaSet.apps'],
@@ -34,8 +37,11 @@ const SELECT_PODS = new Set([
 export function Summary({ object }: Props) {
   const kind = groupKindOf(object);
   const pods = podsOf(object);
+  const schedulesGameDays =
+    kind === 'Schedule.chaos-mesh.org' && valueAt(object, 'spec.type') === 'GameDay';
   return (
     <>
+      {(kind === 'GameDay.skein.io' || schedulesGameDays) && <GameDays object={object} />}
       <div class="columns">
         <Facts object={object} />
         <Labels object={object} />
