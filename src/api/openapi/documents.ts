@@ -26,6 +26,7 @@ import {
   writePart,
 } from './document-writer.ts';
 import { encodeInWorker } from './protobuf.ts';
+import { unsupportedChaosParts } from './unsupported-chaos.ts';
 import { OPENAPI_PROTOBUF, OPENAPI_PROTOBUF_ASKED } from './v2-protobuf.ts';
 import { OPENAPI_V3_PROTOBUF, OPENAPI_V3_PROTOBUF_ASKED } from './v3-protobuf.ts';
 
@@ -176,7 +177,10 @@ export class OpenApiDocuments {
 
   async #writeV3(servings: readonly Serving[]): Promise<Buffer> {
     const options = this.#writerOptions('v3');
-    return writeDocument([await writePart(servings, options)], options);
+    return writeDocument(
+      [...unsupportedChaosParts(servings), await writePart(servings, options)],
+      options,
+    );
   }
 
   #writerOptions(dialect: Dialect): WriterOptions {

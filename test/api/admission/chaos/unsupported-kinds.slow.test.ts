@@ -31,6 +31,8 @@ t.test('chaos: kubectl names a kind that Skein lacks, and does not list it', asy
   const { stdout } = await kubectl('api-resources --api-group=chaos-mesh.org');
   t.match(stdout, 'PodChaos');
   t.notMatch(stdout, 'JVMChaos');
+  const headers = { accept: 'application/com.github.proto-openapi.spec.v3.v1.0+protobuf' };
+  t.equal((await api.ask('/openapi/v3/apis/chaos-mesh.org/v1alpha1', { headers })).code, 200);
   t.equal((await kubectl('get chaos')).code, 0);
 });
 

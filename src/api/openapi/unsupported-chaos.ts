@@ -1,0 +1,32 @@
+/**
+ * The paths of Chaos Mesh's kinds that Skein refuses. Unless kubectl finds `fieldValidation` for a
+ * kind, it lists the cluster's definitions first, and a user who may not would never see the refusal.
+ */
+
+import { apiVersionOf, CHAOS_KINDS, UNSUPPORTED_KINDS } from '../../resources/chaos/kinds.ts';
+import type { Serving } from '../discovery/catalog.ts';
+import type { Part } from './document-writer.ts';
+
+const parameter = (name: string, place: 'path' | 'query') => ({
+  name,
+  in: place,
+  required: place === 'path',
+  schema: { type: 'string' },
+});
+
+/** For a document of version 3; none unless it has PodChaos. A later part replaces these paths. */
+export function unsupportedChaosParts(servings: readonly Serving[]): Part[] {
+  if (!servings.some(({ kind }) => kind.custom?.definition === CHAOS_KINDS.PodChaos)) return [];
+  const [group, version] = apiVersionOf('PodChaos').split('/');
+  const paths = UNSUPPORTED_KINDS.map((kind) => {
+    const patch = {
+      parameters: [parameter('fieldValidation', 'query')],
+      responses: { 404: { description: `Skein does not carry out ${kind}.` } },
+      'x-kubernetes-group-version-kind': { group, version, kind },
+    };
+    const item = { patch, parameters: [parameter('namespace', 'path'), parameter('name', 'path')] };
+    const path = `/apis/${group}/${version}/namespaces/{namespace}/${kind.toLowerCase()}/{name}`;
+    return [path, Buffer.from(JSON.stringify(item))] as const;
+  });
+  return [{ paths: new Map(paths), definitions: new Map() }];
+}
