@@ -12,14 +12,13 @@ export function doubtOf(
   if (status === undefined) return blocked('It has not started.');
   const selected = findCondition({ status }, 'Selected');
   const isHeldBack = !!selected?.reason && selected.reason !== 'NoTargets';
-  if (!hasHit || isHeldBack || (status.targets?.failed ?? 0) > 0) {
+  // A deadline of a Workflow can end a fault that has not reached all its targets.
+  const isPartial = status.phase === 'Injecting' || (status.targets?.failed ?? 0) > 0;
+  if (!hasHit || isHeldBack || isPartial) {
     return blocked(status.message ?? '');
   }
   if (status.effect === 'Proven') return undefined;
-  const message =
-    status.effect === 'NoEffect'
-      ? 'The fault had no effect: nothing passed through it, so it proves nothing.'
-      : `The effect of the fault is not proven. ${status.message ?? ''}`.trim();
+  const message = `The effect of the fault is not proven. ${status.message ?? ''}`.trim();
   return { reason: 'NoEffect', message };
 }
 

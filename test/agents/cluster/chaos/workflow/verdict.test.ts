@@ -68,8 +68,9 @@ t.test('workflow: it passes only if every step was carried out and checked', asy
   for (const [steps, expected] of [
     [[fault(), schedule({ verdict }), task(0), good, wait], /^Passed/],
     [[fault()], /^Completed/],
-    [[fault({ effect: 'NoEffect' }), good], /^Inconclusive: Step 0: .* no effect/],
+    [[fault({ effect: 'NoEffect' }), good], /^Inconclusive: Step 0: .* not proven/],
     [[fault({ effect: 'NoEffect', targets: {} }), good], /^Inconclusive: .* not carried out/],
+    [[fault({ phase: 'Injecting' }), good], /^Inconclusive: .* not carried out/],
     [[fault(spared), good], /^Inconclusive: .* not carried out/],
     [[fault(), check([])], /^Inconclusive: Step 1: No node has reported/],
     [[fault(), check(['Failure'])], /^Inconclusive: .* last execution failed/],
