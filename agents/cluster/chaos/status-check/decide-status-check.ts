@@ -73,13 +73,17 @@ export function verdictOfCheck(
 ): RunVerdict {
   const last = records.at(-1);
   const reported = records.slice(-failureThreshold).findLast(({ message }) => message !== MISSING);
-  if (last === undefined || reported === undefined) {
-    const message = `No node has reported ${last ? 'its last executions' : 'an execution'}.`;
-    return { outcome: 'Inconclusive', reason: 'SamplesMissing', message };
-  }
-  if (endsWith(records, 'Failure', failureThreshold)) {
+  if (reported && endsWith(records, 'Failure', failureThreshold)) {
     const message = `It has reached failureThreshold: ${reported.message}.`;
     return { outcome: 'Failed', reason: 'FailureThresholdExceed', message };
+  }
+  // A Synchronous check only waits for a state; a Continuous one speaks for its whole time.
+  const missed = records
+    .slice(mode === 'Synchronous' ? -1 : 0)
+    .find(({ message }) => message === MISSING);
+  if (last === undefined || missed) {
+    const message = `No node has reported ${missed ? `the execution of ${missed.startTime}` : 'an execution'}.`;
+    return { outcome: 'Inconclusive', reason: 'SamplesMissing', message };
   }
   if (endsWith(records, 'Success', mode === 'Synchronous' ? successThreshold : 1)) {
     const message = 'It ended with a success, and never reached failureThreshold.';

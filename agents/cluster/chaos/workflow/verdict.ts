@@ -27,7 +27,11 @@ export function verdictOfWorkflow(
     };
   const doubt = first(doubtOfStep);
   if (doubt) return { outcome: 'Inconclusive', reason: 'StepInconclusive', message: doubt };
-  if (steps.some(({ source }) => source.templateType === 'StatusCheck')) {
+  const types = steps.map(({ source }) => source.templateType);
+  if (!types.some((type) => isPodFaultKind(type) || type === 'Schedule')) {
+    return { outcome: 'Inconclusive', reason: 'NoFault', message: 'No step has run a fault.' };
+  }
+  if (types.includes('StatusCheck')) {
     const message = 'Every step was carried out, and every StatusCheck has passed.';
     return { outcome: 'Passed', reason: 'ChecksPassed', message };
   }

@@ -6,6 +6,7 @@ import {
   initialStatus,
 } from '../../../../../agents/cluster/chaos/game-day/decide-game-day.ts';
 import { followFault } from '../../../../../agents/cluster/chaos/game-day/follow-fault.ts';
+import { worstSeconds } from '../../../../../agents/cluster/chaos/game-day/worst-seconds.ts';
 import type {
   GameDaySpec,
   GameDayStatus,
@@ -97,6 +98,11 @@ const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> =
     'Passed SteadyStateHeld: Passed',
     { probe: { maxErrorPercent: 5 } },
   ],
+  'later seconds do not make up for a lost one': [
+    '.. x_ .',
+    'Failed ErrorsAboveLimit: Failed',
+    { probe: { maxErrorPercent: 5 } },
+  ],
   'seconds between samples are not among the worst': [
     '._._ x_ ._ ._ ._',
     'Passed SteadyStateHeld: Passed',
@@ -186,4 +192,12 @@ t.test('game day: a fault counts only if it was carried out as written', async (
     ['it does not end', follow(running, { phase: 'Running' }, 180_001), 'FaultBlocked'],
   ] as const)
     t.equal(step.reason ?? step.phase, expected, name);
+});
+
+t.test('game day: the errors that a leader of release 0.4 has counted are kept', async (t) => {
+  const result = { name: 'p', samples: 40, errors: 9, slow: 0, histogram: { '10/0/0/0': 2 } };
+  t.match(
+    worstSeconds(result, 2, ({ errors }) => errors),
+    { samples: 40, errors: 9 },
+  );
 });

@@ -46,7 +46,7 @@ t.test('status check: the end of its time is a pass only after a success', async
   for (const [more, reported, expected] of [
     [patient, [1, 0], 'Passed Succeeded'],
     [patient, [1, 1], 'Inconclusive NoThresholdReached'],
-    [patient, [0], 'Inconclusive NoThresholdReached'],
+    [patient, [0], 'Inconclusive SamplesMissing'],
     [patient, [], 'Inconclusive SamplesMissing'],
     [{ mode: 'Synchronous', successThreshold: 3 }, [0, 0], 'Inconclusive NoThresholdReached'],
     [{}, [0], 'Inconclusive SamplesMissing'],
@@ -55,4 +55,13 @@ t.test('status check: the end of its time is a pass only after a success', async
     const { verdict } = decideStatusCheck({ ...SPEC, ...more }, START, seenAt(30_000, reported));
     t.equal(`${verdict?.outcome} ${verdict?.reason}`, expected, JSON.stringify([more, reported]));
   }
+});
+
+t.test('status check: a later success makes up for a gap only if it is Synchronous', async (t) => {
+  const results = { seconds: [{ atMs: 15_000, samples: 1, errors: 0, slow: 0 }], untilMs: 20_000 };
+  const outcomes = (['Continuous', 'Synchronous'] as const).map((mode) => {
+    const spec = { ...SPEC, mode, duration: '20s', failureThreshold: 3 };
+    return decideStatusCheck(spec, START, { results, nowMs: 20_000 }).verdict?.outcome;
+  });
+  t.strictSame(outcomes, ['Inconclusive', 'Passed']);
 });
