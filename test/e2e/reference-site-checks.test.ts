@@ -1,10 +1,9 @@
 /** Each of the observer's five checks catches a fault that is planted at the real site. */
 
 import t, { type Test } from 'tap';
-import { loadLab } from '../../src/lab/state.ts';
-import { runCommand } from '../../src/lib/linux/command.ts';
 import { backUp, rehearseRestore } from '../reference-site/backups.ts';
 import { WORKER } from '../reference-site/machines.ts';
+import { cutCustomersOff } from '../reference-site/networks.ts';
 import type { Scene } from '../reference-site/scene.ts';
 import { testAtSite } from '../reference-site/test-scene.ts';
 import { waitFor } from './support/cluster.ts';
@@ -13,7 +12,7 @@ const OUTAGE_DEADLINE_MS = 180_000;
 
 await testAtSite(t, 'e2e-checks', {
   'a mount that stays is not clean': leakMount,
-  'an outage that Skein cannot see is neither back nor told': cutCustomersOff,
+  'an outage that Skein cannot see is neither back nor told': hideOutage,
   'a row that is gone is not kept, and a backup without it is not restorable': loseRow,
 });
 
@@ -27,16 +26,9 @@ async function leakMount(t: Test, { site, observer }: Scene): Promise<void> {
   await site.kubectl('patch', '-n', 'shop', 'cronjob/report', '-p', '{"spec":{"suspend":false}}');
 }
 
-async function cutCustomersOff(t: Test, { site, observer }: Scene): Promise<void> {
-  const { switchNetns } = (await loadLab(site.cluster.name)).plan;
-  const nft = (input: string) =>
-    runCommand('ip', ['netns', 'exec', switchNetns, 'nft', '-f', '-'], { input });
-  await nft(`table bridge planted {
-    chain customers {
-      type filter hook forward priority 0
-      ip saddr ${site.localAddress} ip daddr ${site.shopAddress} drop
-    }
-  }`);
+async function hideOutage(t: Test, { site, observer }: Scene): Promise<void> {
+  const reconnect = await cutCustomersOff(site);
+  const unnamed = t.rejects(observer.toldOf(site.shopAddress), /does not tell of/);
   const unaided = { check: 'back', message: /orders: .*names no command/s };
   await t.rejects(observer.back({ unaidedMs: 15_000 }), unaided);
   const violation = async () => {
@@ -50,7 +42,8 @@ async function cutCustomersOff(t: Test, { site, observer }: Scene): Promise<void
     await waitFor('a minute of silence', violation, OUTAGE_DEADLINE_MS),
     /not told: skein status --check said nothing.*skein why said nothing.*alerts said nothing/s,
   );
-  await nft('delete table bridge planted');
+  await unnamed;
+  await reconnect();
   await t.resolves(observer.answers());
 }
 

@@ -5,9 +5,11 @@ import { labKubeconfig } from '../../src/lab/index.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
 import { backUp, beginBackup, expectGood, isCalledGood, rehearseRestore } from './backups.ts';
 import { breakCopy, loseCopy, rollCopyBack, rollDiskBack, rotBackup } from './damage.ts';
+import { deleteAndBlockRepair, deleteObject, OBJECTS, VITAL_OBJECTS } from './deletions.ts';
 import { EXPERIMENTS, runExperiment } from './experiments.ts';
 import { rebuild, recover, replace } from './losses.ts';
 import { HUB, MACHINES, NODES, REPLICAS, WITNESS, WORKER } from './machines.ts';
+import { FIREWALLS, raiseFirewall, readdress, renumber } from './networks.ts';
 import type { Scene } from './scene.ts';
 import { WORK_DEADLINE_MS } from './site.ts';
 import { CLAIMS, deleteClaim, mistypeSelector, omitFiles } from './slips.ts';
@@ -28,6 +30,8 @@ export type SiteEvent = {
   readonly role: 'fault' | 'operation' | 'procedure' | 'damage';
   /** Default: it takes none. */
   readonly targets?: readonly string[];
+  /** True if it matters only when it lasts long enough for the check `told`. Default: false. */
+  readonly isLong?: boolean;
   /** The machines on which Skein may be down afterwards. Default: none. */
   stops?(target: string): readonly string[];
   begin(scene: Scene, target: string): Promise<Sequel>;
@@ -84,6 +88,7 @@ export const EVENTS = {
     targets: [...NODES, WITNESS],
     begin: fillDisk,
   },
+  firewall: { role: 'fault', isLong: true, targets: Object.keys(FIREWALLS), begin: raiseFirewall },
   'new-address': { role: 'operation', targets: NODES, begin: simply(readdress) },
   drain: { role: 'operation', targets: REPLICAS, begin: drain },
   rotate: { role: 'operation', begin: rotate },
@@ -93,6 +98,13 @@ export const EVENTS = {
   experiment: { role: 'operation', targets: Object.keys(EXPERIMENTS), begin: runExperiment },
   'wrong-selector': { role: 'operation', begin: mistypeSelector },
   'missing-files': { role: 'operation', begin: omitFiles },
+  'deleted-object': { role: 'operation', targets: Object.keys(OBJECTS), begin: deleteObject },
+  'blocked-repair': {
+    role: 'procedure',
+    targets: Object.keys(VITAL_OBJECTS),
+    begin: deleteAndBlockRepair,
+  },
+  renumber: { role: 'procedure', begin: simply(renumber) },
   'deleted-claim': { role: 'procedure', targets: Object.keys(CLAIMS), begin: deleteClaim },
   'lost-copy': { role: 'damage', targets: REPLICAS, begin: loseCopy },
   'broken-copy': { role: 'damage', stops: () => REPLICAS, begin: breakCopy },
@@ -116,18 +128,6 @@ async function fillDisk({ site }: Scene, machine: string): Promise<Sequel> {
     await site.kubectl('delete', 'pods', '-A', '--field-selector=status.phase=Failed');
   };
   return { verify };
-}
-
-/** For the worker, its router gets the address. The lab gives a replica's by a flag, so that restarts. */
-async function readdress({ site: { cluster } }: Scene, node: string): Promise<void> {
-  const [address = ''] = cluster.outerAddresses(node);
-  // No other machine of the site has the last byte with this bit flipped.
-  const moved = address.replace(/\d+$/, (byte) => String(Number(byte) ^ 32));
-  await cluster.readdress(node, moved);
-  if (node === WORKER) return;
-  await cluster.stopHost(node);
-  await cluster.startHost(node);
-  await labKubeconfig(cluster.name);
 }
 
 async function drain({ site, observer }: Scene, node: string): Promise<Sequel> {

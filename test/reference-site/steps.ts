@@ -14,8 +14,10 @@ export type Step = {
 
 export const KINDS = Object.keys(EVENTS) as EventKind[];
 
-/** Below a fail-over's time, within it, beyond it, and long enough for the check `told`. */
-const FAULT_SECONDS = [2, 10, 10, 25, 25, 70];
+/** Long enough for the check `told`. */
+const LONG_SECONDS = 70;
+/** Below a fail-over's time, within it, and beyond it. */
+const FAULT_SECONDS = [2, 10, 10, 25, 25, LONG_SECONDS];
 const PAIR_CHANCE = 0.5;
 
 const isFault = (kind: EventKind): boolean => eventOf(kind).role === 'fault';
@@ -31,9 +33,10 @@ export function* drawSteps(seed: number, kinds = KINDS): Generator<Step, never> 
     const faults = isAlone(kind) ? [] : kinds.filter(isFault);
     const isPair = faults.length > 0 && random.chance(PAIR_CHANCE);
     const drawn = isPair ? [kind, random.pick(faults)] : [kind];
+    const durations = drawn.some((one) => eventOf(one).isLong) ? [LONG_SECONDS] : FAULT_SECONDS;
     yield {
       events: drawn.map((one) => withTarget(one, random)),
-      seconds: drawn.some(isFault) ? random.pick(FAULT_SECONDS) : 0,
+      seconds: drawn.some(isFault) ? random.pick(durations) : 0,
     };
   }
 }

@@ -41,7 +41,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/plots/': ['test/console/chaos'],
   'src/diagnostics/': labs('console'),
   'src/diagnostics/alerts/': labs('alerts'),
-  'src/diagnostics/traffic/': labs('traffic'),
+  'src/diagnostics/traffic/': labs('traffic', 'reference-site-told'),
   'src/diagnostics/why/': labs('applications', 'console'),
   'src/diagnostics/why/network/probed/': labs('traffic'),
   'src/hollow/': labs('hollow'),

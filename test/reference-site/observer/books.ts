@@ -33,6 +33,10 @@ export class Shop {
     this.#options = { ...options, servername: SHOP_HOST, headers: { host: SHOP_HOST } };
   }
 
+  moveTo(host: string): void {
+    this.#options.host = host;
+  }
+
   async greeting(): Promise<string> {
     return linesOf(await this.#get('/cgi-bin/shop')).join('\n');
   }

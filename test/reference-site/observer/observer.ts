@@ -127,6 +127,20 @@ export class Observer {
     if (findings.length > 0) throw new Violation('told', findings);
   }
 
+  /** Within a minute every sign tells of trouble, and the alerts and `skein why` name `culprit`. */
+  toldOf(culprit: string): Promise<void> {
+    return this.#expectNone('told', SILENCE_MS_MAX, async () => {
+      const views = await this.#site.terminal.signs();
+      const tells = (sign: Sign, lines: readonly string[]) =>
+        lines.some((line) => sign === 'skein status --check' || line.includes(culprit));
+      return views.flatMap((view) =>
+        SIGNS.filter((sign) => !tells(sign, view[sign])).map(
+          (sign) => `${sign} does not tell of ${culprit}: ${view[sign].join('; ') || 'silence'}`,
+        ),
+      );
+    });
+  }
+
   /** All pods are back, and then every sign falls silent, while the heartbeat goes on. */
   async silent(): Promise<void> {
     const { terminal } = this.#site;

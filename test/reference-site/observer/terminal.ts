@@ -21,13 +21,9 @@ const DARK = ['no replica runs, which the missing heartbeat tells'];
 const NOT_UP = /no Skein process answers/;
 const NOT_UP_IN_A_ROW_MAX = 3;
 
-/** Reports on the last ten minutes. They neither tell of an outage nor break the silence. */
-const OF_THE_PAST = [
-  // Skein blames the container for what a power cut has done.
-  /(was restarted|keeps restarting): container \S+ exits with code 255/,
-  /The leader changed \d+ times in 10 minutes/,
-];
-const isCurrent = (text: string): boolean => !OF_THE_PAST.some((past) => past.test(text));
+/** A report on the last ten minutes neither tells of an outage nor breaks the silence. */
+const isCurrent = (text: string): boolean =>
+  !/The leader changed \d+ times in 10 minutes/.test(text);
 
 export class Terminal {
   readonly #site: TerminalComponents;
