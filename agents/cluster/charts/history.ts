@@ -11,6 +11,8 @@ export type ReleaseRevision = {
   readonly revision: number;
   /** Helm's: deployed, superseded, failed, pending-upgrade and so on. */
   readonly status: string;
+  /** Of its record. */
+  readonly resourceVersion?: string | undefined;
   /** Absent if no HelmChart has made it. */
   readonly digest?: string | undefined;
 };
@@ -29,6 +31,12 @@ export type ReleaseHook = {
 /** As helm stores a revision, and as a dry run prints one. */
 export type ReleaseRecord = {
   readonly info?: object;
+  /** `ssa` if Helm 4 has used server-side apply. */
+  readonly apply_method?: string;
+  readonly chart?: {
+    readonly files?: readonly { readonly name: string }[] | null;
+    readonly metadata?: { readonly dependencies?: readonly { readonly name: string }[] };
+  };
   readonly manifest?: string;
   readonly hooks?: readonly ReleaseHook[] | null;
 };
@@ -53,7 +61,8 @@ export class History {
     const labelSelector = `owner=helm,name=${name}`;
     const { items } = await this.#client.list(this.#kind, { namespace, labelSelector });
     return items
-      .map(({ metadata: { labels = {} } }) => ({
+      .map(({ metadata: { labels = {}, resourceVersion } }) => ({
+        resourceVersion,
         revision: Number(labels['version']),
         status: labels['status'] ?? 'unknown',
         digest: labels[DIGEST_LABEL],

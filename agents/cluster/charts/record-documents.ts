@@ -2,10 +2,15 @@
 
 import { splitDocuments } from '../../../src/lib/yaml-documents.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import type { ObjectApi } from '../../common/manifests/object-api.ts';
+import type { ObjectApi, ObjectName } from '../../common/manifests/object-api.ts';
 
 /** `object` has at least its type and names, and `text` is all of it. */
-export type RecordDocument = { readonly object: Partial<KubeObject>; readonly text: string };
+export type RecordDocument = {
+  readonly object: Partial<KubeObject>;
+  readonly text: string;
+  /** True if `object` has nothing else. */
+  readonly isOutline: boolean;
+};
 
 type Decoded = Partial<KubeObject> & { readonly items?: readonly Decoded[] | null };
 
@@ -16,15 +21,30 @@ export async function* documentsOf(
 ): AsyncGenerator<RecordDocument> {
   const decode = (text: string) => api.decode(text, 'Ignore') as Promise<Decoded>;
   for (const { text } of splitDocuments(manifest)) {
+    let isOutline = false;
     const decoded = await decode(text).catch(async (error: unknown) => {
       // Charts often indent brackets and quoted texts less than YAML 1.2 requires.
       const outline = await decode(outlineOf(text));
       if (!outline.kind || !outline.apiVersion) throw error;
+      isOutline = true;
       return outline;
     });
     for (const object of itemsOf(decoded))
-      yield { object, text: object === decoded ? text : JSON.stringify(object) };
+      yield { object, isOutline, text: object === decoded ? text : JSON.stringify(object) };
   }
+}
+
+/** The name is empty for a hook that has none. */
+export function nameOf(
+  { apiVersion = '', kind = '', metadata }: Partial<KubeObject>,
+  namespace: string,
+): ObjectName {
+  return {
+    apiVersion,
+    kind,
+    namespace: metadata?.namespace || namespace,
+    name: metadata?.name ?? '',
+  };
 }
 
 /** Only the lines of a document that say which objects it has. */

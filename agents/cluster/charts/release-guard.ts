@@ -4,7 +4,7 @@ import type { ManifestObject } from '../../common/manifests/documents.ts';
 import { HELM_POLICY, holdersOfData, objectAt, type Reader } from '../../common/manifests/kept.ts';
 import { planRemoval, type RemovalPlan } from '../../common/manifests/pruner.ts';
 import type { History, ReleaseHook, ReleaseRecord, ReleaseRevision } from './history.ts';
-import { documentsOf } from './record-documents.ts';
+import { documentsOf, nameOf } from './record-documents.ts';
 
 export type GuardComponents = Reader & { readonly history: History; readonly signal: AbortSignal };
 
@@ -130,16 +130,13 @@ export class ReleaseGuard {
     return this.#entriesOf(await this.#components.history.record(revision));
   }
 
-  /** A hook may have no name. */
   async #entriesOf({ manifest = '' }: { readonly manifest?: string }): Promise<Entry[]> {
     const { objectApi, timeBudget } = this.#components;
     const entries: Entry[] = [];
     for await (const { object, text } of documentsOf(manifest, objectApi)) {
       if (timeBudget.isSpent) await timeBudget.yieldNow();
       await objectApi.pending;
-      const { apiVersion = '', kind = '', metadata } = object;
-      const namespace = metadata?.namespace || this.#namespace;
-      const id = { apiVersion, kind, namespace, name: metadata?.name ?? '' };
+      const id = nameOf(object, this.#namespace);
       const target = id.name === '' ? undefined : objectApi.find(id);
       const key = target?.allows('delete') ? target.key : undefined;
       entries.push({ ...id, key, text, json: JSON.stringify(object) });

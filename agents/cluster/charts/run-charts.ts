@@ -2,7 +2,12 @@
 
 import { isConflict, isNotFound, isTransient } from '../../../src/client/errors.ts';
 import { formatKey, keyOf, parseKey } from '../../../src/client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
+import {
+  OWN_KEY,
+  type Reconciler,
+  type ReconcilerWatch,
+  runReconciler,
+} from '../../../src/client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
@@ -17,6 +22,7 @@ import {
 } from '../../../src/resources/charts/helm-chart.ts';
 import { confirmationsOf } from '../../../src/resources/common/removal.ts';
 import { BUNDLE_ANNOTATION } from '../../../src/resources/fleet/site-bundle.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../common/manifests/drift-watch.ts';
 import type { ObjectApi, Writer } from '../../common/manifests/object-api.ts';
 import { CLUSTER_FENCE, type ControllerContext } from '../common/controller.ts';
 import { ChartAccount } from './account.ts';
@@ -26,6 +32,8 @@ import { type Desired, desiredOf } from './desired.ts';
 import { findHelm, type HelmHost } from './helm/helm.ts';
 import { History } from './history.ts';
 import { ReleaseGuard } from './release-guard.ts';
+import { ReleaseKeeper } from './release-keeper.ts';
+import { HELM_MANAGER } from './repair-body.ts';
 import { findRival } from './rivals.ts';
 import { attemptHealth, unhealthy } from './status.ts';
 import { type ChartWork, letGo, perform } from './steps.ts';
@@ -36,15 +44,24 @@ export type ChartPorts = HelmHost & { objectApiAs(writer: Writer): ObjectApi };
 type Memory = {
   /** The Secrets and ConfigMaps whose changes concern it, by `readKey`. */
   reads: ReadonlySet<string>;
+  readonly keeper: ReleaseKeeper;
   wait?: { readonly what: string; readonly sinceMs: number } | undefined;
 };
 
-type Pass = ControllerContext & { readonly host: ChartPorts; readonly memory: Memory };
+type Pass = ControllerContext & {
+  readonly host: ChartPorts;
+  readonly memory: Memory;
+  readonly driftWatch: DriftWatch;
+  /** The charts whose step runs helm. */
+  readonly running: Set<Memory>;
+};
 
 const CONFIGS = CHART_KINDS.HelmChartConfig as KindName;
 const UNMANAGED = 'helmcharts.helm.cattle.io/unmanaged';
 const MANAGED_BY = 'helmcharts.cattle.io/managed-by';
 const HELM_RUNS_MAX = 3;
+const HELM_STEPS: readonly ChartStep['kind'][] = ['install', 'upgrade', 'rollback', 'uninstall'];
+const TURN_WAIT_MS = 2_000;
 /** For what has no event, such as the installation of helm. */
 const RECHECK_MS = 10_000;
 const CONFIG_WAIT_MS = 5_000;
@@ -63,16 +80,25 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
   for (const informer of [outlines, ...read, client.informer('Namespace')])
     await informer.whenIndexed(signal);
   const memories = new Map<string, Memory>();
-  const reconciler = runReconciler({
+  const running = new Set<Memory>();
+  const driftWatch = new DriftWatch(signal, (keys) => {
+    for (const [key, { keeper }] of memories)
+      if (keys.some((one) => keeper.concerns(one))) reconciler.addAfter(key, DRIFT_DELAY_MS);
+  });
+  const reconciler: Reconciler = runReconciler({
     ...context,
     name: 'charts',
-    concurrency: HELM_RUNS_MAX,
+    // Runs of helm take minutes, for which the health of the other charts must not stand still.
+    concurrency: HELM_RUNS_MAX + 1,
     timeoutMs: 'none',
     watches: [CHARTS, CONFIGS].map((kind) => ({ kind, keys: OWN_KEY }) as ReconcilerWatch),
     async reconcile(key, signal) {
-      const memory = memories.get(key) ?? { reads: new Set() };
+      const memory = memories.get(key) ?? {
+        reads: new Set(),
+        keeper: new ReleaseKeeper(context.clock, (ms) => reconciler.addAfter(key, ms)),
+      };
       memories.set(key, memory);
-      const pass = { ...context, signal, host, memory };
+      const pass = { ...context, signal, host, memory, driftWatch, running };
       const chart = await getChart(client, parseKey(key));
       if (chart !== undefined) return reconcileChart(pass, chart);
       const result = await reconcileAbsent(pass, parseKey(key));
@@ -212,7 +238,7 @@ async function reconcileRelease(
   const facts = { desired, revisions, isDeleted, confirmations, status: chart.status ?? {} };
   const hasNamespace = namespaces.get({ name: desired.namespace }) !== undefined;
   const fence = { name: CLUSTER_FENCE, term: pass.term };
-  const objectApi = host.objectApiAs({ user: account.user, fence });
+  const objectApi = host.objectApiAs({ user: account.user, fence, manager: HELM_MANAGER });
   const timeBudget = TimeBudget.shared(pass.clock, 'reconcilers');
   const { name, namespace, annotations = {} } = chart.metadata;
   const work = {
@@ -220,6 +246,10 @@ async function reconcileRelease(
     ...parts,
     history,
     hasNamespace,
+    ...{ objectApi, timeBudget, signal },
+    watch: (key: string) => pass.driftWatch.add(objectApi, key),
+    keeper: pass.memory.keeper,
+    isOfBundle: BUNDLE_ANNOTATION in annotations,
     guard: new ReleaseGuard({ objectApi, timeBudget, history, signal }, desired.namespace),
     reference: `helmchart/${name} -n ${namespace}`,
     keepsData: PRUNED_ANNOTATION in annotations || BUNDLE_ANNOTATION in annotations,
@@ -236,7 +266,12 @@ async function performIfDue(
   const { writer, status } = work;
   const afterMs = remainingMs(pass, JSON.stringify(step), step.afterMs ?? 0);
   if (afterMs <= 0) {
-    const obstacle = await perform(work, step);
+    const { running, memory } = pass;
+    if (HELM_STEPS.includes(step.kind)) {
+      if (running.size >= HELM_RUNS_MAX) return { kind: 'again', afterMs: TURN_WAIT_MS };
+      running.add(memory);
+    }
+    const obstacle = await perform(work, step).finally(() => running.delete(memory));
     return obstacle === undefined ? DONE : blocked(writer, obstacle);
   }
   const message = 'another run of helm is changing the release';

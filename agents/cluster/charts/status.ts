@@ -19,24 +19,30 @@ export function unhealthy({ reason, problem, remedy }: ChartFault, ...notes: str
   return { status: 'False', reason, message: [problem, ...notes, remedy].join('; ') };
 }
 
-/** Of a chart for which nothing is left to do. */
-export function settledHealth({ desired, revisions }: ChartFacts): Health {
-  const { name, namespace, ignored } = desired;
+/** Of a chart whose objects are all ready. */
+export function deployedHealth(facts: ChartFacts, notes: readonly string[]): Health {
+  const { ignored } = facts.desired;
+  const unused = ignored.length === 0 ? [] : [`without effect: ${ignored.join(', ')}`];
+  return {
+    status: 'True',
+    reason: 'Deployed',
+    message: [stateOf(facts), ...notes, ...unused].join('; '),
+  };
+}
+
+/** Of a release that a person's helm has left in a state that is not wanted. */
+export function changedByHand(facts: ChartFacts): Health {
+  const { name, namespace } = facts.desired;
+  return unhealthy({
+    reason: 'ChangedByHand',
+    problem: `${stateOf(facts)} after a change by hand`,
+    remedy: `run helm rollback -n ${namespace} ${name}, or change the values of the HelmChart`,
+  });
+}
+
+function stateOf({ desired: { name, namespace }, revisions }: ChartFacts): string {
   const latest = revisions.at(-1);
-  const state = `revision ${latest?.revision} of the release ${namespace}/${name} is ${latest?.status}`;
-  if (latest?.status !== 'deployed') {
-    const remedy = `run helm rollback -n ${namespace} ${name}, or change the values of the HelmChart`;
-    return unhealthy({
-      reason: 'ChangedByHand',
-      problem: `${state} after a change by hand`,
-      remedy,
-    });
-  }
-  const notes = [
-    ...(latest.digest === desired.digest ? [] : ['it was made by hand']),
-    ...(ignored.length === 0 ? [] : [`without effect: ${ignored.join(', ')}`]),
-  ];
-  return { status: 'True', reason: 'Deployed', message: [state, ...notes].join('; ') };
+  return `revision ${latest?.revision} of the release ${namespace}/${name} is ${latest?.status}`;
 }
 
 /** A fault stays while it is tried again, so that it is one alert. */

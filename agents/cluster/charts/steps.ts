@@ -7,22 +7,20 @@ import { isConfirmed } from '../../../src/resources/common/removal.ts';
 import { namesOf } from '../../common/manifests/large-removal.ts';
 import { heldFault } from '../../common/manifests/pruner.ts';
 import type { ChartAccount } from './account.ts';
-import type { ChartWriter } from './chart-writer.ts';
-import { afterFailure, type ChartFacts, type ChartStep } from './decide-chart.ts';
+import { afterFailure, type ChartStep } from './decide-chart.ts';
 import type { Deployment, Operation } from './helm/commands.ts';
 import { errorText } from './helm/error-text.ts';
 import type { Helm } from './helm/helm.ts';
-import type { History } from './history.ts';
 import type { ReleaseGuard } from './release-guard.ts';
-import { attemptHealth, settledHealth } from './status.ts';
+import type { KeeperPass, ReleaseKeeper } from './release-keeper.ts';
+import { attemptHealth } from './status.ts';
 
 /** One chart during one reconcile. */
-export type ChartWork = ChartFacts & {
-  readonly writer: ChartWriter;
+export type ChartWork = KeeperPass & {
   readonly account: ChartAccount;
-  readonly history: History;
   readonly hasNamespace: boolean;
   readonly guard: ReleaseGuard;
+  readonly keeper: ReleaseKeeper;
   /** The HelmChart as kubectl names it. */
   readonly reference: string;
   /** True if an uninstall spares data: for a HelmChart that is pruned, or a Bundle's. */
@@ -53,14 +51,17 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
   const { writer, desired, status } = work;
   const revision = work.revisions.at(-1)?.revision;
   switch (step.kind) {
-    case 'settle':
+    case 'settle': {
       await writer.setFinalizer(true);
-      await writer.report(settledHealth(work), {
+      const { health, changes } = await work.keeper.keep(work);
+      await writer.report(health, {
+        ...changes,
         revision,
         digest: desired.digest,
         attempt: undefined,
       });
       return undefined;
+    }
     case 'give-up':
       if (status.attempt) await writer.report(attemptHealth(status.attempt, true));
       return undefined;
@@ -256,8 +257,12 @@ async function fail(running: Running, fault: ChartFault): Promise<void> {
 /** Returns helm's error, unless both its exit code and its records show success. */
 async function run(running: Running, operation: Operation): Promise<string | undefined> {
   const { account, desired, helm } = running;
-  const ended = account.withToken(desired.deadlineMs, (token) =>
-    helm.run(desired, operation, token),
+  const ended = account.withToken(desired.deadlineMs, async (token) =>
+    helm.run(
+      desired,
+      { ...operation, isAutoServerSide: await isAutoServerSide(running, operation) },
+      token,
+    ),
   );
   const error = await orProblem(running, ended);
   if (typeof error === 'string') return error;
@@ -269,6 +274,17 @@ async function run(running: Running, operation: Operation): Promise<string | und
   return isDone
     ? undefined
     : 'it has reported success, which the records of the release do not show';
+}
+
+/** A release of Helm 3 stays with client-side apply, which accepts more manifests. */
+async function isAutoServerSide(
+  { helm, history, revisions }: Running,
+  operation: Operation,
+): Promise<boolean> {
+  if (helm.major < 4 || operation.kind === 'uninstall') return false;
+  if (operation.kind === 'install') return true;
+  const { revision = 0 } = (operation.kind === 'rollback' ? operation : revisions.at(-1)) ?? {};
+  return (await history.record(revision)).apply_method === 'ssa';
 }
 
 /** A token that the API refuses counts as a failure of the run, so that its retries back off too. */

@@ -1,4 +1,4 @@
-/** Writes the objects of a file or a Bundle by server-side apply. */
+/** Writes the objects of a file, a Bundle or a chart by server-side apply. */
 
 import { isTransient } from '../../../src/client/errors.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -16,7 +16,7 @@ export type ApplierComponents = {
   readonly watch: (key: string) => void;
 };
 
-/** The file or Bundle that objects belong to. */
+/** The file, Bundle or chart that objects belong to. */
 export type Owner = {
   readonly noun: string;
   /** Its objects have this annotation, with `name` as the value. */
@@ -25,6 +25,8 @@ export type Owner = {
   /** Why it must leave an object alone. `holder` is the value of the object's annotation. */
   conflict(key: string, holder: string | undefined): string | undefined;
   isClaimedByOther(key: string): boolean;
+  /** The part of a body to apply now; undefined leaves the object alone. Default: all of it. */
+  select?(key: string, body: KubeObject): object | undefined;
 };
 
 export type ApplyResult = {
@@ -149,7 +151,10 @@ export class Applier {
     if (revision !== undefined && revision === this.#applied.get(key)) return false;
     this.#applied.set(key, undefined);
     watch(key);
-    const applied = await target.apply(this.#bodyOf(target, object), signal);
+    const whole = this.#bodyOf(target, object);
+    const body = this.#owner.select ? this.#owner.select(key, whole as KubeObject) : whole;
+    if (body === undefined) return false;
+    const applied = await target.apply(body, signal);
     const named = applied.warnings.map((text) => `${target.kind} ${object.name}: ${text}`);
     if (named.length > 0) this.#warnings.set(key, named);
     else this.#warnings.delete(key);

@@ -22,7 +22,7 @@ export type Applied = {
 export interface ApiObject {
   readonly key: string;
   readonly kind: string;
-  /** A forced server-side apply with strict validation. */
+  /** A forced server-side apply with strict validation. It replaces a list that it cannot merge. */
   apply(body: object, signal: AbortSignal): Promise<Applied>;
   /** The same without the write. */
   dryRun(body: object, signal: AbortSignal): Promise<void>;
@@ -37,6 +37,8 @@ export interface ApiObject {
 export type Writer = {
   readonly user: { readonly name: string; readonly groups: readonly string[] };
   readonly fence: { readonly name: string; readonly term: number };
+  /** The field manager of its applies. Default: that of files and Bundles. */
+  readonly manager?: string;
 };
 
 export interface ObjectApi {

@@ -18,6 +18,7 @@ import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { Applier, type ApplierComponents } from '../../common/manifests/applier.ts';
 import { MANIFEST_KIND, type Manifest, manifestsOf } from '../../common/manifests/claims.ts';
 import { parseManifest } from '../../common/manifests/documents.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../common/manifests/drift-watch.ts';
 import type { ObjectApi } from '../../common/manifests/object-api.ts';
 import { heldFault, planRemoval, prune } from '../../common/manifests/pruner.ts';
 import type { Members } from '../common/members.ts';
@@ -55,8 +56,6 @@ type Outcome = Pick<ManifestStatus, 'objects' | 'obsolete'> & {
 
 /** Time to finish writing a file, or to move an object to another one. */
 const PRUNE_DELAY_MS = 5000;
-/** Limits a fight with another writer. */
-const DRIFT_DELAY_MS = 1000;
 const BACKOFF = { initialMs: 200, maxMs: 15_000 };
 const MESSAGE_CHARACTERS_MAX = 2000;
 const DONE = { kind: 'done' } as const;
@@ -73,18 +72,17 @@ export class Deployer {
   readonly #reconciler: Reconciler;
   readonly #builder: Builder;
   readonly #loaded = new Map<string, Loaded>();
-  /** The prefixes of the kinds whose changes are watched. */
-  readonly #watched = new Set<string>();
   #files = new Map<string, FolderFile>();
 
   constructor(components: NodeAgentContext & DeployerPorts, files: readonly FolderFile[]) {
     const { client, clock } = components;
     this.#nodeName = components.nodeName;
+    const driftWatch = new DriftWatch(components.signal, (keys) => this.#queueOwnersOf(keys));
     this.#components = {
       ...components,
       manifests: manifestsOf(client),
       timeBudget: new TimeBudget(clock),
-      watch: (key) => this.#watchDrift(key),
+      watch: (key) => driftWatch.add(components.objectApi, key),
     };
     this.#reconciler = components.reconcile({
       name: 'manifests',
@@ -249,18 +247,11 @@ export class Deployer {
     return loaded;
   }
 
-  #watchDrift(key: string): void {
-    const { objectApi, defer } = this.#components;
-    const prefix = objectApi.prefixOf(key);
-    if (this.#watched.has(prefix)) return;
-    this.#watched.add(prefix);
-    const unwatch = objectApi.watch(prefix, (keys) => {
-      for (const [name, { applier }] of this.#loaded) {
-        const isConcerned = typeof applier !== 'string' && keys.some((one) => applier.has(one));
-        if (isConcerned) this.#reconciler.addAfter(name, DRIFT_DELAY_MS);
-      }
-    });
-    defer(unwatch);
+  #queueOwnersOf(keys: readonly string[]): void {
+    for (const [name, { applier }] of this.#loaded) {
+      const isConcerned = typeof applier !== 'string' && keys.some((one) => applier.has(one));
+      if (isConcerned) this.#reconciler.addAfter(name, DRIFT_DELAY_MS);
+    }
   }
 
   async #create(name: string, file: FolderFile): Promise<Manifest> {

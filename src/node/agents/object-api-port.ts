@@ -1,6 +1,7 @@
 /** The port through which the manifests agent and Bundles reach the API's verbs and the store. */
 
 import { identityOf, MANIFESTS } from '../../../agents/common/identity.ts';
+import { clashingLists } from '../../../agents/common/manifests/clashing-lists.ts';
 import type { ApiObject, ObjectApi, Writer } from '../../../agents/common/manifests/object-api.ts';
 import { type Authorizer, refusal } from '../../api/auth/authorizer.ts';
 import { KindCatalog, type KindSource } from '../../api/discovery/catalog.ts';
@@ -22,6 +23,8 @@ type Named = Target & { readonly name: string };
 
 /** Files and Bundles share it, so that an object that moves between them keeps no former field. */
 const FIELD_MANAGER = 'skein-manifests';
+/** Replaces lists. Its entry is removed at once, or no later apply could drop their items. */
+const LIST_MANAGER = 'skein-list-repair';
 
 /** Creates the port. It costs nothing until it is used. Without a grant it writes as `MANIFESTS`. */
 export function objectApiPort(components: ObjectApiComponents, grant?: Grant): ObjectApi {
@@ -75,11 +78,12 @@ export function decodeDocument(
 function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: Grant): ApiObject {
   const { group, plural, kind } = target.kind;
   const key = objectKey({ group, plural, namespace: target.namespace, name: target.name });
+  const manager = grant?.manager ?? FIELD_MANAGER;
   const contextOf = (verb: string, signal: AbortSignal): RequestContext => {
     const request = {
       signal,
       warnings: [],
-      fieldManager: FIELD_MANAGER,
+      fieldManager: manager,
       fieldValidation: 'Strict' as const,
     };
     if (grant === undefined) {
@@ -96,13 +100,22 @@ function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: 
     async apply(body, signal) {
       const context = contextOf('patch', signal);
       const before = store.get(key);
-      const { item } = await verbs.patch(context, target, { type: 'apply', body, force: true });
-      const isChanged = before === undefined || !sameJson(ownEntry(before), ownEntry(item));
+      let { item } = await applyOrReplaceLists({ verbs, context, target }, body);
+      const at = entriesOf(item).findIndex((entry) => entry.manager === LIST_MANAGER);
+      if (at >= 0) {
+        const path = `/metadata/managedFields/${at}`;
+        const removal = [
+          { op: 'test', path: `${path}/manager`, value: LIST_MANAGER },
+          { op: 'remove', path },
+        ];
+        ({ item } = await verbs.patch(context, target, { type: 'json', body: removal }));
+      }
+      const isChanged = before === undefined || isChangedBy(manager, before, item);
       return { revision: item?.revision, warnings: context.warnings, isChanged };
     },
     async dryRun(body, signal) {
       const context = { ...contextOf('patch', signal), dryRun: true };
-      await verbs.patch(context, target, { type: 'apply', body, force: true });
+      await applyOrReplaceLists({ verbs, context, target }, body);
     },
     async annotate(name, value, signal) {
       const context = { ...contextOf('patch', signal), fieldManager: 'skein-pruner' };
@@ -118,11 +131,49 @@ function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: 
   };
 }
 
-/** Unlike the revision, it stays the same if a controller writes the status during an apply. */
-function ownEntry(stored: StoredObject | undefined): unknown {
-  const entries = (stored?.object as KubeObject | undefined)?.metadata.managedFields;
-  return entries?.find((entry) => (entry as { manager?: string }).manager === FIELD_MANAGER);
+/** Rejects with the error of the apply if its own lists do not help. */
+async function applyOrReplaceLists(
+  { verbs, context, target }: { verbs: ApiVerbs; context: RequestContext; target: Named },
+  body: object,
+) {
+  const apply = (body: object) =>
+    verbs.patch(context, target, { type: 'apply', body, force: true });
+  try {
+    return await apply(body);
+  } catch (error) {
+    const lists = clashingLists(error, body);
+    if (lists === undefined) throw error;
+    const replaced = await verbs
+      .patch({ ...context, fieldManager: LIST_MANAGER }, target, { type: 'merge', body: lists })
+      .catch(() => Promise.reject(error));
+    const { resourceVersion: _outdated, ...metadata } = (body as KubeObject).metadata;
+    return context.dryRun ? replaced : apply({ ...body, metadata });
+  }
 }
+
+/**
+ * The content alone also differs if a controller writes during the apply, and the manager's entry
+ * alone at its first apply to an object of Helm 3.
+ */
+function isChangedBy(
+  manager: string,
+  before: StoredObject,
+  after: StoredObject | undefined,
+): boolean {
+  const ownEntries = (stored?: StoredObject) =>
+    entriesOf(stored).filter((entry) => entry.manager === manager);
+  const content = (stored?: StoredObject) => {
+    const object = stored?.object as KubeObject | undefined;
+    const { labels = {}, annotations = {} } = object?.metadata ?? {};
+    return { ...object, metadata: { labels, annotations }, status: null };
+  };
+  return [ownEntries, content].every((part) => !sameJson(part(before), part(after)));
+}
+
+const entriesOf = (stored: StoredObject | undefined) =>
+  ((stored?.object as KubeObject | undefined)?.metadata.managedFields ?? []) as readonly {
+    manager?: string;
+  }[];
 
 /** A Namespace is authorized within itself, as over HTTPS. */
 function attributesOf({ user }: Grant, verb: string, target: Named) {

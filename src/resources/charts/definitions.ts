@@ -15,6 +15,7 @@ import {
   type Schema,
   text,
 } from '../apiextensions/schema-builders.ts';
+import { DRIFT_CHARACTERS_MAX } from '../fleet/bundle-sections.ts';
 import type { CustomResourceDefinition } from '../generated/kinds.ts';
 import { CHART_KINDS } from './helm-chart.ts';
 
@@ -43,7 +44,7 @@ const SETTINGS: Fields = {
     choice('abort', 'reinstall', 'retry'),
   ),
   serverSide: about('Whether Helm 4 uses server-side apply.', choice('true', 'false', 'auto')),
-  forceConflicts: about('Helm 4 takes over fields of other managers.', FLAG),
+  forceConflicts: about('Helm 4 takes over fields of other managers. Default: true.', FLAG),
 };
 
 const SOURCE: Fields = {
@@ -111,6 +112,9 @@ const SPEC = checked(
 const STATUS = object({
   revision: about('The newest revision of the release.', int32()),
   digest: about('Of the chart and values that were deployed last.', TEXT),
+  manifestDigest: about('Of the only manifest from which objects are repaired.', TEXT),
+  unfinished: about('Jobs and pods that have yet to succeed.', list(TEXT)),
+  drift: about('Objects that were repaired lately.', list(text(0, DRIFT_CHARACTERS_MAX))),
   attempt: about(
     'A change of the release that has not succeeded yet.',
     object({

@@ -76,6 +76,12 @@ export type HelmChartStatus = {
   readonly revision?: number | undefined;
   /** Of the chart and values that were deployed last. */
   readonly digest?: string | undefined;
+  /** `digest`, a colon, and the digest of the manifest that helm has made for it. */
+  readonly manifestDigest?: string | undefined;
+  /** The keys of the Jobs and pods whose absence would be no success. */
+  readonly unfinished?: readonly string[] | undefined;
+  /** Kind and name of some objects that were repaired lately. */
+  readonly drift?: readonly string[] | undefined;
   readonly attempt?: ChartAttempt | undefined;
   readonly conditions?: readonly {
     readonly type: string;
@@ -99,6 +105,10 @@ export const CHART_KINDS = {
   HelmChart: 'helmcharts.helm.cattle.io',
   HelmChartConfig: 'helmchartconfigs.helm.cattle.io',
 } as const;
+
+/** The annotations by which helm knows the objects of a release. */
+export const RELEASE_NAME = 'meta.helm.sh/release-name';
+export const RELEASE_NAMESPACE = 'meta.helm.sh/release-namespace';
 
 export const UNINSTALL_FINALIZER = 'skein.io/uninstall-chart';
 /** On a HelmChart that the pruner deletes. Its uninstall spares data. */

@@ -18,10 +18,14 @@ export type Deployment = {
   readonly skipsHooks?: boolean;
 };
 
-export type Operation =
+export type Operation = (
   | Deployment
   | { readonly kind: 'rollback'; readonly revision: number }
-  | { readonly kind: 'uninstall' };
+  | { readonly kind: 'uninstall' }
+) & {
+  /** What Helm 4 makes of `--server-side=auto` in this run. Default false. */
+  readonly isAutoServerSide?: boolean;
+};
 
 const DOWNLOAD_DEADLINE_MS = 600_000;
 /** Each takes up to a megabyte of every replica's memory. */
@@ -97,7 +101,7 @@ export function releaseRun(
     // Or the removal of the last value would keep them all.
     'reset-values': kind === 'upgrade',
   });
-  if (major >= 4 && kind !== 'uninstall') options.push(...applyFlags(desired));
+  if (major >= 4 && kind !== 'uninstall') options.push(...applyFlags(desired, operation));
   if (kind === 'rollback') operands.push(String(operation.revision));
   if (kind === 'install' || kind === 'upgrade') {
     operands.push('/work/chart.tgz');
@@ -122,13 +126,15 @@ export function releaseRun(
   return { command: ['/helm', kind, ...options, '--', ...operands], files, env, deadlineMs };
 }
 
-/** `auto` is helm's default. Helm refuses to force conflicts without server-side apply. */
-function applyFlags({ spec: { serverSide, forceConflicts } }: Desired): string[] {
-  if (serverSide === 'false') return ['--server-side=false'];
-  return flags({
-    'server-side': (serverSide === 'true' || forceConflicts) && 'true',
-    'force-conflicts': forceConflicts,
-  });
+/**
+ * Conflicts are forced by default, or one `kubectl scale` would fail every later upgrade and its
+ * rollback. Helm refuses to force them without server-side apply, where there are none.
+ */
+function applyFlags({ spec }: Desired, { isAutoServerSide }: Operation): string[] {
+  if (spec.serverSide === 'false') return ['--server-side=false'];
+  const isServerSide = spec.serverSide === 'true' || spec.forceConflicts || isAutoServerSide;
+  if (!isServerSide) return [];
+  return flags({ 'server-side': 'true', 'force-conflicts': spec.forceConflicts ?? true });
 }
 
 /** As in k3s, a quoted number stays text, a quoted boolean does not, and a comma separates nothing. */

@@ -5,6 +5,7 @@ import { messageOf } from '../../../../src/lib/errors.ts';
 import type { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
+import { DRIFT_MAX } from '../../../../src/resources/fleet/bundle-sections.ts';
 import type {
   BundleProgress,
   Release,
@@ -15,6 +16,9 @@ import type {
 import { manifestsOf } from '../../../common/manifests/claims.ts';
 import { namesOf } from '../../../common/manifests/large-removal.ts';
 import { canonicalJson, sameStatus } from '../../../common/writes.ts';
+import { DriftList } from '../../common/releases/drift-list.ts';
+import type { Trouble } from '../../common/releases/health.ts';
+import { Stopwatch } from '../../common/releases/stopwatch.ts';
 import { withTransitionTimes } from '../../common/transition-times.ts';
 import type { SiteArtifacts } from '../artifacts/site-artifacts.ts';
 import type { SiteContext } from '../common/context.ts';
@@ -26,13 +30,11 @@ import {
   isSameAttempt,
   isSameVersion,
   type SitePolicy,
-  type Trouble,
   type Verdict,
   whyPostponed,
   withSharesOf,
 } from './decide-bundle.ts';
 import type { Downloads } from './downloads.ts';
-import { DriftList } from './drift-list.ts';
 import type { Grant } from './grant.ts';
 import { bundleOwner } from './ownership.ts';
 import { isValueMissing } from './placeholders.ts';
@@ -40,7 +42,6 @@ import { applyTrouble, type ReleaseComponents, ReleaseObjects } from './release-
 import { awaitHeir, confirmCharts, holdRelease, pruneObsolete, type Remover } from './removals.ts';
 import { render } from './render.ts';
 import { healthyOf, reportOf, type Standing, shorten } from './reports.ts';
-import { Stopwatch } from './stopwatch.ts';
 
 export type KeeperComponents = {
   readonly context: SiteContext;
@@ -384,10 +385,11 @@ export class BundleKeeper {
   async #report(pass: Pass, standing: Standing): Promise<void> {
     const { clock, events } = this.#components.context;
     const { bundle, assignment } = pass;
+    const drift = new Set([...this.#drift.names, ...(this.#running?.driftOfCharts() ?? [])]);
     const report = {
       name: this.#name,
       ...reportOf(assignment, this.#status, standing),
-      ...(this.#drift.leftMs > 0 && { drift: this.#drift.names }),
+      ...(drift.size > 0 && { drift: [...drift].slice(0, DRIFT_MAX) }),
     };
     const healthy = { ...healthyOf(standing), observedGeneration: bundle.metadata.generation };
     const timed = withTransitionTimes(

@@ -20,7 +20,7 @@ import {
 import type { Release, SiteBundle } from '../../../../src/resources/fleet/site-bundle.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { MANIFEST_KIND } from '../../../common/manifests/claims.ts';
-import type { ObjectApi } from '../../../common/manifests/object-api.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../../common/manifests/drift-watch.ts';
 import { sameStatus } from '../../../common/writes.ts';
 import type { ArtifactPorts } from '../artifacts/ports.ts';
 import { SiteArtifacts } from '../artifacts/site-artifacts.ts';
@@ -31,20 +31,17 @@ import { BundleKeeper } from './bundle-keeper.ts';
 import { BundleStore, releasesOf, SITE_BUNDLE_KIND } from './bundle-store.ts';
 import { Downloads } from './downloads.ts';
 import { type BundlePorts, grantOf } from './grant.ts';
-import { CHART_WORKLOADS } from './release-objects.ts';
 import { reportsOf } from './reports.ts';
 
 type Ports = { readonly bundles: BundlePorts; readonly artifacts: ArtifactPorts };
 
-/** Limits a fight with another writer. */
-const DRIFT_DELAY_MS = 1000;
 const BACKOFF = { initialMs: 500, maxMs: 60_000 };
 const READ_KINDS: readonly KindName[] = [
   SITE_BUNDLE_KIND,
   MANIFEST_KIND,
   'Secret',
   'Pod',
-  ...CHART_WORKLOADS,
+  'StatefulSet',
 ];
 
 /** Runs until the context's signal fires. The objects of the Bundles stay. */
@@ -60,8 +57,7 @@ class SiteBundles {
   readonly #artifacts: SiteArtifacts;
   readonly #reconciler: Reconciler;
   readonly #keepers = new Map<string, BundleKeeper>();
-  /** The stop functions of the watches for drift, by the prefix of their kind. */
-  readonly #watched = new Map<string, () => void>();
+  readonly #driftWatch: DriftWatch;
   readonly #storing = new KeyedMutex();
   /** The hub's last word to this leader, and the Bundles for which it may not be stored. */
   #assigned = new Map<string, BundleAssignment>();
@@ -71,6 +67,11 @@ class SiteBundles {
     this.#context = context;
     this.#ports = ports;
     this.#store = new BundleStore(context.client);
+    this.#driftWatch = new DriftWatch(context.signal, (keys) => {
+      for (const [name, keeper] of this.#keepers)
+        if (keys.some((one) => keeper.concerns(one)))
+          this.#reconciler.addAfter(name, DRIFT_DELAY_MS);
+    });
     this.#downloads = new Downloads(context, this.#store, (name) => this.#reconciler.add(name));
     this.#artifacts = new SiteArtifacts(context, ports.artifacts, {
       stored: () => this.#contents(releasesOf),
@@ -110,7 +111,7 @@ class SiteBundles {
     try {
       await Promise.all([this.#reconciler.stopped, this.#downloads.stopped, artifacts]);
     } finally {
-      for (const stop of [unsubscribe, ...this.#watched.values()]) stop();
+      unsubscribe();
     }
   }
 
@@ -176,7 +177,7 @@ class SiteBundles {
       downloads: this.#downloads,
       artifacts: this.#artifacts,
       timeBudget: TimeBudget.shared(context.clock, 'reconcilers'),
-      watch: (key: string) => this.#watchDrift(grant.objectApi, key),
+      watch: (key: string) => this.#driftWatch.add(grant.objectApi, key),
       wakeAfter: (delayMs: number) => this.#reconciler.addAfter(name, delayMs),
     };
     const keeper = this.#keepers.get(name) ?? new BundleKeeper(components, bundle);
@@ -184,17 +185,6 @@ class SiteBundles {
     const windows = hub.spec.maintenanceWindows ?? [];
     const policy = { bundle: name, hold, windows, nowMs: context.clock.nowMs() };
     return keeper.reconcile({ bundle, assignment, policy, grant, signal });
-  }
-
-  #watchDrift(objectApi: ObjectApi, key: string): void {
-    const prefix = objectApi.prefixOf(key);
-    if (this.#watched.has(prefix) || this.#context.signal.aborted) return;
-    const stop = objectApi.watch(prefix, (keys) => {
-      for (const [name, keeper] of this.#keepers)
-        if (keys.some((one) => keeper.concerns(one)))
-          this.#reconciler.addAfter(name, DRIFT_DELAY_MS);
-    });
-    this.#watched.set(prefix, stop);
   }
 
   #report(): void {

@@ -15,16 +15,9 @@ import {
   isWindowOpen,
   type MaintenanceWindow,
 } from '../../../../src/resources/upgrades/maintenance-window.ts';
+import { DEGRADED_AFTER_MS, type Trouble } from '../../common/releases/health.ts';
 
 export type Verdict = Pick<BundleReport, 'state' | 'reason' | 'message' | 'removalToken'>;
-
-/** Why the applied release is not ready. `isFinal`: waiting will not help. */
-export type Trouble = {
-  readonly reason: string;
-  readonly message: string;
-  readonly remedy: string;
-  readonly isFinal?: boolean;
-};
 
 export type Observation = {
   readonly trouble: Trouble | undefined;
@@ -50,8 +43,6 @@ export type SitePolicy = {
 
 /** A container without a probe is ready until it crashes. */
 const STABLE_MS = 10_000;
-/** A pod that restarts is no reason for an alert. */
-const DEGRADED_AFTER_MS = 30_000;
 /** How much of a used deadline a change of leader may forget. */
 const RECORD_MS = 30_000;
 const STAGED: Verdict = { state: 'Waiting', reason: 'Staged', message: 'it waits for its wave' };

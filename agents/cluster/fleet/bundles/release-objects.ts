@@ -3,9 +3,12 @@
 import { ApiError, isForbidden, isNotFound } from '../../../../src/client/errors.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import { type HelmChart, targetNamespaceOf } from '../../../../src/resources/charts/helm-chart.ts';
+import {
+  type HelmChart,
+  RELEASE_NAME,
+  targetNamespaceOf,
+} from '../../../../src/resources/charts/helm-chart.ts';
 import type { Pod, StatefulSet } from '../../../../src/resources/generated/kinds.ts';
-import type { KubeObject } from '../../../../src/resources/types.ts';
 import {
   Applier,
   type ApplierComponents,
@@ -14,11 +17,11 @@ import {
   type Refusal,
 } from '../../../common/manifests/applier.ts';
 import type { ManifestObject } from '../../../common/manifests/documents.ts';
+import { CHARTS_PREFIX } from '../../../common/manifests/kept.ts';
 import { controllerOf } from '../../../common/owners.ts';
 import { isPodReady } from '../../common/pods.ts';
+import { findTrouble, type Trouble } from '../../common/releases/health.ts';
 import { REVISION_LABEL } from '../../common/revisions.ts';
-import type { Trouble } from './decide-bundle.ts';
-import { whyUnready } from './health.ts';
 import { manifestOf } from './render.ts';
 
 export type ReleaseComponents = ApplierComponents & {
@@ -26,16 +29,15 @@ export type ReleaseComponents = ApplierComponents & {
   readonly owner: Owner;
 };
 
-/** Those of a chart are checked too: helm does not wait for a first installation. */
-export const CHART_WORKLOADS = ['Deployment', 'StatefulSet', 'DaemonSet'] as const;
-
 export class ReleaseObjects {
   readonly #components: ReleaseComponents;
   readonly #objects: readonly ManifestObject[];
   readonly #namespaces: readonly ManifestObject[];
   readonly #applier: Applier;
-  /** The keys of its objects and of its charts' workloads, as of the last apply. */
-  #checked: ReadonlySet<string> = new Set();
+  /** The keys of its objects, as of the last apply. */
+  #keys: readonly string[] = [];
+  /** The keys of its StatefulSets, and of those of its charts. */
+  #sets: readonly string[] = [];
 
   /** The content's `namespace` is created but not claimed, so that Bundles can share it. */
   constructor(
@@ -58,7 +60,7 @@ export class ReleaseObjects {
 
   /** True if a change of this object may be drift, or change the health. */
   concerns(key: string): boolean {
-    return this.#applier.has(key) || this.#checked.has(key);
+    return this.#applier.has(key) || this.#sets.includes(key);
   }
 
   /** See `Applier.byKey`. */
@@ -88,30 +90,23 @@ export class ReleaseObjects {
     // If that fails, so do the objects in them.
     await this.#createNamespaces(signal);
     const result = await this.#applier.apply(signal);
-    this.#checked = new Set([...result.keys].flatMap((key) => [key, ...this.#workloadsOf(key)]));
-    for (const key of this.#checked) this.#components.watch(key);
+    this.#keys = [...result.keys];
+    this.#sets = [
+      ...this.#keys.filter((key) => key.startsWith('/apps/statefulsets/')),
+      ...this.#charts().flatMap((chart) => this.#setsOf(chart)),
+    ];
+    for (const key of this.#sets) this.#components.watch(key);
     return result;
   }
 
-  /** The first object that has failed, or else the first that is not ready. */
+  /** A HelmChart answers for the objects of its release. */
   async health(): Promise<Trouble | undefined> {
-    const { objectApi, timeBudget } = this.#components;
-    let first: Trouble | undefined;
-    for (const key of this.#checked) {
-      if (timeBudget.isSpent) await timeBudget.yieldNow();
-      const object = this.#stored<KubeObject>(key);
-      const unready = object
-        ? whyUnready(objectApi.prefixOf(key), object)
-        : { message: 'it is missing' };
-      if (unready === undefined) continue;
-      const [, , resource, namespace, name] = key.split('/');
-      const message = `${object?.kind ?? resource} ${name}: ${unready.message}`;
-      const remedy = `run at the site: skein why ${resource}/${name}${namespace && ` -n ${namespace}`}`;
-      const trouble = { reason: 'NotReady', ...unready, message, remedy };
-      if (trouble.isFinal) return trouble;
-      first ??= trouble;
-    }
-    return first;
+    return findTrouble(this.#components, this.#keys);
+  }
+
+  /** The objects that the controller of its charts has repaired lately. */
+  driftOfCharts(): string[] {
+    return this.#charts().flatMap(({ status }) => status?.drift ?? []);
   }
 
   /**
@@ -119,10 +114,8 @@ export class ReleaseObjects {
    * and a site has nobody to delete that. Pods that this account may not delete stay.
    */
   async replaceStuckPods(signal: AbortSignal): Promise<void> {
-    for (const key of this.#checked) {
-      const set = key.startsWith('/apps/statefulsets/')
-        ? this.#stored<StatefulSet>(key)
-        : undefined;
+    for (const key of this.#sets) {
+      const set = this.#stored<StatefulSet>(key);
       if (set === undefined) continue;
       for (const pod of this.#components.client.informer('Pod').scan(set.metadata.namespace)) {
         if (!isStuck(pod, set)) continue;
@@ -164,22 +157,19 @@ export class ReleaseObjects {
     return this.#components.objectApi.find(object) === undefined && has('HelmChart').length > 0;
   }
 
-  #workloadsOf(key: string): string[] {
-    const chart = key.startsWith('/helm.cattle.io/helmcharts/')
-      ? this.#stored<HelmChart>(key)
-      : undefined;
-    if (chart === undefined) return [];
+  #charts(): HelmChart[] {
+    return this.#keys
+      .filter((key) => key.startsWith(CHARTS_PREFIX))
+      .flatMap((key) => this.#stored<HelmChart>(key) ?? []);
+  }
+
+  #setsOf(chart: HelmChart): string[] {
     const namespace = targetNamespaceOf(chart);
-    return CHART_WORKLOADS.flatMap((kind) =>
-      this.#components.client
-        .informer(kind)
-        .list(namespace)
-        .filter(
-          ({ metadata }) =>
-            metadata.annotations?.['meta.helm.sh/release-name'] === chart.metadata.name,
-        )
-        .map(({ metadata }) => `/apps/${kind.toLowerCase()}s/${namespace}/${metadata.name}`),
-    );
+    return this.#components.client
+      .informer('StatefulSet')
+      .list(namespace)
+      .filter(({ metadata }) => metadata.annotations?.[RELEASE_NAME] === chart.metadata.name)
+      .map(({ metadata }) => `/apps/statefulsets/${namespace}/${metadata.name}`);
   }
 
   #stored<T>(key: string): T | undefined {

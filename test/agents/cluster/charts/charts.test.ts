@@ -11,7 +11,7 @@ import { CHART_DEFINITIONS } from '../../../../src/resources/charts/definitions.
 import { CHART_KINDS, type HelmChart } from '../../../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { TestCluster } from '../support.ts';
-import { helmChart } from './objects.ts';
+import { helmChart, recordOf } from './objects.ts';
 import { type Site, startSite } from './site.ts';
 
 const SPEC = { repo: 'https://charts.invalid', chart: 'shop', targetNamespace: 'web' };
@@ -23,6 +23,7 @@ async function deployed(site: Site, chart: HelmChart): Promise<void> {
   const labels = { owner: 'helm', name, version: '7', status: 'deployed', [DIGEST_LABEL]: digest };
   await site.client.create('Secret', {
     metadata: { namespace: 'web', name: `sh.helm.release.v1.${name}.v7`, labels },
+    data: recordOf({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }),
   });
 }
 
@@ -50,7 +51,7 @@ t.test('charts: the definitions are valid, and a change needs a new revision', a
     await t.resolves(cluster.client.create(CRD, structuredClone(one)));
   t.same(
     [REVISION, hash('sha256', JSON.stringify(CHART_DEFINITIONS)).slice(0, 12)],
-    [2, 'd2edd211ca8c'],
+    [2, 'c2d3430a7471'],
   );
 });
 

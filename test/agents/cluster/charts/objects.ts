@@ -24,6 +24,16 @@ spec: {containers: [{name: main, image: none}]}
 {{ end }}
 {{ with .Values.refuse }}{{ fail . }}{{ end }}`;
 
+/** For tests in which nothing binds claims: one of this class is ready while no pod needs it. */
+export const LATE_CLASS = {
+  metadata: {
+    name: 'late',
+    annotations: { 'storageclass.kubernetes.io/is-default-class': 'true' },
+  },
+  provisioner: 'example.com/none',
+  volumeBindingMode: 'WaitForFirstConsumer',
+} as const;
+
 /** The archive of the chart `shop` 1.0.0, with further or other files. */
 export async function archiveOf(files: Readonly<Record<string, string>> = {}): Promise<Buffer> {
   const tar = pack();
@@ -46,4 +56,11 @@ export function helmChart(key: string, spec: HelmChartSpec): HelmChart {
     metadata: { namespace, name },
     spec,
   };
+}
+
+/** The data of the Secret in which helm records a revision with these objects. */
+export function recordOf(...objects: (object | string)[]): { release: string } {
+  const texts = objects.map((one) => (typeof one === 'string' ? one : JSON.stringify(one)));
+  const record = JSON.stringify({ manifest: texts.join('\n---\n') });
+  return { release: btoa(gzipSync(record).toString('base64')) };
 }

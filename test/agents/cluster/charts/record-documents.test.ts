@@ -15,7 +15,7 @@ t.test('charts: a document that only helm can parse has its names and its text',
     `${HEAD}${NAMES}  annotations:\n    note: "two\nlines"\n`,
     `${HEAD}${NAMES}spec:\n  hostname: "x"# note\n`,
   ])
-    t.strictSame(await read(text), [{ object, text }]);
+    t.strictSame(await read(text), [{ object, text, isOutline: true }]);
 });
 
 t.test('charts: a document whose objects cannot be told is an error, not empty', async (t) => {

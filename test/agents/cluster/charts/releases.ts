@@ -176,6 +176,43 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     t.equal(site.values('web/shop'), null);
   },
 
+  async 'drift is repaired, and neither it nor its repair hinders an upgrade'(t, helm) {
+    const site = await startSite(t, helm);
+    const key = { namespace: 'web', name: 'till' };
+    const valuesWith = (port: number, labels: object) => ({
+      valuesContent: JSON.stringify({
+        extra: {
+          ...INVALID,
+          metadata: { ...key, labels },
+          spec: { ports: [{ name: `p${port}`, port }] },
+        },
+      }),
+    });
+    const service = () => site.client.informer('Service').get(key);
+    const ports = () =>
+      service()
+        ?.spec.ports?.map(({ port }) => port)
+        .join();
+    const kubectl = async (line: string) =>
+      t.has(await site.server.kubectl(`-n web ${line}`.split(' ')), { code: 0 }, line);
+    await site.create(helmChart(SHOP, { ...BASE, ...valuesWith(80, { a: '1', dropped: '1' }) }));
+    await site.reaches(SHOP, 'Deployed');
+    await kubectl('delete service till');
+    await site.until(() => site.chart(SHOP)?.status?.drift && ports() === '80', 200);
+    t.strictSame(site.chart(SHOP)?.status?.drift, ['Service till']);
+    await kubectl(
+      'patch service till --type=json -p [{"op":"replace","path":"/spec/ports/0/port","value":81}]',
+    );
+    await site.until(() => ports() === '80', 200);
+    await kubectl('label service till a=2 --overwrite --field-manager=operator');
+    await site.patch(SHOP, { spec: valuesWith(90, { a: '3' }) });
+    t.match(await site.reaches(SHOP, 'Deployed'), /^revision 2 .* is deployed$/);
+    t.strictSame(
+      [ports(), service()?.metadata.labels],
+      ['90', { a: '3', 'app.kubernetes.io/managed-by': 'Helm' }],
+    );
+  },
+
   async 'a release in ConfigMaps is mended too'(t, helm) {
     const site = await startSite(t, helm);
     await site.create(

@@ -27,6 +27,7 @@ import type { KubeObject } from '../../../../src/resources/types.ts';
 import { startServer } from '../../../api/http/harness.ts';
 import { until } from '../../../support/until.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { LATE_CLASS } from './objects.ts';
 
 export type Site = Awaited<ReturnType<typeof startSite>>;
 
@@ -41,6 +42,7 @@ export async function startSite(t: Test, helm?: string) {
     { clock: systemClock, logger, random, store, verbs, authorizer, kinds: allKinds },
     { user: 'admin', groups: ['system:masters'] },
   );
+  await client.create('StorageClass', structuredClone(LATE_CLASS));
   const directory = server.kubectlEnv['HOME'] ?? '';
   const program = `${directory}/helm`;
   if (helm) await symlink(helm, program);

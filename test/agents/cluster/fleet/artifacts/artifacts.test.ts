@@ -1,5 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
+import { upgradeHealth } from '../../../../../agents/cluster/common/releases/upgrade-health.ts';
 import {
   decideCopies,
   decideReleases,
@@ -12,7 +13,6 @@ import {
 import { withCarriedImages } from '../../../../../agents/cluster/fleet/artifacts/image-references.ts';
 import type { ArtifactPorts } from '../../../../../agents/cluster/fleet/artifacts/ports.ts';
 import { SiteArtifacts } from '../../../../../agents/cluster/fleet/artifacts/site-artifacts.ts';
-import { upgradeHealth } from '../../../../../agents/cluster/fleet/artifacts/upgrade-health.ts';
 import type { BlobSource } from '../../../../../src/contracts/blobs.ts';
 import { Instruments } from '../../../../../src/lib/instruments.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';

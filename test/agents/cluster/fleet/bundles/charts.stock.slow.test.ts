@@ -141,7 +141,7 @@ t.test('bundles: an installed chart is not ready before its workloads are', asyn
   const site = await start(t, { 'templates/web.yaml': workload('v1') });
   await grant(site.client);
   await site.assign({}, 'Progressing');
-  await site.until(() => site.status()?.report?.message.startsWith('Deployment web'));
+  await site.until(() => site.status()?.report?.message.includes('Deployment web'));
   const status = {
     observedGeneration: 1,
     replicas: 1,
@@ -157,6 +157,9 @@ t.test('bundles: an installed chart is not ready before its workloads are', asyn
   );
   await site.until(() => site.status()?.report?.state === 'Ready');
   t.match(site.status()?.conditions, [{ type: 'Healthy', status: 'True' }]);
+  await site.client.delete('Deployment', { namespace: 'web', name: 'web' });
+  await site.until(() => site.status()?.report?.drift);
+  t.has(site.status()?.report, { state: 'Progressing', drift: ['Deployment web'] });
 });
 
 for (const helm of ['helm3', 'helm'] as const) {

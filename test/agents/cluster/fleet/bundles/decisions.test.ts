@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 import t from 'tap';
-import { whyUnready } from '../../../../../agents/cluster/fleet/bundles/health.ts';
+import { whyUnready } from '../../../../../agents/cluster/common/releases/health.ts';
 import { Placeholders } from '../../../../../agents/cluster/fleet/bundles/placeholders.ts';
 import { reportsOf, shorten } from '../../../../../agents/cluster/fleet/bundles/reports.ts';
 import {

@@ -38,6 +38,7 @@ import {
 import { SITE_BUNDLE_DEFINITION } from '../../../../../src/resources/fleet/site-bundle-definition.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
 import type { Store } from '../../../../../src/store/types.ts';
+import { LATE_CLASS } from '../../charts/objects.ts';
 import { FakeNodes, node } from '../../support.ts';
 import { noArtifacts } from '../artifacts/support.ts';
 import { TestFleet } from '../support.ts';
@@ -116,6 +117,7 @@ export async function startBundles(t: Test) {
   const nodes = new FakeNodes(north);
   nodes.becomesReady = ({ spec }) => spec.containers[0]?.image !== 'broken';
   await nodes.register(node('n1'));
+  await client.create('StorageClass', structuredClone(LATE_CLASS));
   await grant(client);
   let sequence = 2e14;
   const world = {

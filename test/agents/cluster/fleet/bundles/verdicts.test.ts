@@ -1,11 +1,11 @@
 /** When an object of a Bundle is ready, and when a site keeps a release or returns from it. */
 
 import t from 'tap';
+import { whyUnready } from '../../../../../agents/cluster/common/releases/health.ts';
 import {
   assess,
   type Observation,
 } from '../../../../../agents/cluster/fleet/bundles/decide-bundle.ts';
-import { whyUnready } from '../../../../../agents/cluster/fleet/bundles/health.ts';
 import type { BundleProgress, Release } from '../../../../../src/resources/fleet/site-bundle.ts';
 
 const says = (type: string, status = 'True', reason = '') => ({
@@ -34,6 +34,13 @@ const OBJECTS: readonly [resource: string, status: object, verdict: string, spec
   ['skein.io/upgrades', { phase: 'Soaking', ...says('Healthy') }, 'ready'],
   ['skein.io/upgrades', { phase: 'Soaking', ...says('Healthy', 'False') }, 'failed'],
   ['skein.io/upgrades', { phase: 'Completed' }, 'unready'],
+  ['helm.cattle.io/helmcharts', says('Healthy', 'False', 'ObjectFailed'), 'failed'],
+  ['helm.cattle.io/helmcharts', says('Healthy', 'Unknown', 'Empty'), 'failed'],
+  ['skein.io/backupschedules', says('Healthy', 'Unknown'), 'ready'],
+  ['skein.io/backupschedules', says('Healthy', 'False'), 'unready'],
+  ['core/persistentvolumeclaims', { phase: 'Bound' }, 'ready'],
+  ['core/persistentvolumeclaims', { phase: 'Pending' }, 'unready'],
+  ['core/persistentvolumeclaims', { phase: 'Lost' }, 'unready'],
   ['example.com/tills', says('Stalled', 'False'), 'ready'],
 ];
 

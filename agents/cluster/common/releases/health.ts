@@ -1,19 +1,24 @@
-/** Whether an applied object does what its current spec asks for. Pure. */
+/** Whether the objects of a Bundle or chart do what their current specs ask for. */
 
 import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
+import { SELECTED_NODE, storageClassOf } from '../../../../src/resources/core/volumes/storage.ts';
 import type {
   Condition,
   DaemonSet,
   Deployment,
   Job,
+  PersistentVolumeClaim,
   Pod,
   ReplicaSet,
   StatefulSet,
+  StorageClass,
 } from '../../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { isComplete } from '../../common/deployments.ts';
-import { isPodReady } from '../../common/pods.ts';
-import { upgradeHealth } from '../artifacts/upgrade-health.ts';
+import { objectAt, type Reader } from '../../../common/manifests/kept.ts';
+import { isDelayed } from '../../../common/volume-matching.ts';
+import { isComplete } from '../deployments.ts';
+import { isPodReady } from '../pods.ts';
+import { upgradeHealth } from './upgrade-health.ts';
 
 /** `isFinal`: waiting will not help. */
 export type Unready = {
@@ -22,15 +27,29 @@ export type Unready = {
   readonly isFinal?: boolean;
 };
 
+/** Why a release is not ready. */
+export type Trouble = Unready & { readonly reason: string; readonly remedy: string };
+
+type Lookup = (key: string) => KubeObject | undefined;
+
 type Reporting = KubeObject & {
   readonly status?: { readonly observedGeneration?: number; readonly conditions?: Condition[] };
 };
 
+/** A pod that restarts is no reason for an alert. */
+export const DEGRADED_AFTER_MS = 30_000;
+
 const UNSEEN: Unready = { message: 'its controller has not seen the change yet' };
-const HELM_FAILURES = ['InstallFailed', 'UpgradeFailed'];
+const HELM_FAILURES = [
+  'InstallFailed',
+  'UpgradeFailed',
+  'ObjectFailed',
+  'Empty',
+  'PlaceholderUnfilled',
+];
 
 /** By the prefix of an object's key. */
-const RULES: Readonly<Record<string, (object: never) => Unready | undefined>> = {
+const RULES: Readonly<Record<string, (object: never, lookUp: Lookup) => Unready | undefined>> = {
   '/apps/deployments/'(object: Deployment) {
     const { status = {}, spec } = object;
     if (isComplete(object, status)) return undefined;
@@ -61,6 +80,19 @@ const RULES: Readonly<Record<string, (object: never) => Unready | undefined>> = 
     if (phase === 'Succeeded' || isPodReady(pod)) return undefined;
     return { message: `it is ${phase}, and not ready`, isFinal: phase === 'Failed' };
   },
+  '/core/persistentvolumeclaims/'(claim: PersistentVolumeClaim, lookUp) {
+    const phase = claim.status?.phase;
+    if (phase === 'Bound') return undefined;
+    if (phase === 'Lost') return { message: 'it has lost its volume' };
+    // Such a claim may wait for a CronJob. A workload whose pod cannot get it is unready itself.
+    const awaitsPod =
+      isDelayed(
+        lookUp(`/storage.k8s.io/storageclasses//${storageClassOf(claim)}`) as StorageClass,
+      ) &&
+      !claim.spec.volumeName &&
+      !claim.metadata.annotations?.[SELECTED_NODE];
+    return awaitsPod ? undefined : { message: 'it is not bound to a volume' };
+  },
   '/batch/jobs/'(job: Job) {
     if (job.spec.suspend || isConditionTrue(job, 'Complete')) return undefined;
     if (!isConditionTrue(job, 'Failed')) return { message: 'it has not completed' };
@@ -73,20 +105,52 @@ const RULES: Readonly<Record<string, (object: never) => Unready | undefined>> = 
     const { reason, message } = healthy;
     return { reason, message, isFinal: HELM_FAILURES.includes(reason) };
   },
+  '/skein.io/alertreceivers/': checkSetting,
+  '/skein.io/backupschedules/': checkSetting,
+  '/skein.io/rebootpolicies/': checkSetting,
   '/skein.io/upgrades/'(upgrade: KubeObject) {
     const { state, ...said } = upgradeHealth(upgrade);
     return state === 'Ready' ? undefined : { ...said, isFinal: state === 'Failed' };
   },
 };
 
+/** The first of these objects that has failed, or else the first that is missing or not ready. */
+export async function findTrouble(
+  reader: Reader,
+  keys: Iterable<string>,
+): Promise<Trouble | undefined> {
+  const { objectApi, timeBudget } = reader;
+  const lookUp = (key: string) => objectAt(reader, key);
+  let first: Trouble | undefined;
+  for (const key of keys) {
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
+    const object = lookUp(key);
+    const unready = object
+      ? whyUnready(objectApi.prefixOf(key), object, lookUp)
+      : { message: 'it is missing' };
+    if (unready === undefined) continue;
+    const [, , resource, namespace, name] = key.split('/');
+    const message = `${object?.kind ?? resource} ${name}: ${unready.message}`;
+    const remedy = `run at the site: skein why ${resource}/${name}${namespace && ` -n ${namespace}`}`;
+    const trouble = { reason: 'NotReady', ...unready, message, remedy };
+    if (trouble.isFinal) return trouble;
+    first ??= trouble;
+  }
+  return first;
+}
+
 /** Undefined if the object is ready. `prefix` is `/group/resource/`. */
-export function whyUnready(prefix: string, object: KubeObject): Unready | undefined {
+export function whyUnready(
+  prefix: string,
+  object: KubeObject,
+  lookUp: Lookup = () => undefined,
+): Unready | undefined {
   const { metadata, status } = object as Reporting;
   if (metadata.deletionTimestamp !== undefined) return { message: 'it is being deleted' };
   // A new DaemonSet has the counts of one that is done.
   const observed = status?.observedGeneration ?? (prefix.startsWith('/apps/') ? 0 : undefined);
   if (isBehind(observed, object)) return UNSEEN;
-  return (RULES[prefix] ?? checkConditions)(object as never);
+  return (RULES[prefix] ?? checkConditions)(object as never, lookUp);
 }
 
 const isBehind = (observed: unknown, { metadata }: KubeObject): boolean =>
@@ -101,6 +165,13 @@ function checkConditions(object: Reporting): Unready | undefined {
   if (verdicts.some((one) => isBehind(one.observedGeneration, object))) return UNSEEN;
   const unmet = verdicts.find(({ status }) => status !== 'True');
   return unmet && { message: unmet.message || `it is not ${unmet.type}` };
+}
+
+/** Healthy is Unknown until its first use, which may be days after the roll-out. */
+function checkSetting(object: Reporting): Unready | undefined {
+  const healthy = findCondition(object, 'Healthy');
+  const isAccepted = healthy?.status === 'Unknown' && !isBehind(healthy.observedGeneration, object);
+  return isAccepted ? undefined : checkConditions(object);
 }
 
 function checkReplicas({ spec: { replicas = 1 }, status }: ReplicaSet): Unready | undefined {

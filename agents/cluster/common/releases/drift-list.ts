@@ -1,11 +1,10 @@
-/** The objects of a Bundle that were repaired lately. */
+/** The objects of a Bundle or chart that were repaired lately. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import {
   DRIFT_CHARACTERS_MAX,
   DRIFT_MAX,
 } from '../../../../src/resources/fleet/bundle-sections.ts';
-import { shorten } from './reports.ts';
 
 const SHOWN_MS = 3_600_000;
 
@@ -30,7 +29,7 @@ export class DriftList {
 
   add(repaired: readonly string[]): void {
     if (repaired.length === 0) return;
-    const names = repaired.map((name) => shorten(name, DRIFT_CHARACTERS_MAX));
+    const names = repaired.map((name) => name.slice(0, DRIFT_CHARACTERS_MAX).toWellFormed());
     this.#names = [...new Set([...this.names, ...names])].slice(0, DRIFT_MAX);
     this.#endMs = this.#clock.monotonicMs() + SHOWN_MS;
   }
