@@ -45,8 +45,6 @@ type Question<T> = (context: WhyContext) => Steps<T>;
 
 const PROBLEMS_MAX = 100;
 const TIMELINE_MS = 3_600_000;
-/** Of each severity. Far more than are sent, so that none seems to end because others precede it. */
-const FINDINGS_MAX = 300;
 /** Alerts leave the site, and logs may hold anything. */
 const WITHOUT_LOGS: ReadAccess = {
   mayRead: () => true,
@@ -86,10 +84,9 @@ export function createAnswers(components: AnswerComponents): Answers {
   }
 
   async function surveyForAlerts(access: ReadAccess): Promise<Survey> {
-    const all = await probeAndAsk(access, findProblems, PACES.alerts);
-    const bySeverity = [...Map.groupBy(all, ({ severity }) => severity).values()];
-    const problems = bySeverity.flatMap((some) => some.slice(0, FINDINGS_MAX));
-    return { workloads: [], problems, problemCount: all.length };
+    const findAll = (context: WhyContext) => findProblems(context, { foldsAlike: false });
+    const problems = await probeAndAsk(access, findAll, PACES.alerts);
+    return { workloads: [], problems, problemCount: problems.length };
   }
 
   async function observe(): Promise<ClusterState> {

@@ -30,11 +30,11 @@ export function alertOf(problem: Findings['problems'][number], site: Site): Aler
 }
 
 /** Stands for the problems of a severity for which the ledger has no room. */
-export function overflowAlert(severity: string, site: Site): AlertContent {
+export function overflowAlert(severity: string, count: number, site: Site): AlertContent {
   return {
     labels: filled({ ...labelsOf(site), alertname: 'TooManyProblems', severity }),
     annotations: {
-      summary: `Further problems of the severity ${severity} are not sent`,
+      summary: `Further problems of the severity ${severity} are not sent: ${count}`,
       remedy: 'List those that last: skein why',
     },
   };

@@ -22,6 +22,9 @@ export type Endpoints = { readonly alerts: Endpoint; readonly heartbeat?: Endpoi
 /** For the condition Healthy. */
 export type Failure = { readonly reason: string; readonly message: string };
 
+/** A 2xx. `dateMs` is the server's time by its header Date, or NaN. */
+type Accepted = { readonly dateMs: number };
+
 type Settings = { readonly [Key in (typeof SECRET_KEYS)[number]]?: string };
 
 const SECRET_KEYS = ['url', 'heartbeatUrl', 'token', 'username', 'password', 'ca.crt'] as const;
@@ -41,17 +44,20 @@ export function endpointsOf(spec: AlertReceiverSpec, client: Client): Endpoints 
   return { reason: 'InvalidSettings', message: `${source} ${endpoints}` };
 }
 
-/** Posts JSON, and follows no redirect. Undefined after a 2xx; rejects only if the signal fires. */
+/** Posts JSON, and follows no redirect. Rejects only if the signal fires. */
 export async function post(
   endpoint: Endpoint,
   body: unknown,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
-): Promise<Failure | undefined> {
+): Promise<Failure | Accepted> {
   const server = `the server at ${endpoint.field}`;
   try {
     const deadline = { clock, signal, deadlineMs: DEADLINE_MS, what: 'sending an alert' };
-    const code = await withDeadline((signal) => request(endpoint, body, signal), deadline);
-    if (code >= 200 && code < 300) return undefined;
+    const { code, dateMs } = await withDeadline(
+      (signal) => request(endpoint, body, signal),
+      deadline,
+    );
+    if (code >= 200 && code < 300) return { dateMs };
     return {
       reason: 'Refused',
       message: `${server} answers with status ${code}; ${remedyOf(code)}`,
@@ -109,7 +115,7 @@ function parseSettings(settings: Settings, spec: AlertReceiverSpec): Endpoints |
 
 const parseUrl = (text = ''): URL | null => (/^https?:\/\//.test(text) ? URL.parse(text) : null);
 
-/** Resolves with the status code. The answer's body is not read. */
+/** Resolves with the status code and the date. The answer's body is not read. */
 function request({ url, authorization, ca }: Endpoint, body: unknown, signal: AbortSignal) {
   const protocol = url.protocol === 'https:' ? https : http;
   const agent = new protocol.Agent({ proxyEnv: process.env });
@@ -118,10 +124,10 @@ function request({ url, authorization, ca }: Endpoint, body: unknown, signal: Ab
     'user-agent': `Skein/${VERSION}`,
     ...(authorization && { authorization }),
   };
-  return new Promise<number>((resolve, reject) => {
+  return new Promise<Accepted & { code: number }>((resolve, reject) => {
     protocol
       .request(url, { method: 'POST', agent, headers, ca, signal }, (answer) => {
-        resolve(answer.statusCode ?? 0);
+        resolve({ code: answer.statusCode ?? 0, dateMs: Date.parse(answer.headers.date ?? '') });
         answer.destroy();
       })
       .on('error', reject)

@@ -1,6 +1,6 @@
 /** What one receiver has been told and has yet to be told. Pure; the README has the states. */
 
-import { canonicalJson } from '../../../agents/common/writes.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import {
   ALERT_SEVERITIES,
@@ -22,10 +22,23 @@ type Entry = {
   absentSince?: Moment | undefined;
   /** When the receiver last refused it; monotonic. */
   refusedMs?: number;
+  /** The annotations as last seen. They are not stored, since their counts and ages keep changing. */
+  latest?: Alert['annotations'];
+  /** Since when `latest` has named its present cause; monotonic. */
+  causeSinceMs?: number;
+  /** How often a new cause was sent. */
+  updates?: number;
 };
 
 /** For each severity, so that warnings never crowd out a failed node. */
 export const ALERTS_MAX = 40;
+
+/** The wait for a new cause doubles so many times, so that one that keeps changing is no flood. */
+const UPDATE_DOUBLINGS_MAX = 6;
+
+/** True for an alert that `ALERTS_MAX` does not limit: there are only as many as machines. */
+export const isUnlimited = ({ labels }: Pick<Alert, 'labels'>): boolean =>
+  ['Site', 'Node'].includes(labels['kind'] ?? '') && 'name' in labels && !('namespace' in labels);
 
 export class Ledger {
   /** By the alerts' labels, the oldest first. */
@@ -48,20 +61,25 @@ export class Ledger {
   }
 
   /** Takes note of all that is wrong `now`. */
-  observe({ problems, silentNodes }: Findings, spec: AlertReceiverSpec, now: Moment): void {
+  *observe({ problems, silentNodes }: Findings, spec: AlertReceiverSpec, now: Moment): Steps<void> {
     const holdMs = spec.holdSeconds * 1000;
     const seen = new Set<Entry>();
-    for (const problem of problems) {
-      if (rankOf(problem.severity) < rankOf(spec.minSeverity)) continue;
-      let content = alertOf(problem, spec);
-      if (!this.#find(content) && this.#count(problem.severity) >= ALERTS_MAX)
-        content = overflowAlert(problem.severity, spec);
-      const entry = this.#find(content) ?? this.#add(content, now);
+    const see = (content: AlertContent, entry = this.#add(content, now)): void => {
+      if (!seen.has(entry)) refresh(entry, content, { holdMs, nowMs: now.monotonicMs });
       seen.add(entry);
-      entry.absentSince = undefined;
-      const { endsAt: _, ...alert } = entry.alert;
-      const fires = alert.state === 'Pending' && now.monotonicMs - entry.firstSeenMs >= holdMs;
-      entry.alert = fires ? { ...alert, annotations: content.annotations, state: 'Unsent' } : alert;
+    };
+    for (const severity of ALERT_SEVERITIES.slice(rankOf(spec.minSeverity)).reverse()) {
+      let room = ALERTS_MAX - this.#count(severity);
+      let leftOut = 0;
+      for (const problem of problems.filter((one) => one.severity === severity)) {
+        const content = alertOf(problem, spec);
+        const entry = this.#find(content);
+        if (entry || isUnlimited(content) || room-- > 0) see(content, entry);
+        else leftOut++;
+        yield;
+      }
+      const overflow = overflowAlert(severity, leftOut, spec);
+      if (leftOut > 0) see(overflow, this.#entries.get(keyOf(overflow)));
     }
     for (const [key, entry] of this.#entries) {
       const { labels, state, endsAt } = entry.alert;
@@ -80,9 +98,12 @@ export class Ledger {
    */
   news(now: Moment, lingerMs: number): Alert[] {
     return [...this.#entries.values()]
+      .filter(({ alert }) => alert.state === 'Unsent' || alert.endsAt)
       .sort((a, b) => rankOf(b.alert.labels['severity']) - rankOf(a.alert.labels['severity']))
       .sort((a, b) => (a.refusedMs ?? -1) - (b.refusedMs ?? -1))
-      .flatMap(({ alert, sentLateMs = -Infinity }) => {
+      .flatMap((entry) => {
+        const { sentLateMs = -Infinity } = entry;
+        const alert = toSend(entry);
         if (alert.state === 'Unsent') return startOf(alert);
         return alert.endsAt && now.monotonicMs - sentLateMs >= lingerMs ? alert : [];
       });
@@ -90,7 +111,10 @@ export class Ledger {
 
   /** The alerts that the receiver knows as firing. */
   firing(): Alert[] {
-    return this.alerts.filter(({ state }) => state === 'Sent').map(startOf);
+    return [...this.#entries.values()]
+      .map(toSend)
+      .filter(({ state }) => state === 'Sent')
+      .map(startOf);
   }
 
   /** The receiver has accepted one of `news`. */
@@ -125,11 +149,47 @@ export class Ledger {
   }
 
   #count(severity: string): number {
-    return this.alerts.filter(({ labels }) => labels['severity'] === severity).length;
+    return this.alerts.filter((one) => one.labels['severity'] === severity && !isUnlimited(one))
+      .length;
   }
 }
 
-const keyOf = ({ labels }: Pick<Alert, 'labels'>): string => canonicalJson(labels);
+/** The identity of an alert. */
+export const keyOf = ({ labels }: Pick<Alert, 'labels'>): string =>
+  JSON.stringify(labels, Object.keys(labels).sort());
+
+/** The problem is there. It fires after the hold time, and again once another cause has lasted. */
+function refresh(
+  entry: Entry,
+  { annotations }: AlertContent,
+  { holdMs, nowMs }: { holdMs: number; nowMs: number },
+): void {
+  const { endsAt: _, ...alert } = entry.alert;
+  const cause = causeOf(annotations);
+  if (cause !== causeOf(entry.latest ?? {})) entry.causeSinceMs = nowMs;
+  entry.latest = annotations;
+  entry.absentSince = undefined;
+  const { causeSinceMs = nowMs, updates = 0 } = entry;
+  const isPending = alert.state === 'Pending';
+  const told = causeOf(alert.annotations);
+  const waitMs = holdMs * 2 ** Math.min(updates, UPDATE_DOUBLINGS_MAX);
+  const fires = isPending
+    ? nowMs - entry.firstSeenMs >= holdMs
+    : told !== undefined && told !== cause && nowMs - causeSinceMs >= waitMs;
+  if (fires && !isPending) entry.updates = updates + 1;
+  if (fires) entry.alert = { ...alert, annotations, state: 'Unsent' };
+  else entry.alert = told === undefined ? { ...alert, annotations } : alert;
+}
+
+/** The summary without counts and ages, and without the unit or noun after each. */
+const causeOf = ({ summary }: Alert['annotations']): string | undefined =>
+  summary?.replace(/(?<![\w-])(\d[\w.:%-]*( [a-z]+)? ?)+/g, '#');
+
+/** One that a new leader has never seen may have been stored without annotations. */
+function toSend({ alert, latest = alert.annotations }: Entry): TrackedAlert {
+  const { kind, name, alertname } = alert.labels;
+  return { ...alert, annotations: { summary: `${kind} ${name}: ${alertname}`, ...latest } };
+}
 
 const rankOf = (severity = ''): number => (ALERT_SEVERITIES as readonly string[]).indexOf(severity);
 

@@ -2,6 +2,7 @@
 
 import type { ControllerDeps } from '../../../agents/cluster/common/controller.ts';
 import { backoffMs } from '../../lib/backoff.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import type { Alert, AlertReceiver, TrackedAlert } from '../../resources/alerts/alert-receiver.ts';
 import type { Findings } from '../types.ts';
@@ -23,7 +24,13 @@ export type NotifierOptions = {
 };
 
 /** Requests to a webhook in one round; also the most that a new leader repeats. */
-const MESSAGES_MAX = 10;
+const MESSAGES_MAX = 100;
+/** A slow webhook must not hold up the heartbeat, or a worse problem. */
+const ROUND_MS_MAX = 10_000;
+/** Alerts in one request to Alertmanager. A proxy before it often takes only 1 MB. */
+const BATCH_MAX = 200;
+/** A Date has whole seconds, and is some time on its way. */
+const OFFSET_TOLERANCE_MS = 5_000;
 const REPEAT_MS = 60_000;
 /** Alertmanager drops an alert that ends within its `group_interval`, by default 5 minutes. */
 const LINGER_MS = 360_000;
@@ -40,6 +47,8 @@ export class Notifier {
   readonly #startedAt: string;
   #settings = '';
   #failures = 0;
+  /** By how much Alertmanager's clock is ahead of this one. */
+  #offsetMs = 0;
   /** Monotonic. */
   #dueMs = { retry: 0, repeat: 0, heartbeat: 0 };
 
@@ -54,8 +63,8 @@ export class Notifier {
     return this.#ledger.alerts;
   }
 
-  observe({ spec }: AlertReceiver, findings: Findings): void {
-    this.#ledger.observe(findings, spec, this.#now());
+  observe({ spec }: AlertReceiver, findings: Findings): Promise<void> {
+    return runYielding(this.#ledger.observe(findings, spec, this.#now()), this.#context.clock);
   }
 
   /** Sends what is due. The heartbeat comes last, so that it vouches for the delivery of alerts. */
@@ -77,7 +86,9 @@ export class Notifier {
   }
 
   async #toWebhook({ metadata }: AlertReceiver, { alerts }: Endpoints): Promise<boolean> {
-    for (const alert of this.#ledger.news(this.#now(), 0).slice(0, MESSAGES_MAX)) {
+    const begun = this.#now();
+    for (const alert of this.#ledger.news(begun, 0).slice(0, MESSAGES_MAX)) {
+      if (this.#now().monotonicMs - begun.monotonicMs > ROUND_MS_MAX) break;
       if (!(await this.#post(alerts, webhookMessage(metadata.name, alert)))) {
         if (typeof this.outcome === 'object' && this.outcome.reason === 'Refused')
           this.#ledger.postpone(alert, this.#now());
@@ -90,14 +101,15 @@ export class Notifier {
 
   async #toAlertmanager({ alerts }: Endpoints): Promise<boolean> {
     const now = this.#now();
-    const expiresAt = isoSeconds(now.wallMs + this.#options.lifetimeMs);
-    const postAll = async (all: readonly Alert[]) => {
-      const body = all.map((alert) => postableAlert(alert, expiresAt));
-      return body.length === 0 || this.#post(alerts, body);
+    const postAll = async (all: Alert[], { areNews = false } = {}) => {
+      while (all.length > 0) {
+        const batch = all.splice(0, BATCH_MAX);
+        if (!(await this.#postAlerts(alerts, batch, this.#options.lifetimeMs))) return false;
+        if (areNews) for (const alert of batch) this.#acknowledge(alert);
+      }
+      return true;
     };
-    const news = this.#ledger.news(now, LINGER_MS);
-    if (!(await postAll(news))) return false;
-    for (const alert of news) this.#acknowledge(alert);
+    if (!(await postAll(this.#ledger.news(now, LINGER_MS), { areNews: true }))) return false;
     if (now.monotonicMs < this.#dueMs.repeat) return true;
     if (!(await postAll(this.#ledger.firing()))) return false;
     this.#dueMs.repeat = now.monotonicMs + REPEAT_MS;
@@ -109,18 +121,41 @@ export class Notifier {
     const intervalMs = this.#options.hasHeartbeat ? spec.heartbeatSeconds * 1000 : 0;
     if (intervalMs === 0 || now.monotonicMs < this.#dueMs.heartbeat) return true;
     const alert = { ...heartbeatAlert(spec), startsAt: this.#startedAt };
-    const body =
-      heartbeat || spec.type === 'Webhook'
-        ? webhookMessage(metadata.name, alert)
-        : [postableAlert(alert, isoSeconds(now.wallMs + intervalMs * MISSED_HEARTBEATS_MAX))];
-    if (!(await this.#post(heartbeat ?? alerts, body))) return false;
+    const isAccepted = await (heartbeat || spec.type === 'Webhook'
+      ? this.#post(heartbeat ?? alerts, webhookMessage(metadata.name, alert))
+      : this.#postAlerts(alerts, [alert], intervalMs * MISSED_HEARTBEATS_MAX));
+    if (!isAccepted) return false;
     this.#dueMs.heartbeat = now.monotonicMs + intervalMs;
     return true;
   }
 
-  async #post(endpoint: Endpoints['alerts'], body: object): Promise<boolean> {
-    this.outcome = (await post(endpoint, body, this.#context)) ?? 'delivered';
-    return this.outcome === 'delivered';
+  /** Posts them a second time if the answer shows that their times were not Alertmanager's. */
+  async #postAlerts(
+    endpoint: Endpoints['alerts'],
+    alerts: readonly Alert[],
+    lifetimeMs: number,
+  ): Promise<boolean> {
+    const send = () => {
+      const clocks = { wallMs: this.#now().wallMs, offsetMs: this.#offsetMs };
+      return this.#post(
+        endpoint,
+        alerts.map((alert) => postableAlert(alert, lifetimeMs, clocks)),
+      );
+    };
+    const accepted = await send();
+    if (accepted === undefined) return false;
+    const offsetMs = accepted.dateMs - this.#now().wallMs;
+    if (Number.isNaN(offsetMs) || Math.abs(offsetMs - this.#offsetMs) <= OFFSET_TOLERANCE_MS)
+      return true;
+    this.#offsetMs = offsetMs;
+    return (await send()) !== undefined;
+  }
+
+  /** Undefined unless it is accepted. */
+  async #post(endpoint: Endpoints['alerts'], body: object) {
+    const answer = await post(endpoint, body, this.#context);
+    this.outcome = 'reason' in answer ? answer : 'delivered';
+    return 'reason' in answer ? undefined : answer;
   }
 
   #acknowledge(alert: Alert): void {

@@ -1,6 +1,10 @@
 /** Alerts as Alertmanager sends them to webhooks, and as its API takes them. Pure. */
 
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import type { Alert } from '../../resources/alerts/alert-receiver.ts';
+
+/** The site's time, and by how much the receiver's is later. */
+export type Clocks = { readonly wallMs: number; readonly offsetMs: number };
 
 /** Go's zero time. */
 const NO_END = '0001-01-01T00:00:00Z';
@@ -32,14 +36,23 @@ export function webhookMessage(receiver: string, alert: Alert): object {
   };
 }
 
-/** An item for `POST /api/v2/alerts`. Unless it is repeated, a firing alert ends at `expiresAt`. */
-export function postableAlert(alert: Alert, expiresAt: string): object {
-  const { labels, annotations, startsAt, endsAt = expiresAt } = alert;
-  // If the clock was set back, the start moves: an end in the future would keep the alert firing.
-  return { labels, annotations, startsAt: earliest(startsAt, endsAt), endsAt };
+/**
+ * An item for `POST /api/v2/alerts`, in Alertmanager's time: an alert fires there until its end has
+ * passed. Unless it is repeated, a firing one ends after `lifetimeMs`.
+ */
+export function postableAlert(
+  alert: Alert,
+  lifetimeMs: number,
+  { wallMs, offsetMs }: Clocks,
+): object {
+  const { labels, annotations } = alert;
+  // A time is in the future if the site's clock has been set back since.
+  const endMs = alert.endsAt ? Math.min(Date.parse(alert.endsAt), wallMs) : wallMs + lifetimeMs;
+  const startMs = Math.min(Date.parse(alert.startsAt) || wallMs, wallMs, endMs);
+  const [startsAt, endsAt] = [startMs, endMs].map((ms) => isoSeconds(ms + offsetMs));
+  return { labels, annotations, startsAt, endsAt };
 }
 
-const earliest = (one: string, other: string): string => (one < other ? one : other);
 const latest = (one: string, other: string): string => (one > other ? one : other);
 
 /** Prometheus' hash of a label set: FNV-1a of 64 bits. */

@@ -6,11 +6,13 @@ import { sameStatus } from '../../../agents/common/writes.ts';
 import { runReconciler } from '../../client/reconciler.ts';
 import type { Informer, KindName } from '../../client/types.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { ALERT_RECEIVERS, type AlertReceiver } from '../../resources/alerts/alert-receiver.ts';
 import { findCondition } from '../../resources/common/conditions.ts';
 import type { Answers } from '../types.ts';
 import { Notifier, type NotifierContext, type NotifierOptions } from './notifier.ts';
+import { fromStored, toStored } from './stored-alerts.ts';
 
 type Rounds = {
   readonly name: string;
@@ -45,7 +47,7 @@ export function reportProblems(
   return runRounds(context, {
     name: 'alerts',
     optionsOf: (receiver) => ({
-      alerts: receiver.status?.alerts ?? [],
+      alerts: fromStored(receiver.status),
       hasHeartbeat: true,
       lifetimeMs: PROBLEM_LIFETIME_MS,
       // Not the summary: readers of events may not be allowed to read its object.
@@ -60,7 +62,7 @@ export function reportProblems(
     async round(receiver, notifier) {
       const found = await findings(signal);
       if (found === undefined) return;
-      notifier.observe(receiver, found);
+      await notifier.observe(receiver, found);
       // Before the delivery too: the next leader must know of every start, or it sends no end.
       // The last outcome may be that of another spec.
       await save(receiver, { alerts: notifier.alerts, outcome: undefined });
@@ -79,7 +81,7 @@ export function reportQuorum(
     name: 'quorum-alerts',
     optionsOf: () => ({ alerts: [], hasHeartbeat: false, lifetimeMs: QUORUM_LIFETIME_MS }),
     async round(receiver, notifier) {
-      notifier.observe(receiver, await findings());
+      await notifier.observe(receiver, await findings());
       if (notifier.alerts.length > 0) await notifier.deliver(receiver);
     },
   });
@@ -128,13 +130,14 @@ async function writeStatus(
 ): Promise<void> {
   const { client, clock, events } = context;
   const { name, uid, generation: observedGeneration } = metadata;
+  const ledger = await runYielding(toStored(alerts), clock);
   const stored = receiversOf(context).get({ name });
   if (stored === undefined || stored.metadata.uid !== uid) return;
   const before = findCondition(stored, 'Healthy');
   const healthy = outcome ? { type: 'Healthy', observedGeneration, ...healthOf(outcome) } : before;
   const status = withTransitionTimes(
     {
-      alerts,
+      ...ledger,
       firing: alerts.filter(({ state, endsAt }) => state !== 'Pending' && !endsAt).length,
       queued: alerts.filter(({ state, endsAt }) => state === 'Unsent' || endsAt).length,
       conditions: healthy ? [healthy] : [],
@@ -143,7 +146,7 @@ async function writeStatus(
     isoSeconds(clock.nowMs()),
   );
   if (sameStatus(status, stored.status)) return;
-  const body = { metadata: { uid }, status };
+  const body = { metadata: { uid }, status: { furtherAlerts: null, ...status } };
   await client.patch(KIND, { name }, { type: 'merge', body }, { subresource: 'status' });
   if (healthy?.status === 'False' && healthy.message !== before?.message)
     events.event(stored, 'Warning', healthy.reason, healthy.message);

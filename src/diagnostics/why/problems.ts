@@ -30,7 +30,7 @@ const URGENCY: readonly Severity[] = ['critical', 'error', 'warning'];
  * The problems of the objects that the user may get: the most severe first, and among equals the
  * outages, then in the order of `EXPLAINERS`. A cause is as severe as its worst effect.
  */
-export function* findProblems(context: WhyContext): Steps<Problem[]> {
+export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): Steps<Problem[]> {
   const world = createWorld(context);
   const definitions = world.client.definitionOutlines().keys();
   const kinds = new Set([...EXPLAINERS.keys(), ...definitions.map(({ name }) => name)]);
@@ -45,7 +45,8 @@ export function* findProblems(context: WhyContext): Steps<Problem[]> {
       yield;
     }
   }
-  return foldAlike([...groups.values()])
+  const all = [...groups.values()];
+  return (foldsAlike ? foldAlike(all) : all)
     .sort(byUrgency)
     .map(({ culprit: subject, lead: { reason, cause, remedies }, ...group }) => {
       return { subject, reason, cause, remedies, ...group };
@@ -58,7 +59,7 @@ const byUrgency = (a: Group, b: Group): number =>
 
 /**
  * Replaces all but the oldest of alike problems by one, whose subject is their kind: it has an empty
- * name. So a new problem displaces none, whose alert would then seem to be resolved.
+ * name. So a new problem displaces none.
  */
 function foldAlike(groups: readonly Group[]): Group[] {
   const ageOrder = ({ lead }: Group) => `${lead.alike?.since} ${lead.subject.name}`;

@@ -27,10 +27,17 @@ export type Alert = {
 /** `state` is that of the alert's start. Once its end has been sent, an alert is forgotten. */
 export type TrackedAlert = Alert & { readonly state: 'Pending' | 'Unsent' | 'Sent' };
 
+/** Alerts that differ only in the label `name` and their times, without annotations. */
+export type AlertGroup = Pick<TrackedAlert, 'labels' | 'state'> & {
+  /** A line for each: its name, its start and any end, with spaces between. */
+  readonly members: string;
+};
+
 export type AlertReceiver = KubeObject & {
   readonly spec: AlertReceiverSpec;
   readonly status?: {
     readonly alerts?: readonly TrackedAlert[];
+    readonly furtherAlerts?: readonly AlertGroup[];
     readonly firing?: number;
     readonly queued?: number;
     readonly conditions?: readonly Condition[];

@@ -82,6 +82,8 @@ const SPEC = {
   }),
 };
 
+const STATE = { ...TEXT, description: 'Of its start.', enum: ['Pending', 'Unsent', 'Sent'] };
+
 const STATUS = {
   type: 'object',
   properties: {
@@ -97,7 +99,20 @@ const STATUS = {
           annotations: TEXTS,
           startsAt: TEXT,
           endsAt: TEXT,
-          state: { ...TEXT, description: 'Of its start.', enum: ['Pending', 'Unsent', 'Sent'] },
+          state: STATE,
+        },
+      },
+    },
+    furtherAlerts: {
+      type: 'array',
+      description: 'The alerts of Sites and Nodes for which alerts has no room.',
+      items: {
+        type: 'object',
+        required: ['labels', 'state', 'members'],
+        properties: {
+          labels: TEXTS,
+          state: STATE,
+          members: { ...TEXT, description: 'A line for each: name, start and any end.' },
         },
       },
     },

@@ -19,6 +19,8 @@ import { ALERT_RECEIVER_DEFINITION } from '../../../src/resources/alerts/definit
 import { FakeNodes, node, TestCluster } from '../../agents/cluster/support.ts';
 import { AlertHook } from '../../support/alert-hook.ts';
 import { freePort } from '../../support/free-port.ts';
+import { HUB_DEFINITIONS, sampleSite, storeFleet } from '../../support/sample-fleet.ts';
+import { putDefinitions } from '../../support/stored-definitions.ts';
 import { testdir } from '../../support/testdir.ts';
 import { until } from '../../support/until.ts';
 import { FakeMember } from '../overview/support.ts';
@@ -28,7 +30,7 @@ const secretRef = { namespace: 'default', name: 'office' };
 
 t.setTimeout(0);
 
-async function startSite(t: Test) {
+async function startSite(t: Test, nowMs = Date.now) {
   t.setTimeout(0);
   const cluster = await TestCluster.start();
   const client: Client = cluster.client;
@@ -36,7 +38,7 @@ async function startSite(t: Test) {
   await client.create('CustomResourceDefinition', ALERT_RECEIVER_DEFINITION);
   // Alertmanager compares timestamps with the machine's time.
   const clock: Clock = {
-    nowMs: Date.now,
+    nowMs,
     monotonicMs: () => cluster.clock.monotonicMs(),
     after: (delayMs, action) => cluster.clock.after(delayMs, action),
     soon: (action) => cluster.clock.soon(action),
@@ -169,6 +171,51 @@ t.test('alerts: Alertmanager notifies of what it missed, and of a silent site', 
     reach(async () => /Cordoned/.test(await alerts())),
     'a restart loses nothing',
   );
+});
+
+for (const [start, end] of [
+  [48, 48],
+  [-48, -48],
+  [48, 0],
+  [0, 48],
+] as const) {
+  t.test(
+    `alerts: they end in Alertmanager with a clock off by ${start} h, then ${end} h`,
+    async (t) => {
+      let hours: number = start;
+      const { receiver, cordon, reach } = await startSite(t, () => Date.now() + hours * 3_600_000);
+      const hook = await AlertHook.start(t);
+      const manager = await alertmanager(t, hook);
+      await manager.start();
+      await receiver({ url: manager.url, type: 'Alertmanager' });
+      await cordon(true);
+      await reach(() => hook.told('Cordoned') === 'firing');
+      hours = end;
+      await cordon(false);
+      await reach(() => hook.told('Cordoned') === 'firing resolved');
+      // The site's time stands still.
+      await t.resolves(
+        until(async () => (await manager.alerts()).trim() === '[]'),
+        'the heartbeat ends too',
+      );
+    },
+  );
+}
+
+t.test('alerts: every offline site is sent once, and its end by the next leader', async (t) => {
+  const { cluster, receiver, reach, elect, rounds, status } = await startSite(t);
+  const hook = await AlertHook.start(t);
+  const sites = (sample = {}) => Array.from({ length: 320 }, (_, n) => sampleSite(n, sample));
+  await putDefinitions(cluster.store, HUB_DEFINITIONS);
+  await storeFleet(cluster.store, sites({ offlineSince: '2021-01-01T00:00:00Z' }));
+  await receiver({ url: hook.url });
+  await reach(() => status()?.firing === 320 && status()?.queued === 0);
+  await elect();
+  await rounds(hook);
+  await storeFleet(cluster.store, sites());
+  await reach(() => status()?.alerts?.length === 0 && !status()?.furtherAlerts);
+  const told = sites().map(({ metadata }) => hook.told('Offline', metadata.name));
+  t.strictSame([...new Set(told)], ['firing resolved']);
 });
 
 t.test('alerts: each fault of a delivery is a condition that reveals no secret', async (t) => {

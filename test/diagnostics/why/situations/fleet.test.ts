@@ -1,7 +1,6 @@
 /** Sites, as their hub explains them. */
 
 import t from 'tap';
-import { alertOf } from '../../../../src/diagnostics/alerts/alert-of.ts';
 import { HUB_DEFINITIONS, sampleSite, storeFleet } from '../../../support/sample-fleet.ts';
 import { putDefinitions } from '../../../support/stored-definitions.ts';
 import { Scene } from './harness.ts';
@@ -9,23 +8,23 @@ import { Scene } from './harness.ts';
 const offline = (from: number, count: number, offlineSince: string) =>
   Array.from({ length: count }, (_, n) => sampleSite(from + n, { offlineSince }));
 
-t.test('why: any number of offline sites are six problems, whose alerts stay', async (t) => {
+t.test('why: any number of offline sites are six problems, which stay', async (t) => {
   const scene = await Scene.start(t);
   const { store } = scene.cluster;
-  const alerts = () => scene.problems().map((problem) => alertOf(problem, { site: 'hub' }).labels);
+  const subjects = () => scene.problems().map(({ subject }) => subject);
   await putDefinitions(store, HUB_DEFINITIONS);
   await storeFleet(store, [sampleSite(0), ...offline(900, 7, '2021-01-01T00:00:00Z')]);
-  const before = alerts();
+  const before = subjects();
   t.strictSame(
     before.map(({ name }) => name),
-    ['shop-900', 'shop-901', 'shop-902', 'shop-903', 'shop-904', undefined],
+    ['shop-900', 'shop-901', 'shop-902', 'shop-903', 'shop-904', ''],
   );
   await storeFleet(store, offline(100, 300, '2022-01-01T00:00:00Z'));
-  t.strictSame(alerts(), before);
+  t.strictSame(subjects(), before);
   t.match(scene.problems().at(-1), { cause: /302 more unhealthy sites/, affectedCount: 302 });
   scene.mayRead = ({ name }) => name === 'shop-123';
   t.strictSame(
-    alerts().map(({ name }) => name),
+    subjects().map(({ name }) => name),
     ['shop-123'],
     'hidden sites are not counted',
   );
