@@ -40,6 +40,8 @@ const FILE_SCHEMA = object({
   selector: SELECTOR,
   ...SETTINGS_FIELDS,
 });
+const VALUE = /^([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
+const VALUE_FOR_SOME = /^([^:]+):([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
 const OPERATORS: Partial<Record<LabelOperator, string>> = {
   '=': 'In',
   in: 'In',
@@ -119,16 +121,29 @@ export function selectorOf(written: string, field: string): LabelSelector {
   };
 }
 
+/** For `dsn=mysql:host=db`, which is one value or a value for some sites: `dsn` and `host`. */
+export function rivalKeysOf(written: string): readonly [string, string] | undefined {
+  const [, label] = VALUE.exec(written) ?? [];
+  const [, labels = '', path] = VALUE_FOR_SOME.exec(written) ?? [];
+  const isBoth = label && path && parseLabelSelector(labels).kind !== 'invalid';
+  return isBoth ? [label, path] : undefined;
+}
+
 /**
  * Of `[selector:]a.b=value`. As in Helm, whole numbers, true and false are typed, and so `1.10`
- * stays a text.
+ * stays a text. `hasSelector` decides for a text that has both forms.
  */
-export function parseValue(written: string): {
+export function parseValue(
+  written: string,
+  hasSelector: boolean,
+): {
   readonly selector?: LabelSelector;
   readonly values: Values;
 } {
-  const [, labels, path, value = ''] =
-    /^(?:([^:]+):)?([\w-]+(?:\.[\w-]+)*)=(.*)$/s.exec(written) ?? [];
+  const plain = hasSelector ? null : VALUE.exec(written);
+  const [labels, path, value = ''] = plain
+    ? [undefined, ...plain.slice(1)]
+    : (VALUE_FOR_SOME.exec(written)?.slice(1) ?? []);
   if (path === undefined)
     throw invalid(
       '--set: expected key=value or region=north:key=value; put other forms into fleet.yaml',

@@ -2,12 +2,9 @@
 
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
 import type { BundleContent } from '../../resources/fleet/bundle-content.ts';
-import type { Site } from '../../resources/fleet/site.ts';
+import { runsRelease04, type Site } from '../../resources/fleet/site.ts';
 import { type BundleApi, invalid } from './bundle-api.ts';
 import { chartOf, listSome } from './bundle-losses.ts';
-
-/** Release 0.4.0 reports either. */
-const IGNORES_RELEASE_NAME = /^0\.[34]\./;
 
 /** Throws config-invalid if one of the sites would name the release after the Bundle instead. */
 export function checkReleaseName(
@@ -15,7 +12,7 @@ export function checkReleaseName(
   { releaseName = bundle }: BundleContent,
   sites: readonly Site[],
 ): void {
-  const outdated = sites.filter(({ status }) => IGNORES_RELEASE_NAME.test(status?.version ?? ''));
+  const outdated = sites.filter(runsRelease04);
   if (releaseName === bundle || outdated.length === 0) return;
   const names = listSome(outdated.map(({ metadata }) => metadata.name));
   throw invalid(`a release name needs Skein 0.5 at each site; first upgrade ${names}`);

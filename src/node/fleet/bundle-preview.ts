@@ -13,7 +13,7 @@ import { parseJson } from '../../lib/exact-json.ts';
 import { checkStructure } from '../../resources/common/decode.ts';
 import { type BundleSpec, valuesFor } from '../../resources/fleet/bundle.ts';
 import { type BundleContent, unpackFiles } from '../../resources/fleet/bundle-content.ts';
-import type { Site } from '../../resources/fleet/site.ts';
+import { runsRelease04, type Site } from '../../resources/fleet/site.ts';
 import { allKinds } from '../../resources/registry.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { decodeDocument as decode } from '../agents/object-api-port.ts';
@@ -54,7 +54,7 @@ export async function objectNamesOf(content: BundleContent): Promise<ObjectName[
   return names;
 }
 
-/** Returns why some of the sites cannot render the Bundle. Rejects if none can. */
+/** Returns why some of the sites cannot render the Bundle as it is meant. Rejects if none can. */
 export async function previewBundle(
   bundle: string,
   spec: BundleSpec,
@@ -73,13 +73,22 @@ export async function previewBundle(
     deadlineSeconds: spec.rollout.deadlineSeconds,
   };
   const problems: string[] = [];
+  let renames = false;
   for (const inputs of groups.values().take(PREVIEWS_MAX)) {
     const source = { bundle, release, content: spec.content, inputs, isAdministrator: true };
-    await render(source, { decode }, new TimeBudget(systemClock)).catch((error: unknown) =>
-      problems.push(`at site ${inputs.site.name}: ${messageOf(error)}`),
+    const api = { decode, stored: () => undefined };
+    const { flaw, hasRenamed } = await render(source, api, new TimeBudget(systemClock)).catch(
+      (error: unknown) => ({ flaw: messageOf(error), hasRenamed: false }),
     );
+    if (flaw !== undefined) problems.push(`at site ${inputs.site.name}: ${flaw}`);
+    renames ||= hasRenamed;
   }
   if (problems.length > 0 && problems.length === groups.size) throw new Error(problems[0]);
+  const outdated = renames && sites.find(runsRelease04);
+  if (outdated)
+    problems.push(
+      `sites of release 0.4, such as ${outdated.metadata.name}, replace no pods when a value in a generated ConfigMap changes; upgrade them`,
+    );
   return problems;
 }
 

@@ -6,9 +6,10 @@ import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import { confirmationsFor, lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
-import { parseSettings, parseValue } from '../../../src/cli/fleet/bundle-settings.ts';
+import { parseSettings, parseValue, rivalKeysOf } from '../../../src/cli/fleet/bundle-settings.ts';
 import { readFolder } from '../../../src/cli/fleet/read-folder.ts';
 import { checkReleaseName } from '../../../src/cli/fleet/release-name.ts';
+import { valueUseOf } from '../../../src/cli/fleet/value-use.ts';
 import { CONFIRM_REMOVAL } from '../../../src/resources/common/removal.ts';
 import type { Bundle } from '../../../src/resources/fleet/bundle.ts';
 import { advanceToken } from '../../../src/resources/fleet/bundle-confirmations.ts';
@@ -89,13 +90,19 @@ t.test('fleet apply: packs a chart without the values of other sites', async (t)
 });
 
 t.test('fleet apply: --set tells a selector from a colon in a value', async (t) => {
-  t.strictSame(['a.b=1.10', 'image=shop:2', 'url=http://x/?a=b', 'ring=lab:n=3'].map(parseValue), [
-    { values: { a: { b: '1.10' } } },
-    { values: { image: 'shop:2' } },
-    { values: { url: 'http://x/?a=b' } },
-    { values: { n: 3 }, selector: { matchLabels: { ring: 'lab' } } },
-  ]);
-  for (const helm of ['a=1,b=2', 'a={x,y}']) t.throws(() => parseValue(helm), /its own --set/);
+  t.strictSame(
+    ['a.b=1.10', 'image=shop:2', 'url=http://x/?a=b', 'ring=lab:n=3'].map((one) =>
+      parseValue(one, rivalKeysOf(one) !== undefined),
+    ),
+    [
+      { values: { a: { b: '1.10' } } },
+      { values: { image: 'shop:2' } },
+      { values: { url: 'http://x/?a=b' } },
+      { values: { n: 3 }, selector: { matchLabels: { ring: 'lab' } } },
+    ],
+  );
+  for (const helm of ['a=1,b=2', 'a={x,y}'])
+    t.throws(() => parseValue(helm, false), /its own --set/);
 });
 
 /** Both of its sites report the Bundle `till`, which it lacks. */
@@ -116,6 +123,45 @@ async function startHub(t: Test) {
     ).stdout;
   return { kubectl, fleet };
 }
+
+t.test('fleet apply: --set has a selector only if the sites or the files say so', async (t) => {
+  const { kubectl, fleet } = await startHub(t);
+  const folder = testdir(t, {
+    'a.yaml': `${MAP}data:\n  a: \${fleet.values.dsn}\n  b: \${fleet.values.b}`,
+  });
+  const sets = [
+    'dsn=mysql:host=db',
+    'b=x y:z=1',
+    'region=north:c=1',
+    'future=yes:b=2',
+    'all:region=a:d=e',
+  ];
+  await fleet('apply', folder, '--name=shop', '--to=all', ...sets.map((one) => `--set=${one}`));
+  const { spec } = JSON.parse(await kubectl('get', 'bundle', 'shop', '-ojson'));
+  t.strictSame(spec.values, { dsn: 'mysql:host=db', b: 'x y:z=1' });
+  t.strictSame(spec.valuesByLabel, [
+    { selector: { matchLabels: { region: 'north' } }, values: { c: 1 } },
+    { selector: { matchLabels: { future: 'yes' } }, values: { b: 2 } },
+    { selector: {}, values: { region: 'a:d=e' } },
+  ]);
+});
+
+t.test(
+  'fleet apply: warns of a placeholder in a chart, and of a value that no file uses',
+  async (t) => {
+    const text = `# \${fleet.site.name}\n${MAP}data:\n  a: \${fleet.values.a}`;
+    const root = testdir(t, {
+      plain: { 'a.yaml': text },
+      chart: { 'Chart.yaml': CHART, templates: { 'a.yaml': text } },
+    });
+    const warnings = async (name: string) =>
+      (await valueUseOf(await readFolder(`${root}/${name}`, [])))
+        .warnings({ values: { a: 1, typo: 2 } })
+        .join('\n');
+    t.match(await warnings('plain'), /^the value typo has no effect.*$/);
+    t.match(await warnings('chart'), /^templates.a.yaml: nothing fills ..fleet.values.a.*$/);
+  },
+);
 
 t.test('fleet apply: writes only what is right and new', async (t) => {
   const { kubectl, fleet } = await startHub(t);

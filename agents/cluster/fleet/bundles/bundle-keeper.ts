@@ -325,12 +325,10 @@ export class BundleKeeper {
 
   #remover(pass: Pass): Remover {
     const { store } = this.#components;
-    const { isAdministrator } = pass.grant;
     return {
       ...this.#releaseComponents(pass),
       ...pass,
       store,
-      isAdministrator,
       progress: this.#status,
     };
   }
@@ -349,7 +347,7 @@ export class BundleKeeper {
         objectApi,
         timeBudget,
       ).then(
-        (objects) => new ReleaseObjects(this.#releaseComponents(pass), objects, content.namespace),
+        (made) => new ReleaseObjects(this.#releaseComponents(pass), made, content.namespace),
         (error: unknown): Trouble => {
           if (isTransient(error)) throw error;
           const reason = isValueMissing(error) ? 'ValueMissing' : 'Invalid';
@@ -363,11 +361,11 @@ export class BundleKeeper {
     return rendered;
   }
 
-  #releaseComponents({ grant: { objectApi } }: Pass): ReleaseComponents {
+  #releaseComponents({ grant: { objectApi, isAdministrator } }: Pass): ReleaseComponents {
     const { context, store, timeBudget, watch } = this.#components;
     const { client } = context;
     const owner = bundleOwner(this.#name, store.bundles, manifestsOf(client));
-    return { client, objectApi, owner, timeBudget, watch };
+    return { client, objectApi, owner, timeBudget, watch, isAdministrator };
   }
 
   /** A choice of releases is stored before anything is applied or pruned because of it. */

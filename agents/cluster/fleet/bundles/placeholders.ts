@@ -1,7 +1,10 @@
 /** Replaces placeholders in the strings of a parsed document, so that no value is read as YAML. Pure. */
 
 import { isRecord } from '../../../../src/lib/is-record.ts';
-import { UNPACKED_BYTES_MAX } from '../../../../src/resources/fleet/bundle-content.ts';
+import {
+  ANY_PLACEHOLDER,
+  UNPACKED_BYTES_MAX,
+} from '../../../../src/resources/fleet/bundle-content.ts';
 
 export const PLACEHOLDER_START = '${fleet.';
 
@@ -9,6 +12,8 @@ export const PLACEHOLDER_START = '${fleet.';
 const PLACEHOLDER = /(\$?)\$\{fleet\.([^{}]{0,512})\}/g;
 const WHOLE = /^\$\{fleet\.([^{}]{0,512})\}$/;
 const AS_TEXT = /\|\s*text\s*$/;
+/** What is left of a placeholder with a space, a capital, another bracket or no end. */
+const MISSPELT = /(?<!\$)\$[{(]{1,2} {0,8}\.?fleet\.(values|site|replicas)\b[\w./-]{0,128}/i;
 
 class ValueMissing extends Error {}
 
@@ -60,6 +65,27 @@ export class Placeholders {
       throw new Error(`the values add more than ${UNPACKED_BYTES_MAX} bytes`);
     return structuredClone(value);
   }
+}
+
+/** Names a placeholder of a parsed document that `fill` would leave as it is, and the remedy. */
+export function findUnfilled(value: unknown): string | undefined {
+  if (typeof value === 'string') {
+    const found = value.includes('$') && MISSPELT.exec(value.replace(PLACEHOLDER, ''));
+    return found ? `nothing fills "${found[0]}"; write it as \${fleet.values.name}` : undefined;
+  }
+  if (typeof value !== 'object' || value === null) return undefined;
+  const { kind, data, binaryData } = value as Record<string, unknown>;
+  const encoded = kind === 'Secret' ? data : binaryData;
+  for (const [key, text] of Object.entries(isRecord(encoded) ? encoded : {})) {
+    const [found] = Buffer.from(String(text), 'base64').toString().match(ANY_PLACEHOLDER) ?? [];
+    if (found)
+      return `nothing fills ${found} in the base64 of ${key}, as secretGenerator makes it; write a Secret with stringData`;
+  }
+  for (const [key, inner] of Object.entries(value)) {
+    const found = findUnfilled(key) ?? findUnfilled(inner);
+    if (found) return found;
+  }
+  return undefined;
 }
 
 /** The last key may have dots, as those of labels do. */

@@ -22,17 +22,25 @@ import { controllerOf } from '../../../common/owners.ts';
 import { isPodReady } from '../../common/pods.ts';
 import { findTrouble, type Trouble } from '../../common/releases/health.ts';
 import { REVISION_LABEL } from '../../common/revisions.ts';
-import { manifestOf } from './render.ts';
+import { manifestOf, type Rendered } from './render.ts';
 
 export type ReleaseComponents = ApplierComponents & {
   readonly client: Client;
   readonly owner: Owner;
+  /** True if the site grants the hub every right. */
+  readonly isAdministrator: boolean;
 };
+
+/** Admission also forbids, and more rights do not help there. Of helm there is only the text. */
+const LACKS_RIGHT = /forbidden: user /i;
+const GRANT_REMEDY =
+  'correct the Bundle at the hub, or grant the whole cluster at the site: skein fleet join --role cluster-admin';
 
 export class ReleaseObjects {
   readonly #components: ReleaseComponents;
   readonly #objects: readonly ManifestObject[];
   readonly #namespaces: readonly ManifestObject[];
+  readonly #flaw: Trouble | undefined;
   readonly #applier: Applier;
   /** The keys of its objects, as of the last apply. */
   #keys: readonly string[] = [];
@@ -40,13 +48,12 @@ export class ReleaseObjects {
   #sets: readonly string[] = [];
 
   /** The content's `namespace` is created but not claimed, so that Bundles can share it. */
-  constructor(
-    components: ReleaseComponents,
-    objects: readonly ManifestObject[],
-    namespace?: string,
-  ) {
+  constructor(components: ReleaseComponents, { objects, flaw }: Rendered, namespace?: string) {
     this.#components = components;
     this.#objects = objects;
+    this.#flaw = flaw
+      ? { reason: 'Invalid', message: flaw, remedy: 'correct the Bundle at the hub' }
+      : undefined;
     this.#applier = new Applier(components, components.owner, objects);
     const declared = objects.filter(
       ({ apiVersion, kind }) => apiVersion === 'v1' && kind === 'Namespace',
@@ -75,6 +82,7 @@ export class ReleaseObjects {
 
   /** Creates only the namespaces, without which the API would check nothing in them. */
   async dryRun(signal: AbortSignal): Promise<Trouble | undefined> {
+    if (this.#flaw) return this.#flaw;
     const namespaces = await this.#createNamespaces(signal);
     if (namespaces.errors.length > 0) return applyTrouble(namespaces);
     const { refusals } = await this.#applier.dryRun(signal);
@@ -101,7 +109,10 @@ export class ReleaseObjects {
 
   /** A HelmChart answers for the objects of its release. */
   async health(): Promise<Trouble | undefined> {
-    return findTrouble(this.#components, this.#keys);
+    const trouble = this.#flaw ?? (await findTrouble(this.#components, this.#keys));
+    const lacksRight =
+      !this.#components.isAdministrator && LACKS_RIGHT.test(trouble?.message ?? '');
+    return trouble && lacksRight ? { ...trouble, remedy: GRANT_REMEDY } : trouble;
   }
 
   /** The objects that the controller of its charts has repaired lately. */
@@ -197,7 +208,9 @@ export function applyTrouble({
     ? {
         reason: 'Forbidden',
         message,
-        remedy: 'allow it at the site, or correct the Bundle at the hub',
+        remedy: LACKS_RIGHT.test(message)
+          ? GRANT_REMEDY
+          : 'allow it at the site, or correct the Bundle at the hub',
       }
     : { reason, message, remedy: 'correct the Bundle at the hub' };
 }

@@ -125,9 +125,9 @@ async function withHeirs(remover: Remover): Promise<Owner> {
     const [content, inputs] = [store.content(bundle, release), store.inputs(bundle, release)];
     if (content === undefined || inputs === undefined) continue;
     const source = { bundle, release, content, inputs, isAdministrator };
-    const objects = await render(source, objectApi, timeBudget).catch((error: unknown) => {
+    const { objects } = await render(source, objectApi, timeBudget).catch((error: unknown) => {
       if (isTransient(error)) throw error;
-      return [];
+      return { objects: [] };
     });
     await objectApi.pending;
     for (const object of objects) claimed.add(objectApi.find(object)?.key);

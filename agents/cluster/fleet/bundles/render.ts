@@ -21,7 +21,8 @@ import {
 } from '../../../common/manifests/documents.ts';
 import type { ObjectApi, ObjectName } from '../../../common/manifests/object-api.ts';
 import { withCarriedImages } from '../artifacts/image-references.ts';
-import { PLACEHOLDER_START, Placeholders } from './placeholders.ts';
+import { GeneratedNames } from './generated-names.ts';
+import { findUnfilled, PLACEHOLDER_START, Placeholders } from './placeholders.ts';
 
 /** What differs from site to site, besides the replicas. */
 export type SiteInputs = {
@@ -38,24 +39,38 @@ export type RenderSource = {
   readonly isAdministrator: boolean;
 };
 
+export type Rendered = {
+  /** In the order in which to apply them. */
+  readonly objects: readonly ManifestObject[];
+  /** Why it is no success, though it could be applied. One that runs already is still repaired. */
+  readonly flaw: string | undefined;
+  /** True if a generated ConfigMap has got another name. */
+  readonly hasRenamed: boolean;
+};
+
+const EMPTY = 'its files hold no object to apply; to remove a Bundle, delete it';
 /** The limit of a HelmChart's `timeout`. */
 const CHART_SECONDS_MAX = 86_400;
 
-/** Returns the objects in the order in which to apply them. Rejects as `parseManifest` does. */
+/** Rejects as `parseManifest` does. */
 export async function render(
   source: RenderSource,
-  api: Pick<ObjectApi, 'decode'>,
+  api: Pick<ObjectApi, 'decode' | 'stored'>,
   timeBudget: TimeBudget,
-): Promise<ManifestObject[]> {
+): Promise<Rendered> {
   const { content, inputs, release } = source;
   const { namespace = 'default' } = content;
   const replicas = Object.fromEntries(release.replicas.map((one) => [one.name, one.replicas]));
   const inValues = new Placeholders({ site: inputs.site, replicas });
   const values = inValues.fill(inputs.values);
   const inFiles = new Placeholders({ site: inputs.site, replicas, values });
+  const names = new GeneratedNames({ bundle: source.bundle, namespace, stored: api.stored });
+  let unfilled = findUnfilled(inputs.values);
   const decode = async (document: string): Promise<unknown> => {
     const parsed = await api.decode(document);
     const filled = document.includes(PLACEHOLDER_START) ? inFiles.fill(parsed) : parsed;
+    unfilled ??= findUnfilled(parsed);
+    names.note(parsed, filled);
     return withCarriedImages(filled as object, content);
   };
   const objects: ManifestObject[] = [];
@@ -75,7 +90,14 @@ export async function render(
       `it divides the replicas of ${share.kind} ${share.name}, but no file has that object, and no value is \${fleet.${path}}`,
     );
   }
-  return inApplyOrder([...objects, ...chartObjects(source, values)]);
+  const all = [...objects.map((one) => names.rename(one)), ...chartObjects(source, values)];
+  const isEmpty =
+    all.every(({ otherHook }) => otherHook) && !content.images?.length && !content.packages?.length;
+  return {
+    objects: inApplyOrder(all),
+    flaw: isEmpty ? EMPTY : unfilled,
+    hasRenamed: names.count > 0,
+  };
 }
 
 /** An object that is in no file. */

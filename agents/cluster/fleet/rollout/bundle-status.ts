@@ -68,9 +68,10 @@ export function describeBundle(bundle: Bundle, observed: Observed): BundleStatus
   const held = hold === undefined ? undefined : fault(REMOVAL_HELD, hold);
   const { isHealthy, ...words } =
     problem ?? faultOf(name, status, decision) ?? held ?? progressOf(name, status, decision);
+  const isObserved = sites.ready > 0;
   const healthy = {
     type: 'Healthy',
-    status: isHealthy ? 'True' : 'False',
+    status: !isHealthy ? 'False' : isObserved ? 'True' : 'Unknown',
     observedGeneration,
     ...words,
   };

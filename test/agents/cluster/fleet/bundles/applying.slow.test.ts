@@ -137,6 +137,12 @@ t.test('bundles: a revision that cannot be applied changes nothing, and says why
     [workload('""'), 'ApplyFailed', /^Deployment web: .*image: Required/],
     ['---\n{', 'Invalid', /^all.yaml: line \d/],
     [map('b', '"${fleet.values.x}"'), 'ValueMissing', /values.x} is not set/],
+    [map('b', '"${ fleet.values.x }"'), 'Invalid', /nothing fills/],
+    [
+      secret(`data: {word: "${btoa('${fleet.site.name}')}"}`),
+      'Invalid',
+      /base64 of word.*stringData/,
+    ],
     [workload('v1', 'Deploymint'), 'NotApplicable', /no such kind/],
     [secret('stringData: {pin: 73917391}'), 'ApplyFailed', /^Secret key: (?!.*73917391)/],
     [secret('data: {pin: sesame!}'), 'ApplyFailed', /^Secret key: (?!.*sesame)/],
@@ -239,4 +245,61 @@ t.test('bundles: content is verified, and fetched again if the site loses it', a
   await site.client.delete(SITE_BUNDLE_KIND, { name: 'shop' });
   await site.until(() => site.stored()?.status?.phase === 'Settled');
   t.same(site.maps(), { a: 'one' });
+});
+
+t.test('bundles: no objects are no success, and neither is a claim that cannot bind', async (t) => {
+  const site = await startBundles(t);
+  await site.publish('# nothing');
+  t.match(await site.reaches('Failed'), { message: /hold no object/ });
+  await site.publish(CLAIM.replace('accessModes', 'storageClassName: typo, accessModes'));
+  t.match(await site.reaches('Failed'), { message: /data: it is not bound/ });
+});
+
+t.test(
+  'bundles: a value in a generated ConfigMap replaces the pods, and an upgrade of the site does not',
+  async (t) => {
+    const site = await startBundles(t);
+    const name = 'settings-5f6g7h8k9m';
+    const publish = async (text: string, currency: string) => {
+      await site.publish(
+        map(name, text) + workload(`v1, envFrom: [{configMapRef: {name: ${name}}}]`),
+        { values: { currency } },
+      );
+      await site.reaches('Ready');
+      return site.north
+        .list('Pod')
+        .map(({ spec }) => spec.containers[0]?.envFrom?.[0]?.configMapRef?.name)
+        .join();
+    };
+    const placeholder = '"${fleet.values.currency}"';
+    // This leaves the objects that release 0.4.0 made of the placeholder.
+    t.equal(await publish('EUR', ''), name);
+    t.equal(await publish(placeholder, 'EUR'), name);
+    const used = new Set([name]);
+    for (const currency of ['NOK', 'SEK']) {
+      const next = await publish(placeholder, currency);
+      t.strictSame(site.maps(), { [next]: currency });
+      used.add(next);
+    }
+    t.equal(used.size, 3);
+  },
+);
+
+t.test('bundles: an edited port is repaired, and a later revision can still drop it', async (t) => {
+  const site = await startBundles(t);
+  const service = (port: string) =>
+    `{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: NodePort, ports: [{${port}}]}}`;
+  const ports = () => site.north.list('Service', 'shop')[0]?.spec.ports ?? [];
+  await site.publish(service('name: http, port: 80'));
+  await site.reaches('Ready');
+  const before = ports();
+  await site.patch('Service', 'web', { spec: { ports: [{ ...before[0], port: 81 }] } });
+  await site.until(() => site.report()?.drift);
+  t.strictSame(ports(), before);
+  await site.publish(service('name: https, port: 443'));
+  await site.reaches('Ready');
+  t.strictSame(
+    ports().map(({ port }) => port),
+    [443],
+  );
 });

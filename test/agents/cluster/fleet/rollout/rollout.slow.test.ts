@@ -199,6 +199,7 @@ t.test(
     t.equal(images(), '- v1', 'the first wave soaks');
     await until(() => images() === '- -' && bundle()?.status?.withdrawal === undefined);
     await reaches('NoSites', '0/0');
+    t.equal(bundle()?.status?.conditions?.[0]?.status, 'Unknown');
   },
 );
 
