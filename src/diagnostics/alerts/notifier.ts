@@ -49,6 +49,8 @@ export class Notifier {
   #failures = 0;
   /** By how much Alertmanager's clock is ahead of this one. */
   #offsetMs = 0;
+  /** Wall time minus monotonic time when that was measured. */
+  #epochMs = Infinity;
   /** Monotonic. */
   #dueMs = { retry: 0, repeat: 0, heartbeat: 0 };
 
@@ -74,6 +76,7 @@ export class Notifier {
     const settings = JSON.stringify([receiver.spec, endpoints]);
     if (settings !== this.#settings) {
       this.#settings = settings;
+      this.#epochMs = Infinity;
       this.#dueMs = { retry: 0, repeat: 0, heartbeat: 0 };
       this.outcome = 'reason' in endpoints ? endpoints : 'untried';
     }
@@ -129,26 +132,31 @@ export class Notifier {
     return true;
   }
 
-  /** Posts them a second time if the answer shows that their times were not Alertmanager's. */
+  /**
+   * After a step of the clock it first posts nothing, to learn the time: Alertmanager never shortens
+   * the life of a firing alert, so one heartbeat dated ahead would hide the death of the site.
+   */
   async #postAlerts(
     endpoint: Endpoints['alerts'],
     alerts: readonly Alert[],
     lifetimeMs: number,
   ): Promise<boolean> {
-    const send = () => {
+    const send = async (some: readonly Alert[]) => {
       const clocks = { wallMs: this.#now().wallMs, offsetMs: this.#offsetMs };
-      return this.#post(
+      const accepted = await this.#post(
         endpoint,
-        alerts.map((alert) => postableAlert(alert, lifetimeMs, clocks)),
+        some.map((alert) => postableAlert(alert, lifetimeMs, clocks)),
       );
-    };
-    const accepted = await send();
-    if (accepted === undefined) return false;
-    const offsetMs = accepted.dateMs - this.#now().wallMs;
-    if (Number.isNaN(offsetMs) || Math.abs(offsetMs - this.#offsetMs) <= OFFSET_TOLERANCE_MS)
+      if (accepted === undefined) return false;
+      const now = this.#now();
+      const offsetMs = accepted.dateMs - now.wallMs;
+      if (Math.abs(offsetMs - this.#offsetMs) > OFFSET_TOLERANCE_MS) this.#offsetMs = offsetMs;
+      this.#epochMs = now.wallMs - now.monotonicMs;
       return true;
-    this.#offsetMs = offsetMs;
-    return (await send()) !== undefined;
+    };
+    const { wallMs, monotonicMs } = this.#now();
+    const hasStepped = Math.abs(wallMs - monotonicMs - this.#epochMs) > OFFSET_TOLERANCE_MS;
+    return (!hasStepped || (await send([]))) && send(alerts);
   }
 
   /** Undefined unless it is accepted. */
