@@ -139,10 +139,14 @@ class SiteBundles {
 
   async #storeAssignment(name: string): Promise<void> {
     const unlock = await this.#storing.take(name);
+    // Before the write, since a Secret that is lost during it needs another.
+    const wasUnstored = this.#unstored.delete(name);
     try {
       const assignment = this.#assigned.get(name);
       if (assignment !== undefined) await storeAssignment(this.#context, this.#store, assignment);
-      this.#unstored.delete(name);
+    } catch (error) {
+      if (wasUnstored) this.#unstored.add(name);
+      throw error;
     } finally {
       unlock();
     }
