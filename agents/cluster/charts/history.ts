@@ -1,5 +1,6 @@
 /** Helm's records of a release: one Secret or ConfigMap for each revision. */
 
+import { hash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { isForbidden } from '../../../src/client/errors.ts';
@@ -42,6 +43,10 @@ export type ReleaseRecord = {
 };
 
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
+
+/** It is stored, so keep the formula. */
+export const digestOfManifest = ({ manifest = '' }: ReleaseRecord): string =>
+  hash('sha256', manifest);
 
 /** The records of one release. Every method rejects as its client does. */
 export class History {

@@ -1,6 +1,5 @@
 /** Keeps the objects of a deployed release as helm has made them, and says whether they work. */
 
-import { hash } from 'node:crypto';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { HelmChartStatus } from '../../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
@@ -13,7 +12,12 @@ import type { ChartWriter } from './chart-writer.ts';
 import type { ChartFacts } from './decide-chart.ts';
 import { DeployedObjects, type Repair } from './deployed-objects.ts';
 import { errorText } from './helm/error-text.ts';
-import type { History, ReleaseRecord, ReleaseRevision } from './history.ts';
+import {
+  digestOfManifest,
+  type History,
+  type ReleaseRecord,
+  type ReleaseRevision,
+} from './history.ts';
 import { changedByHand, deployedHealth, type Health, unhealthy } from './status.ts';
 
 /** One chart during one reconcile. Its `objectApi` has the rights of the chart. */
@@ -71,7 +75,7 @@ export class ReleaseKeeper {
     if (latest?.status !== 'deployed') return { health: changedByHand(pass) };
     const loaded = await this.#load(pass, latest);
     const found = `${desired.digest}:${loaded.digest}`;
-    const isNoted = !status.attempt && status.manifestDigest?.startsWith(`${desired.digest}:`);
+    const isNoted = status.manifestDigest?.startsWith(`${desired.digest}:`);
     const manifestDigest =
       isNoted || latest.digest !== desired.digest ? status.manifestDigest : found;
     const isByHand = found !== manifestDigest;
@@ -106,7 +110,7 @@ export class ReleaseKeeper {
     );
     this.#loaded = {
       resourceVersion,
-      digest: hash('sha256', manifest),
+      digest: digestOfManifest(record),
       objects,
       isEmpty: objects.count === 0 && !hasHooksOrDefinitions(record),
       placeholder: manifest

@@ -11,6 +11,7 @@ import { afterFailure, type ChartStep } from './decide-chart.ts';
 import type { Deployment, Operation } from './helm/commands.ts';
 import { errorText } from './helm/error-text.ts';
 import type { Helm } from './helm/helm.ts';
+import { digestOfManifest } from './history.ts';
 import type { ReleaseGuard } from './release-guard.ts';
 import type { KeeperPass, ReleaseKeeper } from './release-keeper.ts';
 import { attemptHealth } from './status.ts';
@@ -264,8 +265,13 @@ async function run(running: Running, operation: Operation): Promise<string | und
       token,
     ),
   );
-  const error = await orProblem(running, ended);
-  if (typeof error === 'string') return error;
+  const printed = await orProblem(running, ended);
+  if (typeof printed === 'string') return printed;
+  if (printed !== undefined) {
+    // Not from the record, which the target namespace may have replaced by now.
+    const manifestDigest = `${desired.digest}:${digestOfManifest(printed)}`;
+    await running.writer.report(attemptHealth(running.attempt), { manifestDigest });
+  }
   const latest = (await running.history.readIfAllowed())?.at(-1);
   const isDone =
     operation.kind === 'uninstall'

@@ -118,7 +118,7 @@ export function releaseRun(
         'take-ownership': spec.takeOwnership,
         'no-hooks': operation.skipsHooks,
         'dry-run': operation.isDryRun && 'server',
-        output: operation.isDryRun && 'json',
+        output: 'json',
       }),
     );
   }

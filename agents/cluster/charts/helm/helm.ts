@@ -27,7 +27,8 @@ export type Helm = {
   fetch(desired: Desired): Promise<Buffer>;
   /** Returns the revision that a run would make. */
   preview(desired: Desired, deployment: Deployment, token: string): Promise<ReleaseRecord>;
-  run(desired: Desired, operation: Operation, token: string): Promise<void>;
+  /** Returns the revision that an installation or upgrade has made. */
+  run(desired: Desired, operation: Operation, token: string): Promise<ReleaseRecord | undefined>;
 };
 
 /** The first of Helm 3 with labels on releases. */
@@ -72,22 +73,25 @@ export async function findHelm(host: HelmHost, signal: AbortSignal): Promise<Hel
     async preview(desired, deployment, token) {
       const kubeconfig = host.kubeconfig(token);
       const run = releaseRun(desired, { ...deployment, isDryRun: true }, { major, kubeconfig });
-      return parseRecord(await runInSandbox(program, run, signal));
+      const record = parseRecord(await runInSandbox(program, run, signal));
+      if (record !== undefined) return record;
+      throw new SkeinError('command-failed', 'its dry run has printed no release');
     },
     async run(desired, operation, token) {
       const kubeconfig = host.kubeconfig(token);
-      await runInSandbox(program, releaseRun(desired, operation, { major, kubeconfig }), signal);
+      const run = releaseRun(desired, operation, { major, kubeconfig });
+      return parseRecord(await runInSandbox(program, run, signal));
     },
   };
 }
 
 /** The parser's own error would quote the output, which has the chart's Secrets. */
-function parseRecord(output: string): ReleaseRecord {
+function parseRecord(output: string): ReleaseRecord | undefined {
   try {
     const record: ReleaseRecord = JSON.parse(output);
     if (record.info !== undefined) return record;
   } catch {}
-  throw new SkeinError('command-failed', 'its dry run has printed no release');
+  return undefined;
 }
 
 async function readArchive({ chartsDir, nodeName }: HelmHost, name: string): Promise<Buffer> {

@@ -213,6 +213,19 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     );
   },
 
+  async 'a reinstallation with another manifest is no change by hand'(t, helm) {
+    const site = await startSite(t, helm);
+    const archive = await archiveOf({
+      'templates/all.yaml':
+        'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {id: {{ uuidv4 }}}',
+    });
+    await site.create(helmChart(SHOP, { ...BASE, chartContent: archive.toString('base64') }));
+    await site.reaches(SHOP, 'Deployed');
+    await site.client.delete('Secret', { namespace: 'web', name: 'sh.helm.release.v1.shop.v1' });
+    await site.until(() => phase(site) === 'Running');
+    t.match(await site.reaches(SHOP, 'Deployed'), /is deployed$/);
+  },
+
   async 'a release in ConfigMaps is mended too'(t, helm) {
     const site = await startSite(t, helm);
     await site.create(
