@@ -33,8 +33,8 @@ export class DeployedObjects {
   readonly #members: readonly Member[];
   readonly #applier: Applier;
   readonly #watched = new Set<string>();
-  /** As of the last repair. */
-  #holdersOfData: ReadonlySet<string> = new Set();
+  /** The keys that the present repair leaves alone. */
+  #spared: ReadonlySet<string> = new Set();
 
   /** Rejects if the names in a document cannot be read. */
   static async read(
@@ -85,10 +85,13 @@ export class DeployedObjects {
     return this.#applier.has(key) || this.#watched.has(key);
   }
 
-  /** Applies the objects that have changed since the last call. */
-  async repair(signal: AbortSignal): Promise<Repair> {
+  /** Applies the objects that have changed since the last call; if confined, only in its namespace. */
+  async repair(signal: AbortSignal, { isConfined }: { isConfined: boolean }): Promise<Repair> {
     const keys = [...(await this.#applier.byKey()).keys()];
-    this.#holdersOfData = await holdersOfData(this.#components, keys);
+    const outside = keys.filter(
+      (key) => isConfined && key.split('/')[3] !== this.#release.namespace,
+    );
+    this.#spared = new Set([...outside, ...(await holdersOfData(this.#components, keys))]);
     const { changed, errors, refusals } = await this.#applier.apply(signal);
     signal.throwIfAborted();
     // The write that has caused a conflict also causes the next call.
@@ -141,6 +144,7 @@ export class DeployedObjects {
   }
 
   #select(key: string, body: KubeObject): object | undefined {
+    if (this.#spared.has(key)) return undefined;
     const { name, namespace } = this.#release;
     const stored = this.#components.objectApi.stored(key);
     const { metadata } = body;
@@ -150,7 +154,7 @@ export class DeployedObjects {
       const isOwn =
         (annotations[RELEASE_NAME] ?? name) === name &&
         (annotations[RELEASE_NAMESPACE] ?? namespace) === namespace;
-      if (!isOwn || deletionTimestamp || this.#holdersOfData.has(key)) return undefined;
+      if (!isOwn || deletionTimestamp) return undefined;
       if ([live, body].some(losesClaimsWhenScaled)) return undefined;
       dropCededFields(body, live);
       // A program may take over a further field before the apply.

@@ -42,6 +42,8 @@ type Loaded = {
 
 /** For a remedy that no watch tells of, such as a right or a StorageClass. */
 const RECHECK_MS = 30_000;
+/** Ends a `manifestDigest` that is not from helm's output, but from a record. */
+const OF_RECORD = ':record';
 const NAMES_MAX = 5;
 const NO_REPAIR: Repair = { changed: [], unfit: [], needsRetry: false };
 const EMPTY: Health = {
@@ -77,12 +79,13 @@ export class ReleaseKeeper {
     const found = `${desired.digest}:${loaded.digest}`;
     const isNoted = status.manifestDigest?.startsWith(`${desired.digest}:`);
     const manifestDigest =
-      isNoted || latest.digest !== desired.digest ? status.manifestDigest : found;
-    const isByHand = found !== manifestDigest;
+      isNoted || latest.digest !== desired.digest ? status.manifestDigest : found + OF_RECORD;
+    const isByHand = !manifestDigest?.startsWith(found);
     if (isByHand && isOfBundle) return { health: changedByHand(pass) };
     // Only a stored digest counts. Its write queues the chart again.
-    const { failure, unfit } =
-      found === status.manifestDigest ? await this.#repair(pass, loaded) : NO_REPAIR;
+    const { failure, unfit } = status.manifestDigest?.startsWith(found)
+      ? await this.#repair(pass, loaded)
+      : NO_REPAIR;
     const { trouble, unfinished } = await loaded.objects.observe(status.unfinished ?? []);
     const notes = [
       ...(isByHand ? ['it was made by hand, so drift is not repaired'] : []),
@@ -123,8 +126,9 @@ export class ReleaseKeeper {
     return this.#loaded;
   }
 
-  async #repair({ writer, signal }: KeeperPass, { objects }: Loaded): Promise<Repair> {
-    const repair = await objects.repair(signal);
+  async #repair({ writer, status, signal }: KeeperPass, { objects }: Loaded): Promise<Repair> {
+    const isConfined = status.manifestDigest?.endsWith(OF_RECORD) ?? true;
+    const repair = await objects.repair(signal, { isConfined });
     this.#drift.add(repair.changed);
     if (repair.changed.length > 0)
       writer.warn(

@@ -219,14 +219,23 @@ t.test('charts: a record that somebody else has changed is not applied', async (
 });
 
 t.test('charts: a repair has only the rights of its chart', async (t) => {
+  const texts = [JSON.stringify(object('ResourceQuota', 'all'))];
+  const site = await deploy(t, [MAP], { key: 'web/shop', texts });
+  await site.says(/RepairFailed: ResourceQuota all.*forbidden/);
+  t.equal(await site.get('ResourceQuota', 'all'), undefined);
+});
+
+t.test('charts: a record that was there first reaches no other namespace', async (t) => {
   const metadata = { namespace: 'team', name: 'far' };
-  const site = await deploy(t, [MAP], {
-    key: 'web/shop',
-    texts: [JSON.stringify({ ...MAP, metadata })],
-  });
-  await site.repaired();
-  await site.says(/Forbidden: ConfigMap far: the chart may not read it/);
-  await t.rejects(site.client.get('ConfigMap', metadata), /not found/);
+  for (const [key, verdict] of [
+    ['kube-system/shop', /ObjectMissing: ConfigMap far/],
+    ['web/shop', /Forbidden: ConfigMap far: the chart may not read it/],
+  ] as const) {
+    const site = await deploy(t, [MAP], { key, texts: [JSON.stringify({ ...MAP, metadata })] });
+    await site.repaired();
+    t.match(site.said(), verdict);
+    await t.rejects(site.client.get('ConfigMap', metadata), /not found/);
+  }
 });
 
 t.test(
