@@ -42,7 +42,9 @@ await t.test('announcer: a host finds the addresses that other machines have now
   const script = `
     const { answeredByOthers } = await import('${urlOf('agents/node/announcer/host.ts')}');
     const { systemClock } = await import('${urlOf('src/lib/clock.ts')}');
-    console.log(JSON.stringify(await answeredByOthers(process.argv.slice(1), [], systemClock)));`;
+    const keepAlive = setInterval(() => {}, 1000);
+    console.log(JSON.stringify(await answeredByOthers(process.argv.slice(1), [], systemClock)));
+    clearInterval(keepAlive);`;
   const seenBy = async (host: string) =>
     JSON.parse(
       await spaces.run(host, [process.execPath, '-e', script, ...POOL_ADDRESSES, ...spare]),
