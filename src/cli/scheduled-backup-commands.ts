@@ -82,20 +82,26 @@ async function runNow(schedule: string, { dataDir, verify, detach }: RunFlags): 
     if (isFinished(run) && failedSteps(run.status?.steps).length > 0)
       throw new SkeinError('remote-failed', progress);
     if (progress !== said) say(progress);
-    if (isFinished(run)) return checkSelection(schedule, dataDir);
+    if (isFinished(run)) return checkSelection(run, dataDir);
     said = progress;
   }
 }
 
 /** A run completes whatever its schedule selects, so only the schedule tells of missed claims. */
-async function checkSelection(name: string, dataDir: string): Promise<void> {
-  // Until the schedule has seen the run's end, it may still report the run before.
-  await pause(POLL_MS);
-  const { schedules } = await readListing(dataDir);
-  const schedule = schedules.find(({ metadata }) => metadata.name === name);
-  const { reason, message = '' } = schedule?.status?.conditions?.[0] ?? {};
-  if (reason === 'NoClaimSelected' || reason === 'NamespaceNotFound')
-    throw new SkeinError('config-invalid', escapeControls(message));
+async function checkSelection(run: BackupRun, dataDir: string): Promise<void> {
+  for (let waitedMs = 0; waitedMs < DEADLINE_MS; waitedMs += POLL_MS) {
+    const { schedules } = await readListing(dataDir);
+    const { status } = schedules.find(({ metadata }) => metadata.name === run.spec.schedule) ?? {};
+    const { reason, message = '' } = status?.conditions?.[0] ?? {};
+    if (reason === 'NoClaimSelected' || reason === 'NamespaceNotFound')
+      throw new SkeinError('config-invalid', escapeControls(message));
+    // Until the schedule has seen the run's end, the failure of an earlier one hides those reasons.
+    if ((status?.lastSuccessfulTime ?? '') >= (run.status?.startTime ?? '')) return;
+    await pause(POLL_MS);
+  }
+  const text =
+    'the run has completed, but its schedule has not recorded it; see skein backups list';
+  throw new SkeinError('deadline-exceeded', text);
 }
 
 function progressOf({ status }: BackupRun): string {

@@ -359,7 +359,13 @@ t.test('cli: a command that has not seen all that it reports on does not succeed
   const hidden = { 'GET /overview': () => ({ problems: [], hiddenKinds: ['Pod'] }) };
   t.match(await run('status --check', hidden), { code: 1, out: /may not get every Pod/ });
   const metadata = { name: 'nightly' };
-  const done = () => ({ run: { metadata, status: { phase: 'Completed', steps: [] } } });
+  const done = () => ({
+    run: {
+      metadata,
+      spec: { schedule: 'nightly' },
+      status: { phase: 'Completed', completionTime: '2026-01-01T00:00:00Z', steps: [] },
+    },
+  });
   const conditions = [{ reason: 'NoClaimSelected', message: 'it selects none' }];
   const backups = {
     'POST /backups/run': done,

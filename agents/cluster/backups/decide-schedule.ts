@@ -218,8 +218,6 @@ function evaluate(
       message: `A backup is overdue. ${newest}; ${remedy}`,
     };
   }
-  if (spec.suspend)
-    return { status: time ? 'True' : 'Unknown', reason: 'Suspended', message: newest };
   if (schedule.missesAllClaims) {
     const message = `spec.volumes selects none of the cluster's claims, so no volume is saved; correct its namespaces and selector, or confirm that with: kubectl patch backupschedule/${metadata.name} --type=merge -p '{"spec":{"volumes":{"namespaces":[]}}}'`;
     return { status: 'False', reason: 'NoClaimSelected', message };
@@ -228,6 +226,8 @@ function evaluate(
     const message = `spec.volumes.namespaces names ${schedule.mistypedNamespace}, which does not exist, and claims of other namespaces are not saved; correct or remove that name`;
     return { status: 'False', reason: 'NamespaceNotFound', message };
   }
+  if (spec.suspend)
+    return { status: time ? 'True' : 'Unknown', reason: 'Suspended', message: newest };
   return time
     ? { status: 'True', reason: 'BackedUp', message: newest }
     : { status: 'Unknown', reason: 'FirstRun', message: newest };
