@@ -2,6 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolumeDetails } from '../../../src/contracts/node-details.ts';
+import { REPLICATED_DRIVER } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { isSizedLocal } from '../../../src/resources/storage/sized-local.ts';
 import { ALMOST_FULL_PERCENT, type FullVolume } from '../../common/local-volume-report.ts';
 import { FileSystemUsage } from '../common/file-system-usage.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
@@ -13,7 +15,7 @@ const MEASURE_MS = 60_000;
 const ROOM_BYTES_MIN = 1024 * 1024;
 const KEY = 'all';
 
-/** Measures those below `root` while there are PersistentVolumes. Returns a getter of the result. */
+/** Measures those below `root` from the first such volume on. Returns a getter of the result. */
 export function watchFullVolumes(
   context: NodeAgentContext,
   disk: VolumeDisk,
@@ -23,7 +25,14 @@ export function watchFullVolumes(
   let full: readonly FullVolume[] = [];
   context.reconcile({
     name: 'full-volumes',
-    watches: [{ kind: 'PersistentVolume', keys: () => [KEY] }],
+    watches: [
+      {
+        kind: 'PersistentVolume',
+        keys: () => [KEY],
+        filter: ({ object }) =>
+          isSizedLocal(object) || object.spec.csi?.driver === REPLICATED_DRIVER,
+      },
+    ],
     async reconcile() {
       const found = fullAmong(await usage.of(await mountedImages(root)));
       if (!isDeepStrictEqual(found, full)) {
