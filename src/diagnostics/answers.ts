@@ -71,7 +71,16 @@ export function createAnswers(components: AnswerComponents): Answers {
         access.mayReadLog(refOf(run.pod)) ? read(run) : undefined;
       const { mayRead } = access;
       return runYielding(
-        question({ client, clusterId, journal, mayRead, outputOf, traffic, nowMs: clock.nowMs() }),
+        question({
+          client,
+          clusterId,
+          networkPolicy: components.network.networkPolicy,
+          journal,
+          mayRead,
+          outputOf,
+          traffic,
+          nowMs: clock.nowMs(),
+        }),
         clock,
       );
     });

@@ -36,6 +36,7 @@ const OF_PROGRAM = [
   'Evicted',
   'SlowStart',
 ];
+const OF_PROBES = ['PodNotAnswering', 'PodUnreachable', 'EntryUnreachable'];
 
 /** For a running NodeChaos. Any action may have side effects on its node. */
 export function blameForNode({ spec }: AnyExperiment, { reason }: Diagnosis): Blame {
@@ -53,4 +54,9 @@ export function blameForPod(
   // The PodChaos that has sent the signal may be deleted by now.
   if (wasKilled && EXITS.includes(reason) && kind !== 'StressChaos') return 'unrelated';
   return OF_PROGRAM.includes(reason) ? 'suspect' : 'unrelated';
+}
+
+/** For an experiment on some of its pods. If those fail, their diagnosis has weighed it already. */
+export function blameForService({ kind }: AnyExperiment, { reason }: Diagnosis): Blame {
+  return kind === 'NetworkChaos' && OF_PROBES.includes(reason) ? 'suspect' : 'unrelated';
 }

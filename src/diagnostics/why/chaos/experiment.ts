@@ -88,8 +88,10 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
   if (status.targets?.failed) return warning('InjectionFailed', `${title}: ${said}`);
   if (status.effect === 'NoEffect') {
     const text = 'Check that the targets do what the fault acts on, such as traffic on its port';
-    return warning('NoEffect', `${title} has had no effect: nothing was counted`, { text });
+    return warning('NoEffect', `${title} has had no effect: ${said}`, { text });
   }
+  if (status.phase === 'Finished' && status.effect !== 'Proven')
+    return unknown('Inconclusive', `${title} has finished without proof of its effect: ${said}`);
   if (status.phase === 'Finished') return fine('Finished', `${title} has finished: ${said}`);
   if (status.phase === 'Recovering') return warning(CHAOS_REASON, `${title} is being undone`);
   if (status.phase === 'Waiting' && status.experiment.containerRecords) {

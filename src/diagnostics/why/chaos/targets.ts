@@ -13,7 +13,7 @@ import { isFault } from '../common/diagnosis.ts';
 import type { Diagnosis, Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 import { groupPods } from '../common/selected-pods.ts';
-import { BLAMES, type Blame, blameForNode, blameForPod } from './blame.ts';
+import { BLAMES, type Blame, blameForNode, blameForPod, blameForService } from './blame.ts';
 import { type AnyExperiment, CHAOS_REASON, pauseRemedy, titleWithAction } from './experiment.ts';
 
 type Disturbance = {
@@ -72,7 +72,7 @@ function amend(
   }
   return {
     subject: own.subject,
-    severity: isFault(own) ? own.severity : isOutage ? 'error' : 'warning',
+    severity: isOutage ? 'error' : isFault(own) ? own.severity : 'warning',
     reason: CHAOS_REASON,
     cause: text,
     evidence: [{ text: own.cause }, ...own.evidence],
@@ -119,12 +119,12 @@ function strongest(found: readonly Disturbance[]): Disturbance | undefined {
 
 function* disturbanceOfService(
   { metadata, spec }: Service,
-  { culprit }: Diagnosis,
+  own: Diagnosis,
   world: World,
 ): Steps<Disturbance | undefined> {
   const { selector = {} } = spec;
   if (Object.keys(selector).length === 0) return undefined;
-  let found: Disturbance | undefined;
+  const found: Disturbance[] = [];
   for (const { record, experiment } of experimentsOn(world, `namespace ${metadata.namespace}`)) {
     yield;
     if (!holds(experiment)) continue;
@@ -137,17 +137,17 @@ function* disturbanceOfService(
     }
     const relation = `has ${countOf(hit.size, 'pod')} among the targets of`;
     if (hit.size === 0) continue;
-    // With a culprit, the diagnosis of a pod has weighed the experiments already.
-    const disturbance = { experiment, relation, blame: culprit ? 'unrelated' : 'suspect' } as const;
-    found ??= disturbance;
-    if (!cutsOffPods(experiment)) continue;
+    const disturbance = { experiment, relation, blame: blameForService(experiment, own) };
+    found.push(disturbance);
+    if (own.severity === 'error' || own.severity === 'critical' || !cutsOffPods(experiment))
+      continue;
     const selection = { namespace: metadata.namespace, selector: { matchLabels: selector } };
     const { spared } = yield* groupPods(world, selection, {
       spared: (pod) => isPodReady(pod) && !hit.has(pod.metadata.uid ?? ''),
     });
-    if (spared.count === 0) return { ...disturbance, isOutage: true };
+    if (spared.count === 0) return { ...disturbance, blame: 'cause', isOutage: true };
   }
-  return found;
+  return strongest(found);
 }
 
 /** No probe from a node sees a cut between two sets of pods. */

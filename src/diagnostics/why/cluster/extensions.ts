@@ -14,7 +14,7 @@ import {
 } from '../common/diagnosis.ts';
 import type { Explainer } from '../common/explainer.ts';
 import { refOf, titleOf } from '../common/refs.ts';
-import { evaluateBackend } from '../network/backend.ts';
+import { evaluateBackend, isBackendHidden } from '../network/backend.ts';
 
 type Webhooks = KindMap['ValidatingWebhookConfiguration' | 'MutatingWebhookConfiguration'];
 
@@ -57,10 +57,15 @@ export const webhookExplainer: Explainer<Webhooks> = {
     const isIgnored = ({ failurePolicy }: { failurePolicy?: string | undefined }) =>
       failurePolicy === 'Ignore';
     const webhooks = [...(configuration.webhooks ?? [])];
-    let starting: Finding | undefined;
+    let unsettled: Finding | undefined;
     for (const webhook of webhooks.sort((a, b) => Number(isIgnored(a)) - Number(isIgnored(b)))) {
       const { service } = webhook.clientConfig;
       if (!service) continue;
+      if (isBackendHidden(service, world))
+        unsettled = unknown(
+          'BackendHidden',
+          `You may not read the pods of webhook ${webhook.name}`,
+        );
       const outcome = isIgnored(webhook) ? 'is skipped' : 'refuses every request that it matches';
       const effect = `Webhook ${webhook.name} ${outcome}`;
       const finding = yield* evaluateBackend(
@@ -68,7 +73,7 @@ export const webhookExplainer: Explainer<Webhooks> = {
         effect,
         world,
       );
-      if (finding && !isFault(finding)) starting ??= finding;
+      if (finding && !isFault(finding)) unsettled ??= finding;
       if (!finding || !isFault(finding)) continue;
       const removal = {
         text: 'If its server was uninstalled, delete the configuration; its checks end with it',
@@ -86,6 +91,6 @@ export const webhookExplainer: Explainer<Webhooks> = {
       return diagnose(configuration, unknown('NotObserved', cause));
     }
     const cause = `No webhook of ${titleOf(configuration)} has a failing Service; none was called to check`;
-    return diagnose(configuration, starting ?? fine('NoProblemFound', cause));
+    return diagnose(configuration, unsettled ?? fine('NoProblemFound', cause));
   },
 };

@@ -26,6 +26,10 @@ export const networkPolicyExplainer: Explainer<NetworkPolicy> = {
 function* evaluate(policy: NetworkPolicy, world: World): Steps<Finding> {
   const title = titleOf(policy);
   const { namespace } = policy.metadata;
+  if (world.networkPolicy === false) {
+    const cause = `${title} is not enforced: this node runs with --network-policy false`;
+    return { severity: 'warning', reason: 'NotEnforced', cause };
+  }
   if (!mayReadAll(world, 'Pod', namespace))
     return unknown('PodsHidden', `You may not read the pods of ${title}`);
   const { pods } = yield* groupPods(

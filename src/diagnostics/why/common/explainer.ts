@@ -22,6 +22,8 @@ export type World = {
   readonly client: Pick<Client, 'informer' | 'definitionOutlines'>;
   readonly journal: Pick<Journal, 'read'>;
   readonly nowMs: number;
+  /** The answering node's `--network-policy`. Default true. */
+  readonly networkPolicy?: boolean;
   /** A restore or recovery changes it. */
   readonly clusterId: string;
   /** False if the user may not get the object, whose content must then stay out of the answer. */

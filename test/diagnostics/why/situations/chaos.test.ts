@@ -242,6 +242,8 @@ for (const [mode, severity] of [
       await disturb(scene, 'NetworkChaos', { action: 'partition', mode, selector: WEB, target });
       await chaos.reach('NetworkChaos', 'x', 'Injected');
       t.equal(scene.explain(inDefault('Service', 'web'))?.severity, severity);
+      await patch(scene, 'Service', 'web', { spec: { ports: [{ port: 80, targetPort: 9 }] } });
+      t.equal(scene.explain(inDefault('Service', 'web'))?.severity, severity, 'beside a warning');
     },
   );
 }
