@@ -22,7 +22,7 @@ export type Watcher = ProbeOwner & {
 };
 
 /** The answers that explain no error. Others do, also if `why` sees no problem: pods are starting. */
-const HEALTHY = ['NotProbed', 'Ready'];
+const HEALTHY = ['Serving', 'HasEndpoints', 'NotProbed', 'Ready'];
 const CAUSES_MAX = 60;
 const REMEDIES_MAX = 3;
 const CAUSE_LENGTH_MAX = 400;
