@@ -15,6 +15,7 @@ import {
   withKubeconfig,
 } from './cluster-access.ts';
 import { describeExplanation, describeProblems, toJson } from './describe-why.ts';
+import { sayAside } from './output.ts';
 
 type Flags = AccessFlags & {
   readonly namespace?: string;
@@ -115,8 +116,18 @@ function ask<T>(
   return callControl<T>(controlSocketPath(asking.dataDir), { ...route, ...(body && { body }) });
 }
 
-/** Asks this machine's node, or with `isRemote` the kubeconfig's server. */
-export const askOverview = (asking: Access): Promise<Overview> => ask(asking, 'overview');
+/** Asks this machine's node, or with `isRemote` the kubeconfig's server. Warns of missing probes. */
+export async function askOverview(asking: Access): Promise<Overview> {
+  const overview: Overview = await ask(asking, 'overview');
+  if (overview.probesMissed) {
+    const why =
+      'a node is down, is busy or runs an older release, or there are too many for one question';
+    sayAside(
+      `Unknown: ${Number(overview.probesMissed)} of the probes of Services and Ingresses were not made; ${why}`,
+    );
+  }
+  return overview;
+}
 
 async function namespaceOf(asking: Asking): Promise<string> {
   return asking.namespace ?? (asking.isRemote ? contextNamespace(asking) : 'default');

@@ -125,6 +125,8 @@ export type Overview = {
   readonly problemCount: number;
   /** The kinds that show an outage, of which the user may not get all. Omitted without any. */
   readonly hiddenKinds?: readonly string[];
+  /** Probes of the clients' paths that no node has made. Omitted without any. */
+  readonly probesMissed?: number;
   /** A risk in how the cluster is set up. It is not counted as a problem. */
   readonly advice?: Pick<Explanation, 'cause' | 'remedies'>;
   /** The last hour, the newest first, without the topic `scheduling`. */

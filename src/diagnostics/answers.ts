@@ -2,7 +2,7 @@
 
 import type { StreamsFor } from '../api/streams/pod-target.ts';
 import type { Client } from '../client/types.ts';
-import type { Explanation } from '../contracts/diagnostics.ts';
+import type { Explanation, Problem } from '../contracts/diagnostics.ts';
 import type { Journal } from '../contracts/journal.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -11,7 +11,7 @@ import { gatherFindings, quorumFindings } from './alerts/findings.ts';
 import { newestFirst, TOPICS } from './journal/ring.ts';
 import type { ClusterState } from './overview/compose.ts';
 import { OverviewFeed } from './overview/feed.ts';
-import { qualify } from './overview/last-known.ts';
+import { asLastKnown, qualify } from './overview/last-known.ts';
 import { describeMembers, type MemberSources } from './overview/members.ts';
 import { type Survey, Surveys } from './overview/surveys.ts';
 import { countWorkloads } from './overview/workloads.ts';
@@ -87,14 +87,23 @@ export function createAnswers(components: AnswerComponents): Answers {
   }
 
   async function survey(access: ReadAccess): Promise<Survey> {
-    const problems = await probeAndAsk(access, findProblems, PACES.overview);
+    const { result: problems, probesMissed } = await probeAndAsk(
+      access,
+      findProblems,
+      PACES.overview,
+    );
     const workloads = await runYielding(countWorkloads(client, access), clock);
-    return { workloads, problems: problems.slice(0, PROBLEMS_MAX), problemCount: problems.length };
+    return {
+      workloads,
+      problems: problems.slice(0, PROBLEMS_MAX),
+      problemCount: problems.length,
+      probesMissed,
+    };
   }
 
   async function surveyForAlerts(access: ReadAccess): Promise<Survey> {
     const findAll = (context: WhyContext) => findProblems(context, { foldsAlike: false });
-    const problems = await probeAndAsk(access, findAll, PACES.alerts);
+    const { result: problems } = await probeAndAsk(access, findAll, PACES.alerts);
     return { workloads: [], problems, problemCount: problems.length };
   }
 
@@ -106,6 +115,16 @@ export function createAnswers(components: AnswerComponents): Answers {
       .sort(newestFirst);
     const members = await describeMembers(components, status);
     return { status, timeline, members, leadership: leadership(status) };
+  }
+
+  async function otherChecks(): Promise<readonly Problem[]> {
+    const status = components.status();
+    const members = status.members.filter(
+      ({ node, connected }) => connected && node !== status.node,
+    );
+    const view = { status: { ...status, members }, leadership: leadership(status) };
+    const { problems } = await gatherFindings(components.mesh, view, []);
+    return problems.flatMap(({ subject, ...problem }) => (subject ? { subject, ...problem } : []));
   }
 
   /** The paths of a node name all the others. */
@@ -122,18 +141,24 @@ export function createAnswers(components: AnswerComponents): Answers {
   const objects = () => components.status().store.objects;
   const surveys = new Surveys({ clock, revision, objects, survey });
   const alertSurveys = new Surveys({ clock, revision, objects, survey: surveyForAlerts });
-  const feed = new OverviewFeed({ clock, surveys, observe });
+  const feed = new OverviewFeed({ clock, surveys, observe, otherChecks });
   return {
     async explain(object, access, { probes = true } = {}) {
       const question = (context: WhyContext) => explain(object, context);
-      const explanation = await (probes
-        ? probeAndAsk(access, question, PACES.object)
-        : ask(access, question, UNOBSERVED));
+      const explanation = probes
+        ? (await probeAndAsk(access, question, PACES.object)).result
+        : await ask(access, question, UNOBSERVED);
       return explanation && qualify(await withPaths(explanation, access), components.status());
     },
     resolve: (question) => resolveRef(client, question),
-    explainConnection: (question, { mayList }) =>
-      explainConnection({ ...components.network, client, clock, mayList }, question),
+    async explainConnection(question, { mayList }) {
+      const answer = await explainConnection(
+        { ...components.network, client, clock, mayList },
+        question,
+      );
+      const { node, quorum } = components.status();
+      return quorum ? answer : { ...answer, reason: asLastKnown(answer.reason, node) };
+    },
     status: components.status,
     volume: (name) => findReport(name, { client, clusterId }),
     paths: (node) => gatherPaths(components, node),

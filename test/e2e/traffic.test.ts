@@ -138,3 +138,9 @@ await t.test('traffic: no probe has reached a server', async (t) => {
   const phases = await cluster.kubectl(['get', 'pods', '-o', 'jsonpath={..status.phase}']);
   t.equal(phases, 'Running Running');
 });
+
+await t.test('traffic: a node without its process leaves the verdict open', async (t) => {
+  await cluster.kill('node3');
+  t.match(await becomes('service/till', 'NotProbed'), { severity: 'unknown' });
+  t.match((await skein('why')).stderr, /^Unknown: 1 of the probes/);
+});

@@ -24,6 +24,8 @@ export type ClusterState = {
   >;
   readonly members: readonly Member[];
   readonly leadership: Explanation;
+  /** The failing health checks of other replicas. Default: they were not asked. */
+  readonly otherChecks?: readonly Problem[];
   /** The newest first. */
   readonly timeline: readonly JournalEntry[];
 };
@@ -46,6 +48,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
       ...lostVoters(node, members, survey),
       ...lostWitnesses(node, witnesses),
       ...(access.mayRead(nodeRef(node)) ? failedChecks(state.status) : []),
+      ...(state.otherChecks ?? []).filter(({ subject }) => access.mayRead(subject)),
     ],
     survey.problems,
   );
@@ -58,6 +61,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     problemCount: problems.length - survey.problems.length + survey.problemCount,
     ...(witnesses.length > 0 && { witnesses }),
     ...(hiddenKinds.length > 0 && { hiddenKinds }),
+    ...(survey.probesMissed && { probesMissed: survey.probesMissed }),
     ...(advice && { advice }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),
   };

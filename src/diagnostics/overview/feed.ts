@@ -1,5 +1,6 @@
 /** The overview for any number of watchers. They pull it: without one, nothing is computed. */
 
+import type { Problem } from '../../contracts/diagnostics.ts';
 import { abortableWait, sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { atOnce } from '../../lib/event-loop/time-budget.ts';
@@ -12,6 +13,8 @@ type Components = {
   readonly clock: Clock;
   readonly surveys: Surveys;
   readonly observe: () => Promise<ClusterState>;
+  /** Asks the other replicas for their failing health checks, which is too dear for a watch. */
+  readonly otherChecks: () => Promise<readonly Problem[]>;
 };
 
 type Line = { readonly asked: RecordedAccess; readonly bytes: Buffer };
@@ -20,6 +23,7 @@ type Line = { readonly asked: RecordedAccess; readonly bytes: Buffer };
 type Tick = {
   readonly state: Promise<ClusterState>;
   readonly lines: Map<Survey, Line[]>;
+  otherChecks?: Promise<readonly Problem[]>;
   /** Resolves when watchers stop waiting for a survey. */
   readonly late: Promise<void>;
   readonly ended: Promise<void>;
@@ -85,12 +89,20 @@ export class OverviewFeed {
     const mayGoWithout = (last !== undefined && !options.isSingle) || !state.status.quorum;
     const newest = await (next && mayGoWithout ? Promise.race([next, tick.late]) : next);
     const survey = newest ?? last ?? NO_SURVEY;
+    if (options.isSingle && state.status.quorum) {
+      tick.otherChecks ??= this.#components.otherChecks();
+      return lineOf({ ...state, otherChecks: await tick.otherChecks }, survey, access);
+    }
     const lines = tick.lines.get(survey) ?? [];
     const shared = atOnce(findShared(lines, access));
     if (shared !== undefined) return shared.bytes;
     const asked = new RecordedAccess(access);
-    const bytes = Buffer.from(`${JSON.stringify(composeOverview(state, survey, asked))}\n`);
+    const bytes = lineOf(state, survey, asked);
     tick.lines.set(survey, [...lines, { asked, bytes }]);
     return bytes;
   }
+}
+
+function lineOf(state: ClusterState, survey: Survey, access: ReadAccess): Buffer {
+  return Buffer.from(`${JSON.stringify(composeOverview(state, survey, access))}\n`);
 }

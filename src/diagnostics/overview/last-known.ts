@@ -15,6 +15,10 @@ export function lostVoter(self: string, node: string): Omit<Explanation, 'subjec
   };
 }
 
+/** Marks an answer of a node without a quorum. */
+export const asLastKnown = (text: string, node: string): string =>
+  `${text} (as last known: node ${node} has no quorum)`;
+
 /** A voter out of reach is not ready, and without a quorum every answer may be out of date. */
 export function qualify(explanation: Explanation, { node, quorum, members }: Status): Explanation {
   const { subject, severity, cause } = explanation;
@@ -23,7 +27,7 @@ export function qualify(explanation: Explanation, { node, quorum, members }: Sta
   if (member?.role === 'voter' && !member.connected && !isReported)
     return { ...explanation, ...lostVoter(node, member.node) };
   if (quorum) return explanation;
-  const lastKnown = `${cause} (as last known: node ${node} has no quorum)`;
+  const lastKnown = asLastKnown(cause, node);
   if (severity !== 'ok') return { ...explanation, cause: lastKnown };
   return { ...explanation, severity: 'unknown', reason: 'NoQuorum', cause: lastKnown };
 }

@@ -10,6 +10,8 @@ export type Survey = {
   readonly workloads: readonly WorkloadCount[];
   readonly problems: readonly Problem[];
   readonly problemCount: number;
+  /** Default 0. */
+  readonly probesMissed?: number;
 };
 
 type Components = {

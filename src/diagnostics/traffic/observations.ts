@@ -37,6 +37,9 @@ export type Traffic = {
   outcomeOf(hop: Hop): Outcome | undefined;
 };
 
+/** An answer, and the number of probes that it has asked for in vain. */
+export type Observed<T> = { readonly result: T; readonly probesMissed: number };
+
 export type Pace = (typeof PACES)[keyof typeof PACES];
 
 type Components = {
@@ -95,7 +98,7 @@ export class Observations {
   }
 
   /** Runs `answer`, renews what it has used, and runs it again if that has changed. */
-  async around<T>(pace: Pace, answer: (traffic: Traffic) => Promise<T>): Promise<T> {
+  async around<T>(pace: Pace, answer: (traffic: Traffic) => Promise<T>): Promise<Observed<T>> {
     const cluster = this.#components.cluster();
     const round = { pace, nodes: cluster.nodes };
     for (const node of this.#hosts.keys()) if (!cluster.nodes.has(node)) this.#hosts.delete(node);
@@ -126,7 +129,9 @@ export class Observations {
     // A list of problems costs much, and depends only on failures.
     const matters = [...outcomes].some(([{ value }, used]) => isFailure(value) || isFailure(used));
     const isChanged = [...outcomes].some(([{ value }, used]) => value !== used);
-    return isChanged && (matters || pace === PACES.object) ? answer(traffic) : result;
+    const probesMissed = [...outcomes.keys()].filter(({ value }) => value === undefined).length;
+    if (isChanged && (matters || pace === PACES.object)) result = await answer(traffic);
+    return { result, probesMissed };
   }
 
   #knownOf(hop: Hop): KnownHop {
@@ -172,9 +177,7 @@ export class Observations {
       .slice(0, round.pace.probesMax);
     const byNode = [...Map.groupBy(chosen, ({ hop }) => hop.from)].slice(0, NODES_MAX);
     const isFailing = (known: KnownHop) =>
-      round.pace !== PACES.object &&
-      isFailure(known.value) &&
-      this.#ageOf(known) < FAILURE_AGE_MS_MAX;
+      round.pace !== PACES.object && this.#hasJustFailed(known);
     for (const [from, hops] of byNode) {
       // Apart, since a node answers when its last probe has ended.
       for (const batch of Map.groupBy(hops.slice(0, PROBES_MAX), isFailing).values()) {
@@ -193,14 +196,17 @@ export class Observations {
   }
 
   #isDue(known: KnownHop, stamp: string, { pace, nodes }: Round): boolean {
-    const isSound = known.value === 'open' && known.stamp === stamp;
     const ageMs = this.#ageOf(known);
     if (known.pending) return true;
     if (nodes.get(known.hop.from)?.isMetered || nodes.get(known.hop.to)?.isMetered) {
       const failureMs = Math.min(pace.meteredMs, pace.probeMs);
-      return ageMs >= (isFailure(known.value) ? failureMs : pace.meteredMs);
+      return ageMs >= (known.value === 'open' ? pace.meteredMs : failureMs);
     }
-    return known.stamp !== stamp || ageMs >= (isSound ? pace.probeMs : pace.recheckMs);
+    const isUrgent =
+      known.value === undefined
+        ? nodes.get(known.hop.from)?.role === 'replica'
+        : known.value !== 'open';
+    return known.stamp !== stamp || ageMs >= (isUrgent ? pace.recheckMs : pace.probeMs);
   }
 
   /** Changes when the node's firewall, addresses, tunnels or link do. */
@@ -214,11 +220,12 @@ export class Observations {
     const probes = batch.map(({ hop: { kind, address, port } }) => ({ kind, address, port }));
     const pending = this.#ask(node, PROBE_METHOD, probes).then((answer) => {
       const outcomes: readonly unknown[] = Array.isArray(answer) ? answer : [];
-      for (const [index, known] of batch.entries())
-        this.#record(
-          known,
-          OUTCOMES.find((one) => one === outcomes[index]),
-        );
+      for (const [index, known] of batch.entries()) {
+        const outcome = OUTCOMES.find((one) => one === outcomes[index]);
+        // One lost answer must not end an outage.
+        if (outcome === undefined && this.#hasJustFailed(known)) known.pending = undefined;
+        else this.#record(known, outcome);
+      }
     });
     for (const known of batch) known.pending = pending;
   }
@@ -228,6 +235,10 @@ export class Observations {
     if (!node?.isConnected) return undefined;
     const deadlineMs = ASK_DEADLINE_MS + (method === PROBE_METHOD ? PROBE_MS : 0);
     return this.#components.mesh.request(node.peer, method, body, { deadlineMs }).catch(() => {});
+  }
+
+  #hasJustFailed(known: KnownHop): boolean {
+    return isFailure(known.value) && this.#ageOf(known) < FAILURE_AGE_MS_MAX;
   }
 
   #record<T>(known: Known<T>, value: T | undefined): void {

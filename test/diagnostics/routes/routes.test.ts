@@ -175,6 +175,13 @@ await t.test('overview: each user sees only what the roles allow', async (t) => 
   t.notMatch(text, /bank/);
 });
 
+await t.test("overview: a single question has the other replicas' checks", async (t) => {
+  member.healthOfB = [{ check: 'dns', ok: false, detail: 'unbound is missing' }];
+  await api.until(async () => /of node b fails: unbound/.test((await api.ask(OVERVIEW)).text));
+  t.notMatch((await api.ask(OVERVIEW, { as: viewer })).text, /unbound/);
+  member.healthOfB = [];
+});
+
 await t.test('overview: a watch follows the quorum and the roles', async (t) => {
   const response = await api.open(`${OVERVIEW}?watch=true`, { as: viewer });
   t.teardown(() => void response.destroy());

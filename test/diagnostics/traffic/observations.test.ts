@@ -21,6 +21,7 @@ function start(b: Partial<TrafficNode> = {}) {
     generation: 1,
     podNetwork: '',
     probes: 0,
+    missed: 0,
     requestsToB: 0,
   };
   const request = async (peer: string, method: string, body: unknown) => {
@@ -35,13 +36,15 @@ function start(b: Partial<TrafficNode> = {}) {
     ...{ clock, mesh: { request }, podNetworkOf: () => state.podNetwork },
     cluster: () => ({ nodes, apiAddress: undefined }),
   });
-  const ask = (pace: Pace, afterMs = 0, length = 1) => {
+  const ask = async (pace: Pace, afterMs = 0, length = 1) => {
     clock.advance(afterMs);
-    return observations.around(pace, async ({ outcomeOf }) =>
+    const { result, probesMissed } = await observations.around(pace, async ({ outcomeOf }) =>
       Array.from({ length }, (_, port) =>
         outcomeOf({ kind: 'port', from: 'a', to: 'b', address: '10.244.1.2', port }),
       ),
     );
+    state.missed = probesMissed;
+    return result;
   };
   return { state, ask, clock };
 }
@@ -90,6 +93,16 @@ t.test('observations: a malformed answer ends a success', async (t) => {
   t.strictSame(await ask(PACES.object), ['open']);
   state.outcome = { open: true };
   t.strictSame(await ask(PACES.object, 2000), [undefined]);
+  t.equal(state.missed, 1);
+});
+
+t.test('observations: a failure outlasts a lost answer, but not for long', async (t) => {
+  const { state, ask } = start();
+  state.outcome = 'timeout';
+  await ask(PACES.overview);
+  state.outcome = null;
+  t.strictSame(await ask(PACES.overview, 2000), ['timeout']);
+  t.strictSame(await ask(PACES.overview, 30_000), [undefined]);
 });
 
 t.test('observations: questions at one time share a probe', async (t) => {

@@ -28,9 +28,12 @@ export const serviceExplainer: Explainer<Service> = {
     // With externalTrafficPolicy Local an address waits for endpoints, not the other way round.
     const isEffect = address?.reason === 'LoadBalancerPending' && isFault(endpoints);
     const local = endpoints.reason === 'Serving' ? yield* evaluateLocal(service, world) : undefined;
-    const api = keyOf(service) === 'default/kubernetes' ? evaluateApiAddress(world) : undefined;
-    const found = api ?? (isEffect ? undefined : address) ?? local ?? endpoints;
-    const finding = yield* withProbes(service, found, world);
+    const found = (isEffect ? undefined : address) ?? local ?? endpoints;
+    // The cluster writes the API's endpoints itself.
+    const finding =
+      keyOf(service) === 'default/kubernetes'
+        ? (evaluateApiAddress(world) ?? found)
+        : yield* withProbes(service, found, world);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, service)];
     return diagnose(service, { ...finding, evidence });
   },

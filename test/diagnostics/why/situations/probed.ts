@@ -173,6 +173,12 @@ export function testProbedServices(): void {
     t.match(scene.explain(SERVICE), { severity: 'error' });
     scene.laterMs = 30_000;
     t.match(scene.explain(SERVICE), { severity: 'unknown', cause: /has just started/ });
+    scene.traffic.answer = (hop) =>
+      hop.from === 'b' ? undefined : isPod(hop) ? 'refused' : 'open';
+    t.match(scene.explain(SERVICE), { severity: 'unknown' }, 'nor on a node without probes');
+    scene.laterMs = 0;
+    fail(scene, isTunnelled, 'timeout');
+    t.match(scene.explain(SERVICE), { reason: 'PodUnreachable' }, 'a tunnel gets no such time');
   });
 
   t.test('why: a pool address needs an owner, and a network of the nodes', async (t) => {
@@ -184,7 +190,9 @@ export function testProbedServices(): void {
     await scene.settle(() => scene.problems().length > 0);
     t.equal(scene.explain(SERVICE)?.reason, 'AddressNotAnnounced');
     traffic.cidrs = { a: ['192.0.2.1/25', '192.0.2.240/32'] };
-    t.equal(scene.explain(SERVICE)?.severity, 'unknown', 'the networks of b are not known');
+    traffic.nodes.set('b', { ...replica('b'), isConnected: false });
+    t.strictSame(scene.problems(), [], 'the networks of b are not known');
+    traffic.nodes.set('b', replica('b'));
     traffic.cidrs['b'] = ['192.0.2.2/25'];
     const cause = /192.0.2.240 lies in no network of the nodes, which are in 192.0.2.0\/25$/;
     t.match(scene.problems(), [{ subject: { kind: 'AddressPool' }, cause, outage: SERVICE }]);

@@ -35,11 +35,15 @@ const ROUTED_ANNOTATION = 'skein.io/routed';
 
 const poolsOf = oncePerWorld(({ client }) => listPools(client as Client));
 
+/** Connected or not: a node whose process is down still holds its addresses. */
+const trustedNodes = oncePerWorld(({ traffic }) =>
+  [...traffic.nodes].flatMap(([name, { role }]) => (role === 'untrusted-worker' ? [] : name)),
+);
+
 /** By address. Those of an untrusted worker are its own word. */
 const nodesByAddress = oncePerWorld((world) => {
-  const trusted = [...world.traffic.nodes].filter(([, { role }]) => role !== 'untrusted-worker');
   return new Map(
-    trusted.flatMap(([name]) =>
+    trustedNodes(world).flatMap((name) =>
       (nodeOf(world, name)?.status?.addresses ?? []).map(({ address }) => [address, name] as const),
     ),
   );
@@ -64,7 +68,7 @@ export function locate(address: string, world: World): Location | Finding {
   if (pool === undefined)
     return notProbed(`${address} belongs to no trusted node and to no AddressPool`);
   const wanted = Object.entries(pool.spec?.nodeSelector ?? {});
-  const nodes = probersOf(world).filter((name) =>
+  const nodes = trustedNodes(world).filter((name) =>
     wanted.every(([key, value]) => nodeOf(world, name)?.metadata.labels?.[key] === value),
   );
   const isRouted = pool.metadata.annotations?.[ROUTED_ANNOTATION] === 'true';
@@ -92,7 +96,7 @@ export function locate(address: string, world: World): Location | Finding {
 /** The finding of an `--api-address` that no client reaches. */
 export function evaluateApiAddress(world: World): Finding | undefined {
   const { apiAddress, nodes } = world.traffic;
-  const replicas = probersOf(world).filter((name) => nodes.get(name)?.role === 'replica');
+  const replicas = trustedNodes(world).filter((name) => nodes.get(name)?.role === 'replica');
   const cause = apiAddress && whyOutside(apiAddress, replicas, world);
   if (!cause) return undefined;
   const text =
@@ -106,7 +110,9 @@ export function evaluateApiAddress(world: World): Finding | undefined {
 }
 
 function locateVirtual(address: string, nodes: readonly string[], world: World): Location {
-  const asked = nodes.slice(0, NODES_MAX);
+  const asked = probersOf(world)
+    .filter((name) => nodes.includes(name))
+    .slice(0, NODES_MAX);
   const holders = asked.filter((name) =>
     world.traffic.cidrsOf(name)?.map(cidrAddress).includes(address),
   );

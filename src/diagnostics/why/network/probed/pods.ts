@@ -132,14 +132,11 @@ export function* tryPod(
   // The address of a host is its node's word, and may be another machine's at another site.
   for (const from of pod.spec.hostNetwork ? [] : senders)
     if (from !== node) others.push(yield* tryFromNode(target, from, world));
+  if (!isFault(own)) return [own, ...others];
   const readyMs = msSince(world, findCondition(pod, 'Ready')?.lastTransitionTime);
-  return (isFault(own) ? [own] : [own, ...others]).map((finding) => {
-    // Without a readiness probe a pod is ready before it listens.
-    const isEarly = readyMs < (finding.reason === 'NotListening' ? PATIENCE_MS : SETTLING_MS);
-    return isFault(finding) && isEarly
-      ? notProbed(`${finding.cause}; it has just started`)
-      : finding;
-  });
+  // Without a readiness probe a pod is ready before it listens.
+  const isEarly = readyMs < (own.reason === 'NotListening' ? PATIENCE_MS : SETTLING_MS);
+  return [isEarly ? notProbed(`${own.cause}; it has just started`) : own];
 }
 
 function tryFromOwnNode({ pod, node, address, port }: PodPort, world: World): Finding {
@@ -178,6 +175,9 @@ function* tryFromNode(target: PodPort, from: string, world: World): Steps<Findin
     port: traffic.nodes.get(to)?.apiPort ?? 0,
   });
   if (direct === 'open') return reached(`${sender} reaches ${titleOf(pod)} on port ${port}`);
+  // Only the pod's own node can tell the pod's refusal from a firewall's.
+  const own = traffic.outcomeOf({ kind: 'port', from: to, to, address, port });
+  if (direct === 'refused' && own === undefined) return silent(world, to);
   if (tunnel === undefined || (isAdmitted && direct === undefined)) return silent(world, from);
   const culprit = refTo('Node', undefined, to);
   const fault = { severity: 'error', reason: 'PodUnreachable', culprit } as const;
