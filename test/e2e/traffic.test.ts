@@ -33,6 +33,7 @@ kind: Pod
 metadata: {name: ${name}, labels: {app: ${name}}}
 spec:
   nodeName: ${node}
+  tolerations: [{operator: Exists}]
   restartPolicy: Never
   containers: [{name: main, image: "busybox:latest", imagePullPolicy: Never, command: [nc, -l, -p, "8080", -e, "true"]}]
 ---

@@ -17,7 +17,7 @@ import { familyOf, type IpFamily, parseIp } from '../../lib/ip.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { type Finding, orElse, warning } from './finding.ts';
 
-export type FirewallSite = Pick<NodeConfig, 'apiPort' | 'meshPort'> & {
+export type FirewallSite = Pick<NodeConfig, 'apiPort' | 'meshPort' | 'advertiseAddress'> & {
   readonly podCidrs: readonly string[];
   /** The other nodes; undefined unless this one runs. */
   readonly peers: readonly Pick<MemberStatus, 'node' | 'role' | 'addresses'>[] | undefined;
@@ -82,7 +82,7 @@ function needsOf(site: FirewallSite, family: IpFamily): Need[] {
       .filter((ip) => parseIp(ip) !== undefined && familyOf(ip) === family && !ip.includes('%'))
       .map((ip) => ({ node, role, ip })),
   );
-  const clients = { except: [...pods, ...nodes.map(({ ip }) => ip)] };
+  const clients = { except: [...pods, ...site.advertiseAddress, ...nodes.map(({ ip }) => ip)] };
   const input = (from: Packet['from'], protocol: Packet['protocol'], port: number): Packet => ({
     hook: 'input',
     from,

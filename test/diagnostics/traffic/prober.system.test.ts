@@ -107,6 +107,7 @@ for (const [name, script, outcome] of FIREWALLS) {
 
 const SITE = {
   ...{ apiPort: 6443, meshPort: 7946, podCidrs: [PODS] },
+  advertiseAddress: ['192.0.2.1'],
   peers: [
     { node: 'b', role: 'voter', addresses: ['/ip4/192.0.2.2/tcp/7946'] },
     {
@@ -121,7 +122,7 @@ const commands = async () =>
     one.level === 'ok' ? [] : one.remedy.split('\n').slice(1),
   );
 
-for (const script of [nft('tcp dport 22 accept'), iptables('-P FORWARD DROP')]) {
+for (const script of [nft('ip saddr 192.0.2.1 accept'), iptables('-P FORWARD DROP')]) {
   t.test(`doctor: its commands for ${script.split(' ')[0]} leave nothing to mend`, async (t) => {
     await sh(script);
     t.match(await checkFirewall(SITE), [
