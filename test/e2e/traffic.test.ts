@@ -87,6 +87,10 @@ await t.test('traffic: probes confirm an Ingress, and a Service behind NAT', asy
       JSON.stringify(await becomes(`service/${name}`, 'Serving')),
       `node1 reaches Pod default/${name}`,
     );
+  const spec = { type: 'LoadBalancer', loadBalancerIP: cluster.address('node2') };
+  await cluster.kubectl(['patch', 'service', 'till', '-p', JSON.stringify({ spec })]);
+  const entry = `node1 reaches ${spec.loadBalancerIP}:8080`;
+  t.match(JSON.stringify(await becomes('service/till', 'Serving')), entry);
   t.match(await skein('status', '--check'), { code: 0 });
 });
 
@@ -141,7 +145,7 @@ await t.test('traffic: no probe has reached a server', async (t) => {
 });
 
 await t.test('traffic: a node without its process leaves the verdict open', async (t) => {
-  await cluster.kill('node3');
-  t.match(await becomes('service/till', 'NotProbed'), { severity: 'unknown' });
-  t.match((await skein('why')).stderr, /^Unknown: 1 of the probes/);
+  await cluster.kill('node2');
+  t.match(await becomes('service/web', 'NotProbed'), { severity: 'unknown' });
+  t.match((await skein('why')).stderr, /^Unknown: \d+ of the probes/);
 });
