@@ -47,6 +47,10 @@ async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
     await rollOut('old', 'the release rolls a Bundle out');
     await office.upgrade('node3');
     await rollOut('mixed', 'a new hub serves an old site, and an old hub a new site');
+    t.not(await office.noticeName(), await shop.noticeName(), 'the new site hashes the value');
+    await office.reachesOurLevel();
+    await t.rejects(office.skein('fleet', 'rotate', 'hub'), /0.4.0 would lose the hub/);
+    await t.rejects(office.skein('fleet', 'rotate', 'site'), /hub would not know a new key/);
   };
   const [trees] = await Promise.all([fillAndBackUp(t, lab), mixFleet()]);
 
@@ -54,6 +58,7 @@ async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
   await writer.healthy();
   const containers = () => Promise.all(lab.hosts.map((host) => lab.cluster.containers(host)));
   const before = await containers();
+  const notice = await shop.noticeName();
   t.strictSame(await shop.versions(), [OLD.version], 'all machines run the release');
   for (const host of ['node2', WORKER, 'witness', 'node1']) {
     await shop.upgrade(host);
@@ -62,6 +67,7 @@ async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
   t.strictSame(await shop.versions(), [VERSION], 'all machines run this version');
   await shop.reachesOurLevel();
   t.strictSame(await containers(), before, 'no container was restarted');
+  t.equal(await shop.noticeName(), notice, "the upgrade has not changed a Bundle's pod template");
   t.strictSame(await writer.disruptions(), [], 'no write has failed');
 
   // The remaining replica has a quorum only with the witness.

@@ -8,6 +8,21 @@ import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { SKEIN } from '../support/program.ts';
 import type { Release } from '../support/releases.ts';
 
+/** A value reaches a Deployment through a generated ConfigMap. Without pods it needs no image. */
+const NOTICE = {
+  'kustomization.yaml': `resources: [board.yaml]
+configMapGenerator: [{ name: notice, literals: ["text=\${fleet.values.text}"] }]`,
+  'board.yaml': `apiVersion: apps/v1
+kind: Deployment
+metadata: { name: board }
+spec:
+  replicas: 0
+  selector: { matchLabels: { app: board } }
+  template:
+    metadata: { labels: { app: board } }
+    spec: { containers: [{ name: board, image: board, envFrom: [{ configMapRef: { name: notice } }] }] }`,
+};
+
 export class MixedCluster {
   readonly #cluster: TestCluster;
   /** The replica that takes the commands, and the `skein` that it has. */
@@ -67,11 +82,20 @@ export class MixedCluster {
   /** Rolls out a revision that holds `text`, until it is complete. Returns what `site` then has. */
   async rollOut(site: MixedCluster, text: string): Promise<string> {
     const folder = `${this.#cluster.directory(this.#host)}/notice`;
-    const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'notice' } };
     await mkdir(folder, { recursive: true });
-    await writeFile(`${folder}/notice.yaml`, JSON.stringify({ ...object, data: { text } }));
-    await this.skein('fleet', 'apply', folder, '-n', 'notice', '--to=all', '--soak=0', '--wait');
-    return site.#cluster.kubectl(['get', '-n', 'notice', 'cm/notice', '-o=jsonpath={.data.text}']);
+    for (const [name, yaml] of Object.entries(NOTICE)) await writeFile(`${folder}/${name}`, yaml);
+    const flags = ['--to=all', '--soak=0', '--no-images', '--wait', `--set=text=${text}`];
+    await this.skein('fleet', 'apply', folder, '-n', 'notice', ...flags);
+    return site.#read(`configmap/${await site.noticeName()}`, '.data.text');
+  }
+
+  /** The ConfigMap that the Deployment of `rollOut` uses at this site. */
+  noticeName(): Promise<string> {
+    return this.#read('deployment/board', '.spec..configMapRef.name');
+  }
+
+  #read(object: string, path: string): Promise<string> {
+    return this.#cluster.kubectl(['get', '-n', 'notice', object, `-o=jsonpath={${path}}`]);
   }
 
   async #machines() {
