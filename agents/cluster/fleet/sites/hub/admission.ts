@@ -76,7 +76,8 @@ export class Admission {
     const receipt = await history.learnFrom(sent.receipt);
     const peer = standing() === 'unknown' ? undefined : table.peer(name);
     if (peer === undefined) return this.#refuseUnknown(hello, connection.peerId);
-    if (peer.throttleMs('hellos') > 0) throw tooOften();
+    if (peer.throttleMs(standing() === 'retired' ? 'retiredHellos' : 'hellos') > 0)
+      throw tooOften();
     const position = () => table.site(name)?.status?.ratchet;
     const compare = () => (standing() === 'retired' ? 'copy' : compareRatchet(position(), hello));
     const { session } = peer;

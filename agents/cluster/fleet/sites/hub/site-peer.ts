@@ -19,6 +19,8 @@ type PeerListeners = { readonly onFacts: () => void; readonly onConnection: () =
 const RATES = {
   reports: { burst: 60, everyMs: 2000 },
   hellos: { burst: 30, everyMs: 10_000 },
+  // The thief of a replaced key must not keep the site out.
+  retiredHellos: { burst: 30, everyMs: 10_000 },
   steps: { burst: 60, everyMs: 5000 },
 };
 
@@ -27,7 +29,12 @@ export class SitePeer {
   readonly #clock: Clock;
   readonly #listeners: PeerListeners;
   /** When each bucket will be full again. */
-  readonly #fullAtMs = { reports: -Infinity, hellos: -Infinity, steps: -Infinity };
+  readonly #fullAtMs = {
+    reports: -Infinity,
+    hellos: -Infinity,
+    retiredHellos: -Infinity,
+    steps: -Infinity,
+  };
   #session: Session | undefined;
   #absence: { readonly kind: 'unseen' | 'lost' | 'left'; readonly sinceMs: number };
   #copyCalledMs: number;

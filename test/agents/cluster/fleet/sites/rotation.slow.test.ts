@@ -10,8 +10,9 @@ import {
   changeIdentity,
   hubIdentityIn,
 } from '../../../../../agents/cluster/fleet/sites/hub/hub-identity.ts';
+import { SERVES_NOTHING } from '../../../../../agents/cluster/fleet/sites/site/follow-hub-key.ts';
 import { identityIn } from '../../../../../agents/cluster/fleet/sites/site/site-identity.ts';
-import { METHODS } from '../../../../../agents/cluster/fleet/sites/wire/protocol.ts';
+import { METHODS, PROTOCOLS } from '../../../../../agents/cluster/fleet/sites/wire/protocol.ts';
 import type { HubRotationOrder } from '../../../../../src/resources/fleet/membership.ts';
 import { backUp, startFixture, warningsOf } from './fixture.ts';
 
@@ -157,6 +158,38 @@ t.test(
     t.equal(keyAtHub(), old);
   },
 );
+
+t.test('site key: the old one cannot use up the hellos of the new one', async (t) => {
+  const { fleet, run, rotateSite, trusted } = await start(t);
+  const storedKey = () =>
+    Buffer.from(identityIn(fleet.cluster('north').client)?.key ?? '', 'base64');
+  const old = storedKey();
+  await rotateSite();
+  const dial = {
+    name: 'hub',
+    addresses: ['hub:7945'],
+    peerId: trusted(),
+    handlers: SERVES_NOTHING,
+  };
+  const hello = {
+    protocols: PROTOCOLS,
+    site: 'north',
+    version: '0.5.0',
+    instance: 'a'.repeat(32),
+    digests: {},
+  };
+  const greet = (key: Buffer) =>
+    run('north', async () => {
+      const { signal } = new AbortController();
+      const connection = await fleet.ports('north').transport.dial({ ...dial, key, signal });
+      return connection
+        .request(METHODS.hello, hello, { deadlineMs: 10_000 })
+        .then(() => 'answered', String)
+        .finally(() => connection.close('it has answered'));
+    });
+  for (let count = 0; count < 40; count++) await greet(old);
+  t.match([await greet(old), await greet(storedKey())], [/too often/, 'answered']);
+});
 
 t.test('site key: a revocation also bars the token that the old key has used', async (t) => {
   const { fleet, run, until, rotateSite, atSite } = await start(t);
