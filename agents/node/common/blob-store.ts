@@ -111,11 +111,12 @@ export class BlobStore {
     return freedBytes;
   }
 
-  /** The digests of the complete blobs, the last used first. */
-  async list(): Promise<string[]> {
+  /** The digests of the complete blobs, or of the partial ones, the last used first. */
+  async list(suffix: '' | '.part' = ''): Promise<string[]> {
     const found: { digest: string; usedMs: number }[] = [];
     for (const name of await readdir(this.#directory).catch(() => [])) {
-      const digest = name.replace('-', ':');
+      if (!name.endsWith(suffix)) continue;
+      const digest = name.replace(suffix, '').replace('-', ':');
       const info = await stat(join(this.#directory, name)).catch(() => undefined);
       if (info && DIGEST.test(digest)) found.push({ digest, usedMs: info.mtimeMs });
     }

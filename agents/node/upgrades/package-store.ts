@@ -72,6 +72,9 @@ export class PackageStore implements BlobSource {
     return this.#blobs.withLock(digest, async () => {
       progress.signal.throwIfAborted();
       if (!(await this.#hasIntact(digest))) {
+        const [whole, begun] = [await this.list(), await this.#blobs.list('.part')];
+        const partial = begun.filter((one) => !whole.includes(one));
+        await this.#makeRoomFor(digest, partial);
         const writer = await this.#blobs.write(digest);
         const all = this.#sourcesOf(digest, sources);
         await this.#fill(writer, all, progress).finally(() => writer.close());
@@ -171,9 +174,13 @@ export class PackageStore implements BlobSource {
     }
   }
 
-  async #keep(digest: string): Promise<void> {
-    const others = (await this.list()).filter((other) => other !== digest);
+  async #makeRoomFor(digest: string, held: readonly string[]): Promise<void> {
+    const others = held.filter((other) => other !== digest);
     for (const old of others.slice(PACKAGES_MAX - 1)) await this.#blobs.remove(old);
+  }
+
+  async #keep(digest: string): Promise<void> {
+    await this.#makeRoomFor(digest, await this.list());
     await this.#blobs.sweep(Number.POSITIVE_INFINITY);
     for (const path of [this.#directory, dirname(this.#directory)]) await syncDirectory(path);
   }

@@ -1,6 +1,6 @@
 import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
@@ -114,4 +114,23 @@ t.test('package store: it keeps four packages', async (t) => {
   await store.add(Readable.from([CONTENT]));
   t.equal((await store.list()).length, 4);
   t.ok((await store.list()).includes(DIGEST));
+});
+
+t.test('package store: transfers that never end do not fill the disk', async (t) => {
+  async function* cutShort() {
+    yield CONTENT;
+    throw new Error('the link is down');
+  }
+  const source = { open: async () => ({ sizeBytes: 0, chunks: cutShort() }) };
+  const directory = testdir(t);
+  const store = new PackageStore(
+    { clock: new VirtualClock(), packagesOf: () => source },
+    directory,
+  );
+  await store.add(Readable.from([CONTENT]));
+  const progress = { signal: new AbortController().signal, tell: () => {} };
+  for (const digit of '123456')
+    await t.rejects(store.get(`sha256:${digit.repeat(64)}`, { from: ['a'] }, progress), /is down/);
+  t.equal((await readdir(directory)).filter((name) => name.endsWith('.part')).length, 4);
+  t.strictSame(await store.list(), [DIGEST]);
 });
