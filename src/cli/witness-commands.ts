@@ -70,11 +70,14 @@ export function addWitnessCommands(program: Command): void {
       'on a witness: let its clusters upgrade it with the packages that this public key has signed',
     )
     .action(trust);
-  witness.command('installer', { hidden: true }).action(async () => {
-    const { createLogger } = await import('../lib/logger.ts');
-    const { runInstallerService } = await import('../witness/upgrade/installer-service.ts');
-    await runInstallerService(createLogger('info', { node: 'witness' }, { sync: true }));
-  });
+  witness
+    .command('installer', { hidden: true })
+    .description('install packages for the witness; only systemd starts this')
+    .action(async () => {
+      const { createLogger } = await import('../lib/logger.ts');
+      const { runInstallerService } = await import('../witness/upgrade/installer-service.ts');
+      await runInstallerService(createLogger('info', { node: 'witness' }, { sync: true }));
+    });
 }
 
 async function trust(path: string): Promise<void> {

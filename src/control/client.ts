@@ -12,6 +12,9 @@ import { http } from '../lib/node-http.ts';
 /** Default data directory of a node. */
 export const DEFAULT_DATA_DIR = '/var/lib/skein';
 
+/** Root also reads streams from a witness, which it does not trust. */
+const REFUSAL_BYTES_MAX = 64 * 1024;
+
 export const controlSocketPath = (dataDir: string): string => `${dataDir}/skein.sock`;
 
 export type ControlRequest = {
@@ -74,7 +77,12 @@ export async function streamControl(
   const response = await promise.finally(() => clearTimeout(timer));
   if (response.statusCode === 200) return response;
   const chunks: Buffer[] = [];
-  for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > REFUSAL_BYTES_MAX) break;
+  }
   throw refusal(Buffer.concat(chunks).toString('utf8'));
 }
 

@@ -12,6 +12,7 @@ import { NODE_FLAGS, SignedPackages } from './support/signed-packages.ts';
 import { statusOf, upgradesOf } from './support/upgraded-cluster.ts';
 
 const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
+const GUARD = 'skein-upgrade-guard';
 const MAIN_PID = 'systemctl show --value --property=MainPID skein-witness';
 
 t.setTimeout(0);
@@ -84,11 +85,18 @@ await t.test(
 
     await witness.run('skein witness trust /srv/key.pub');
     const told = async () => (await statusOf(node)).witnesses?.[0]?.version;
-    const upgrade = node.run('skein upgrade --stable 10 /srv/next.deb');
+    const upgrade = node.run('skein upgrade --stable 20 /srv/next.deb');
     const isOnTrial = async () =>
       (await upgradesOf(node)).some(({ status }) => status?.nodes.at(-1)?.reason === 'OnTrial');
     await Promise.race([upgrade, waitFor('its trial', isOnTrial, 300_000)]);
-    t.notOk(await told(), 'on trial it tells no cluster its version and levels');
+    await witness.run(`systemctl kill --signal=KILL ${GUARD}`);
+    const isDead = async () =>
+      (await witness.run(`systemctl show --value --property=SubState ${GUARD}`)) === 'auto-restart';
+    await waitFor('the end of its guard', isDead);
+    t.has(await witness.tryRun(`test -d /run/${GUARD}`), { code: 0 }, 'it is still on trial');
+    await witness.reboot();
+    await connected();
+    t.notOk(await told(), 'on trial it tells no cluster its version, even after a power cut');
     t.match(await upgrade, new RegExp(`^${witness.plan.name} +Upgraded`, 'm'));
     await waitFor('its version', async () => (await told()) === next);
     t.match(await witness.run(`cat /proc/$(${MAIN_PID})/status`), /^CapEff:\t0+$/m);

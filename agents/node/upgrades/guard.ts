@@ -37,6 +37,7 @@ Restart=on-failure
 RestartSec=5
 # Tells a witness that its version may not last.
 RuntimeDirectory=skein-upgrade-guard
+RuntimeDirectoryPreserve=restart
 SyslogIdentifier=skein-upgrade-guard
 # It must outlast a new version that takes all memory.
 OOMScoreAdjust=-1000

@@ -1,5 +1,7 @@
 /** The root service that installs packages for a witness, whose orders it distrusts. See README.md. */
 
+import { type FileHandle, stat } from 'node:fs/promises';
+import { openEntry, pathOfOpened } from '../../../agents/node/pods/volumes/safe-path.ts';
 import { Installer } from '../../../agents/node/upgrades/installer.ts';
 import { type Machine, Refusal, THIS_MACHINE } from '../../../agents/node/upgrades/machine.ts';
 import { parseOrder } from '../../../agents/node/upgrades/messages.ts';
@@ -29,6 +31,7 @@ const CONFIRM_SECONDS_MAX = 3600;
 export async function runInstallerService(log: Logger): Promise<void> {
   if (process.env['LISTEN_PID'] !== String(process.pid))
     throw new SkeinError('config-invalid', `only ${INSTALLER}.socket starts this command`);
+  const packagesOf = (source: string) => packagesThrough(WITNESS_DATA_DIR, source);
   const obey = witnessInstaller({ log, packagesOf }, THIS_MACHINE);
   const idle = setTimeout(() => process.exit(0), IDLE_MS);
   const onOrder = (body: unknown) => {
@@ -57,7 +60,7 @@ export function witnessInstaller(
     { ...machine, service: 'skein-witness' },
   );
   return async (body) => {
-    const order = restricted(parseOrder(body), await readTrustedKeys(machine.root));
+    const order = restricted(parseOrder(body), await readTrustedKeys(machine.root, components.log));
     const report = await installer.obey(order, AbortSignal.timeout(ORDER_DEADLINE_MS));
     const { preparation } = report;
     if (preparation?.phase !== 'Failed' || preparation.reason !== 'UntrustedSignature')
@@ -106,17 +109,29 @@ async function refuseUnlessLater({ run, node }: Machine, version: string): Promi
 }
 
 /** The bytes come through the witness. Their size is unknown, and their digest is checked. */
-function packagesOf(source: string): BlobSource {
+export function packagesThrough(dataDir: string, source: string): BlobSource {
   return {
     async open({ digest, offset }, signal) {
-      const chunks = await streamControl(controlSocketPath(WITNESS_DATA_DIR), {
+      const socket = await openSocket(dataDir);
+      const chunks = await streamControl(pathOfOpened(socket), {
         method: 'POST',
         path: '/sites/package',
         body: { source, digest, offset },
         deadlineMs: OPEN_DEADLINE_MS,
         signal,
-      });
+      }).finally(() => socket.close());
       return { sizeBytes: 0, chunks };
     },
   };
+}
+
+/** The witness owns the directory, and could link to a socket that only root may use. */
+async function openSocket(dataDir: string): Promise<FileHandle> {
+  const path = controlSocketPath(dataDir);
+  const { uid } = await stat(dataDir);
+  const entry = await openEntry(path);
+  const found = await entry.stat();
+  if (found.isSocket() && found.uid === uid) return entry;
+  await entry.close();
+  throw new SkeinError('not-admitted', `${path} is no socket of the witness`);
 }

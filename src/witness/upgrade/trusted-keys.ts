@@ -1,8 +1,10 @@
 /** The signing keys that the owner of a witness' machine trusts. */
 
 import { chmod, mkdir, readdir, readFile } from 'node:fs/promises';
+import { messageOf } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
-import { fingerprintOf } from '../../lib/package-signature.ts';
+import { fingerprintOf, parsePublicKey } from '../../lib/package-signature.ts';
 import { writePrivateFile } from '../../lib/private-file.ts';
 import { TRUSTED_KEYS_DIR } from '../service-paths.ts';
 
@@ -16,9 +18,19 @@ export async function trustedKeyFiles(root = ''): Promise<string[]> {
     .map((name) => `${root}${TRUSTED_KEYS_DIR}/${name}`);
 }
 
-/** As PEM. */
-export async function readTrustedKeys(root: string): Promise<string[]> {
-  return Promise.all((await trustedKeyFiles(root)).map((path) => readFile(path, 'utf8')));
+/** As PEM. Leaves out, with a warning, each file that holds no key. */
+export async function readTrustedKeys(root: string, log: Logger): Promise<string[]> {
+  const keys: string[] = [];
+  for (const path of await trustedKeyFiles(root)) {
+    try {
+      const pem = await readFile(path, 'utf8');
+      parsePublicKey(pem);
+      keys.push(pem);
+    } catch (error) {
+      log.warn({ path, reason: messageOf(error) }, 'a file among the trusted keys is ignored');
+    }
+  }
+  return keys;
 }
 
 /** Returns the key's file. Rejects with config-invalid for anything but an Ed25519 public key. */
