@@ -65,7 +65,7 @@ export function decideUpgrade(input: Omit<Round, 'status'>): Decision {
     former?.message === message && nodeInTurn(upgrade)?.name === nodeInTurn({ status })?.name;
   const isFault =
     fault !== undefined && (isKnown || monotonicMs - fault.sinceMs >= (note.patienceMs ?? 0));
-  const healthy = isFault ? 'False' : 'True';
+  const healthy = isFault ? 'False' : note.isUnknown ? 'Unknown' : 'True';
   const condition = {
     type: 'Healthy',
     status: healthy,
@@ -156,17 +156,8 @@ function rollOut(round: Round): Step {
 }
 
 function endRollOut(round: Round): Step {
-  const { status, note } = reviewWitnesses(round);
-  if (inState(status, 'Upgraded').length === 0) {
-    if (note === undefined) return complete(status);
-    // A repetition that has changed nothing leaves the wait, and the undo, to the Upgrade before.
-    const isRepetition = round.others.some(
-      (other) => isInPhase(other, 'Soaking') && other.status?.version === status.version,
-    );
-    const { reason, message } = note;
-    if (isRepetition)
-      return { status: { ...status, phase: 'Superseded' }, note: { reason, message } };
-  }
+  const { status } = round;
+  if (inState(status, 'Upgraded').length === 0) return complete(round);
   const soakStartTime = isoSeconds(round.nowMs);
   return soak({ ...round, status: { ...status, phase: 'Soaking', soakStartTime } });
 }
@@ -187,23 +178,28 @@ function stop(
 function soak(round: Round): Step {
   const { upgrade, nodes, nowMs } = round;
   const { status, note } = reviewWitnesses(round);
-  if (note) return { status, note };
   const { soakSeconds } = upgrade.spec;
-  if (soakSeconds === 0) return complete(status);
+  if (soakSeconds === 0) return complete(round);
   const endMs = deadlineStartMs(upgrade, status.soakStartTime, nowMs) + soakSeconds * 1000;
   if (nowMs < endMs) {
+    if (note) return { status, note };
     const undoing = `"skein upgrade --undo" works until ${isoSeconds(endMs)}`;
     return enter(status, 'Soaking', `the nodes run ${status.version}, and ${undoing}`);
   }
   const sick = nodes.find(({ isReady }) => !isReady);
-  if (sick === undefined) return complete(status);
+  if (sick === undefined) return complete(round);
   const message = `the soak time goes on, because ${sick.name} is not ready`;
   const remedy = 'repair it, or run "skein upgrade" with --undo or --finish';
   return { status, note: { reason: 'NodeUnavailable', message, remedy, patienceMs: PATIENCE_MS } };
 }
 
-const complete = (status: UpgradeStatus): Step =>
-  enter(status, 'Completed', `the nodes run ${status.version}`);
+function complete(round: Round): Step {
+  const { status, note } = reviewWitnesses(round);
+  const step = enter(status, 'Completed', `the nodes run ${status.version}`);
+  if (note === undefined) return step;
+  const message = `${note.message}; ${note.remedy}`;
+  return { ...step, note: { reason: note.reason, message, isUnknown: true } };
+}
 
 function undo(round: Round): Step {
   // A person may have installed another version.

@@ -60,6 +60,8 @@ export type Note = {
   /** Makes it a fault, once it has lasted for `patienceMs` (default 0). */
   readonly remedy?: string;
   readonly patienceMs?: number;
+  /** For a fault at the end: no later round could take it back. Default: false. */
+  readonly isUnknown?: boolean;
 };
 
 export type Step = {

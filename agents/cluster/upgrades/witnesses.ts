@@ -1,4 +1,4 @@
-/** Witnesses come after the nodes. One that cannot follow holds up none of them, only the end. Pure. */
+/** Witnesses come after the nodes. One that cannot follow holds up nothing, and is named. Pure. */
 
 import {
   type NodeProgress,
@@ -51,11 +51,12 @@ export function stageWitnesses(round: Round): Outcome {
 
 /** Records the witnesses that have got the version otherwise. The note names those that lack it. */
 export function reviewWitnesses(round: Round): Outcome {
-  const all = round.witnesses.map(({ name, version }): NodeProgress => {
+  const all = round.witnesses.map(({ name, report, version }): NodeProgress => {
     const before = recordedOf(round, name);
-    return before.state !== 'Upgraded' && suffices(round, version)
-      ? { name, state: 'Current' }
-      : before;
+    const runs = report?.version ?? version;
+    if (before.state === 'Upgraded' || runs === undefined) return before;
+    if (suffices(round, runs)) return { name, state: 'Current' };
+    return before.state === 'Current' ? { name, state: 'Pending' } : before;
   });
   const status = withWitnesses(round, all);
   const behind = all.filter(({ state }) => state !== 'Upgraded' && state !== 'Current');
@@ -71,6 +72,11 @@ function progressOfWitness(round: Round, witness: World['witnesses'][number]): N
   if (before.state === 'Upgraded') return before;
   if (suffices(round, report?.version ?? version)) return { name, state: 'Current' };
   if (report === undefined) return { name, state: 'Pending', ...(isTooOld ? TOO_OLD : SILENT) };
+  // One without an installer says so unasked, and needs no package.
+  if (report.preparation?.phase === 'Failed') {
+    const { reason, message } = report.preparation;
+    return { name, state: 'Pending', fromVersion: report.version, reason, message };
+  }
   return progressOf(round, witness, { before, version: round.status.version });
 }
 

@@ -50,9 +50,9 @@ export async function follow(
 }
 
 function outlookOf(upgrade: Upgrade): string {
-  if (hasEnded(upgrade) || isInPhase(upgrade, 'Failed')) return 'the upgrade did not succeed';
   if (findCondition(upgrade, 'Healthy')?.reason === WITNESS_NOT_UPGRADED)
     return 'the upgrade is incomplete until each witness has the version';
+  if (hasEnded(upgrade) || isInPhase(upgrade, 'Failed')) return 'the upgrade did not succeed';
   const cancel = isInPhase(upgrade, 'Staging') ? '; "skein upgrade --cancel" gives it up' : '';
   return `the upgrade is held up, and goes on by itself once that is mended${cancel}`;
 }

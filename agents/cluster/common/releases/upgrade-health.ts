@@ -29,9 +29,8 @@ export function upgradeHealth(object: KubeObject): Health {
   // No node has run the version, so a dead node or a missing key does not stop other sites.
   if (healthy.status === 'False' && isInPhase(upgrade, 'Pending', 'Staging'))
     return { state: 'Failed', reason: 'NotApplicable', message };
-  // Nor does a witness that was left out say anything against the version.
-  if (healthy.reason === WITNESS_NOT_UPGRADED)
-    return { state: 'Failed', reason: 'NotApplicable', message };
+  // A witness that was left out says nothing against the version. The Upgrade itself reports it.
+  if (healthy.reason === WITNESS_NOT_UPGRADED) return { state: 'Ready', message };
   if (healthy.status === 'False') return { state: 'Failed', message };
   if (isInPhase(upgrade, 'Undone') && !upgrade.metadata.annotations?.[HUB_UNDO_ANNOTATION]) {
     return {

@@ -171,22 +171,47 @@ t.test('upgrades: a witness changes last, and returns unless it has to stay', as
   }
 });
 
-t.test('upgrades: none completes while a witness lacks the version', async (t) => {
+t.test('upgrades: a witness that is left out is named until it has the version', async (t) => {
   for (const [refusal, seconds] of Object.entries({ NoTrustedKey: 100, WitnessNeeded: 700 })) {
-    const site = withWitness(0);
+    const site = withWitness(3600);
     site.get('wit').refusal = refusal;
     site.run(seconds);
     t.equal(site.versions(), '665');
     t.match(site.state('a'), /^Soaking False WitnessNotUpgraded: .*wit \(it is refused.*by hand/);
     site.create('again', '6');
     site.run(seconds);
-    t.match(
-      [site.state('a'), site.state('again')],
-      [/^Soaking/, /^Superseded.*but not the witness/],
-    );
+    t.match(site.state('again'), /^Completed Unknown WitnessNotUpgraded/);
     site.get('wit').version = '7';
     site.run(1);
-    t.match(site.state('a'), 'Completed True');
+    t.match(site.state('a'), 'Soaking True');
+    site.get('wit').version = '5';
+    site.run(1);
+    t.match(site.state('a'), 'Soaking False WitnessNotUpgraded', 'and again if it goes back');
+  }
+});
+
+t.test('upgrades: a witness of 0.4.0 prolongs no soak time', async (t) => {
+  for (const soakSeconds of [0, 600]) {
+    const site = new Rollout('n1', 'n2');
+    site.witness = true;
+    site.create('a', '6', { soakSeconds });
+    site.run(100 + soakSeconds);
+    t.match(site.state('a'), /^Completed Unknown WitnessNotUpgraded: .*release 0.4.0.*by hand/);
+  }
+});
+
+t.test('upgrades: nothing is downloaded or asked for a witness without an installer', async (t) => {
+  for (const architecture of ['arm64', 'riscv64']) {
+    const site = withWitness();
+    const send = site.send.bind(site);
+    const preparation = { phase: 'Failed', reason: 'NotPackaged', message: 'from npm' } as const;
+    site.send = (name, order) =>
+      name === 'wit'
+        ? { version: '5', architecture, packages: [], preparation }
+        : send(name, order);
+    site.run(100);
+    t.match(site.state('a'), /WitnessNotUpgraded: .*wit \(from npm\)/);
+    t.equal(site.downloads.length, 1);
   }
 });
 

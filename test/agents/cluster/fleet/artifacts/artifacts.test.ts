@@ -122,6 +122,14 @@ t.test("upgrade health: what keeps it from beginning is the site's own fault", a
   t.strictSame(['Staging', 'Failed'].map(reasonIn), ['NotApplicable', undefined]);
 });
 
+t.test('upgrade health: a witness that was left out holds up no other site', async (t) => {
+  const stateWith = (reason: string) => {
+    const conditions = [{ type: 'Healthy', status: 'False', reason }];
+    return upgradeHealth({ metadata: {}, status: { phase: 'Soaking', conditions } } as never).state;
+  };
+  t.strictSame(['WitnessNotUpgraded', 'NodeUnavailable'].map(stateWith), ['Ready', 'Failed']);
+});
+
 function contextOf(t: Test) {
   const term = new AbortController();
   t.teardown(() => term.abort());
