@@ -88,7 +88,7 @@ export function probeHost(store: StoreReader, nodeName: string): Promise<boolean
   const node = store.get(objectKey({ group: '', plural: 'nodes', name: nodeName }))?.object as
     | Node
     | undefined;
-  // Behind NAT only its tunnel leads to it, which outlives the process.
-  const [tunnel] = node && isUndialable(node) ? addressesInPodNetwork(node) : [];
-  return kernelAnswers(tunnel ?? host, port);
+  // Here the private address of a node behind NAT may be another machine's, or our own.
+  const [address] = node && isUndialable(node) ? addressesInPodNetwork(node) : [host];
+  return address === undefined ? Promise.resolve(false) : kernelAnswers(address, port);
 }

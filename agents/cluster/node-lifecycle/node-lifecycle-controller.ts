@@ -14,7 +14,6 @@ import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
 import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
-import { isUndialable } from '../../common/undialable.ts';
 import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import {
@@ -188,9 +187,7 @@ class NodeLifecycle {
         this.#probes.forget(name);
         if (this.#saysNews(name)) this.#reconciler.add(name);
       } else this.isAtRest = false;
-      // Here the private address of a node behind NAT may be another machine's, or our own.
-      const mayProbe = isHostUp(node) && !isUndialable(node);
-      if (mayProbe && this.#tracker.isLate(name, clock.monotonicMs())) {
+      if (isHostUp(node) && this.#tracker.isLate(name, clock.monotonicMs())) {
         this.#probes.maybeProbe(name);
       }
       this.#evaluate(name);

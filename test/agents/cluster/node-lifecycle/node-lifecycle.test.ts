@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import t, { type Test } from 'tap';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type {
@@ -10,6 +12,8 @@ import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { Timer } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
+import { probeHost } from '../../../../src/membership/heartbeats.ts';
+import { putMember } from '../../../../src/membership/members.ts';
 import { announceStop } from '../../../../src/node/agents/announce-stop.ts';
 import {
   leaseOf,
@@ -215,14 +219,21 @@ for (const { what, offsetMs = 0, hostAnswers = true, leastMs, mostMs } of [
 t.test(
   'node lifecycle: an answer at the address of a node behind NAT proves nothing',
   async (t) => {
-    const { cluster, nodes, hearts, answering } = await start(t);
-    const body = { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'n1' } } };
-    await cluster.client.patch('Node', { name: 'n2' }, { type: 'merge', body });
-    answering.add('n2');
-    hearts.silent.add('n2');
-    nodes.kill('n2');
-    await cluster.pass(10_000);
-    t.same([readiness(cluster, 'n2'), cluster.list('Node').every(isHostUp)], ['Unknown', false]);
+    const { client, store } = (await start(t)).cluster;
+    const probeWith = async (body: object) => {
+      await client.patch('Node', { name: 'n2' }, { type: 'merge', body });
+      return probeHost(store, 'n2');
+    };
+    const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    t.teardown(() => void server.close());
+    await once(server, 'listening');
+    const api = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    await putMember(store, { node: 'n2', peer: 'n2', addresses: [], api });
+    t.equal(await probeWith({}), true);
+    t.equal(
+      await probeWith({ metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'n1' } } }),
+      false,
+    );
   },
 );
 
