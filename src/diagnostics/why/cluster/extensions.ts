@@ -88,7 +88,7 @@ export const webhookExplainer: Explainer<Webhooks> = {
     const remote = webhooks.find(({ clientConfig }) => !clientConfig.service);
     if (remote) {
       const cause = `Webhook ${remote.name} has a URL, and was not called to check`;
-      return diagnose(configuration, unknown('NotObserved', cause));
+      return diagnose(configuration, unknown('NotProbed', cause));
     }
     const cause = `No webhook of ${titleOf(configuration)} has a failing Service; none was called to check`;
     return diagnose(configuration, unsettled ?? fine('NoProblemFound', cause));

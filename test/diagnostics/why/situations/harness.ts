@@ -64,6 +64,7 @@ export class Scene {
   /** The last output of every container that has failed. */
   output: string | undefined;
   mayRead: WhyContext['mayRead'] = () => true;
+  networkPolicy = true;
 
   private constructor(cluster: TestCluster, journal: Journal) {
     this.cluster = cluster;
@@ -99,6 +100,7 @@ export class Scene {
     return {
       client,
       clusterId: 'test',
+      networkPolicy: this.networkPolicy,
       journal,
       mayRead,
       traffic,

@@ -9,7 +9,7 @@ import { node, pod } from '../../../agents/cluster/support.ts';
 import { createVolume, inSync, setCopies, VOLUME } from '../../../support/stored-volumes.ts';
 import { addLocalVolume } from './claims.ts';
 import { inDefault, Scene } from './harness.ts';
-import { create, patch } from './steps.ts';
+import { create, key, patch, serveWeb } from './steps.ts';
 import { deploy, podSpec, WEB } from './workload-support.ts';
 
 const CLAIM = inDefault('PersistentVolumeClaim', 'data');
@@ -110,6 +110,54 @@ t.test('why: a budget or a policy that selects no pod is no success', async (t) 
   t.match(policy(), OK);
   await stopSkein(scene, 'a');
   t.match(policy(), unknown('NotObserved'));
+  scene.networkPolicy = false;
+  t.match(policy(), { severity: 'warning', reason: 'NotEnforced' });
+});
+
+t.test('why: a CronJob is fine only to those who may read its Jobs', async (t) => {
+  const scene = await Scene.start(t);
+  const jobTemplate = { spec: { template: { spec: { ...podSpec(), restartPolicy: 'Never' } } } };
+  await create(scene, 'CronJob', 'report', { spec: { schedule: '0 3 * * *', jobTemplate } });
+  t.match(scene.explain(inDefault('CronJob', 'report')), OK);
+  scene.mayRead = ({ kind }) => kind !== 'Job';
+  t.match(scene.explain(inDefault('CronJob', 'report')), unknown('JobsHidden'));
+});
+
+t.test('why: a webhook is fine only if the pods behind it were seen', async (t) => {
+  const scene = await Scene.start(t);
+  await serveWeb(scene);
+  const kind = 'ValidatingWebhookConfiguration';
+  const add = async (name: string, clientConfig: object) => {
+    const webhook = { name: 'check.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] };
+    await create(scene, kind, name, { metadata: { name }, webhooks: [{ ...webhook, clientConfig }] });
+    return refTo(kind, undefined, name);
+  };
+  t.match(scene.explain(await add('outer', { url: 'https://127.0.0.1/' })), unknown('NotProbed'));
+  const inner = await add('inner', { service: { ...key('web'), port: 80 } });
+  t.match(scene.explain(inner), OK);
+  scene.mayRead = ({ kind }) => kind !== 'Pod';
+  t.match(scene.explain(inner), unknown('BackendHidden'));
+});
+
+t.test('why: an APIService is available only after its server has answered', async (t) => {
+  const scene = await Scene.start(t);
+  const name = 'v1.example.com';
+  const priorities = { groupPriorityMinimum: 100, versionPriority: 1 };
+  const spec = { group: 'example.com', version: 'v1', service: key('web'), ...priorities };
+  await create(scene, 'APIService', name, { metadata: { name }, spec });
+  const api = refTo('APIService', undefined, name);
+  t.match(scene.explain(api), unknown('NotObserved'));
+  await patch(scene, 'APIService', name, { status: { conditions: [{ type: 'Available', status: 'True' }] } });
+  t.match(scene.explain(api), OK);
+});
+
+t.test('why: a cordon does not hide that probes fail at its node', async (t) => {
+  const scene = await Scene.start(t);
+  await serveWeb(scene);
+  await patch(scene, 'Node', 'b', { spec: { unschedulable: true } });
+  t.match(scene.problems(), { length: 1, 0: { reason: 'Cordoned' } });
+  scene.traffic.answer = ({ from, to }) => (from === 'a' && to === 'b' ? 'timeout' : 'open');
+  t.match(scene.problems(), { length: 1, 0: { subject: { name: 'b' }, reason: 'PodUnreachable' } });
 });
 
 t.test('why: external DNS fails while the last report on one of its zones says so', async (t) => {
