@@ -51,7 +51,7 @@ export function addMachineCommands(program: Command): void {
     .option(...output)
     .addHelpText(
       'after',
-      '\nExit code: 1 if a file has failed or is pending, at a worker, and without a quorum.',
+      '\nExit code: 1 if a file has failed, or if a worker or a node without a quorum lists files.',
     )
     .action(runManifests);
   withSettings(
@@ -116,8 +116,8 @@ async function runManifests({ dataDir, output }: OutputFlags & { dataDir: string
     .map(({ file, state, objects, node, message }) => [file, state, objects.length, node, message]);
   if (output === 'json') say(JSON.stringify({ manifests }, null, 2));
   else say(formatTable(['FILE', 'STATE', 'OBJECTS', 'NODE', 'MESSAGE'], rows));
-  const isOpen = manifests.some(({ state }) => state === 'Failed' || state === 'Pending');
-  if ((await warnIfNotCurrent(dataDir)) || isOpen) process.exitCode = 1;
+  const isUnconfirmed = (await warnIfNotCurrent(dataDir)) && manifests.length > 0;
+  if (isUnconfirmed || manifests.some(({ state }) => state === 'Failed')) process.exitCode = 1;
 }
 
 async function runUninstall(flags: UninstallFlags): Promise<void> {

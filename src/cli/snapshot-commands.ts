@@ -73,7 +73,6 @@ async function list(folder: string | undefined, { dataDir, output }: Flags): Pro
   else if (rows.length > 0)
     say(formatTable(['FILE', 'REVISION', 'OBJECTS', 'SIZE', 'SECRETS'], rows));
   else sayAside(`${directory} has no snapshot; on a replica, skein snapshot save takes one`);
-  if (snapshots.length === 0) process.exitCode = 1;
   if (damaged.length > 0) throw new SkeinError('data-damaged', damaged.join('\n'));
 }
 
