@@ -12,10 +12,14 @@ import {
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
 
+type Listed = Omit<VolumeReport, 'health'> & {
+  readonly health: VolumeReport['health'] | 'Unknown';
+};
+
 const COLUMNS = ['VOLUME', 'MADE FOR', 'SIZE', 'HEALTH', 'NODE', 'STATE', 'PROGRESS', 'LAST SCRUB'];
 
 /** A table with a row for each copy. */
-export function describeVolumes(volumes: readonly VolumeReport[]): string {
+export function describeVolumes(volumes: readonly Listed[]): string {
   if (volumes.length === 0) return 'There are no replicated volumes.';
   const rows = volumes.flatMap(({ name, owner, sizeBytes, health, copies, scrub }) => {
     const size = formatQuantity(quantityFromUnits(sizeBytes, 'BinarySI'));

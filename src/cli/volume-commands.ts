@@ -52,8 +52,11 @@ async function list({ dataDir, output }: ListFlags): Promise<void> {
   const socket = controlSocketPath(dataDir);
   const request = { method: 'GET', path: '/volumes' } as const;
   const answer = await callControl<{ volumes: VolumeReport[] }>(socket, request);
-  say(output === 'json' ? toJson(answer) : describeVolumes(answer.volumes));
-  await warnIfNotCurrent(dataDir);
+  const isLastKnown = await warnIfNotCurrent(dataDir);
+  const volumes = answer.volumes.map((volume) =>
+    isLastKnown && volume.health === 'Healthy' ? { ...volume, health: 'Unknown' as const } : volume,
+  );
+  say(output === 'json' ? toJson({ volumes }) : describeVolumes(volumes));
 }
 
 async function scrub(given: string, { dataDir, wait }: ScrubFlags): Promise<void> {

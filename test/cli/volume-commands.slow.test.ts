@@ -35,7 +35,9 @@ const dataDir = await mkdtemp(`${tmpdir()}/volume-`);
 const socket = controlSocketPath(dataDir);
 const core = { store, cluster: { clusterId: 'test' }, mesh: new MemoryNetwork().start('a') };
 const parts = { core, client, config: { nodeName: 'a' }, clock: systemClock, log: silentLogger };
-const server = await serveControl(socket, controlRoutes(parts as never), silentLogger);
+const status = { node: 'a', quorum: true };
+const routes = { ...controlRoutes(parts as never), 'GET /status': () => status };
+const server = await serveControl(socket, routes, silentLogger);
 t.teardown(async () => {
   await server.close();
   await cluster.stop();
@@ -48,6 +50,12 @@ const states = async () => (await readVolume(client)).status?.copies.map(({ stat
 t.test('skein volume: it lists each copy, and leaves a usable volume alone', async (t) => {
   t.match(await skein('volume list'), 'no replicated volumes');
   await createVolume(client);
+  await setCopies(client, [inSync('a'), inSync('b')], { primary: { node: 'a' } });
+  t.match(await skein('volume list'), /1Gi +Healthy/);
+  status.quorum = false;
+  t.match(await skein('volume list'), /1Gi +Unknown/);
+  t.match(JSON.parse(await skein('volume list -o json')), { volumes: [{ health: 'Unknown' }] });
+  status.quorum = true;
   await setCopies(client, [inSync('a'), catchingUp('b', 40)], { primary: { node: 'a' } });
   t.match(
     await skein('volume list'),
