@@ -79,6 +79,7 @@ const FIREWALLS: readonly (readonly [name: string, script: string, outcome: stri
   ['a range with a stranger', nft('ip saddr 192.0.2.1-192.0.2.3 accept'), 'open'],
   ['the local network', nft('ip saddr 192.0.2.0/24 accept'), 'open'],
   ['a drop of only some', nft('limit rate over 5/second drop; iifname wan drop; accept'), 'open'],
+  ['a catch-all element', nft('ct state vmap { invalid : drop, * : accept }'), 'open'],
   ['a named set', nft('tcp dport @web accept', 'set web { type inet_service; };'), 'open'],
   [
     'iptables, other ports',

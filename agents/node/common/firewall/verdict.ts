@@ -92,8 +92,8 @@ function holds({ field, values, isNegated }: Match, packet: Packet): Truth {
 }
 
 function hasValue(field: Match['field'], value: string, packet: Packet): Truth {
-  // A named set.
-  if (value.startsWith('@')) return undefined;
+  // A named set, or the catch-all element of a set or map.
+  if (value.startsWith('@') || value === '*') return undefined;
   const { from, to, protocol, port, isTranslated = false } = packet;
   switch (field) {
     case 'source':
