@@ -6,6 +6,7 @@ import type {
   Overview,
   Problem,
   Remedy,
+  Unobserved,
 } from '../contracts/diagnostics.ts';
 
 /** Control characters, line separators, and the marks that reorder text. */
@@ -23,16 +24,31 @@ export function describeExplanation({ severity, cause, evidence, remedies }: Exp
   ]);
 }
 
-/** Each problem with what it affects and its first remedy. */
+/** Each problem with what it affects and its first remedy, then what could not be observed. */
 export function describeProblems(
-  { problems, problemCount }: Pick<Overview, 'problems' | 'problemCount'>,
+  {
+    problems,
+    problemCount,
+    unobserved,
+  }: Pick<Overview, 'problems' | 'problemCount' | 'unobserved'>,
   { isFiltered }: { readonly isFiltered: boolean },
 ): string {
-  if (problemCount === 0)
-    return `No problems found${isFiltered ? ' among the objects that you may get' : ''}.`;
+  const [summary, ...named] = unobserved ? unobservedLines(unobserved) : [];
+  if (problemCount === 0) {
+    const verdict = unobserved?.missedCount ? 'Unknown: no fault is known' : 'No problems found';
+    const scope = isFiltered ? ' among the objects that you may get' : '';
+    return print([`${verdict}${scope}${summary ? `, but ${summary}` : '.'}`, ...named]);
+  }
   const more = problemCount - problems.length;
-  const blocks = [...problems.map(problemLines), ...(more > 0 ? [[`and ${more} more`]] : [])];
+  const blocks = problems.map(problemLines);
+  if (more > 0) blocks.push([`and ${more} more`]);
+  if (summary) blocks.push([summary, ...named]);
   return blocks.map(print).join('\n\n');
+}
+
+/** `2 objects could not be observed`. */
+export function countUnobserved(count: number): string {
+  return `${count} ${count === 1 ? 'object' : 'objects'} could not be observed`;
 }
 
 /** JSON that is safe to print: `JSON.stringify` leaves the C1 controls as they are. */
@@ -53,6 +69,11 @@ function problemLines({ severity, cause, affected, affectedCount, remedies }: Pr
     ...(first ? [`  Affects ${describeObject(first)}${others}`] : []),
     ...remedies.slice(0, 1).flatMap(remedyLines),
   ];
+}
+
+function unobservedLines({ count, objects }: Unobserved): string[] {
+  const more = count > objects.length ? [`  and ${count - objects.length} more`] : [];
+  return [`${countUnobserved(count)}:`, ...objects.map(({ cause }) => `  ${cause}`), ...more];
 }
 
 function remedyLines({ text, command }: Remedy): string[] {

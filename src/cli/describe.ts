@@ -5,7 +5,7 @@ import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport, RotationStatus, SecretsStatus } from '../control/types.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
-import { type CheckedStatus, describeVerdict } from './status-verdict.ts';
+import { type CheckedStatus, describeVerdict, notesOn } from './status-verdict.ts';
 
 /** `skein status`. */
 export function describeStatus(status: CheckedStatus): string {
@@ -48,6 +48,7 @@ export function describeStatus(status: CheckedStatus): string {
     '',
     ...health,
     ...(advice ? [[`NOTE   ${advice.cause}`, ...remedyLines(advice)].join('\n       ')] : []),
+    ...notesOn(status).map((note) => escapeControls(`NOTE   ${note}`)),
     escapeControls(describeVerdict(status)),
   ].join('\n');
 }

@@ -23,7 +23,7 @@ import {
   witnessUnit,
 } from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
-import { type CheckedStatus, faultsIn, outagesAmong, unseenOutages } from './status-verdict.ts';
+import { type CheckedStatus, faultsIn, outagesAmong } from './status-verdict.ts';
 import { askOverview } from './why-commands.ts';
 
 const outputFormat = oneOf('text', 'json');
@@ -217,11 +217,15 @@ async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<Checked
     : ask<NodeStatusReport>(flags.dataDir, '/status'));
   // A worker lacks most objects. Without a quorum they are stale, and the check fails anyway.
   if (!flags.check || status.role === 'worker' || !status.quorum) return status;
-  const outages = await askOverview({ ...flags, isRemote }).then(
-    (overview) => [...outagesAmong(overview.problems), ...unseenOutages(overview)],
-    (error: unknown) => [`the outages are unknown: ${messageOf(error)}`],
+  return askOverview({ ...flags, isRemote }).then(
+    ({ problems, hiddenKinds, unobserved }) => ({
+      ...status,
+      outages: outagesAmong(problems),
+      ...(hiddenKinds && { hiddenKinds }),
+      ...(unobserved && { unobserved }),
+    }),
+    (error: unknown) => ({ ...status, outages: [`the outages are unknown: ${messageOf(error)}`] }),
   );
-  return { ...status, outages };
 }
 
 async function showPaths(flags: StatusFlags, isRemote: boolean): Promise<void> {

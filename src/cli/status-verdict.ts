@@ -1,11 +1,12 @@
 /** The last line of `skein status`: the faults of this node and of the members, and outages. Pure. */
 
-import type { Overview, Problem } from '../contracts/diagnostics.ts';
+import type { Overview, Problem, Unobserved } from '../contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../control/types.ts';
-import { describeObject } from './describe-why.ts';
+import { countUnobserved, describeObject } from './describe-why.ts';
 
 /** Only `--check` asks for the outages, since finding them reads every object. */
-export type CheckedStatus = NodeStatusReport & { readonly outages?: readonly string[] };
+export type CheckedStatus = NodeStatusReport &
+  Pick<Overview, 'hiddenKinds' | 'unobserved'> & { readonly outages?: readonly string[] };
 
 /** It may never have an effect. */
 const HARMLESS_CHECK = 'priority';
@@ -13,7 +14,7 @@ const FAULTS_SHOWN_MAX = 5;
 
 /** The faults, the gravest first; `skein status --check` fails on any. */
 export function faultsIn(status: CheckedStatus): string[] {
-  const { members, witnesses = [], health, quorum, outages = [] } = status;
+  const { members, witnesses = [], health, quorum, outages = [], unobserved } = status;
   const voting = members.filter(({ role }) => role === 'voter');
   const lost = voting.filter(({ connected }) => !connected);
   const voters = [...voting, ...witnesses.filter(({ voter }) => voter)];
@@ -33,6 +34,7 @@ export function faultsIn(status: CheckedStatus): string[] {
     ...failed.flatMap(({ check }) => (check === 'quorum' ? [] : `the check ${check} fails`)),
     ...members.filter((member) => !lost.includes(member)).flatMap(faultsOfMember),
     ...outages,
+    ...(unobserved?.missedCount ? [nameUnobserved(unobserved)] : []),
     ...warning.map(({ check }) => `the check ${check} warns`),
   ];
 }
@@ -45,10 +47,13 @@ export function outagesAmong(problems: readonly Problem[]): string[] {
   });
 }
 
-/** Why the overview may lack an outage. */
-export function unseenOutages({ hiddenKinds }: Pick<Overview, 'hiddenKinds'>): string[] {
-  if (!hiddenKinds) return [];
-  return [`the outages are unknown: you may not get every ${hiddenKinds.join(', ')}`];
+/** What `--check` cannot observe whenever it asks, and so does not fail for. */
+export function notesOn({ hiddenKinds, unobserved }: CheckedStatus): string[] {
+  const notes = hiddenKinds
+    ? [`the outages are unknown: you may not get every ${hiddenKinds.join(', ')}`]
+    : [];
+  if (unobserved?.missedCount === 0) notes.push(`${nameUnobserved(unobserved)}; see skein why`);
+  return notes;
 }
 
 /** One line, aligned with those of the checks. */
@@ -64,6 +69,11 @@ export function describeVerdict(status: CheckedStatus): string {
   const more = faults.length - FAULTS_SHOWN_MAX;
   const shown = [...faults.slice(0, FAULTS_SHOWN_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
   return `WARN   cluster: ${shown.join('; ')}; see skein why`;
+}
+
+function nameUnobserved({ count, objects }: Unobserved): string {
+  const names = objects.map(({ subject }) => describeObject(subject)).join(', ');
+  return `${countUnobserved(count)} (${names}${count > objects.length ? ' and more' : ''})`;
 }
 
 function faultsOfMember({ node, ready, faults = [] }: MemberStatus): string[] {

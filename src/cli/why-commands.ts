@@ -15,7 +15,6 @@ import {
   withKubeconfig,
 } from './cluster-access.ts';
 import { describeExplanation, describeProblems, toJson } from './describe-why.ts';
-import { sayAside } from './output.ts';
 
 type Flags = AccessFlags & {
   readonly namespace?: string;
@@ -36,6 +35,8 @@ const QUESTIONS = {
   object: { method: 'POST', path: '/why/object', api: 'why/object' },
   connection: { method: 'POST', path: '/why/connection', api: 'why/connection' },
 } as const;
+/** Reasons for Unknown that a sound object keeps for good, and which so must not fail a script. */
+const NEVER_PROBED = ['NotProbed', 'OtherController', 'IngressService', 'BackendHidden'];
 const NAMESPACE_DEFAULT = "(default: that of the kubeconfig's context, or default)";
 
 const EXAMPLES = `
@@ -116,17 +117,9 @@ function ask<T>(
   return callControl<T>(controlSocketPath(asking.dataDir), { ...route, ...(body && { body }) });
 }
 
-/** Asks this machine's node, or with `isRemote` the kubeconfig's server. Warns of missing probes. */
-export async function askOverview(asking: Access): Promise<Overview> {
-  const overview: Overview = await ask(asking, 'overview');
-  if (overview.probesMissed) {
-    const why =
-      'a node is down, is busy or runs an older release, or there are too many for one question';
-    sayAside(
-      `Unknown: ${Number(overview.probesMissed)} of the probes of Services and Ingresses were not made; ${why}`,
-    );
-  }
-  return overview;
+/** Asks this machine's node, or with `isRemote` the kubeconfig's server. */
+export function askOverview(asking: Access): Promise<Overview> {
+  return ask(asking, 'overview');
 }
 
 async function namespaceOf(asking: Asking): Promise<string> {
@@ -134,11 +127,11 @@ async function namespaceOf(asking: Asking): Promise<string> {
 }
 
 async function listProblems(asking: Asking): Promise<void> {
-  const { problems, problemCount } = await askOverview(asking);
-  const answer = { problems, problemCount };
+  const { problems, problemCount, unobserved } = await askOverview(asking);
+  const answer = { problems, problemCount, ...(unobserved && { unobserved }) };
   const text = describeProblems(answer, { isFiltered: asking.isRemote });
   process.stdout.write(`${asking.output === 'json' ? toJson(answer) : text}\n`);
-  if (problemCount > 0) process.exitCode = 1;
+  if (problemCount > 0 || unobserved?.missedCount) process.exitCode = 1;
 }
 
 async function explain(word: string, name: string | undefined, asking: Asking): Promise<void> {
@@ -151,7 +144,8 @@ async function explain(word: string, name: string | undefined, asking: Asking): 
   process.stdout.write(
     `${asking.output === 'json' ? toJson(answer) : describeExplanation(answer)}\n`,
   );
-  if (answer.severity !== 'ok') process.exitCode = 1;
+  const isBeyondProbes = answer.severity === 'unknown' && NEVER_PROBED.includes(answer.reason);
+  if (answer.severity !== 'ok' && !isBeyondProbes) process.exitCode = 1;
 }
 
 async function explainConnection(pod: string, to: string, asking: Asking): Promise<void> {

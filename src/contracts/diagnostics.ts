@@ -67,6 +67,15 @@ export type Problem = Omit<Explanation, 'evidence'> & {
   readonly outage?: ObjectRef;
 };
 
+/** The objects that may have a problem which the overview could not see. */
+export type Unobserved = {
+  readonly count: number;
+  /** Those for which a node should have answered, and has not. With any, the overview is no success. */
+  readonly missedCount: number;
+  /** The first few, beginning with the missed ones. Those have the reason `ProbeMissed`. */
+  readonly objects: readonly Pick<Explanation, 'subject' | 'reason' | 'cause'>[];
+};
+
 export type Member = {
   readonly node: string;
   readonly role: 'voter' | 'learner' | 'member' | 'worker' | 'untrusted-worker';
@@ -125,8 +134,8 @@ export type Overview = {
   readonly problemCount: number;
   /** The kinds that show an outage, of which the user may not get all. Omitted without any. */
   readonly hiddenKinds?: readonly string[];
-  /** Probes of the clients' paths that no node has made. Omitted without any. */
-  readonly probesMissed?: number;
+  /** Omitted without any. */
+  readonly unobserved?: Unobserved;
   /** A risk in how the cluster is set up. It is not counted as a problem. */
   readonly advice?: Pick<Explanation, 'cause' | 'remedies'>;
   /** The last hour, the newest first, without the topic `scheduling`. */

@@ -2,14 +2,14 @@
 
 import type { StreamsFor } from '../api/streams/pod-target.ts';
 import type { Client } from '../client/types.ts';
-import type { Explanation, Problem } from '../contracts/diagnostics.ts';
+import type { Explanation } from '../contracts/diagnostics.ts';
 import type { Journal } from '../contracts/journal.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { runYielding, type Steps } from '../lib/event-loop/time-budget.ts';
 import { gatherFindings, quorumFindings } from './alerts/findings.ts';
 import { newestFirst, TOPICS } from './journal/ring.ts';
-import type { ClusterState } from './overview/compose.ts';
+import type { ClusterState, OtherChecks } from './overview/compose.ts';
 import { OverviewFeed } from './overview/feed.ts';
 import { asLastKnown, qualify } from './overview/last-known.ts';
 import { describeMembers, type MemberSources } from './overview/members.ts';
@@ -87,23 +87,19 @@ export function createAnswers(components: AnswerComponents): Answers {
   }
 
   async function survey(access: ReadAccess): Promise<Survey> {
-    const { result: problems, probesMissed } = await probeAndAsk(
-      access,
-      findProblems,
-      PACES.overview,
-    );
+    const { problems, unobserved } = await probeAndAsk(access, findProblems, PACES.overview);
     const workloads = await runYielding(countWorkloads(client, access), clock);
     return {
       workloads,
       problems: problems.slice(0, PROBLEMS_MAX),
       problemCount: problems.length,
-      probesMissed,
+      unobserved,
     };
   }
 
   async function surveyForAlerts(access: ReadAccess): Promise<Survey> {
     const findAll = (context: WhyContext) => findProblems(context, { foldsAlike: false });
-    const { result: problems } = await probeAndAsk(access, findAll, PACES.alerts);
+    const { problems } = await probeAndAsk(access, findAll, PACES.alerts);
     return { workloads: [], problems, problemCount: problems.length };
   }
 
@@ -117,14 +113,17 @@ export function createAnswers(components: AnswerComponents): Answers {
     return { status, timeline, members, leadership: leadership(status) };
   }
 
-  async function otherChecks(): Promise<readonly Problem[]> {
+  async function otherChecks(): Promise<OtherChecks> {
     const status = components.status();
     const members = status.members.filter(
       ({ node, connected }) => connected && node !== status.node,
     );
     const view = { status: { ...status, members }, leadership: leadership(status) };
-    const { problems } = await gatherFindings(components.mesh, view, []);
-    return problems.flatMap(({ subject, ...problem }) => (subject ? { subject, ...problem } : []));
+    const { problems, silentNodes } = await gatherFindings(components.mesh, view, []);
+    const ofNodes = problems.flatMap(({ subject, ...rest }) =>
+      subject ? { subject, ...rest } : [],
+    );
+    return { problems: ofNodes, silentNodes };
   }
 
   /** The paths of a node name all the others. */
@@ -146,7 +145,7 @@ export function createAnswers(components: AnswerComponents): Answers {
     async explain(object, access, { probes = true } = {}) {
       const question = (context: WhyContext) => explain(object, context);
       const explanation = probes
-        ? (await probeAndAsk(access, question, PACES.object)).result
+        ? await probeAndAsk(access, question, PACES.object)
         : await ask(access, question, UNOBSERVED);
       return explanation && qualify(await withPaths(explanation, access), components.status());
     },

@@ -340,7 +340,7 @@ t.test('cli: a command that needs root says so in one line', async (t) => {
   await t.resolves(createProgram().parseAsync(plan, { from: 'user' }), 'a plan is for everybody');
 });
 
-t.test('cli: a command that has not seen all that it reports on does not succeed', async (t) => {
+t.test('cli: a command names what it has not seen, and fails only for a verdict', async (t) => {
   const run = async (words: string, routes: ControlRoutes, status = {}) => {
     const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, ...status }), ...routes });
     return skein([...words.split(' '), '--data-dir', dir]);
@@ -352,12 +352,27 @@ t.test('cli: a command that has not seen all that it reports on does not succeed
       status,
     );
   t.match(await manifests('Applied'), { code: 0 });
-  t.match(await manifests('Pending'), { code: 1 });
+  t.match(await manifests('Pending'), { code: 0, out: /Pending/ });
+  t.match(await run('manifests', { 'GET /manifests': () => [] }, { role: 'worker' }), { code: 0 });
   t.match(await manifests('Applied', { quorum: false }), { code: 1, err: /has no quorum/ });
   t.match(await manifests('Applied', { role: 'worker' }), { code: 1, err: /ask a replica/ });
-  t.match(await skein(['snapshots', testdir(t)]), { code: 1, err: /has no snapshot/ });
+  t.match(await skein(['snapshots', testdir(t)]), { code: 0, err: /has no snapshot/ });
   const hidden = { 'GET /overview': () => ({ problems: [], hiddenKinds: ['Pod'] }) };
-  t.match(await run('status --check', hidden), { code: 1, out: /may not get every Pod/ });
+  t.match(await run('status --check', hidden), { code: 0, out: /NOTE .*may not get every Pod/ });
+  for (const [missedCount, mark] of ['NOTE', 'WARN'].entries()) {
+    const unobserved = {
+      count: 1,
+      missedCount,
+      objects: [{ subject: { kind: 'Node', name: 'b' } }],
+    };
+    t.match(
+      await run('status --check', { 'GET /overview': () => ({ problems: [], unobserved }) }),
+      {
+        code: missedCount,
+        out: new RegExp(`${mark} .*1 object could not be observed .Node b`),
+      },
+    );
+  }
   const metadata = { name: 'nightly' };
   const done = () => ({
     run: {

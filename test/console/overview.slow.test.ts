@@ -52,6 +52,16 @@ await t.test('overview: it shows the paths between nodes on request', async (t) 
   await page.getByRole('button', { name: 'Paths between nodes' }).click();
 });
 
+await t.test('overview: it names what it could not observe', async (t) => {
+  const metadata = { namespace: 'default', name: 'syslog' };
+  const spec = { selector: { app: 'web' }, ports: [{ port: 514, protocol: 'UDP' as const }] };
+  await c.client.create('Service', { metadata, spec });
+  await region('Problems').getByText('1 object could not be observed').click();
+  t.match(await region('Problems').textContent(), /^No problems.*default\/syslog.*UDP port 514/s);
+  await screenshot(page, 'unobserved');
+  await c.client.delete('Service', metadata);
+});
+
 await t.test('overview: two machines are advised to add a witness', async (t) => {
   member.isPair = true;
   await region('Advice').getByText('skein join --witness <token>').waitFor();

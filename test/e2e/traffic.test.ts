@@ -139,6 +139,18 @@ await t.test('traffic: a pool outside the network is named', async (t) => {
   await waitFor('no problem', async () => (await skein('why')).code === 0);
 });
 
+await t.test('traffic: what is never probed is named, and fails no command', async (t) => {
+  await waitFor('a quiet answer', async () => {
+    const { stdout } = await skein('why');
+    if (stdout !== 'No problems found.\n') throw new Error(stdout);
+    return true;
+  });
+  await cluster.kubectl(['expose', 'pod', 'web', '--name=syslog', '--port=514', '--protocol=UDP']);
+  await waitFor('its name', async () => (await skein('why')).stdout.includes('UDP port 514'));
+  for (const words of [['why'], ['why', 'service/syslog'], ['status', '--check']])
+    t.match(await skein(...words), { code: 0, stdout: /Service default\/syslog/ });
+});
+
 await t.test('traffic: no probe has reached a server', async (t) => {
   const phases = await cluster.kubectl(['get', 'pods', '-o', 'jsonpath={..status.phase}']);
   t.equal(phases, 'Running Running');
@@ -146,6 +158,8 @@ await t.test('traffic: no probe has reached a server', async (t) => {
 
 await t.test('traffic: a node without its process leaves the verdict open', async (t) => {
   await cluster.kill('node2');
-  t.match(await becomes('service/web', 'NotProbed'), { severity: 'unknown' });
-  t.match((await skein('why')).stderr, /^Unknown: \d+ of the probes/);
+  t.match(await becomes('service/web', 'ProbeMissed'), { severity: 'unknown' });
+  await waitFor('the overview to name it', async () =>
+    /could not be observed:.*Service default\/web/s.test((await skein('why')).stdout),
+  );
 });

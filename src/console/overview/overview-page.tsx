@@ -26,9 +26,19 @@ export function OverviewPage() {
   return (
     <Page title="Overview" subtitle={live.data && <Consensus overview={live.data} />}>
       <Loaded of={live}>
-        {({ problems, problemCount, workloads, members, witnesses, leader, timeline, advice }) => (
+        {({
+          problems,
+          problemCount,
+          workloads,
+          members,
+          witnesses,
+          leader,
+          timeline,
+          advice,
+          unobserved,
+        }) => (
           <>
-            <Problems problems={problems} count={problemCount} />
+            <Problems problems={problems} count={problemCount} unobserved={unobserved} />
             {advice && (
               <section class="card why finding warning" aria-label="Advice">
                 <Cause severity="warning" reason="Advice" cause={advice.cause} />

@@ -1,7 +1,7 @@
 /** The problems of the overview, the most urgent first. */
 
 import { useState } from 'preact/hooks';
-import type { Problem } from '../../contracts/diagnostics.ts';
+import type { Problem, Unobserved } from '../../contracts/diagnostics.ts';
 import { Button } from '../ui/button.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
 import { Cause } from './cause.tsx';
@@ -12,17 +12,25 @@ const SHOWN_AT_FIRST = 3;
 const AFFECTED_SHOWN = 3;
 
 /** `count` may exceed the problems that the node sent. */
-export function Problems(props: { readonly problems: readonly Problem[]; readonly count: number }) {
-  const { problems, count } = props;
+export function Problems(props: {
+  readonly problems: readonly Problem[];
+  readonly count: number;
+  readonly unobserved: Unobserved | undefined;
+}) {
+  const { problems, count, unobserved } = props;
+  const withoutProblems = unobserved?.missedCount ? 'Unknown' : 'No problems';
   const [showsAll, setShowsAll] = useState(false);
   const shown = showsAll ? problems : problems.slice(0, SHOWN_AT_FIRST);
   return (
     <section class="card stack" aria-label="Problems">
       <h2 aria-live="polite">
-        {count === 0 ? 'No problems' : count === 1 ? '1 problem' : `${count} problems`}
+        {count === 0 ? withoutProblems : count === 1 ? '1 problem' : `${count} problems`}
       </h2>
       {count === 0 ? (
-        <p class="muted">Nothing is wrong with the objects that you may read.</p>
+        <p class="muted">
+          Nothing is wrong with the objects that {unobserved ? 'could be observed' : 'you may read'}
+          .
+        </p>
       ) : (
         <ol class="problems">{shown.map(problemItem)}</ol>
       )}
@@ -36,7 +44,20 @@ export function Problems(props: { readonly problems: readonly Problem[]; readonl
           )}
         </div>
       )}
+      {unobserved && <UnobservedObjects {...unobserved} />}
     </section>
+  );
+}
+
+function UnobservedObjects({ count, missedCount, objects }: Unobserved) {
+  return (
+    <details class="finding" open={missedCount > 0}>
+      <summary>{count === 1 ? '1 object' : `${count} objects`} could not be observed</summary>
+      {objects.map(({ reason, cause }, index) => (
+        <Cause key={index} severity="unknown" reason={reason} cause={cause} />
+      ))}
+      {count > objects.length && <p class="muted">and {count - objects.length} more</p>}
+    </details>
   );
 }
 

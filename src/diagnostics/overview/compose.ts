@@ -13,8 +13,15 @@ import type { NodeStatusReport } from '../../control/types.ts';
 import type { ReadAccess } from '../types.ts';
 import { kubectl, shell } from '../why/common/commands.ts';
 import { refTo } from '../why/common/refs.ts';
+import { addUnobserved, PROBE_MISSED } from '../why/unobserved.ts';
 import { lostVoter } from './last-known.ts';
 import type { Survey } from './surveys.ts';
+
+/** The failing health checks of the other connected replicas, and those that have not answered. */
+export type OtherChecks = {
+  readonly problems: readonly Problem[];
+  readonly silentNodes: readonly string[];
+};
 
 /** The cluster as the answering node sees it, whoever asks. */
 export type ClusterState = {
@@ -24,8 +31,8 @@ export type ClusterState = {
   >;
   readonly members: readonly Member[];
   readonly leadership: Explanation;
-  /** The failing health checks of other replicas. Default: they were not asked. */
-  readonly otherChecks?: readonly Problem[];
+  /** Default: they were not asked. */
+  readonly otherChecks?: OtherChecks;
   /** The newest first. */
   readonly timeline: readonly JournalEntry[];
 };
@@ -48,10 +55,18 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
       ...lostVoters(node, members, survey),
       ...lostWitnesses(node, witnesses),
       ...(access.mayRead(nodeRef(node)) ? failedChecks(state.status) : []),
-      ...(state.otherChecks ?? []).filter(({ subject }) => access.mayRead(subject)),
+      ...(state.otherChecks?.problems ?? []).filter(({ subject }) => access.mayRead(subject)),
     ],
     survey.problems,
   );
+  const unobserved = (state.otherChecks?.silentNodes ?? [])
+    .filter((name) => access.mayRead(nodeRef(name)))
+    .map((name) => ({
+      subject: nodeRef(name),
+      reason: PROBE_MISSED,
+      cause: `Node ${name} is connected, but has not answered with its health checks`,
+    }))
+    .reduce(addUnobserved, survey.unobserved);
   const advice = access.mayRead(nodeRef('')) && twoMachinesAdvice(state.status);
   const hiddenKinds = OUTAGE_KINDS.filter((kind) => !access.mayRead(refTo(kind, undefined, '')));
   const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
@@ -61,7 +76,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     problemCount: problems.length - survey.problems.length + survey.problemCount,
     ...(witnesses.length > 0 && { witnesses }),
     ...(hiddenKinds.length > 0 && { hiddenKinds }),
-    ...(survey.probesMissed && { probesMissed: survey.probesMissed }),
+    ...(unobserved && { unobserved }),
     ...(advice && { advice }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),
   };

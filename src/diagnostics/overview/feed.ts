@@ -1,11 +1,10 @@
 /** The overview for any number of watchers. They pull it: without one, nothing is computed. */
 
-import type { Problem } from '../../contracts/diagnostics.ts';
 import { abortableWait, sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { atOnce } from '../../lib/event-loop/time-budget.ts';
 import type { OverviewOptions, ReadAccess } from '../types.ts';
-import { type ClusterState, composeOverview } from './compose.ts';
+import { type ClusterState, composeOverview, type OtherChecks } from './compose.ts';
 import { findShared, RecordedAccess } from './recorded-access.ts';
 import type { Survey, Surveys } from './surveys.ts';
 
@@ -14,7 +13,7 @@ type Components = {
   readonly surveys: Surveys;
   readonly observe: () => Promise<ClusterState>;
   /** Asks the other replicas for their failing health checks, which is too dear for a watch. */
-  readonly otherChecks: () => Promise<readonly Problem[]>;
+  readonly otherChecks: () => Promise<OtherChecks>;
 };
 
 type Line = { readonly asked: RecordedAccess; readonly bytes: Buffer };
@@ -23,7 +22,7 @@ type Line = { readonly asked: RecordedAccess; readonly bytes: Buffer };
 type Tick = {
   readonly state: Promise<ClusterState>;
   readonly lines: Map<Survey, Line[]>;
-  otherChecks?: Promise<readonly Problem[]>;
+  otherChecks?: Promise<OtherChecks>;
   /** Resolves when watchers stop waiting for a survey. */
   readonly late: Promise<void>;
   readonly ended: Promise<void>;

@@ -1,6 +1,6 @@
 /** Paces and shares the part of the overview that reads every object. */
 
-import type { Problem, WorkloadCount } from '../../contracts/diagnostics.ts';
+import type { Problem, Unobserved, WorkloadCount } from '../../contracts/diagnostics.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import type { OverviewOptions, ReadAccess } from '../types.ts';
@@ -10,8 +10,7 @@ export type Survey = {
   readonly workloads: readonly WorkloadCount[];
   readonly problems: readonly Problem[];
   readonly problemCount: number;
-  /** Default 0. */
-  readonly probesMissed?: number;
+  readonly unobserved?: Unobserved | undefined;
 };
 
 type Components = {

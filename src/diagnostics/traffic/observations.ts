@@ -2,6 +2,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
+import { hasCode } from '../../lib/errors.ts';
 import { parseCidr } from '../../lib/ip.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import {
@@ -35,10 +36,9 @@ export type Traffic = {
   /** A node's addresses, with their prefix lengths. */
   cidrsOf(node: string): readonly string[] | undefined;
   outcomeOf(hop: Hop): Outcome | undefined;
+  /** False for a node whose release has no probes. */
+  makesProbes(node: string): boolean;
 };
-
-/** An answer, and the number of probes that it has asked for in vain. */
-export type Observed<T> = { readonly result: T; readonly probesMissed: number };
 
 export type Pace = (typeof PACES)[keyof typeof PACES];
 
@@ -52,7 +52,7 @@ type Components = {
 
 type Known<T> = { value?: T | undefined; atMs: number; pending?: Promise<void> | undefined };
 type KnownHop = Known<Outcome> & { readonly hop: Hop; stamp?: string };
-type Round = { readonly pace: Pace; readonly nodes: Traffic['nodes'] };
+type Round = { readonly pace: Pace; readonly nodes: Traffic['nodes']; readonly begunMs: number };
 
 /**
  * The greatest ages, by who asks. `recheckMs` is that of a replica's Host and of a failure.
@@ -70,12 +70,17 @@ export const UNOBSERVED: Traffic = {
   apiAddress: undefined,
   cidrsOf: () => undefined,
   outcomeOf: () => undefined,
+  makesProbes: () => true,
 };
 
-/** Nodes that one question asks. */
+/** Nodes that are asked at a time. */
 export const NODES_MAX = 64;
 const HOPS_KEPT_MAX = 16_384;
 const CIDRS_MAX = 1024;
+/** A question begins no further batch of probes after this. */
+const BATCHES_MS_MAX = 10_000;
+/** Each pass over the objects may find hops that are new since the last. */
+const PASSES_MAX = 3;
 const ASK_DEADLINE_MS = 2000;
 /** A mended path answers within this, and one that still fails must not hold up every survey. */
 const RECOVERY_WAIT_MS = 500;
@@ -92,21 +97,24 @@ export class Observations {
   readonly #hosts = new Map<string, Known<Host>>();
   /** The oldest first. */
   readonly #hops = new Map<string, KnownHop>();
+  /** The peers whose last answer was that they do not serve the request. */
+  readonly #olderPeers = new Set<string>();
 
   constructor(components: Components) {
     this.#components = components;
   }
 
   /** Runs `answer`, renews what it has used, and runs it again if that has changed. */
-  async around<T>(pace: Pace, answer: (traffic: Traffic) => Promise<T>): Promise<Observed<T>> {
+  async around<T>(pace: Pace, answer: (traffic: Traffic) => Promise<T>): Promise<T> {
     const cluster = this.#components.cluster();
-    const round = { pace, nodes: cluster.nodes };
+    const round = { pace, nodes: cluster.nodes, begunMs: this.#components.clock.monotonicMs() };
     for (const node of this.#hosts.keys()) if (!cluster.nodes.has(node)) this.#hosts.delete(node);
     const cidrs = new Map<string, string>();
     const outcomes = new Map<KnownHop, Outcome | undefined>();
     const cidrsOf = (node: string) => this.#hosts.get(node)?.value?.cidrs;
     const traffic: Traffic = {
       ...cluster,
+      makesProbes: (node) => !this.#olderPeers.has(cluster.nodes.get(node)?.peer ?? ''),
       cidrsOf(node) {
         if (!cidrs.has(node)) cidrs.set(node, `${cidrsOf(node)}`);
         return cidrsOf(node);
@@ -117,6 +125,7 @@ export class Observations {
         return known.value;
       },
     };
+    const olderBefore = `${[...this.#olderPeers]}`;
     let result = await answer(traffic);
     const ends = [...outcomes.keys()].flatMap(({ hop }) => [hop.from, hop.to]);
     await this.#renewHosts(new Set([...cidrs.keys(), ...ends]), round);
@@ -125,13 +134,21 @@ export class Observations {
       outcomes.clear();
       result = await answer(traffic);
     }
-    await this.#renewHops([...outcomes.keys()], round);
-    // A list of problems costs much, and depends only on failures.
-    const matters = [...outcomes].some(([{ value }, used]) => isFailure(value) || isFailure(used));
-    const isChanged = [...outcomes].some(([{ value }, used]) => value !== used);
-    const probesMissed = [...outcomes.keys()].filter(({ value }) => value === undefined).length;
-    if (isChanged && (matters || pace === PACES.object)) result = await answer(traffic);
-    return { result, probesMissed };
+    for (let pass = 0, renewed = 0; pass < PASSES_MAX; pass++) {
+      const added = [...outcomes.keys()].slice(renewed);
+      renewed = outcomes.size;
+      await this.#renewHops(added, round);
+      const changed = added.filter((known) => known.value !== outcomes.get(known));
+      // A list of problems costs much, and alerts depend only on failures.
+      const matters =
+        pace === PACES.alerts
+          ? changed.length > 0 &&
+            added.some((known) => isFailure(known.value) || isFailure(outcomes.get(known)))
+          : changed.length > 0 || (pass === 0 && olderBefore !== `${[...this.#olderPeers]}`);
+      if (!matters) break;
+      result = await answer(traffic);
+    }
+    return result;
   }
 
   #knownOf(hop: Hop): KnownHop {
@@ -170,7 +187,24 @@ export class Observations {
           return stamps.get(node);
         })
         .join();
-    const due = used.filter((known) => this.#isDue(known, stampOf(known), round));
+    const { clock } = this.#components;
+    let due = used.filter((known) => this.#isDue(known, stampOf(known), round));
+    // Alerts ask again by themselves, and so spread the batches over their rounds.
+    const mayGoOn = () =>
+      round.pace !== PACES.alerts && clock.monotonicMs() - round.begunMs < BATCHES_MS_MAX;
+    do due = await this.#probeBatch(due, stampOf, round);
+    while (due.length > 0 && mayGoOn());
+    // An old success counts no longer. The oldest are the first of the next question.
+    for (const known of due)
+      if (known.value === 'open' && known.atMs < round.begunMs) known.value = undefined;
+  }
+
+  /** Resolves with the hops that are beyond the limits of one batch. */
+  async #probeBatch(
+    due: readonly KnownHop[],
+    stampOf: (known: KnownHop) => string,
+    round: Round,
+  ): Promise<KnownHop[]> {
     const chosen = due
       .filter(({ pending }) => !pending)
       .sort((a, b) => Number(isFailure(b.value)) - Number(isFailure(a.value)) || byAge(a, b))
@@ -185,14 +219,14 @@ export class Observations {
         this.#send(round.nodes.get(from), batch);
       }
     }
-    // Beyond the limits an old success counts no longer. The oldest are the first of the next question.
-    for (const known of due) if (!known.pending && known.value === 'open') known.value = undefined;
+    const left = due.filter(({ pending }) => !pending);
     const ends = (hops: KnownHop[]) => Promise.all(new Set(hops.map(({ pending }) => pending)));
     const recovery = Promise.withResolvers<unknown>();
     const timer = this.#components.clock.after(RECOVERY_WAIT_MS, () => recovery.resolve(undefined));
     void ends(due.filter(isFailing)).then(recovery.resolve);
     await Promise.all([ends(due.filter((known) => !isFailing(known))), recovery.promise]);
     timer.cancel();
+    return left;
   }
 
   #isDue(known: KnownHop, stamp: string, { pace, nodes }: Round): boolean {
@@ -234,7 +268,15 @@ export class Observations {
   async #ask(node: TrafficNode | undefined, method: string, body: unknown): Promise<unknown> {
     if (!node?.isConnected) return undefined;
     const deadlineMs = ASK_DEADLINE_MS + (method === PROBE_METHOD ? PROBE_MS : 0);
-    return this.#components.mesh.request(node.peer, method, body, { deadlineMs }).catch(() => {});
+    let isOlder = false;
+    const answer = await this.#components.mesh
+      .request(node.peer, method, body, { deadlineMs })
+      .catch((error: unknown) => {
+        isOlder = hasCode(error, 'remote-failed');
+      });
+    if (isOlder) this.#olderPeers.add(node.peer);
+    else this.#olderPeers.delete(node.peer);
+    return answer;
   }
 
   #hasJustFailed(known: KnownHop): boolean {

@@ -71,7 +71,8 @@ export function outdatedStatus(object: KubeObject): Finding | undefined {
   return unknown('StatusOutdated', cause);
 }
 
-function openCondition(object: KubeObject): Finding | undefined {
+/** The finding of an object that reports its own health as Unknown. */
+export function openCondition(object: KubeObject): Finding | undefined {
   const open = conditionsOf(object).find(
     ({ type, status }) => status === 'Unknown' && GOOD_IF_TRUE.test(type),
   );

@@ -1,7 +1,7 @@
 /** Finds all that is wrong now, one problem for each root cause. */
 
 import type { KindName } from '../../client/types.ts';
-import type { ObjectRef, Problem, Severity } from '../../contracts/diagnostics.ts';
+import type { ObjectRef, Problem, Severity, Unobserved } from '../../contracts/diagnostics.ts';
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { isFault } from './common/diagnosis.ts';
@@ -9,6 +9,14 @@ import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { identityOf, refOf } from './common/refs.ts';
 import { createWorld } from './explain.ts';
 import { EXPLAINERS, explainerOf, SERVING_KINDS } from './explainers.ts';
+import { openCondition, outdatedStatus } from './generic.ts';
+import { INGRESS_SERVICE_REASON } from './network/probed/path.ts';
+import { addUnobserved, PROBE_MISSED } from './unobserved.ts';
+
+type Found = { readonly problems: Problem[]; readonly unobserved: Unobserved | undefined };
+
+/** Without `mayHaveProblem` it is explained only because its status leaves the verdict open. */
+type Suspect = { readonly subject: ObjectRef; readonly mayHaveProblem: boolean };
 
 type Group = {
   readonly culprit: ObjectRef;
@@ -30,15 +38,18 @@ const URGENCY: readonly Severity[] = ['critical', 'error', 'warning'];
  * The problems of the objects that the user may get: the most severe first, and among equals the
  * outages, then in the order of `EXPLAINERS`. A cause is as severe as its worst effect.
  */
-export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): Steps<Problem[]> {
+export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): Steps<Found> {
   const world = createWorld(context);
   const definitions = world.client.definitionOutlines().keys();
   const kinds = new Set([...EXPLAINERS.keys(), ...definitions.map(({ name }) => name)]);
   const groups = new Map<string, Group>();
+  let unobserved: Unobserved | undefined;
   for (const kind of kinds) {
-    for (const subject of yield* findSuspects(kind, world)) {
+    for (const { subject, mayHaveProblem } of yield* findSuspects(kind, world)) {
       const diagnosis = yield* world.explain(subject);
-      if (diagnosis && isFault(diagnosis)) {
+      const open = diagnosis && asUnobserved(diagnosis);
+      if (open) unobserved = addUnobserved(unobserved, open);
+      if (diagnosis && mayHaveProblem && isFault(diagnosis)) {
         const group = addToGroup(groups, diagnosis, world);
         if (SERVING_KINDS.has(kind) && diagnosis.severity !== 'warning') group.outage ??= subject;
       }
@@ -46,11 +57,19 @@ export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): 
     }
   }
   const all = [...groups.values()];
-  return (foldsAlike ? foldAlike(all) : all)
+  const problems = (foldsAlike ? foldAlike(all) : all)
     .sort(byUrgency)
     .map(({ culprit: subject, lead: { reason, cause, remedies }, ...group }) => {
       return { subject, reason, cause, remedies, ...group };
     });
+  return { problems, unobserved };
+}
+
+function asUnobserved(diagnosis: Diagnosis): Diagnosis | undefined {
+  const { severity, reason, missedProbe } = diagnosis;
+  if (severity === 'warning' && missedProbe !== undefined)
+    return { ...diagnosis, reason: PROBE_MISSED, cause: missedProbe };
+  return severity === 'unknown' && reason !== INGRESS_SERVICE_REASON ? diagnosis : undefined;
 }
 
 const byUrgency = (a: Group, b: Group): number =>
@@ -80,14 +99,16 @@ function foldAlike(groups: readonly Group[]): Group[] {
   });
 }
 
-function* findSuspects(kind: string, world: World): Steps<ObjectRef[]> {
+function* findSuspects(kind: string, world: World): Steps<Suspect[]> {
   const isUndefined = kind.includes('.') && !world.client.definitionOutlines().get({ name: kind });
   if (isUndefined) return [];
   const explainer = explainerOf(kind);
-  const suspects: ObjectRef[] = [];
+  const suspects: Suspect[] = [];
   for (const object of explainer.candidates?.(world) ?? objectsOf(kind, world)) {
     const isDeleted = object.metadata.deletionTimestamp !== undefined;
-    if (isDeleted || explainer.mayHaveProblem(object, world)) suspects.push(refOf(object));
+    const mayHaveProblem = isDeleted || explainer.mayHaveProblem(object, world);
+    if (mayHaveProblem || (kind !== 'Pod' && (outdatedStatus(object) ?? openCondition(object))))
+      suspects.push({ subject: refOf(object), mayHaveProblem });
     yield;
   }
   return suspects;

@@ -40,7 +40,12 @@ function start(test: Test, costMs: number, objects = 100_000) {
     revision: () => clock.monotonicMs(),
     objects: () => objects,
   });
-  const feed = new OverviewFeed({ clock, surveys, observe, otherChecks: async () => [] });
+  const feed = new OverviewFeed({
+    clock,
+    surveys,
+    observe,
+    otherChecks: async () => ({ problems: [], silentNodes: [] }),
+  });
   const stop = new AbortController();
   test.teardown(() => stop.abort());
   const lines = (access: ReadAccess, options = {}) =>

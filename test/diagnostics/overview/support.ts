@@ -22,7 +22,8 @@ export class FakeMember {
   isPair = false;
   witnesses: NodeStatusReport['witnesses'];
   health: NodeStatusReport['health'] = [];
-  healthOfB: NodeStatusReport['health'] = [];
+  /** Null stands for no answer. */
+  healthOfB: NodeStatusReport['health'] | null = [];
   streams: ContainerStreams | undefined;
   readonly #network = new MemoryNetwork();
   readonly #mesh = this.#network.start('a');
@@ -43,6 +44,7 @@ export class FakeMember {
       ],
       pods: [{ node: 'c', transport: 'wireguard', roundTripMs: 12 }],
     }));
+    this.#network.start('c').serve('node.health', async () => []);
     b.serve('node.health', async () => this.healthOfB);
     b.serve('consensus.status', async () => ({
       commit: 100,

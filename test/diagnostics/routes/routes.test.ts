@@ -179,6 +179,9 @@ await t.test("overview: a single question has the other replicas' checks", async
   member.healthOfB = [{ check: 'dns', ok: false, detail: 'unbound is missing' }];
   await api.until(async () => /of node b fails: unbound/.test((await api.ask(OVERVIEW)).text));
   t.notMatch((await api.ask(OVERVIEW, { as: viewer })).text, /unbound/);
+  member.healthOfB = null;
+  await api.until(async () => (await api.ask(OVERVIEW)).body.unobserved?.missedCount === 1);
+  t.notMatch((await api.ask(OVERVIEW, { as: viewer })).text, /Node b/);
   member.healthOfB = [];
 });
 

@@ -6,6 +6,7 @@ import {
   type TrafficNode,
 } from '../../../src/diagnostics/traffic/observations.ts';
 import { HOST_METHOD, PROBES_MAX, type Probe } from '../../../src/diagnostics/traffic/protocol.ts';
+import { SkeinError } from '../../../src/lib/errors.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { replica } from '../why/situations/fake-traffic.ts';
 
@@ -21,15 +22,18 @@ function start(b: Partial<TrafficNode> = {}) {
     generation: 1,
     podNetwork: '',
     probes: 0,
-    missed: 0,
+    batchMs: 0,
+    error: undefined as Error | undefined,
     requestsToB: 0,
   };
   const request = async (peer: string, method: string, body: unknown) => {
     if (peer === 'b') state.requestsToB++;
+    if (state.error) throw state.error;
     if (method === HOST_METHOD)
       return { cidrs: [], generation: peer === 'b' ? state.generation : 0 };
     state.probes += (body as Probe[]).length;
     const outcome = await state.outcome;
+    clock.advance(state.batchMs);
     return (body as Probe[]).map(() => outcome);
   };
   const observations = new Observations({
@@ -38,15 +42,13 @@ function start(b: Partial<TrafficNode> = {}) {
   });
   const ask = async (pace: Pace, afterMs = 0, length = 1) => {
     clock.advance(afterMs);
-    const { result, probesMissed } = await observations.around(pace, async ({ outcomeOf }) =>
+    return observations.around(pace, async ({ outcomeOf }) =>
       Array.from({ length }, (_, port) =>
         outcomeOf({ kind: 'port', from: 'a', to: 'b', address: '10.244.1.2', port }),
       ),
     );
-    state.missed = probesMissed;
-    return result;
   };
-  return { state, ask, clock };
+  return { state, ask, clock, observations };
 }
 
 for (const [name, pace] of Object.entries(PACES)) {
@@ -93,7 +95,6 @@ t.test('observations: a malformed answer ends a success', async (t) => {
   t.strictSame(await ask(PACES.object), ['open']);
   state.outcome = { open: true };
   t.strictSame(await ask(PACES.object, 2000), [undefined]);
-  t.equal(state.missed, 1);
 });
 
 t.test('observations: a failure outlasts a lost answer, but not for long', async (t) => {
@@ -111,13 +112,53 @@ t.test('observations: questions at one time share a probe', async (t) => {
   t.equal(state.probes, 1);
 });
 
-t.test('observations: beyond the limit nothing is a success, and all get their turn', async (t) => {
-  const { ask } = start();
-  const first = await ask(PACES.object, 0, PROBES_MAX + 1);
-  t.equal(first.indexOf(undefined), PROBES_MAX);
-  const second = await ask(PACES.object, 2000, PROBES_MAX + 1);
-  t.equal(second.lastIndexOf(undefined), PROBES_MAX - 1);
+t.test('observations: the overview makes all its probes, and alerts one batch', async (t) => {
+  const { state, ask } = start();
+  await ask(PACES.alerts, 0, 2000);
+  t.equal(state.probes, PACES.alerts.probesMax);
+  t.strictSame(new Set(await ask(PACES.overview, 0, 2000)), new Set(['open']));
+  t.equal(state.probes, 2000);
 });
+
+t.test('observations: a hop that appears during a question is probed too', async (t) => {
+  const { state, observations } = start();
+  const outcome = await observations.around(PACES.overview, async ({ outcomeOf }) =>
+    outcomeOf({
+      kind: 'port',
+      from: 'a',
+      to: 'b',
+      address: '10.244.1.2',
+      port: state.probes ? 81 : 80,
+    }),
+  );
+  t.equal(outcome, 'open');
+});
+
+t.test('observations: a node of an older release is told from one that is silent', async (t) => {
+  const { state, observations, clock } = start();
+  const makesProbes = (error: Error) => {
+    state.error = error;
+    clock.advance(2000);
+    return observations.around(PACES.overview, async (traffic) => {
+      traffic.cidrsOf('a');
+      return traffic.makesProbes('a');
+    });
+  };
+  t.equal(await makesProbes(new SkeinError('remote-failed', 'not served')), false);
+  t.equal(await makesProbes(new SkeinError('peer-unreachable', 'no link')), true);
+});
+
+t.test(
+  'observations: past the deadline nothing is a success, and all get their turn',
+  async (t) => {
+    const { state, ask } = start();
+    state.batchMs = 10_000;
+    const first = await ask(PACES.object, 0, PROBES_MAX + 1);
+    t.equal(first.indexOf(undefined), PROBES_MAX);
+    const second = await ask(PACES.object, 2000, PROBES_MAX + 1);
+    t.equal(second.lastIndexOf(undefined), PROBES_MAX - 1);
+  },
+);
 
 t.test('observations: a known failure does not hold up a survey', async (t) => {
   const { state, ask, clock } = start();

@@ -30,15 +30,22 @@ t.test(
       asked.push(body);
       return answer;
     };
-    const leader = { severity: 'ok', cause: 'a leads', evidence: [], remedies: [] };
+    const leader = {
+      severity: 'ok',
+      reason: 'Stable',
+      cause: 'a leads',
+      evidence: [],
+      remedies: [],
+    };
+    let overview: object = {
+      problems: [{ ...BROKEN, affected: [subject], affectedCount: 3 }],
+      problemCount: 2,
+    };
     const routes = {
       'POST /why/object': recording(BROKEN),
       'POST /why/connection': recording({ allowed: true, reason: 'no policy' }),
       'GET /why/leader': () => leader,
-      'GET /overview': () => ({
-        problems: [{ ...BROKEN, affected: [subject], affectedCount: 3 }],
-        problemCount: 2,
-      }),
+      'GET /overview': () => overview,
     };
     const server = await serveControl(controlSocketPath(dataDir), routes, silentLogger);
     t.teardown(async () => {
@@ -96,6 +103,21 @@ t.test(
     ]);
     leader.severity = 'unknown';
     t.strictSame(await why('leader'), { lines: ['Unknown: a leads'], code: 1 });
+    leader.reason = 'NotProbed';
+    t.strictSame(await why('leader'), { lines: ['Unknown: a leads'], code: 0 });
+    const unobserved = { count: 2, missedCount: 0, objects: [BROKEN] };
+    overview = { problems: [], problemCount: 0, unobserved };
+    t.strictSame(await why(), {
+      lines: [
+        'No problems found, but 2 objects could not be observed:',
+        `  ${cause}`,
+        '  and 1 more',
+      ],
+      code: 0,
+    });
+    unobserved.missedCount = 1;
+    t.match(await why(), { lines: [/^Unknown: no fault is known, but 2 objects/], code: 1 });
+    t.strictSame(JSON.parse((await why('-o', 'json')).lines.join('')), overview);
     for (const words of [['pod'], ['pod/a', 'b']])
       await t.rejects(why(...words), /expected <kind> <name>/);
   },

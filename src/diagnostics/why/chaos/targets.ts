@@ -77,6 +77,7 @@ function amend(
     cause: text,
     evidence: [{ text: own.cause }, ...own.evidence],
     remedies: pause,
+    missedProbe: own.missedProbe,
     culprit,
   };
 }

@@ -15,6 +15,7 @@ export type Finding = {
   readonly evidence?: readonly Evidence[];
   readonly remedies?: readonly Remedy[];
   readonly culprit?: ObjectRef;
+  readonly missedProbe?: string | undefined;
 };
 
 export type Condition = {
@@ -41,8 +42,8 @@ export function fine(reason: string, cause: string): Finding {
 }
 
 /**
- * The finding that the observation behind a verdict is missing. It is no success, but the overview
- * and alerts leave it out: a lack that lasts, and that an operator can mend, is a warning instead.
+ * The finding that the observation behind a verdict is missing. It is no success, but no problem
+ * or alert either: a lack that lasts, and that an operator can mend, is a warning instead.
  */
 export function unknown(reason: string, cause: string): Finding {
   return { severity: 'unknown', reason, cause };

@@ -44,7 +44,7 @@ function* withProbes(service: Service, found: Finding, world: World): Steps<Find
   if (!WITH_ENDPOINTS.includes(found.reason)) return found;
   const probed = yield* probeService(service, found, world);
   if (!isFault(found)) return probed;
-  if (probed.severity !== 'error') return found;
+  if (probed.severity !== 'error') return { ...found, missedProbe: probed.missedProbe };
   const isCause = found.reason === 'TargetPortMismatch' && probed.reason === 'NotListening';
   return isCause ? { ...found, severity: 'error', evidence: [{ text: probed.cause }] } : probed;
 }

@@ -2,11 +2,10 @@
 
 import t from 'tap';
 import type { NodeChaosPorts } from '../../../../agents/cluster/chaos/nodes/ports.ts';
-import type { KindName } from '../../../../src/client/types.ts';
 import type { ObjectRef } from '../../../../src/contracts/diagnostics.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
-import { CHAOS_KINDS, type ChaosKind, PAUSE_ANNOTATION } from '../../../../src/resources/chaos/kinds.ts';
+import { type ChaosKind, PAUSE_ANNOTATION } from '../../../../src/resources/chaos/kinds.ts';
 import { ChaosCluster, WEB } from '../../../agents/cluster/chaos/support.ts';
 import { pod } from '../../../agents/cluster/support.ts';
 import { inDefault, Scene, type Situation, testSituations } from './harness.ts';
@@ -256,8 +255,16 @@ t.test('why: a finished experiment is fine only with proof of its effect', async
   await chaos.answer();
   await chaos.reach('NetworkChaos', 'x', 'Finished');
   t.match(scene.explain(experiment('NetworkChaos')), { severity: 'ok', reason: 'Finished' });
-  await patch(scene, CHAOS_KINDS.NetworkChaos as KindName, 'x', { status: { effect: 'Inconclusive' } });
-  t.match(scene.explain(experiment('NetworkChaos')), { severity: 'unknown', reason: 'Inconclusive' });
+  await chaos.delete('NetworkChaos', 'x');
+  await scene.cluster.pass(200);
+  chaos.silent.add('b');
+  await chaos.create('NetworkChaos', 'x', { ...LOSS, duration: '2s' });
+  await scene.settle(() => chaos.status('NetworkChaos', 'x')?.phase === 'Finished');
+  t.match(
+    scene.explain(experiment('NetworkChaos')),
+    { severity: 'unknown', reason: 'Inconclusive' },
+    'node b has hit no pod',
+  );
 });
 
 for (const [kind, spec, outcome, isBlamed] of [
@@ -265,15 +272,18 @@ for (const [kind, spec, outcome, isBlamed] of [
   ['NetworkChaos', LOSS, 'refused', false],
   ['TimeChaos', { mode: 'all', selector: WEB, timeOffset: '1h' }, 'timeout', false],
 ] as const) {
-  t.test(`why: a ${kind} is ${isBlamed ? 'a' : 'no'} suspect for the probe outcome ${outcome}`, async (t) => {
-    const scene = await Scene.start(t, { controllers: ['chaos'] });
-    await disturb(scene, kind, spec);
-    await chaos.reach(kind, 'x', 'Injected');
-    scene.laterMs = 60_000;
-    scene.traffic.answer = () => outcome;
-    const answer = scene.explain(inDefault('Service', 'web'));
-    t.equal(answer?.severity, 'error');
-    t.equal(answer?.cause.includes(kind), isBlamed);
-    t.equal(answer?.remedies[0]?.text.includes('pause the experiment'), isBlamed);
-  });
+  t.test(
+    `why: a ${kind} is ${isBlamed ? 'a' : 'no'} suspect for the probe outcome ${outcome}`,
+    async (t) => {
+      const scene = await Scene.start(t, { controllers: ['chaos'] });
+      await disturb(scene, kind, spec);
+      await chaos.reach(kind, 'x', 'Injected');
+      scene.laterMs = 60_000;
+      scene.traffic.answer = () => outcome;
+      const answer = scene.explain(inDefault('Service', 'web'));
+      t.equal(answer?.severity, 'error');
+      t.equal(answer?.cause.includes(kind), isBlamed);
+      t.equal(answer?.remedies[0]?.text.includes('pause the experiment'), isBlamed);
+    },
+  );
 }

@@ -11,6 +11,7 @@ import type {
   ObjectRef,
   Problem,
   Remedy,
+  Unobserved,
 } from '../../../../src/contracts/diagnostics.ts';
 import type { Journal } from '../../../../src/contracts/journal.ts';
 import { kubectlPatch } from '../../../../src/diagnostics/why/common/commands.ts';
@@ -114,7 +115,11 @@ export class Scene {
   }
 
   problems(): Problem[] {
-    return atOnce(findProblems(this.context));
+    return atOnce(findProblems(this.context)).problems;
+  }
+
+  unobserved(): Unobserved | undefined {
+    return atOnce(findProblems(this.context)).unobserved;
   }
 
   /** Runs the cluster until `holds`, or to the deadline: the assertion that follows tells more. */

@@ -131,12 +131,14 @@ export function testHops(): void {
       const scene = await start(t, (scene) => add(scene).then(() => openIngressService(scene)));
       await scene.settle(() => scene.problems().length === 0);
       t.match(scene.explain(subject), { severity: 'ok', cause: /served/ });
+      t.equal(scene.unobserved(), undefined);
       for (const [isHit, outcome, reason, cause] of HOPS) {
         fail(scene, isHit, outcome);
         t.match(scene.explain(subject), { severity: 'error', reason, cause }, reason);
         t.match(scene.problems(), { length: 1, 0: { reason, outage: Object } }, 'it is one outage');
         fail(scene, isHit, undefined);
         t.match(scene.explain(subject), { severity: 'unknown', cause: /has made no probe/ });
+        t.ok(scene.unobserved()?.missedCount);
       }
       fail(scene, isTunnelled, 'timeout');
       scene.mayRead = ({ kind }) => kind !== 'Node';
@@ -155,6 +157,8 @@ export function testHops(): void {
       await step(scene);
       t.equal(scene.explain(SERVICE)?.severity, severity);
       t.strictSame(scene.traffic.asked.filter(isForbidden), []);
+      const { count = 0, missedCount = 0 } = scene.unobserved() ?? {};
+      t.strictSame([count, missedCount], [severity === 'ok' ? 0 : 1, 0], 'it is only named');
     });
   }
 }
@@ -179,6 +183,48 @@ export function testProbedServices(): void {
     scene.laterMs = 0;
     fail(scene, isTunnelled, 'timeout');
     t.match(scene.explain(SERVICE), { reason: 'PodUnreachable' }, 'a tunnel gets no such time');
+  });
+
+  t.test('why: neither a UDP port nor a warning hides a missed probe', async (t) => {
+    const ports = [
+      { name: 'dns', port: 53, targetPort: 8080, protocol: 'UDP' as const },
+      { name: 'web', port: 80, targetPort: 8080 },
+    ];
+    const scene = await start(t, (scene) => serveWeb(scene, { ports }));
+    const missed = { count: 1, missedCount: 1, objects: [{ subject: SERVICE, cause: /node b/ }] };
+    fail(scene, isPod, undefined);
+    t.match(scene.unobserved(), missed);
+    scene.laterMs = 0;
+    t.match(scene.unobserved(), { missedCount: 0, objects: [{ reason: 'Pending' }] }, 'new pods');
+    scene.laterMs = 60_000;
+    await edit({ internalTrafficPolicy: 'Local' })(scene);
+    t.match(scene.problems(), [{ severity: 'warning' }]);
+    t.match(scene.unobserved(), missed);
+    await edit({ internalTrafficPolicy: 'Cluster' })(scene);
+    scene.traffic.makesProbes = () => false;
+    t.match(scene.unobserved(), { count: 1, missedCount: 0 }, 'nodes of an older release');
+  });
+
+  t.test("why: a node's input rules do not apply to another node's hostNetwork pod", async (t) => {
+    const scene = await start(t, balanceWeb);
+    const spec = {
+      nodeName: 'b',
+      hostNetwork: true,
+      containers: [{ name: 'main', image: 'web', ports: [{ name: 'http', containerPort: 8080 }] }],
+    };
+    await create(scene, 'Pod', 'host', {
+      metadata: { ...key('host'), labels: { app: 'host' } },
+      spec,
+    });
+    await scene.cluster.pass(500);
+    await patch(scene, 'Pod', 'host', {
+      status: { podIP: '192.0.2.2', podIPs: [{ ip: '192.0.2.2' }] },
+    });
+    await edit({ selector: { app: 'host' } })(scene);
+    fail(scene, ({ kind }) => kind === 'input', 'refused');
+    t.equal(scene.explain(SERVICE)?.severity, 'ok');
+    await giveAddress(scene, '192.0.2.2');
+    t.equal(scene.explain(SERVICE)?.reason, 'BlockedByFirewall');
   });
 
   t.test('why: a pool address needs an owner, and a network of the nodes', async (t) => {

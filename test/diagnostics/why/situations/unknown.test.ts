@@ -32,6 +32,7 @@ t.test('why: a workload is ready only as far as its pods are observed', async (t
   await scene.settle(() => scene.explain(WEB)?.reason === 'Ready');
   await patch(scene, 'Deployment', 'web', { spec: { revisionHistoryLimit: 3 } });
   t.match(scene.explain(WEB), unknown('StatusOutdated'));
+  t.match(scene.unobserved(), { count: 1, missedCount: 0, objects: [{ subject: WEB }] });
   await scene.cluster.pass(200);
   t.match(scene.explain(WEB), OK);
   await stopSkein(scene, 'a');
@@ -128,8 +129,15 @@ t.test('why: a webhook is fine only if the pods behind it were seen', async (t) 
   await serveWeb(scene);
   const kind = 'ValidatingWebhookConfiguration';
   const add = async (name: string, clientConfig: object) => {
-    const webhook = { name: 'check.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] };
-    await create(scene, kind, name, { metadata: { name }, webhooks: [{ ...webhook, clientConfig }] });
+    const webhook = {
+      name: 'check.example.com',
+      sideEffects: 'None',
+      admissionReviewVersions: ['v1'],
+    };
+    await create(scene, kind, name, {
+      metadata: { name },
+      webhooks: [{ ...webhook, clientConfig }],
+    });
     return refTo(kind, undefined, name);
   };
   t.match(scene.explain(await add('outer', { url: 'https://127.0.0.1/' })), unknown('NotProbed'));
@@ -147,7 +155,9 @@ t.test('why: an APIService is available only after its server has answered', asy
   await create(scene, 'APIService', name, { metadata: { name }, spec });
   const api = refTo('APIService', undefined, name);
   t.match(scene.explain(api), unknown('NotObserved'));
-  await patch(scene, 'APIService', name, { status: { conditions: [{ type: 'Available', status: 'True' }] } });
+  await patch(scene, 'APIService', name, {
+    status: { conditions: [{ type: 'Available', status: 'True' }] },
+  });
   t.match(scene.explain(api), OK);
 });
 

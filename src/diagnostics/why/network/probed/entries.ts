@@ -26,6 +26,7 @@ import {
   notProbed,
   openFirewall,
   type PodPort,
+  pending,
   reached,
   silent,
   tunnelOf,
@@ -82,17 +83,20 @@ function* hasOwnEndpoints(
 /** Firewalls usually trust the other nodes, whose probes so pass where no client does. */
 function tryOnHolder(entry: Entry, world: World): Finding[] {
   const { holder, behind, servicePort } = entry;
-  if (holder === undefined) return [notProbed(`no node that answers has ${entry.address}`)];
+  if (holder === undefined && entry.silentNode !== undefined)
+    return [silent(world, entry.silentNode)];
+  if (holder === undefined) return [pending(`no node that answers has ${entry.address}`)];
   const { targetPort } = servicePort;
   const tunnel = tunnelOf(world, holder, entry.address);
   const proxy =
     tunnel && isProxyPort(targetPort) ? { address: tunnel, port: targetPort } : undefined;
-  const next = behind === 'proxy' ? proxy : behind[0];
+  const local = behind === 'proxy' ? undefined : behind.find(({ node }) => node === holder);
+  const next = behind === 'proxy' ? proxy : (local ?? behind[0]);
   const name = nameOf(world, holder);
-  if (next === undefined) return [notProbed(`${name} has no proxy behind ${placeOf(entry)}`)];
+  if (next === undefined) return [pending(`${name} has no proxy behind ${placeOf(entry)}`)];
   const hop = { from: holder, to: holder, address: next.address, port: next.port };
   const inner = joinHostPort(next.address, next.port);
-  const isLocal = behind === 'proxy' || behind[0]?.pod.spec.hostNetwork;
+  const isLocal = behind === 'proxy' || local?.pod.spec.hostNetwork;
   const firewall = world.traffic.outcomeOf({ ...hop, kind: isLocal ? 'input' : 'forward' });
   const listener = behind === 'proxy' ? world.traffic.outcomeOf({ ...hop, kind: 'port' }) : 'open';
   const fault = { severity: 'error', culprit: refTo('Node', undefined, holder) } as const;

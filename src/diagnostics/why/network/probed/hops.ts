@@ -11,6 +11,7 @@ import { type Finding, fine, unknown } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
 import { oncePerWorld } from '../../common/lookups.ts';
 import { refTo } from '../../common/refs.ts';
+import { PROBE_MISSED } from '../../unobserved.ts';
 import { policiesOf } from '../proxy-policies.ts';
 
 /** A port of a ready pod, at an address that is the pod's for certain. */
@@ -32,12 +33,16 @@ export const FAILURES = {
 
 /** A hop that works. Like all findings of hops, its cause is a clause. */
 export const reached = (clause: string): Finding => fine('Reached', clause);
+/** A hop that no question will try. */
 export const notProbed = (clause: string): Finding => unknown('NotProbed', clause);
+/** A hop that is not set up yet. */
+export const pending = (clause: string): Finding => unknown('Pending', clause);
 
 /** The finding of a probe without an outcome. */
 export function silent(world: World, node: string): Finding {
-  const why = 'it is down or busy, or runs an older release';
-  return notProbed(`${nameOf(world, node)} has made no probe (${why})`);
+  const clause = `${nameOf(world, node)} has made no probe`;
+  if (!world.traffic.makesProbes(node)) return notProbed(`${clause} (it runs an older release)`);
+  return unknown(PROBE_MISSED, `${clause} (it is down or busy, or the time ran out)`);
 }
 
 /** `node a`, for those who may get it. */

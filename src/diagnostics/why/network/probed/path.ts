@@ -7,20 +7,24 @@ import { parseKey } from '../../../../client/keys.ts';
 import { endsStep, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { familyOf } from '../../../../lib/ip.ts';
 import type { Service, ServicePort } from '../../../../resources/generated/kinds.ts';
-import { type Finding, isFault, msSince } from '../../common/diagnosis.ts';
+import { type Finding, isFault, msSince, unknown } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
 import { lookUp } from '../../common/lookups.ts';
 import { titleOf } from '../../common/refs.ts';
+import { PROBE_MISSED } from '../../unobserved.ts';
 import { gravest, hasService, type Served, type Use } from '../served.ts';
 import { locate } from './addresses.ts';
 import { type Entry, tryEntry } from './entries.ts';
-import { nodeOf, notProbed, reached, SETTLING_MS } from './hops.ts';
+import { nodeOf, notProbed, pending, reached, SETTLING_MS } from './hops.ts';
 import { otherNodeFor, targetsOf, tryPod } from './pods.ts';
 
 /** The sockets and backends of an Ingress, a Gateway or a route. */
 export type Path = { readonly sockets: Iterable<Socket>; readonly uses: Iterable<Use> };
 
 type Entered = { readonly findings: Finding[]; readonly holders: string[] };
+
+/** The reason of an ingress Service, which is probed with each Ingress and Gateway behind it. */
+export const INGRESS_SERVICE_REASON = 'IngressService';
 
 /** Of one object. */
 const PORTS_MAX = 16;
@@ -34,7 +38,11 @@ const EVIDENCE_MAX = 20;
 export function* probeService(service: Service, sound: Finding, world: World): Steps<Finding> {
   const title = titleOf(service);
   if (isIngressService(service))
-    return conclude(title, [notProbed('ask about an Ingress or Gateway behind it')], sound);
+    return conclude(
+      title,
+      [unknown(INGRESS_SERVICE_REASON, 'ask about an Ingress or Gateway behind it')],
+      sound,
+    );
   const { ports = [], clusterIP, internalTrafficPolicy } = service.spec;
   const findings = beyond(ports.length, PORTS_MAX, 'ports');
   let closedPorts = 0;
@@ -79,7 +87,9 @@ export function* probeServed(
   findings.push(...(yield* tryBackends(path.uses, senders, of.world)));
   const isEarly = msSince(of.world, of.object.metadata.creationTimestamp) < SETTLING_MS;
   const probed = conclude(of.title, isEarly ? findings.map(asEarly) : findings, sound);
-  return isFault(probed) ? probed : (found ?? probed);
+  if (found === undefined || isFault(probed)) return probed;
+  const { missedProbe } = probed;
+  return missedProbe !== undefined && !isFault(found) ? probed : { ...found, missedProbe };
 }
 
 function* trySockets(sockets: readonly Socket[], world: World): Steps<Entered> {
@@ -140,7 +150,9 @@ function* tryEntries(
   if (type !== 'LoadBalancer' && type !== 'NodePort') return { findings, holders };
   const port = (type === 'NodePort' && servicePort.nodePort) || servicePort.port;
   const addresses = addressesOf(entry, world);
-  if (addresses.length === 0) findings.push(notProbed(`port ${port} has no IP address to try`));
+  const isWaiting = type === 'LoadBalancer' && !service.status?.loadBalancer?.ingress?.length;
+  if (addresses.length === 0)
+    findings.push((isWaiting ? pending : notProbed)(`port ${port} has no IP address to try`));
   if (addresses.length > ADDRESSES_MAX)
     findings.push(reached(`${ADDRESSES_MAX} of ${addresses.length} addresses were tried`));
   const since =
@@ -179,17 +191,22 @@ function addressesOf(
 }
 
 function conclude(title: string, findings: readonly Finding[], sound: Finding): Finding {
-  const worst = gravest(findings) ?? notProbed('it has no port of its own to try');
+  const missed = findings.find(({ reason }) => reason === PROBE_MISSED);
+  // The first of equals wins, and a hop that is never probed must not hide these two.
+  const worst =
+    gravest([missed, findings.find(({ reason }) => reason === 'Pending'), ...findings]) ??
+    notProbed('it has no port of its own to try');
   const others = findings.filter((one) => one.severity === 'ok' || one.cause !== worst.cause);
   const lines = [...new Set(others.map(({ cause }) => `Probe: ${cause}`))].slice(0, EVIDENCE_MAX);
   const evidence = [...lines.map((text) => ({ text })), ...(sound.evidence ?? [])];
   if (worst.severity === 'ok') return { ...sound, evidence };
   const effect = isFault(worst) ? 'fails clients' : 'has no known fault, but is not verified';
-  return { ...worst, cause: `${title} ${effect}: ${worst.cause}`, evidence };
+  const missedProbe = missed && `${title} is not verified: ${missed.cause}`;
+  return { ...worst, cause: `${title} ${effect}: ${worst.cause}`, evidence, missedProbe };
 }
 
 const asEarly = (finding: Finding): Finding =>
-  isFault(finding) ? notProbed(`it is new, and so far ${finding.cause}`) : finding;
+  isFault(finding) ? pending(`it is new, and so far ${finding.cause}`) : finding;
 
 const beyond = (count: number, most: number, what: string): Finding[] =>
   count > most ? [notProbed(`only its first ${most} ${what} are probed`)] : [];

@@ -26,6 +26,7 @@ import { oncePerWorld } from '../../common/lookups.ts';
 import { refOf, refTo, titleOf } from '../../common/refs.ts';
 import { groupPods } from '../../common/selected-pods.ts';
 import { sourceOf } from '../../common/source.ts';
+import { PROBE_MISSED } from '../../unobserved.ts';
 import { isBackendHidden } from '../backend.ts';
 import { selectionOf } from '../endpoints.ts';
 import {
@@ -36,6 +37,7 @@ import {
   notProbed,
   openFirewall,
   type PodPort,
+  pending,
   podCidrOf,
   probersOf,
   reached,
@@ -71,7 +73,8 @@ export function* targetsOf(service: Service, used: ServicePort, world: World): S
     ready: serves,
     spread: (pod) => serves(pod) && nodes.size < nodes.add(pod.spec.nodeName).size,
   });
-  if (ready.count === 0) return none(`${title} has no ready pod for port ${used.port}`);
+  if (ready.count === 0)
+    return { pods: [], notes: [pending(`${title} has no ready pod for port ${used.port}`)] };
   const sample = new Set([...spread.sample, ...ready.sample]);
   const pods: PodPort[] = [];
   const notes: Finding[] = [];
@@ -132,11 +135,16 @@ export function* tryPod(
   // The address of a host is its node's word, and may be another machine's at another site.
   for (const from of pod.spec.hostNetwork ? [] : senders)
     if (from !== node) others.push(yield* tryFromNode(target, from, world));
-  if (!isFault(own)) return [own, ...others];
   const readyMs = msSince(world, findCondition(pod, 'Ready')?.lastTransitionTime);
+  // During a roll-out some pod has always become ready since the probes were sent.
+  const unlessNew = (finding: Finding) =>
+    finding.reason === PROBE_MISSED && readyMs < SETTLING_MS
+      ? pending(`${titleOf(pod)} has just started`)
+      : finding;
+  if (!isFault(own)) return [own, ...others].map(unlessNew);
   // Without a readiness probe a pod is ready before it listens.
   const isEarly = readyMs < (own.reason === 'NotListening' ? PATIENCE_MS : SETTLING_MS);
-  return [isEarly ? notProbed(`${own.cause}; it has just started`) : own];
+  return [isEarly ? pending(`${own.cause}; it has just started`) : own];
 }
 
 function tryFromOwnNode({ pod, node, address, port }: PodPort, world: World): Finding {
