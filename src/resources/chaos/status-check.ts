@@ -57,6 +57,8 @@ export type StatusCheckStatus = {
   readonly count?: number;
   readonly conditions?: readonly StatusCheckCondition[];
   readonly records?: readonly StatusCheckRecord[];
+  /** Of the first execution that no node has reported, which `records` may no longer hold. */
+  readonly missedTime?: string;
   /** Once it is completed. Chaos Mesh has no such field. */
   readonly verdict?: RunVerdict;
 };

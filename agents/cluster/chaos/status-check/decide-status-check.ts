@@ -28,7 +28,7 @@ export function decideStatusCheck(
   const originMs = Date.parse(status.startTime);
   const durationMs = parseDurationMs(spec.duration ?? '') ?? Infinity;
   const records = [...(status.records ?? [])];
-  let { count = 0 } = status;
+  let { count = 0, missedTime } = status;
   let ending: Ending | undefined;
   while (ending === undefined) {
     const dueMs = nextDueMs(spec, records, originMs);
@@ -39,6 +39,7 @@ export function decideStatusCheck(
     }
     records.push(record);
     count++;
+    if (record.message === MISSING) missedTime ??= record.startTime;
     if (endsWith(records, 'Failure', spec.failureThreshold)) ending = 'FailureThresholdExceed';
     else if (spec.mode === 'Synchronous' && endsWith(records, 'Success', spec.successThreshold)) {
       ending = 'SuccessThresholdExceed';
@@ -54,7 +55,8 @@ export function decideStatusCheck(
   };
   return {
     startTime: status.startTime,
-    ...(ending && { completionTime: time, verdict: verdictOfCheck(spec, records) }),
+    ...(ending && { completionTime: time, verdict: verdictOfCheck(spec, records, missedTime) }),
+    ...(missedTime && { missedTime }),
     count,
     conditions: [
       condition('Completed', ending !== undefined, ending && `StatusCheck${ending}`),
@@ -66,10 +68,11 @@ export function decideStatusCheck(
   };
 }
 
-/** The verdict on a check that ends with these records. */
+/** The verdict on a check that ends with these records and this `missedTime` in its status. */
 export function verdictOfCheck(
   { mode, failureThreshold, successThreshold }: StatusCheckSpec,
   records: readonly StatusCheckRecord[],
+  missedTime: string | undefined,
 ): RunVerdict {
   const last = records.at(-1);
   const reported = records.slice(-failureThreshold).findLast(({ message }) => message !== MISSING);
@@ -78,11 +81,12 @@ export function verdictOfCheck(
     return { outcome: 'Failed', reason: 'FailureThresholdExceed', message };
   }
   // A Synchronous check only waits for a state; a Continuous one speaks for its whole time.
-  const missed = records
-    .slice(mode === 'Synchronous' ? -1 : 0)
-    .find(({ message }) => message === MISSING);
+  const missedIn = (some: readonly StatusCheckRecord[]) =>
+    some.find(({ message }) => message === MISSING)?.startTime;
+  const missed =
+    mode === 'Synchronous' ? missedIn(records.slice(-1)) : (missedTime ?? missedIn(records));
   if (last === undefined || missed) {
-    const message = `No node has reported ${missed ? `the execution of ${missed.startTime}` : 'an execution'}.`;
+    const message = `No node has reported ${missed ? `the execution of ${missed}` : 'an execution'}.`;
     return { outcome: 'Inconclusive', reason: 'SamplesMissing', message };
   }
   if (endsWith(records, 'Success', mode === 'Synchronous' ? successThreshold : 1)) {

@@ -78,7 +78,7 @@ export function observationOf(
       statusCheck?.['mode'] !== 'Continuous' &&
       !holds('SuccessThresholdExceed');
     const { spec, status } = object as StatusCheck;
-    const { outcome, message } = verdictOfCheck(spec, status?.records ?? []);
+    const { outcome, message } = verdictOfCheck(spec, status?.records ?? [], status?.missedTime);
     const doubt = outcome === 'Inconclusive' ? message : undefined;
     if (holds('FailureThresholdExceed') || gaveUp) return { state: 'check-failed', name, doubt };
     return { state: holds('Completed') ? 'finished' : 'running', name, doubt };

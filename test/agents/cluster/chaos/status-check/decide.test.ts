@@ -65,3 +65,13 @@ t.test('status check: a later success makes up for a gap only if it is Synchrono
   });
   t.strictSame(outcomes, ['Inconclusive', 'Passed']);
 });
+
+t.test('status check: a gap counts even after its record is gone', async (t) => {
+  const spec = { ...SPEC, duration: '40s', failureThreshold: 2, recordsHistoryLimit: 2 };
+  let status: StartedStatus = START;
+  for (let atMs = 15_000; atMs < 40_000; atMs += 5000) {
+    const results = { seconds: [{ atMs, samples: 1, errors: 0, slow: 0 }], untilMs: atMs + 5000 };
+    status = decideStatusCheck(spec, status, { results, nowMs: atMs + 5000 });
+  }
+  t.match(status.verdict, { outcome: 'Inconclusive', message: START.startTime });
+});
