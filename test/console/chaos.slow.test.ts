@@ -205,6 +205,9 @@ t.test(
       await create('GameDay', name, SPEC, metadata);
       await setStatus('GameDay', name, statusOf([first, step(1)]));
     }
+    const verdict = { run: 'weekly-2', outcome: 'Passed', reason: 'SteadyStateHeld', message: '' };
+    await setStatus('Schedule', 'weekly', { verdict });
+    await page.getByText('Last run: Passed.').waitFor();
     await page.setViewportSize({ width: 1300, height: 1300 });
     await page.getByRole('link', { name: 'weekly', exact: true }).click();
     const runs = page.getByRole('region', { name: 'Runs' });

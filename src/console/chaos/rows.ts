@@ -93,7 +93,8 @@ function phaseOf(object: KubeObject): Omit<Row, 'object'> {
   if (object.kind === 'Workflow') return ofWorkflow(object as Workflow & KubeObject);
   if (object.kind === 'Schedule') {
     const { spec, status } = object as Schedule & KubeObject;
-    const message = status?.waiting ?? `Runs a ${spec.type} at ${spec.schedule}.`;
+    const last = status?.verdict ? `Last run: ${status.verdict.outcome}. ` : '';
+    const message = last + (status?.waiting ?? `Runs a ${spec.type} at ${spec.schedule}.`);
     return isStopped(object) ? over('Paused', message) : active('Scheduled', message);
   }
   return ofExperiment(object as Experiment & KubeObject);

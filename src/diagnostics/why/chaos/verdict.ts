@@ -1,16 +1,21 @@
-/** Explains chaos objects by their verdicts. Those are history, and no problem of the cluster. */
+/**
+ * Explains chaos objects by their verdicts. Whoever starts a run reads its verdict, so only that of a
+ * Schedule is a problem of the cluster.
+ */
 
+import type { Remedy } from '../../../contracts/diagnostics.ts';
 import type { GameDay } from '../../../resources/chaos/game-day.ts';
-import { CHAOS_KINDS } from '../../../resources/chaos/kinds.ts';
+import { CHAOS_KINDS, isPaused, PAUSE_ANNOTATION } from '../../../resources/chaos/kinds.ts';
 import type { Schedule } from '../../../resources/chaos/schedule.ts';
 import type { RunVerdict } from '../../../resources/chaos/status.ts';
 import type { StatusCheck } from '../../../resources/chaos/status-check.ts';
 import type { Workflow } from '../../../resources/chaos/workflow.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+import { kubectl, shell } from '../common/commands.ts';
 import { diagnose, type Finding, fine, isFault, unknown } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
-import { titleOf } from '../common/refs.ts';
+import { refOf, titleOf } from '../common/refs.ts';
 import { genericExplainer } from '../generic.ts';
 
 const gameDayExplainer: Explainer<GameDay> = {
@@ -72,22 +77,45 @@ const workflowExplainer: Explainer<Workflow> = {
 };
 
 const scheduleExplainer: Explainer<Schedule> = {
-  mayHaveProblem: () => false,
+  // GameDays are scheduled for their verdicts, so the lack of one is a problem too.
+  mayHaveProblem: (schedule) =>
+    !isPaused(schedule) &&
+    (schedule.spec.type === 'GameDay' || schedule.status?.verdict?.outcome === 'Failed'),
   *explain(schedule, world) {
     const { verdict, stopped, skipped } = schedule.status ?? {};
     const title = titleOf(schedule);
     const warn = (reason: string, cause: string) =>
-      diagnose(schedule, { severity: 'warning', reason, cause });
+      diagnose(schedule, { severity: 'warning', reason, cause, remedies: remediesOf(schedule) });
+    const ofRun = verdict && findingOf(`the run ${verdict.run} of ${title}`, verdict);
+    if (ofRun && verdict.outcome === 'Failed') return warn('ScheduledRunFailed', ofRun.cause);
     if (stopped)
       return warn(
         'RunStopped',
         `${title} starts no run until its stopped run ${stopped} is deleted or goes on`,
       );
     if (skipped) return warn('RunSkipped', `${title} has left out its last run: ${skipped}`);
-    if (verdict === undefined) return yield* withoutVerdict(schedule, world, 'has no finished run');
-    return diagnose(schedule, findingOf(`the run ${verdict.run} of ${title}`, verdict));
+    if (ofRun === undefined) return yield* withoutVerdict(schedule, world, 'has no finished run');
+    return ofRun.severity === 'ok' ? diagnose(schedule, ofRun) : warn(ofRun.reason, ofRun.cause);
   },
 };
+
+function remediesOf(schedule: Schedule): Remedy[] {
+  const {
+    metadata: { namespace = '' },
+    spec,
+    status,
+  } = schedule;
+  const run = status?.verdict?.reason !== 'FailedCreate' && status?.verdict?.run;
+  const explain = {
+    text: 'Remove the cause before the next run. See what the last one found',
+    command: shell('skein', 'why', `${CHAOS_KINDS[spec.type]}/${run}`, '-n', namespace),
+  };
+  const pause = {
+    text: 'To end its runs and this problem, pause the Schedule',
+    command: kubectl('annotate', refOf(schedule), '--overwrite', `${PAUSE_ANNOTATION}=true`),
+  };
+  return [...(run ? [explain] : []), ...(isPaused(schedule) ? [] : [pause])];
+}
 
 /** A fault of any object, such as a stuck finalizer, comes before the lack of a verdict. */
 function* withoutVerdict(object: KubeObject, world: World, state: string) {

@@ -44,6 +44,16 @@ const pause = (kind: ChaosKind) => () => chaos.annotate(kind, 'x', { [PAUSE_ANNO
 
 const OF_NOBODY = { ...FAILURE, selector: { labelSelectors: { app: 'none' } } };
 
+const EVERY_FEW_SECONDS = {
+  schedule: '@every 3s',
+  type: 'GameDay',
+  gameDay: {
+    steadyState: [{ name: 'web', ready: { kind: 'Deployment', name: 'web' }, mode: 'Continuous' }],
+    faults: [{ name: 'fail', kind: 'PodChaos', spec: { ...FAILURE, duration: '3s' } }],
+    steadyFor: '1s',
+  },
+};
+
 const SITUATIONS: readonly Situation[] = [
   {
     name: 'a running experiment',
@@ -122,6 +132,33 @@ const SITUATIONS: readonly Situation[] = [
     subject: experiment('Schedule'),
     reason: 'FaultBlocked',
     cause: /the run x-\d+ of Schedule default\/x has the verdict Inconclusive/,
+  },
+  {
+    name: 'a Schedule whose GameDay has failed, until one passes',
+    async setUp(scene) {
+      await disturb(scene, 'Schedule', EVERY_FEW_SECONDS);
+      await scene.settle(() => chaos.injections().length > 0);
+      await setReady(scene, false);
+      await scene.cluster.pass(2_000);
+      await setReady(scene, true);
+    },
+    subject: experiment('Schedule'),
+    reason: 'ScheduledRunFailed',
+    cause: /the run x-\d+ of Schedule default\/x has the verdict Failed. Step 1/,
+    command: /^skein why gamedays.skein.io\/x-\d+ -n default$/m,
+    mend: (scene) => setReady(scene, true),
+  },
+  {
+    name: 'a Schedule whose GameDay proves nothing, until it is paused',
+    async setUp(scene) {
+      await disturb(scene, 'Schedule', EVERY_FEW_SECONDS);
+      chaos.counters = { packetsShaped: 1 };
+    },
+    subject: experiment('Schedule'),
+    reason: 'NoEffect',
+    cause: /of Schedule default\/x has the verdict Inconclusive/,
+    command: /annotate .*pause=true/,
+    mend: pause('Schedule'),
   },
   {
     name: 'a GameDay that has not passed',
