@@ -136,6 +136,13 @@ t.test('try: --skip takes groups and single faults, and no other word', async (t
   await t.rejects(planOf(objects, { skip: ['cut-db'] }), /"cut-db" is none of node, /);
 });
 
+t.test('try: a duration too short to prove the loss of a node is refused', async (t) => {
+  const objects = { deployments: [deployment('shop')] };
+  await t.rejects(planOf(objects, { durationSeconds: 5 }), /--duration: 5s .* at least 6s/);
+  await t.resolves(planOf(objects, { durationSeconds: 6 }));
+  await t.resolves(planOf(objects, { durationSeconds: 5, skip: ['node'] }));
+});
+
 t.test('try: the node with the most pods is lost first', async (t) => {
   const pods = ['a', 'b', 'b'].map((node, index) => pod('shop', node, index));
   const { gameDay, names, leftOut } = await planOf({ deployments: [deployment('shop', 3)], pods });

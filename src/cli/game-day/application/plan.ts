@@ -28,6 +28,9 @@ export type Plan = { readonly gameDay: GameDay; readonly leftOut: readonly LeftO
 type Groups = Readonly<Record<string, readonly (GameDayFault | LeftOut)[]>>;
 
 const REQUESTS_PROBE = 'requests';
+const NODE_FAULT = 'lose-node';
+/** A node takes about 4 s to see that it is isolated, and its fault begins after the duration does. */
+const NODE_FAULT_SECONDS_MIN = 6;
 const DEPENDENCIES_MAX = 10;
 const DELAY = '200ms';
 const HTTP_PORTS = [80, 3000, 8000, 8080];
@@ -53,7 +56,7 @@ export function planGameDay(
   const groups: Groups = {
     node: [
       {
-        name: 'lose-node',
+        name: NODE_FAULT,
         kind: 'NodeChaos',
         spec: { action: 'partition', target: { nodes: [busiest(nodes)] }, duration },
       },
@@ -75,6 +78,15 @@ export function planGameDay(
     dependencies: [...ofDependencies.faults, ...ofDependencies.leftOut],
   };
   const { faults, leftOut } = applySkip(groups, options.skip);
+  if (
+    options.durationSeconds < NODE_FAULT_SECONDS_MIN &&
+    faults.some((one) => one.name === NODE_FAULT)
+  ) {
+    throw new SkeinError(
+      'config-invalid',
+      `--duration: ${duration} is too short to prove that ${NODE_FAULT} has isolated the node; give at least ${NODE_FAULT_SECONDS_MIN}s, or add --skip node`,
+    );
+  }
   const spec = {
     steadyState: [...(requests ? [requests] : []), ...readyProbes(workload)],
     faults,
