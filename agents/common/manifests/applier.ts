@@ -4,6 +4,7 @@ import { isTransient } from '../../../src/client/errors.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { parseJson } from '../../../src/lib/exact-json.ts';
+import { whyUnsupported } from '../../../src/resources/chaos/kinds.ts';
 import { adviceForGroup } from '../../../src/resources/foreign/object-settings.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { ManifestObject } from './documents.ts';
@@ -191,9 +192,10 @@ export class Applier {
 function targetOf(api: ObjectApi, object: ManifestObject): ApiObject {
   const target = api.find(object);
   if (target !== undefined) return target;
-  const { apiVersion } = object;
+  const { apiVersion, kind } = object;
   const group = apiVersion.split('/').at(-2) ?? '';
-  const advice = api.hasGroup(group) ? undefined : adviceForGroup(group);
+  const advice =
+    whyUnsupported(group, kind) ?? (api.hasGroup(group) ? undefined : adviceForGroup(group));
   if (advice !== undefined) throw new Error(advice);
   throw new Error(
     `${apiVersion} has no such kind; correct apiVersion or kind, or add its CustomResourceDefinition`,

@@ -83,11 +83,11 @@ export function resourceEntries(
 
 /** kubectl sends no request for a kind that is not listed, and so would never show its refusal. */
 function unsupportedBeside(served: readonly ResourceEntry[]): ResourceEntry[] {
-  return UNSUPPORTED_KINDS.filter((kind) => !served.some((one) => one.kind === kind)).map(
-    (kind) => ({
-      name: kind.toLowerCase(),
+  return UNSUPPORTED_KINDS.filter(({ kind }) => !served.some((one) => one.kind === kind)).map(
+    ({ kind, plural, namespaced }) => ({
+      name: plural,
       singular: kind.toLowerCase(),
-      namespaced: true,
+      namespaced,
       kind,
       verbs: [],
       shortNames: [],

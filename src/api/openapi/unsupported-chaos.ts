@@ -18,14 +18,14 @@ const parameter = (name: string, place: 'path' | 'query') => ({
 export function unsupportedChaosParts(servings: readonly Serving[]): Part[] {
   if (!servings.some(({ kind }) => kind.custom?.definition === CHAOS_KINDS.PodChaos)) return [];
   const [group, version] = apiVersionOf('PodChaos').split('/');
-  const paths = UNSUPPORTED_KINDS.map((kind) => {
+  const paths = UNSUPPORTED_KINDS.filter(({ namespaced }) => namespaced).map(({ kind, plural }) => {
     const patch = {
       parameters: [parameter('fieldValidation', 'query')],
-      responses: { 404: { description: `Skein does not carry out ${kind}.` } },
+      responses: { 404: { description: `Skein does not support ${kind}.` } },
       'x-kubernetes-group-version-kind': { group, version, kind },
     };
     const item = { patch, parameters: [parameter('namespace', 'path'), parameter('name', 'path')] };
-    const path = `/apis/${group}/${version}/namespaces/{namespace}/${kind.toLowerCase()}/{name}`;
+    const path = `/apis/${group}/${version}/namespaces/{namespace}/${plural}/{name}`;
     return [path, Buffer.from(JSON.stringify(item))] as const;
   });
   return [{ paths: new Map(paths), definitions: new Map() }];

@@ -42,15 +42,17 @@ export const POD_FAULT_KINDS = [
 
 export type PodFaultKind = (typeof POD_FAULT_KINDS)[number];
 
-/** Chaos Mesh's experiments that Skein lacks. In lower case, each is also the name of its resource. */
+/** The kinds that users of Chaos Mesh write and Skein lacks, with Chaos Mesh's names and scopes. */
 export const UNSUPPORTED_KINDS = [
-  'AWSChaos',
-  'AzureChaos',
-  'BlockChaos',
-  'GCPChaos',
-  'JVMChaos',
-  'KernelChaos',
-  'PhysicalMachineChaos',
+  { kind: 'AWSChaos', plural: 'awschaos', namespaced: true },
+  { kind: 'AzureChaos', plural: 'azurechaos', namespaced: true },
+  { kind: 'BlockChaos', plural: 'blockchaos', namespaced: true },
+  { kind: 'GCPChaos', plural: 'gcpchaos', namespaced: true },
+  { kind: 'JVMChaos', plural: 'jvmchaos', namespaced: true },
+  { kind: 'KernelChaos', plural: 'kernelchaos', namespaced: true },
+  { kind: 'PhysicalMachine', plural: 'physicalmachines', namespaced: true },
+  { kind: 'PhysicalMachineChaos', plural: 'physicalmachinechaos', namespaced: true },
+  { kind: 'RemoteCluster', plural: 'remoteclusters', namespaced: false },
 ] as const;
 
 /** The service account in kube-system of the controllers of all these kinds. */
@@ -108,14 +110,14 @@ export function whyNotServed(group: string, plural: string): string | undefined 
     : undefined;
 }
 
-/** The refusal for a resource of UNSUPPORTED_KINDS; undefined for any other. */
-export function whyUnsupported(group: string, plural: string): string | undefined {
+/** The refusal for the kind or plural `name` of UNSUPPORTED_KINDS; undefined for any other. */
+export function whyUnsupported(group: string, name: string): string | undefined {
   if (group !== CHAOS_MESH_GROUP) return undefined;
-  const kind = UNSUPPORTED_KINDS.find((one) => one.toLowerCase() === plural);
-  return (
-    kind &&
-    `Skein does not carry out ${kind}: install Chaos Mesh for it, or use one of ${POD_FAULT_KINDS.join(', ')} and NodeChaos`
-  );
+  const kind = UNSUPPORTED_KINDS.find((one) => one.plural === name || one.kind === name)?.kind;
+  if (kind === undefined) return undefined;
+  return kind.endsWith('Chaos')
+    ? `Skein does not carry out ${kind}: install Chaos Mesh for it, or use one of ${POD_FAULT_KINDS.join(', ')} and NodeChaos`
+    : `Skein does not support ${kind}: install Chaos Mesh for it`;
 }
 
 /** False for an object that was written unchecked, while Skein stood aside. It must not run. */

@@ -28,6 +28,12 @@ t.test('chaos: kubectl names a kind that Skein lacks, and does not list it', asy
   ]) {
     t.match(await kubectl(line), { code: 1, stderr: /Skein does not carry out JVMChaos/ }, line);
   }
+  for (const kind of ['PhysicalMachine', 'RemoteCluster']) {
+    const answer = await api.kubectl(['apply', '-f', '-'], {
+      stdin: stdin.replace('JVMChaos', kind),
+    });
+    t.match(answer, { code: 1, stderr: `Skein does not support ${kind}` });
+  }
   const { stdout } = await kubectl('api-resources --api-group=chaos-mesh.org');
   t.match(stdout, 'PodChaos');
   t.notMatch(stdout, 'JVMChaos');

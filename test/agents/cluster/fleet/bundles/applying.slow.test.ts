@@ -144,6 +144,11 @@ t.test('bundles: a revision that cannot be applied changes nothing, and says why
       /base64 of word.*stringData/,
     ],
     [workload('v1', 'Deploymint'), 'NotApplicable', /no such kind/],
+    [
+      '---\n{apiVersion: chaos-mesh.org/v1alpha1, kind: JVMChaos, metadata: {name: gc}}',
+      'NotApplicable',
+      /^JVMChaos gc: Skein does not carry out JVMChaos/,
+    ],
     [secret('stringData: {pin: 73917391}'), 'ApplyFailed', /^Secret key: (?!.*73917391)/],
     [secret('data: {pin: sesame!}'), 'ApplyFailed', /^Secret key: (?!.*sesame)/],
     [secret('stringData: sesame'), 'ApplyFailed', /^Secret key: (?!.*sesame)/],
