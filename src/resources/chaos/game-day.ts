@@ -12,7 +12,7 @@ export const GAME_DAY_KIND = 'gamedays.skein.io';
 /** With any value, this annotation ends a GameDay and its fault. The value may give the reason. */
 export const ABORT_ANNOTATION = 'skein.io/abort';
 
-/** Pods of the GameDay's namespace. Two that are ready are used, on different nodes if possible. */
+/** Pods of the GameDay's namespace. The steady state needs a sample of each. */
 export type ProbePods = { readonly labelSelectors: Readonly<Record<string, string>> };
 
 export type HttpProbe = {
@@ -122,7 +122,10 @@ export type Tally = {
   readonly timeouts?: number;
 };
 
-/** How many seconds had each tally, whose key is `samples/errors/slow/timeouts`. */
+/**
+ * How many seconds had each tally, whose key is `samples/errors/slow/timeouts`. With a fifth number
+ * the key is the sum of that many similar seconds, and stands for their mean.
+ */
 export type Histogram = Readonly<Record<string, number>>;
 
 /** An answer of `skein why`, without its evidence. */
@@ -140,6 +143,8 @@ export type ProbeResult = Tally & {
   /** The longest time without a sample. */
   readonly gapMaxMs?: number;
   readonly lastSampleAtMs?: number;
+  /** A pod that its latest samples leave out, with the cause if that is known. */
+  readonly unseenPod?: string;
   /** Of a `Continuous` probe, until its step has ended. */
   readonly histogram?: Histogram;
   /** Its first sample that failed or was slow. */

@@ -121,7 +121,9 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
   const next = { ...status, baseline };
   const missing = unsampled(baseline);
   if (missing !== undefined) {
-    const isLate = row.atMs - status.settling.fromMs >= FIRST_SAMPLES_MS;
+    const { fromMs, allowedMs, seconds } = status.settling;
+    // A pod can lack a sample late in the baseline, and may still be recovering after a pause.
+    const isLate = row.atMs - fromMs - seconds.length * 1000 >= FIRST_SAMPLES_MS + allowedMs;
     return isLate ? cutShort(next, moment, missing) : next;
   }
   const { settling, isFull, isLast } = settle(status.settling, row, moment.game);

@@ -9,11 +9,12 @@ import type {
   Tally,
 } from '../../../../src/resources/chaos/game-day.ts';
 import type { PlannedProbe } from '../../../../src/resources/chaos/game-day-plan.ts';
-import { addTallies, type ProbeSecond, secondOf } from '../../../../src/resources/chaos/probes.ts';
+import { addTallies, secondOf } from '../../../../src/resources/chaos/probes.ts';
+import type { JoinedSecond } from '../probes/join-seconds.ts';
 import { NO_SAMPLES, worstSeconds } from './worst-seconds.ts';
 
 /** With what `skein why` said in that second, if it saw something wrong. */
-export type ExplainedSecond = ProbeSecond & { readonly why?: Cause };
+export type ExplainedSecond = JoinedSecond & { readonly why?: Cause };
 
 /** At most `percent` of a whole may be bad. */
 type Limit = {
@@ -39,14 +40,16 @@ export function withCounted(
   second: ExplainedSecond | undefined,
 ): ProbeResult {
   const { lastSampleAtMs = atMs, gapMaxMs = 0, firstError, latencyMaxMs = 0 } = result;
-  if (second === undefined)
-    return { ...result, gapMaxMs: Math.max(gapMaxMs, atMs - lastSampleAtMs) };
-  const { message } = second;
+  const gap = { gapMaxMs: Math.max(gapMaxMs, atMs - lastSampleAtMs) };
+  if (second === undefined) return { ...result, ...gap };
+  const { message, unseen } = second;
+  const { unseenPod: _earlier, ...rest } = result;
   const why = result.why ?? (message === undefined ? undefined : second.why);
   return {
-    ...result,
+    ...rest,
     ...addTallies(result, second),
-    lastSampleAtMs: atMs,
+    ...(unseen?.isGap ? gap : { lastSampleAtMs: atMs }),
+    ...(unseen && { unseenPod: unseen.pod }),
     ...(second.latencyMaxMs !== undefined && {
       latencyMaxMs: Math.max(latencyMaxMs, second.latencyMaxMs),
     }),
@@ -97,7 +100,7 @@ export function evaluateStep(
     const { name, intervalMs, check } = probe;
     const { gapMaxMs = 0 } = resultOf(probe, results) ?? {};
     if (gapMaxMs <= intervalMs + GAP_MS[check ? 'ofNodes' : 'ofLeader']) return [];
-    const message = `Probe ${name} has no samples for ${gapMaxMs / 1000} s.`;
+    const message = `Probe ${name} has no samples${ofPod(probe)} for ${gapMaxMs / 1000} s.`;
     return [{ reason: 'SamplesMissing', probe: name, message }];
   });
   return { breach: firstBreach(continuous, results, spanMs), gap: gaps[0] };
@@ -119,19 +122,23 @@ export function missedFault(
   if (fromMs === undefined) return undefined;
   const probe = probes.find(
     (one) => one.isContinuous && (resultOf(one, results)?.lastSampleAtMs ?? 0) < fromMs,
-  )?.name;
+  );
   if (probe === undefined) return undefined;
-  const message = `Probe ${probe} took no sample while the fault held. If the fault is shorter than the probe's interval, change one of them.`;
+  const message = `Probe ${probe.name} took no sample${ofPod(probe)} while the fault held. If the fault is shorter than the probe's interval, change one of them.`;
+  return { reason: 'SamplesMissing', probe: probe.name, message };
+}
+
+/** The first probe without any sample, or whose latest samples leave out a pod. */
+export function unsampled(results: readonly ProbeResult[]): Finding | undefined {
+  const { name: probe, unseenPod } = results.find((one) => !one.samples || one.unseenPod) ?? {};
+  if (probe === undefined) return undefined;
+  const message = unseenPod
+    ? `Probe ${probe} has no samples of the pod ${unseenPod}.`
+    : `Probe ${probe} has no samples: no node that is ready and under no fault has reported any.`;
   return { reason: 'SamplesMissing', probe, message };
 }
 
-/** The first probe without any sample. */
-export function unsampled(results: readonly ProbeResult[]): Finding | undefined {
-  const probe = results.find(({ samples }) => samples === 0)?.name;
-  if (probe === undefined) return undefined;
-  const message = `Probe ${probe} has no samples: no node that is ready and under no fault has reported any.`;
-  return { reason: 'SamplesMissing', probe, message };
-}
+const ofPod = ({ podLabels }: PlannedProbe) => (podLabels ? ' of one of its pods' : '');
 
 const resultOf = (probe: PlannedProbe, results: readonly ProbeResult[]) =>
   results.find(({ name }) => name === probe.name);
@@ -167,7 +174,10 @@ function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs?: number): Fi
     if (excessOf(tally) <= 1e-6) continue;
     const [bad, whole] = countsOf(tally);
     const when = spanMs && tally.samples < result.samples ? ` in the worst ${spanMs / 1000} s` : '';
-    return { reason, message: `${bad} of ${whole} ${text}${when} (${share(bad, whole, percent)})` };
+    return {
+      reason,
+      message: `${Math.ceil(bad)} of ${Math.ceil(whole)} ${text}${when} (${share(bad, whole, percent)})`,
+    };
   }
   return undefined;
 }

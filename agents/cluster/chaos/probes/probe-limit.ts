@@ -7,6 +7,8 @@ import type { ProbeOrder } from '../../../../src/resources/chaos/probes.ts';
 
 /** Two GameDays with all their probes. Those that start in the same moment can exceed it. */
 const PROBES_MAX = 20;
+/** Of all probes together. Each writes its results once a second. */
+export const PROBERS_MAX = 60;
 const INDEX = 'chaos/probes-of-namespace';
 
 const injections = (client: Client) =>
@@ -31,4 +33,9 @@ export function lackOfRoom(client: Client, namespace: string): string | undefine
   );
   if (probes.size < PROBES_MAX) return undefined;
   return `namespace ${namespace} runs ${PROBES_MAX} probes already: end a StatusCheck or GameDay`;
+}
+
+/** False if the namespace has PROBERS_MAX probers. */
+export function hasRoomForProber(client: Client, namespace: string): boolean {
+  return injections(client).byIndex(INDEX, namespace).length < PROBERS_MAX;
 }

@@ -4,7 +4,6 @@ import { formatKey } from '../../../../src/client/keys.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import type { ExperimentReference, Injection } from '../../../../src/resources/chaos/injection.ts';
 import {
-  addSeconds,
   type Check,
   destinationOf,
   type ProbeOrder,
@@ -22,12 +21,14 @@ import {
   injectionsOf,
   patchInjection,
 } from '../common/injections.ts';
+import { type ExpectedPod, type JoinedSecond, joinSeconds } from './join-seconds.ts';
 import type { OwnerClock } from './owner-clock.ts';
-import { lackOfRoom } from './probe-limit.ts';
+import { hasRoomForProber, lackOfRoom, PROBERS_MAX } from './probe-limit.ts';
 import {
   chooseProbers,
   nodeProbers,
   type PodChoice,
+  PROBERS,
   type Prober,
   podProbers,
   proberKey,
@@ -69,6 +70,8 @@ export class ProbeRun {
   readonly #own = new Map<number, ProbeSecond>();
   /** Probers that have failed are chosen last. */
   readonly #failed = new Set<string>();
+  /** By the key of their probers, as of the last observation. */
+  #pods = new Map<string, ExpectedPod>();
 
   constructor(owner: ProbeOwner, options: RunOptions) {
     this.#owner = owner;
@@ -86,22 +89,18 @@ export class ProbeRun {
   }
 
   /** Replaces unsound probers. Returns the samples of the others, and until when they are complete. */
-  async observe(): Promise<ProbeResults> {
+  async observe(): Promise<{ untilMs: number; seconds: readonly JoinedSecond[] }> {
     const { time } = this.#owner;
-    const { check, timeoutMs } = this.#options;
+    const { check, intervalMs, timeoutMs } = this.#options;
     const probers = check && (await this.#keepProbers(check));
     const reports = (probers ?? []).flatMap((one) => resultsOf(one) ?? []);
-    const seconds = new Map(this.#own);
-    for (const second of reports.flatMap((report) => report.seconds)) {
-      const known = seconds.get(second.atMs);
-      seconds.set(second.atMs, known ? addSeconds(known, second) : second);
-    }
     const nowMs = time.nowMs();
     const reportedMs = reports.length > 0 ? Math.min(...reports.map((one) => one.untilMs)) : 0;
     const givenUpMs = time.watchedMs() > CATCH_UP_MS ? nowMs - timeoutMs - LATE_MS : 0;
     const untilMs = secondOf(probers ? Math.min(nowMs, Math.max(reportedMs, givenUpMs)) : nowMs);
-    const complete = [...seconds.values()].filter(({ atMs }) => atMs < untilMs);
-    return { untilMs, seconds: complete.sort((a, b) => a.atMs - b.atMs) };
+    const all = [...this.#own.values(), ...reports.flatMap(({ seconds }) => seconds)];
+    const complete = all.filter(({ atMs }) => atMs < untilMs);
+    return { untilMs, seconds: joinSeconds(complete, [...this.#pods.values()], intervalMs) };
   }
 
   /** Returns the Injections that stay; undefined if the check cannot run, which is its failure. */
@@ -109,7 +108,8 @@ export class ProbeRun {
     const { client, reference } = this.#owner;
     const { name, pods } = this.#options;
     const resolved = this.#resolve(check);
-    const able = pods ? podProbers(client, pods) : nodeProbers(client);
+    const all = pods ? podProbers(client, pods) : nodeProbers(client);
+    const able = all.filter(({ isReady }) => isReady);
     const present = injectionsOf(client, reference.kind, formatKey(reference)).filter(
       (one) => one.spec.experiment.uid === reference.uid && orderOf(one).name === name,
     );
@@ -133,7 +133,10 @@ export class ProbeRun {
     }
     const rank = ({ target }: Prober) => Number(this.#failed.has(proberKey(target)));
     candidates.sort((a, b) => rank(a) - rank(b));
-    for (const { nodeName, target } of chooseProbers(candidates, new Set(kept.map(keyOfProber)))) {
+    const ordered = new Set(kept.map(keyOfProber));
+    for (const { nodeName, target } of chooseProbers(candidates, ordered)) {
+      if (ordered.size >= PROBERS && !hasRoomForProber(client, reference.namespace)) break;
+      ordered.add(proberKey(target));
       const order = {
         nodeName,
         experiment: reference,
@@ -143,9 +146,31 @@ export class ProbeRun {
       const spec = { ...order, faultKind: 'Probe' as const, ...(addresses && { addresses }) };
       await createInjection(client, spec, `${name} ${proberKey(target)}`);
     }
+    this.#expect(pods && !problem ? all : [], { able: keys, ordered }, kept);
     if (problem === undefined) return kept;
     this.record(problem);
     return undefined;
+  }
+
+  /** Notes which pods should have samples. The sets hold keys of probers. */
+  #expect(
+    pods: readonly Prober[],
+    { able, ordered }: Record<'able' | 'ordered', ReadonlySet<string>>,
+    kept: readonly Injection[],
+  ): void {
+    const results = new Map(kept.map((one) => [keyOfProber(one), resultsOf(one)]));
+    const before = this.#pods;
+    this.#pods = new Map();
+    for (const { target, isReady } of pods) {
+      const key = proberKey(target);
+      const sinceMs = before.get(key)?.ableSinceMs ?? this.#owner.time.nowMs();
+      this.#pods.set(key, {
+        id: target.id,
+        seconds: results.get(key)?.seconds ?? [],
+        ableSinceMs: able.has(key) ? sinceMs : undefined,
+        obstacle: ordered.has(key) ? undefined : obstacleOf(isReady, able.has(key)),
+      });
+    }
   }
 
   /** Undefined for a command, and for a host that is no Service. */
@@ -188,4 +213,10 @@ function problemOf(
   if (pods === undefined || able.length > 0) return undefined;
   const container = pods.container ? ` and a container ${pods.container}` : '';
   return `no pod with the labels ${formatLabels(pods.labels)}${container} is ready`;
+}
+
+function obstacleOf(isReady: boolean, isAble: boolean): string {
+  if (!isReady) return 'it is not ready';
+  if (!isAble) return 'its node is not ready, or under a fault';
+  return `a namespace can have ${PROBERS_MAX} probers: narrow labelSelectors`;
 }

@@ -16,6 +16,7 @@ export type Prober = {
   readonly target: Target;
   /** Two probers should differ in it: a zone, or a node. */
   readonly domain: string;
+  readonly isReady: boolean;
 };
 
 export type PodChoice = {
@@ -27,7 +28,8 @@ export type PodChoice = {
 
 type NodeFault = Experiment<{ readonly action: string; readonly process?: string }>;
 
-const PROBERS = 2;
+/** Nodes that run a probe. It runs in as many pods even if their namespace has no room. */
+export const PROBERS = 2;
 /** Candidates that are looked at, of any number. */
 const CANDIDATES_MAX = 200;
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
@@ -62,6 +64,7 @@ export function nodeProbers(client: Client): Prober[] {
       nodeName: name,
       target: { id: name, selectorKey: '.' },
       domain: labels?.[ZONE_LABEL] ?? name,
+      isReady: true,
     }));
 }
 
@@ -73,30 +76,34 @@ export function podsWith(client: Client, { namespace, labels }: PodChoice): Pod[
   return [...pods.filter(isMatch).take(CANDIDATES_MAX)];
 }
 
-/** The ready ones among them as probers, if they have the container. */
+/** Those among them that have the container, as probers. */
 export function podProbers(client: Client, choice: PodChoice): Prober[] {
   return podsWith(client, choice).flatMap((pod) => {
     const { namespace = '', name, uid = '' } = pod.metadata;
     const { nodeName = '', containers, initContainers = [] } = pod.spec;
     const names = [...containers, ...initContainers].map((one) => one.name);
     const container = choice.container === '' ? names[0] : choice.container;
-    if (!isPodReady(pod) || (container !== undefined && !names.includes(container))) return [];
+    if (container !== undefined && !names.includes(container)) return [];
     const target = {
       id: `${namespace}/${name}`,
       selectorKey: '.',
       pod: { namespace, name, uid },
       ...(container !== undefined && { container }),
     };
-    return [{ nodeName, target, domain: nodeName }];
+    return [{ nodeName, target, domain: nodeName, isReady: isPodReady(pod) }];
   });
 }
 
 /** Identifies a prober. */
 export const proberKey = ({ id, pod }: Target): string => pod?.uid ?? id;
 
-/** The probers to add to those in `kept`, by their keys. Earlier candidates are preferred. Pure. */
+/**
+ * The probers to add to those in `kept`, by their keys: all pods, since any may be the broken one, or
+ * enough nodes. Earlier candidates are preferred. Pure.
+ */
 export function chooseProbers(candidates: readonly Prober[], kept: ReadonlySet<string>): Prober[] {
   const isKept = ({ target }: Prober) => kept.has(proberKey(target));
+  if (candidates[0]?.target.pod) return candidates.filter((one) => !isKept(one));
   const chosen = candidates.filter(isKept);
   while (chosen.length < PROBERS) {
     const others = candidates.filter((one) => !chosen.includes(one));

@@ -212,6 +212,53 @@ t.test('game day: the leader samples readiness and metrics, and pods run command
   });
 });
 
+const IN_PODS = { name: 'exec', exec: { ...WEB, command: ['true'] } };
+
+t.test('game day: a probe in pods sees each of them break', async (t) => {
+  const probed = await start(t);
+  const steadyState = [{ name: 'db', tcp: { address: 'web:80', from: WEB } }];
+  for (const broken of NODES) {
+    probed.application = (name) => (name === broken && isFaulty(probed) ? 'down' : 5);
+    t.equal((await play(probed, { steadyState }, broken)).verdict?.outcome, 'Failed', broken);
+  }
+});
+
+t.test('game day: a pod may be unready during a fault, but must be sampled again', async (t) => {
+  for (const [end, expected] of [
+    ['back', /^The steady state held/],
+    ['silent', /no samples of the pod default.web-3\.$/],
+    ['unready', /no samples of the pod default.web-3 \(it is not ready\)/],
+  ] as const) {
+    const probed = await start(t);
+    const { cluster, nodes, silent } = probed.chaos;
+    const setReady = async (isReady: boolean) =>
+      nodes.setReady(
+        await cluster.client.get('Pod', { namespace: 'default', name: 'web-3' }),
+        isReady,
+      );
+    await playUntilFault(probed, {
+      steadyState: [{ ...IN_PODS, mode: 'Continuous' }],
+      faults: [failure('one', { selector: { nodes: ['n1'] }, duration: '10s' })],
+    });
+    await setReady(false);
+    await cluster.pass(11_000);
+    if (end === 'silent') silent.add('n3');
+    await setReady(end !== 'unready');
+    t.match((await finished(probed)).verdict?.message, expected, end);
+  }
+});
+
+t.test('game day: more pods than a namespace may probe are no steady state', async (t) => {
+  const probed = await start(t);
+  await probed.chaos.addPods(
+    'web',
+    Array.from({ length: 58 }, (_, at) => `more-${at}`),
+  );
+  const { verdict } = await play(probed, { steadyState: [IN_PODS] });
+  t.match(verdict, { outcome: 'Inconclusive', message: /60 probers: narrow labelSelectors/ });
+  t.equal(probed.chaos.ordered.length, 60);
+});
+
 t.test('game day: a fault without effect, without targets or refused proves nothing', async (t) => {
   const probed = await start(t);
   const { chaos } = probed;

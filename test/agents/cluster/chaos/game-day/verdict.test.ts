@@ -6,7 +6,10 @@ import {
   initialStatus,
 } from '../../../../../agents/cluster/chaos/game-day/decide-game-day.ts';
 import { followFault } from '../../../../../agents/cluster/chaos/game-day/follow-fault.ts';
-import { worstSeconds } from '../../../../../agents/cluster/chaos/game-day/worst-seconds.ts';
+import {
+  histogramWith,
+  worstSeconds,
+} from '../../../../../agents/cluster/chaos/game-day/worst-seconds.ts';
 import type {
   GameDaySpec,
   GameDayStatus,
@@ -200,4 +203,36 @@ t.test('game day: the errors that a leader of release 0.4 has counted are kept',
     worstSeconds(result, 2, ({ errors }) => errors),
     { samples: 40, errors: 9 },
   );
+});
+
+t.test(
+  'game day: the histogram of a long step is limited, and keeps its worst seconds',
+  async (t) => {
+    const errors = Array.from({ length: 400 }, (_, at) => (at * 37) % 400);
+    let result = { name: 'p', samples: 400 * 400, errors: 0, slow: 0, histogram: {} };
+    for (const count of errors) {
+      const second = { samples: 400, errors: count, slow: count % 2 };
+      const histogram = histogramWith(result, { intervalMs: 200 } as never, { atMs: 0, second });
+      result = { ...result, histogram };
+    }
+    t.equal(Object.keys(result.histogram).length, 100);
+    errors.sort((a, b) => b - a);
+    for (const count of [5, 50, 333, 400]) {
+      const exact = errors.slice(0, count).reduce((sum, one) => sum + one);
+      const found = worstSeconds(result, count, (one) => one.errors).errors;
+      t.ok(Math.abs(found - exact) < 10, `${found} for ${exact} errors in ${count} s`);
+    }
+  },
+);
+
+t.test('game day: one lost sample of a pod does not end a long baseline', async (t) => {
+  const steadyState = [{ name: 'p', exec: { labelSelectors: {}, command: ['true'] } }];
+  const faults = [{ name: 'f', kind: 'PodChaos', spec: {} } as const];
+  const game = { ...planGameDay({ steadyState, faults, steadyFor: '40s' }, 1), prefix: 'day' };
+  const seconds = Array.from({ length: 42 }, (_, at) => ({
+    ...{ atMs: at * 1000, samples: 2, errors: 0, slow: 0 },
+    ...(at === 35 && { unseen: { pod: 'web-3', isGap: true } }),
+  }));
+  const seen = { nowMs: 42_000, untilMs: 42_000, seconds: [seconds], entries: [], isPaused: false };
+  t.equal(decideGameDay(game, initialStatus(game, '2030-01-01T00:00:00Z'), seen).phase, 'Running');
 });

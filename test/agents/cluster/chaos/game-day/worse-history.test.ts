@@ -6,6 +6,8 @@ import {
   decideGameDay,
   initialStatus,
 } from '../../../../../agents/cluster/chaos/game-day/decide-game-day.ts';
+import { joinSeconds } from '../../../../../agents/cluster/chaos/probes/join-seconds.ts';
+import { chooseProbers } from '../../../../../agents/cluster/chaos/probes/probers.ts';
 import type { Tally } from '../../../../../src/resources/chaos/game-day.ts';
 import { planGameDay } from '../../../../../src/resources/chaos/game-day-plan.ts';
 
@@ -29,14 +31,40 @@ const CALM: Second = PODS.map(() => GOOD);
 const BASELINE = [CALM, CALM];
 const FAULT_SECONDS = 3;
 
-/** The second argument has the percentages that are allowed. */
+const POD_PROBERS = PODS.map((pod) => ({
+  nodeName: 'a',
+  domain: 'a',
+  isReady: true,
+  target: { id: `${pod}`, selectorKey: '.', pod: { namespace: '', name: '', uid: `${pod}` } },
+}));
+
+const reported = (atMs: number, tally = GOOD) => (tally.samples > 0 ? [{ ...tally, atMs }] : []);
+
+/** What one probe with the labels of all pods sees, in those that the controller chooses. */
+function seenInPods(atMs: number, second: Second) {
+  const pods = chooseProbers(POD_PROBERS, new Set()).map(({ target: { id } }) => ({
+    id,
+    ableSinceMs: 0,
+    seconds: reported(atMs, second[Number(id)]),
+  }));
+  return joinSeconds(
+    pods.flatMap((pod) => pod.seconds),
+    pods,
+    200,
+  );
+}
+
+/** The second argument has the percentages that are allowed, and whether the pods share one probe. */
 function outcomeOf(
   { before, fault, recovery, after }: History,
-  [errors, slow]: readonly [number, number],
+  [errors, slow, isShared]: readonly [number, number, boolean?],
 ) {
   const limits = { maxErrorPercent: errors, maxLatency: '100ms', latencyPercentile: 100 - slow };
+  const probes = isShared
+    ? [{ name: 'web', tcp: { address: 'db:80', from: { labelSelectors: { app: 'web' } } } }]
+    : PODS.map((pod) => ({ name: `web-${pod}`, tcp: { address: `web-${pod}:80` } }));
   const steadyState = [
-    ...PODS.map((pod) => ({ name: `web-${pod}`, tcp: { address: `web-${pod}:80` }, ...limits })),
+    ...probes.map((probe) => ({ ...probe, ...limits })),
     { name: 'worker', ready: { kind: 'Pod', name: 'worker' } } as const,
   ];
   const faults = [
@@ -49,14 +77,17 @@ function outcomeOf(
   let status = initialStatus(game, '2030-01-01T00:00:00Z');
   for (let at = 0; status.verdict === undefined; at++) {
     const isReady = at < undoneAt || at >= undoneAt + recovery.length;
-    const tallies = [...(rows[at] ?? CALM), { samples: 1, errors: Number(!isReady), slow: 0 }];
+    const [atMs, second] = [at * 1000, rows[at] ?? CALM];
     const now = at + 1 + before.length;
     const phase = now >= undoneAt ? 'Finished' : 'Injected';
     const experiment = { containerRecords: [{ id: 'db', injectedCount: 1 }] };
     status = decideGameDay(game, status, {
       nowMs: now * 1000,
       untilMs: (at + 1) * 1000,
-      seconds: tallies.map((one) => (one.samples > 0 ? [{ ...one, atMs: at * 1000 }] : [])),
+      seconds: [
+        ...(isShared ? [seenInPods(atMs, second)] : second.map((one) => reported(atMs, one))),
+        reported(atMs, { samples: 1, errors: Number(!isReady), slow: 0 }),
+      ],
       entries: [],
       isPaused: false,
       experiment: {
@@ -147,7 +178,7 @@ for (const [name, worsen] of Object.entries(NO_BETTER)) {
     const property = fc.property(
       histories,
       places,
-      fc.tuple(percents, percents),
+      fc.tuple(percents, percents, fc.boolean()),
       (history, place, limits) => {
         const outcome = outcomeOf(history, limits);
         outcomes.add(outcome);
@@ -174,3 +205,14 @@ t.test(
     );
   },
 );
+
+t.test('game day: no pod may be broken or silent through the fault, or from then on', async (t) => {
+  const harms = fc.constantFrom({ ...GOOD, errors: 10 }, { ...GOOD, samples: 0 });
+  const property = fc.property(histories, places, harms, (history, { part, pod }, harm) => {
+    const harmed = (length: number) => Array<Second>(length).fill(CALM.with(pod, harm));
+    const worse =
+      part === 'after' ? { after: harmed(30) } : { fault: harmed(history.fault.length) };
+    return outcomeOf({ ...history, ...worse }, [15, 100, true]) !== 'Passed';
+  });
+  t.doesNotThrow(() => fc.assert(property));
+});
