@@ -55,6 +55,9 @@ export type ServiceName = {
   readonly hostname?: string;
 };
 
+/** Begins the message of a sample whose answer had the wrong status. */
+export const WRONG_STATUS = 'status code';
+
 const LABEL = '[a-z0-9](?:[-a-z0-9]*[a-z0-9])?';
 const SHORT_NAME = new RegExp(`^(${LABEL})(?:\\.(${LABEL}))?$`);
 const FULL_NAME = new RegExp(

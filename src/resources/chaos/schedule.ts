@@ -11,6 +11,9 @@ import type { Experiment, RunVerdict } from './status.ts';
 /** Marks a run whose pause is the Schedule's, and ends with the Schedule's. */
 export const PAUSED_WITH_SCHEDULE = 'chaos.skein.io/paused-with-schedule';
 
+/** The `status.waiting` of a Schedule for a day such as February 30. */
+export const NEVER_DUE = 'spec.schedule is never due: correct its day or month';
+
 export const SCHEDULED_KINDS = [...POD_FAULT_KINDS, 'Workflow', 'GameDay'] as const;
 
 export type ScheduledKind = (typeof SCHEDULED_KINDS)[number];

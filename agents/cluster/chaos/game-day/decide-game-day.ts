@@ -130,7 +130,9 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
   if (!isFull) return { ...next, settling };
   const finding = unsteadiness(probes, settling, baseline);
   if (finding === undefined) return startNextStep(next, moment);
-  return isLast ? cutShort(next, moment, notSteady(finding, probes)) : { ...next, settling };
+  return isLast
+    ? cutShort(next, moment, notSteady(finding, probes, baseline))
+    : { ...next, settling };
 }
 
 function countStep(status: Status, row: Row, moment: Moment): Status {

@@ -9,7 +9,7 @@ import type {
   Tally,
 } from '../../../../src/resources/chaos/game-day.ts';
 import type { PlannedProbe } from '../../../../src/resources/chaos/game-day-plan.ts';
-import { addTallies, secondOf } from '../../../../src/resources/chaos/probes.ts';
+import { addTallies, secondOf, WRONG_STATUS } from '../../../../src/resources/chaos/probes.ts';
 import type { JoinedSecond } from '../probes/join-seconds.ts';
 import { NO_SAMPLES, worstSeconds } from './worst-seconds.ts';
 
@@ -73,11 +73,19 @@ export function unsteadiness(
 }
 
 /** The finding for a baseline with this unsteadiness. */
-export function notSteady(unsteady: Finding, probes: readonly PlannedProbe[]): Finding {
+export function notSteady(
+  unsteady: Finding,
+  probes: readonly PlannedProbe[],
+  results: readonly ProbeResult[],
+): Finding {
   if (unsteady.reason === 'SamplesMissing') return unsteady;
   const { check, podLabels } = probes.find(({ name }) => name === unsteady.probe) ?? {};
-  const mayBeIsolated = check && !podLabels && !unsteady.why;
-  const hint = mayBeIsolated ? ' If NetworkPolicies isolate the pods, give the probe `from`.' : '';
+  const error = results.find(({ name }) => name === unsteady.probe)?.firstError?.message ?? '';
+  const mayBeIsolated = check && !podLabels && !unsteady.why && !error.startsWith(WRONG_STATUS);
+  const ofPath = error.startsWith(`${WRONG_STATUS} 404`) ? ' Check the path of its URL.' : '';
+  const hint = mayBeIsolated
+    ? ' If NetworkPolicies isolate the pods, give the probe `from`.'
+    : ofPath;
   const message = `The steady state does not hold without a fault. ${unsteady.message}${hint}`;
   return { ...unsteady, reason: 'NotSteady', message };
 }

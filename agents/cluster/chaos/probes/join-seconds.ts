@@ -17,16 +17,17 @@ export type JoinedSecond = ProbeSecond & {
   readonly unseen?: { readonly pod: string; readonly isGap: boolean };
 };
 
-/** One sum for each second of `all`, in order. */
+/** One sum for each second of `all`, in order. The seconds of `pods` are among them. */
 export function joinSeconds(
   all: readonly ProbeSecond[],
   pods: readonly ExpectedPod[],
   intervalMs: number,
 ): JoinedSecond[] {
+  const podOf = new Map(pods.flatMap(({ id, seconds }) => seconds.map((one) => [one, id])));
   return [...Map.groupBy(all, ({ atMs }) => atMs)]
     .sort(([a], [b]) => a - b)
     .map(([atMs, parts]) => {
-      const sum = parts.reduce(addSeconds);
+      const sum = parts.map((part) => withPodNamed(part, podOf.get(part))).reduce(addSeconds);
       const isRecent = (one: ProbeSecond) => one.atMs <= atMs && one.atMs > atMs - intervalMs;
       const lacking = pods.filter(({ seconds }) => !seconds.some(isRecent));
       const able = lacking.find(({ ableSinceMs = Infinity }) => ableSinceMs <= atMs);
@@ -35,4 +36,11 @@ export function joinSeconds(
       const pod = obstacle ? `${id} (${obstacle})` : id;
       return { ...sum, unseen: { pod, isGap: able !== undefined } };
     });
+}
+
+function withPodNamed(second: ProbeSecond, id: string | undefined): ProbeSecond {
+  const { message } = second;
+  return message && id && !message.includes(id)
+    ? { ...second, message: `${message} in ${id}` }
+    : second;
 }

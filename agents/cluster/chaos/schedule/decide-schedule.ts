@@ -5,6 +5,7 @@ import { specIn } from '../../../../src/resources/chaos/embedding.ts';
 import type { GameDay } from '../../../../src/resources/chaos/game-day.ts';
 import { isPaused } from '../../../../src/resources/chaos/kinds.ts';
 import {
+  NEVER_DUE,
   PAUSED_WITH_SCHEDULE,
   type Schedule,
   timesOf,
@@ -75,7 +76,7 @@ function decideStart(
   const dueMs = times.latest(lastMs, Math.floor(nowMs / 1000) * 1000);
   const nextMs = times.next(dueMs ?? lastMs);
   const againMs = nextMs === undefined ? undefined : nextMs - nowMs;
-  if (dueMs === undefined) return { againMs };
+  if (dueMs === undefined) return nextMs === undefined ? { waiting: NEVER_DUE } : { againMs };
   const time = isoSeconds(dueMs);
   const start = runAt(schedule, dueMs);
   // The last leader created it, and died before it wrote the status.

@@ -12,6 +12,7 @@ import {
   type Check,
   type HostAndPort,
   parseStatusCodes,
+  WRONG_STATUS,
 } from '../../../../src/resources/chaos/probes.ts';
 
 /** `unmeasured`: the prober itself has failed, which says nothing about the application. */
@@ -84,7 +85,7 @@ async function request(
   const [first = 0, last = 0] = parseStatusCodes(check.statusCode) ?? [];
   const { statusCode = 0 } = answer;
   if (statusCode < first || statusCode > last) {
-    return { kind: 'failure', message: `status code ${statusCode}, not ${check.statusCode}` };
+    return { kind: 'failure', message: `${WRONG_STATUS} ${statusCode}, not ${check.statusCode}` };
   }
   let bytes = 0;
   for await (const chunk of answer) {

@@ -6,7 +6,7 @@
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import type { GameDay } from '../../../resources/chaos/game-day.ts';
 import { CHAOS_KINDS, isPaused, PAUSE_ANNOTATION } from '../../../resources/chaos/kinds.ts';
-import type { Schedule } from '../../../resources/chaos/schedule.ts';
+import { NEVER_DUE, type Schedule } from '../../../resources/chaos/schedule.ts';
 import type { RunVerdict } from '../../../resources/chaos/status.ts';
 import type { StatusCheck } from '../../../resources/chaos/status-check.ts';
 import type { Workflow } from '../../../resources/chaos/workflow.ts';
@@ -82,7 +82,7 @@ const scheduleExplainer: Explainer<Schedule> = {
     !isPaused(schedule) &&
     (schedule.spec.type === 'GameDay' || schedule.status?.verdict?.outcome === 'Failed'),
   *explain(schedule, world) {
-    const { verdict, stopped, skipped } = schedule.status ?? {};
+    const { verdict, stopped, skipped, waiting } = schedule.status ?? {};
     const title = titleOf(schedule);
     const warn = (reason: string, cause: string) =>
       diagnose(schedule, { severity: 'warning', reason, cause, remedies: remediesOf(schedule) });
@@ -93,6 +93,7 @@ const scheduleExplainer: Explainer<Schedule> = {
         'RunStopped',
         `${title} starts no run until its stopped run ${stopped} is deleted or goes on`,
       );
+    if (waiting === NEVER_DUE) return warn('NeverDue', `${title} starts no run: ${waiting}`);
     if (skipped) return warn('RunSkipped', `${title} has left out its last run: ${skipped}`);
     if (ofRun === undefined) return yield* withoutVerdict(schedule, world, 'has no finished run');
     return ofRun.severity === 'ok' ? diagnose(schedule, ofRun) : warn(ofRun.reason, ofRun.cause);
@@ -107,7 +108,7 @@ function remediesOf(schedule: Schedule): Remedy[] {
   } = schedule;
   const run = status?.verdict?.reason !== 'FailedCreate' && status?.verdict?.run;
   const explain = {
-    text: 'Remove the cause before the next run. See what the last one found',
+    text: 'See what the last finished run found',
     command: shell('skein', 'why', `${CHAOS_KINDS[spec.type]}/${run}`, '-n', namespace),
   };
   const pause = {

@@ -161,6 +161,14 @@ const SITUATIONS: readonly Situation[] = [
     mend: pause('Schedule'),
   },
   {
+    name: 'a Schedule that is never due',
+    setUp: (scene) => disturb(scene, 'Schedule', { ...EVERY_FEW_SECONDS, schedule: '0 0 30 2 *' }),
+    subject: experiment('Schedule'),
+    reason: 'NeverDue',
+    cause: /starts no run: spec.schedule is never due/,
+    mend: pause('Schedule'),
+  },
+  {
     name: 'a GameDay that has not passed',
     async setUp(scene) {
       const steadyState = [{ name: 'web', ready: { kind: 'Deployment', name: 'wbe' } }];

@@ -10,6 +10,7 @@ import {
   histogramWith,
   worstSeconds,
 } from '../../../../../agents/cluster/chaos/game-day/worst-seconds.ts';
+import { joinSeconds } from '../../../../../agents/cluster/chaos/probes/join-seconds.ts';
 import type {
   GameDaySpec,
   GameDayStatus,
@@ -235,4 +236,27 @@ t.test('game day: one lost sample of a pod does not end a long baseline', async 
   }));
   const seen = { nowMs: 42_000, untilMs: 42_000, seconds: [seconds], entries: [], isPaused: false };
   t.equal(decideGameDay(game, initialStatus(game, '2030-01-01T00:00:00Z'), seen).phase, 'Running');
+});
+
+t.test('game day: NetworkPolicies are not blamed for a server that has answered', async (t) => {
+  const steadyState = [{ name: 'p', http: { url: 'http://web/' } }];
+  const game = { ...planGameDay({ steadyState, faults: [], steadyFor: '1s' }, 1), prefix: 'day' };
+  for (const [message, hint] of [
+    ['status code 404, not 200-399', /399. Check the path of its URL.$/],
+    ['no answer within 1000 ms', /If NetworkPolicies/],
+  ] as const) {
+    const seconds = [[{ atMs: 0, samples: 1, errors: 1, slow: 0, message }]];
+    const seen = { nowMs: 1000, untilMs: 1000, seconds, entries: [], isPaused: false };
+    const { verdict } = decideGameDay(game, initialStatus(game, '2030-01-01T00:00:00Z'), seen);
+    t.match(verdict?.message, hint);
+  }
+});
+
+t.test('game day: a bad sample names its pod, once', async (t) => {
+  const good = { atMs: 0, samples: 1, errors: 0, slow: 0 };
+  for (const message of ['failed', 'failed in shop/web-1']) {
+    const all = [good, { ...good, errors: 1, message }];
+    const pods = all.map((one, at) => ({ id: `shop/web-${at}`, ableSinceMs: 0, seconds: [one] }));
+    t.equal(joinSeconds(all, pods, 1000)[0]?.message, 'failed in shop/web-1');
+  }
 });
