@@ -58,10 +58,11 @@ export class ChartWriter {
     this.#context.events.event(this.#chart, type, health.reason, health.message);
   }
 
-  /** Removes a status of ours, which nobody would keep current. */
+  /** Removes a status of ours, which nobody would keep current, but for what later repairs need. */
   async clearStatus(): Promise<void> {
     if (findCondition(this.#chart, 'Healthy') === undefined) return;
-    await this.#write({}).catch((error: unknown) => {
+    const { manifestDigest, unrepaired } = this.#status;
+    await this.#write({ manifestDigest, unrepaired }).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;
     });
   }

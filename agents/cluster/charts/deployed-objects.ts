@@ -1,6 +1,6 @@
 /** The objects of one revision of a release in the cluster: their repair and their health. */
 
-import { ApiError, isConflict, isForbidden } from '../../../src/client/errors.ts';
+import { ApiError, isConflict, isForbidden, isTransient } from '../../../src/client/errors.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { RELEASE_NAME, RELEASE_NAMESPACE } from '../../../src/resources/charts/helm-chart.ts';
 import type { Job, Pod, StatefulSet } from '../../../src/resources/generated/kinds.ts';
@@ -10,6 +10,7 @@ import type { ManifestObject } from '../../common/manifests/documents.ts';
 import { holdersOfData, isDataKind, objectAt } from '../../common/manifests/kept.ts';
 import type { ObjectName } from '../../common/manifests/object-api.ts';
 import { findTrouble, type Trouble, whyUnready } from '../common/releases/health.ts';
+import type { Fights } from './fights.ts';
 import { documentsOf, nameOf } from './record-documents.ts';
 import { dropCededFields, isEditedByHand } from './repair-body.ts';
 
@@ -20,7 +21,17 @@ export type Repair = {
   readonly failure?: string | undefined;
   /** Kind and name of the objects whose manifests cannot be applied. */
   readonly unfit: readonly string[];
+  /** What is left of `RepairLimits.unrepaired`: kind and name by key. */
+  readonly unrepaired: ReadonlyMap<string, string>;
   readonly needsRetry: boolean;
+};
+
+type RepairLimits = {
+  /** True to write only in the namespace of the release. */
+  readonly isConfined: boolean;
+  /** The keys of objects that are left alone until they match their manifests. */
+  readonly unrepaired: readonly string[];
+  readonly fights: Fights;
 };
 
 type Revision = { readonly name: string; readonly namespace: string; readonly revision: number };
@@ -33,8 +44,6 @@ export class DeployedObjects {
   readonly #members: readonly Member[];
   readonly #applier: Applier;
   readonly #watched = new Set<string>();
-  /** The keys that the present repair leaves alone. */
-  #spared: ReadonlySet<string> = new Set();
 
   /** Rejects if the names in a document cannot be read. */
   static async read(
@@ -85,15 +94,28 @@ export class DeployedObjects {
     return this.#applier.has(key) || this.#watched.has(key);
   }
 
-  /** Applies the objects that have changed since the last call; if confined, only in its namespace. */
-  async repair(signal: AbortSignal, { isConfined }: { isConfined: boolean }): Promise<Repair> {
-    const keys = [...(await this.#applier.byKey()).keys()];
-    const outside = keys.filter(
-      (key) => isConfined && key.split('/')[3] !== this.#release.namespace,
-    );
-    this.#spared = new Set([...outside, ...(await holdersOfData(this.#components, keys))]);
-    const { changed, errors, refusals } = await this.#applier.apply(signal);
+  /** The keys of the objects that can be repaired. */
+  async keys(): Promise<string[]> {
+    return [...(await this.#applier.byKey()).keys()];
+  }
+
+  /** Applies the objects that have changed since the last call. */
+  async repair(signal: AbortSignal, limits: RepairLimits): Promise<Repair> {
+    const { isConfined, fights } = limits;
+    const objects = await this.#applier.byKey();
+    const { unrepaired, isUnsure } = await this.#stillDiffering(objects, limits.unrepaired, signal);
+    const spared = await holdersOfData(this.#components, [...objects.keys()]);
+    const paused = new Set(fights.paused.map(({ title }) => title));
+    const missing = new Set<string>();
+    for (const [key, object] of objects) {
+      const isOutside = isConfined && key.split('/')[3] !== this.#release.namespace;
+      if (isOutside || unrepaired.has(key) || paused.has(titleOf(object))) spared.add(key);
+      if (!this.#components.objectApi.stored(key)) missing.add(titleOf(object));
+    }
+    const { changed, errors, refusals } = await this.#applier.apply(signal, spared);
     signal.throwIfAborted();
+    for (const title of new Set(changed))
+      fights.noteRepair(title, { wasMissing: missing.has(title) });
     // The write that has caused a conflict also causes the next call.
     const lasting = refusals.filter(({ error }) => !isConflict(error));
     const failed = lasting.find(({ object, error }) => {
@@ -107,7 +129,8 @@ export class DeployedObjects {
       changed,
       failure: failed && `${titleOf(failed.object)} cannot be repaired: ${messageOf(failed.error)}`,
       unfit: [...outlines, ...lasting.map(({ object }) => object)].map(titleOf),
-      needsRetry: errors.length > refusals.length,
+      unrepaired,
+      needsRetry: isUnsure || errors.length > refusals.length,
     };
   }
 
@@ -143,8 +166,32 @@ export class DeployedObjects {
     return { trouble: unseen ?? (await findTrouble(this.#components, present)), unfinished };
   }
 
+  async #stillDiffering(
+    objects: ReadonlyMap<string, ManifestObject>,
+    keys: readonly string[],
+    signal: AbortSignal,
+  ) {
+    const { objectApi, timeBudget } = this.#components;
+    const unrepaired = new Map<string, string>();
+    let isUnsure = false;
+    const failed = (error: unknown): boolean => {
+      isUnsure ||= isTransient(error) || isConflict(error);
+      return false;
+    };
+    for (const key of keys) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      const object = objects.get(key);
+      if (
+        !object ||
+        !objectApi.stored(key) ||
+        !(await this.#applier.matches(object, signal).catch(failed))
+      )
+        unrepaired.set(key, object ? titleOf(object) : key);
+    }
+    return { unrepaired, isUnsure };
+  }
+
   #select(key: string, body: KubeObject): object | undefined {
-    if (this.#spared.has(key)) return undefined;
     const { name, namespace } = this.#release;
     const stored = this.#components.objectApi.stored(key);
     const { metadata } = body;
@@ -181,7 +228,13 @@ export class DeployedObjects {
   #missing(member: Member): Trouble {
     const { name, namespace, revision } = this.#release;
     const what = member.runsOnce ? 'it was deleted, and has not succeeded' : 'it is missing';
-    const how = isDataKind(member.kind) ? 'restore it, or create it empty' : 'create it again';
+    const undelete =
+      member.kind === 'PersistentVolumeClaim'
+        ? `run skein volume undelete ${member.namespace}/${member.name}, `
+        : '';
+    const how = isDataKind(member.kind)
+      ? `${undelete}restore it, or create it empty`
+      : 'create it again';
     return {
       reason: 'ObjectMissing',
       message: `${titleOf(member)}: ${what}`,

@@ -1,16 +1,21 @@
 /** Keeps the objects of a deployed release as helm has made them, and says whether they work. */
 
 import type { Clock } from '../../../src/lib/clock.ts';
-import type { HelmChartStatus } from '../../../src/resources/charts/helm-chart.ts';
+import {
+  type HelmChartStatus,
+  UNMANAGED_ANNOTATION,
+} from '../../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { ANY_PLACEHOLDER } from '../../../src/resources/fleet/bundle-content.ts';
 import type { ApplierComponents } from '../../common/manifests/applier.ts';
+import { objectAt } from '../../common/manifests/kept.ts';
 import { DriftList } from '../common/releases/drift-list.ts';
 import { DEGRADED_AFTER_MS, type Trouble } from '../common/releases/health.ts';
 import { Stopwatch } from '../common/releases/stopwatch.ts';
 import type { ChartWriter } from './chart-writer.ts';
 import type { ChartFacts } from './decide-chart.ts';
 import { DeployedObjects, type Repair } from './deployed-objects.ts';
+import { Fights } from './fights.ts';
 import { errorText } from './helm/error-text.ts';
 import {
   digestOfManifest,
@@ -18,6 +23,7 @@ import {
   type ReleaseRecord,
   type ReleaseRevision,
 } from './history.ts';
+import { isEditedByHand } from './repair-body.ts';
 import { changedByHand, deployedHealth, type Health, unhealthy } from './status.ts';
 
 /** One chart during one reconcile. Its `objectApi` has the rights of the chart. */
@@ -25,6 +31,8 @@ export type KeeperPass = ChartFacts &
   ApplierComponents & {
     readonly writer: ChartWriter;
     readonly history: History;
+    /** The HelmChart as kubectl names it. */
+    readonly reference: string;
     readonly isOfBundle: boolean;
     readonly signal: AbortSignal;
   };
@@ -34,6 +42,8 @@ type Loaded = {
   readonly resourceVersion: string | undefined;
   readonly digest: string;
   readonly objects: DeployedObjects;
+  readonly fights: Fights;
+  readonly hasHooks: boolean;
   readonly isEmpty: boolean;
   readonly placeholder: string | undefined;
   readonly unready: Stopwatch;
@@ -45,7 +55,6 @@ const RECHECK_MS = 30_000;
 /** Ends a `manifestDigest` that is not from helm's output, but from a record. */
 const OF_RECORD = ':record';
 const NAMES_MAX = 5;
-const NO_REPAIR: Repair = { changed: [], unfit: [], needsRetry: false };
 const EMPTY: Health = {
   status: 'Unknown',
   reason: 'Empty',
@@ -77,26 +86,31 @@ export class ReleaseKeeper {
     if (latest?.status !== 'deployed') return { health: changedByHand(pass) };
     const loaded = await this.#load(pass, latest);
     const found = `${desired.digest}:${loaded.digest}`;
-    const isNoted = status.manifestDigest?.startsWith(`${desired.digest}:`);
     const manifestDigest =
-      isNoted || latest.digest !== desired.digest ? status.manifestDigest : found + OF_RECORD;
+      latest.digest === desired.digest ? digestToTrust(pass, found) : status.manifestDigest;
     const isByHand = !manifestDigest?.startsWith(found);
     if (isByHand && isOfBundle) return { health: changedByHand(pass) };
-    // Only a stored digest counts. Its write queues the chart again.
-    const { failure, unfit } = status.manifestDigest?.startsWith(found)
-      ? await this.#repair(pass, loaded)
-      : NO_REPAIR;
-    const { trouble, unfinished } = await loaded.objects.observe(status.unfinished ?? []);
-    const notes = [
-      ...(isByHand ? ['it was made by hand, so drift is not repaired'] : []),
-      ...(unfit.length > 0 ? [`drift cannot be repaired in ${some(unfit)}`] : []),
-    ];
-    const first = placeholderTrouble(pass, loaded) ?? repairTrouble(pass, failure) ?? trouble;
+    const repair = isByHand ? undefined : await this.#repair(pass, loaded, manifestDigest);
+    // Helm creates a missing Job again in each revision, where it may succeed and expire unseen.
+    const wereUnfinished = status.revision === latest.revision ? status.unfinished : undefined;
+    const { trouble, unfinished } = await loaded.objects.observe(wereUnfinished ?? []);
+    const notes = repair
+      ? notesOf(repair, loaded)
+      : ['it was made by hand, so drift is not repaired'];
+    const first =
+      placeholderTrouble(pass, loaded) ??
+      repairTrouble(pass, repair?.failure) ??
+      fightTrouble(loaded) ??
+      trouble;
     const health =
       this.#assess(pass, loaded, first) ?? (loaded.isEmpty ? EMPTY : deployedHealth(pass, notes));
     if (this.#drift.leftMs > 0) this.#wakeAfter(this.#drift.leftMs);
     const drift = unlessEmpty(this.#drift.names);
-    return { health, changes: { manifestDigest, drift, unfinished: unlessEmpty(unfinished) } };
+    const unrepaired = repair ? unlessEmpty([...repair.unrepaired.keys()]) : status.unrepaired;
+    return {
+      health,
+      changes: { manifestDigest, drift, unrepaired, unfinished: unlessEmpty(unfinished) },
+    };
   }
 
   async #load(pass: KeeperPass, { revision, resourceVersion }: ReleaseRevision): Promise<Loaded> {
@@ -115,7 +129,9 @@ export class ReleaseKeeper {
       resourceVersion,
       digest: digestOfManifest(record),
       objects,
-      isEmpty: objects.count === 0 && !hasHooksOrDefinitions(record),
+      fights: new Fights(this.#clock),
+      hasHooks: hasHooks(record),
+      isEmpty: objects.count === 0 && !hasHooks(record) && !hasDefinitions(record),
       placeholder: manifest
         .replace(/(^| )#.*/gm, '')
         .match(ANY_PLACEHOLDER)
@@ -126,14 +142,23 @@ export class ReleaseKeeper {
     return this.#loaded;
   }
 
-  async #repair({ writer, status, signal }: KeeperPass, { objects }: Loaded): Promise<Repair> {
-    const isConfined = status.manifestDigest?.endsWith(OF_RECORD) ?? true;
-    const repair = await objects.repair(signal, { isConfined });
+  async #repair(pass: KeeperPass, loaded: Loaded, manifestDigest = ''): Promise<Repair> {
+    const { writer, status, signal, reference } = pass;
+    const { objects, fights } = loaded;
+    let { unrepaired = [] } = status;
+    // Nobody has asked to undo what differs from a record when that is first read.
+    if (manifestDigest !== status.manifestDigest) unrepaired = await objects.keys();
+    // Hooks use kubectl too, as to put a generated certificate in place of the manifest's.
+    else if (status.attempt?.phase === 'Running' && loaded.hasHooks)
+      unrepaired = (await objects.keys()).filter((key) => isEditedByHand(objectAt(pass, key)));
+    const isConfined = manifestDigest.endsWith(OF_RECORD);
+    const repair = await objects.repair(signal, { isConfined, unrepaired, fights });
+    for (const { leftMs } of fights.paused) this.#wakeAfter(leftMs);
     this.#drift.add(repair.changed);
     if (repair.changed.length > 0)
       writer.warn(
         'DriftRepaired',
-        `changed or deleted, and applied again: ${some(repair.changed)}`,
+        `changed or deleted, and applied again: ${some(repair.changed)}; to pause repairs, run: kubectl annotate ${reference} ${UNMANAGED_ANNOTATION}=`,
       );
     if (repair.needsRetry) this.#wakeAfter(RECHECK_MS);
     return repair;
@@ -155,6 +180,14 @@ export class ReleaseKeeper {
   }
 }
 
+/** `found` is that of the record. While the chart was unmanaged, a restore may have replaced it. */
+function digestToTrust({ desired, status }: ChartFacts, found: string): string {
+  const { manifestDigest = '', digest, attempt } = status;
+  const wasUnmanaged = digest === undefined && attempt === undefined;
+  const isNoted = manifestDigest.startsWith(wasUnmanaged ? found : `${desired.digest}:`);
+  return isNoted ? manifestDigest : found + OF_RECORD;
+}
+
 function placeholderTrouble(
   { isOfBundle }: KeeperPass,
   { placeholder }: Loaded,
@@ -174,13 +207,31 @@ function repairTrouble({ desired }: KeeperPass, failure: string | undefined): Tr
   return { reason: 'RepairFailed', message: errorText(failure, desired), remedy };
 }
 
-/** Neither is in the manifest. Of a subchart the record has only the name. */
-function hasHooksOrDefinitions({ hooks, chart }: ReleaseRecord): boolean {
+function fightTrouble({ fights }: Loaded): Trouble | undefined {
+  const deleted = fights.paused.find(({ wasMissing }) => wasMissing);
+  if (deleted === undefined) return undefined;
+  return {
+    reason: 'RepairFailed',
+    message: `${deleted.title} is deleted again after each repair`,
+    remedy: 'stop the program that deletes it, or leave it out of the chart',
+  };
+}
+
+function notesOf({ unfit, unrepaired }: Repair, { fights }: Loaded): string[] {
+  return Object.entries({
+    'drift cannot be repaired in': unfit,
+    'left as found until the next upgrade:': [...unrepaired.values()],
+    'changed again after each repair:': fights.paused.map(({ title }) => title),
+  }).flatMap(([note, titles]) => (titles.length > 0 ? `${note} ${some(titles)}` : []));
+}
+
+const hasHooks = ({ hooks }: ReleaseRecord): boolean =>
+  (hooks ?? []).some(({ events }) => events?.some((one) => /install|upgrade/.test(one)));
+
+/** They are not in the manifest. Of a subchart the record has only the name. */
+function hasDefinitions({ chart }: ReleaseRecord): boolean {
   const parts = [...(chart?.files ?? []), ...(chart?.metadata?.dependencies ?? [])];
-  const runs = (hooks ?? []).some(({ events }) =>
-    events?.some((one) => /install|upgrade/.test(one)),
-  );
-  return runs || parts.some(({ name }) => /\bcrds?\b/.test(name));
+  return parts.some(({ name }) => /\bcrds?\b/.test(name));
 }
 
 const some = (names: readonly string[]): string =>

@@ -17,8 +17,8 @@ export const HELM_MANAGER = 'helm';
 const BY_HAND = /^(kubectl|skein-console|k9s|headlamp|dashboard|curl|Mozilla)(-|\.exe$|$)/;
 
 /** True if a person has set one of its fields. */
-export const isEditedByHand = (live: KubeObject): boolean =>
-  entriesOf(live).some(({ manager = '' }) => BY_HAND.test(manager));
+export const isEditedByHand = (live: KubeObject | undefined): boolean =>
+  live !== undefined && entriesOf(live).some(({ manager = '' }) => BY_HAND.test(manager));
 
 /** Removes from `body` what a program has set in `live`, and empty values that anybody has filled. */
 export function dropCededFields(body: KubeObject, live: KubeObject): void {

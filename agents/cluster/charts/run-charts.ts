@@ -19,6 +19,7 @@ import {
   type HelmChartConfig,
   PRUNED_ANNOTATION,
   targetNamespaceOf,
+  UNMANAGED_ANNOTATION,
 } from '../../../src/resources/charts/helm-chart.ts';
 import { confirmationsOf } from '../../../src/resources/common/removal.ts';
 import { BUNDLE_ANNOTATION } from '../../../src/resources/fleet/site-bundle.ts';
@@ -57,7 +58,6 @@ type Pass = ControllerContext & {
 };
 
 const CONFIGS = CHART_KINDS.HelmChartConfig as KindName;
-const UNMANAGED = 'helmcharts.helm.cattle.io/unmanaged';
 const MANAGED_BY = 'helmcharts.cattle.io/managed-by';
 const HELM_RUNS_MAX = 3;
 const HELM_STEPS: readonly ChartStep['kind'][] = ['install', 'upgrade', 'rollback', 'uninstall'];
@@ -177,7 +177,7 @@ function whyNotOurs(
   client: Client,
   { metadata: { annotations = {} } }: HelmChart,
 ): string | undefined {
-  const annotation = [UNMANAGED, MANAGED_BY].find((name) => name in annotations);
+  const annotation = [UNMANAGED_ANNOTATION, MANAGED_BY].find((name) => name in annotations);
   if (annotation !== undefined) return `the HelmChart has the annotation ${annotation}`;
   const definition = definitionOf(client, CHARTS);
   if (definition === undefined) return 'the definition of HelmChart is being deleted';

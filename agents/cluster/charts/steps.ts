@@ -22,8 +22,6 @@ export type ChartWork = KeeperPass & {
   readonly hasNamespace: boolean;
   readonly guard: ReleaseGuard;
   readonly keeper: ReleaseKeeper;
-  /** The HelmChart as kubectl names it. */
-  readonly reference: string;
   /** True if an uninstall spares data: for a HelmChart that is pruned, or a Bundle's. */
   readonly keepsData: boolean;
   readonly findHelm: () => Promise<Helm | ChartFault>;
@@ -270,7 +268,10 @@ async function run(running: Running, operation: Operation): Promise<string | und
   if (printed !== undefined) {
     // Not from the record, which the target namespace may have replaced by now.
     const manifestDigest = `${desired.digest}:${digestOfManifest(printed)}`;
-    await running.writer.report(attemptHealth(running.attempt), { manifestDigest });
+    await running.writer.report(attemptHealth(running.attempt), {
+      manifestDigest,
+      unrepaired: undefined,
+    });
   }
   const latest = (await running.history.readIfAllowed())?.at(-1);
   const isDone =

@@ -102,8 +102,18 @@ export class Applier {
   }
 
   /** Applies the objects that have changed since the last call; one error stops no other object. */
-  apply(signal: AbortSignal): Promise<ApplyResult> {
-    return this.#forEach(signal, (target, object) => this.#applyOne(target, object, signal));
+  apply(signal: AbortSignal, spared?: ReadonlySet<string>): Promise<ApplyResult> {
+    return this.#forEach(
+      signal,
+      async (target, object) => !spared?.has(target.key) && this.#applyOne(target, object, signal),
+    );
+  }
+
+  /** True if a dry run shows that this one of its objects needs no change. Rejects as that does. */
+  async matches(object: ManifestObject, signal: AbortSignal): Promise<boolean> {
+    const target = targetOf(this.#components.objectApi, object);
+    const body = this.#selectedOf(target, object);
+    return body !== undefined && !(await target.dryRun(body, signal)).isChanged;
   }
 
   /** Finds the errors of an apply of each object, and writes nothing. */
@@ -152,8 +162,7 @@ export class Applier {
     if (revision !== undefined && revision === this.#applied.get(key)) return false;
     this.#applied.set(key, undefined);
     watch(key);
-    const whole = this.#bodyOf(target, object);
-    const body = this.#owner.select ? this.#owner.select(key, whole as KubeObject) : whole;
+    const body = this.#selectedOf(target, object);
     if (body === undefined) return false;
     const applied = await target.apply(body, signal);
     const named = applied.warnings.map((text) => `${target.kind} ${object.name}: ${text}`);
@@ -161,6 +170,11 @@ export class Applier {
     else this.#warnings.delete(key);
     this.#applied.set(key, applied.revision);
     return applied.isChanged;
+  }
+
+  #selectedOf(target: ApiObject, object: ManifestObject): object | undefined {
+    const whole = this.#bodyOf(target, object);
+    return this.#owner.select ? this.#owner.select(target.key, whole as KubeObject) : whole;
   }
 
   /** Throws if the object is another owner's. */

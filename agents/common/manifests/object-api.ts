@@ -25,7 +25,7 @@ export interface ApiObject {
   /** A forced server-side apply with strict validation. It replaces a list that it cannot merge. */
   apply(body: object, signal: AbortSignal): Promise<Applied>;
   /** The same without the write. */
-  dryRun(body: object, signal: AbortSignal): Promise<void>;
+  dryRun(body: object, signal: AbortSignal): Promise<Pick<Applied, 'isChanged'>>;
   /** Sets one annotation, which later applies leave alone. */
   annotate(name: string, value: string, signal: AbortSignal): Promise<void>;
   allows(verb: string): boolean;

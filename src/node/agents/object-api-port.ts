@@ -115,7 +115,9 @@ function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: 
     },
     async dryRun(body, signal) {
       const context = { ...contextOf('patch', signal), dryRun: true };
-      await applyOrReplaceLists({ verbs, context, target }, body);
+      const before = store.get(key);
+      const { item } = await applyOrReplaceLists({ verbs, context, target }, body);
+      return { isChanged: before === undefined || !sameJson(contentOf(before), contentOf(item)) };
     },
     async annotate(name, value, signal) {
       const context = { ...contextOf('patch', signal), fieldManager: 'skein-pruner' };
@@ -162,12 +164,13 @@ function isChangedBy(
 ): boolean {
   const ownEntries = (stored?: StoredObject) =>
     entriesOf(stored).filter((entry) => entry.manager === manager);
-  const content = (stored?: StoredObject) => {
-    const object = stored?.object as KubeObject | undefined;
-    const { labels = {}, annotations = {} } = object?.metadata ?? {};
-    return { ...object, metadata: { labels, annotations }, status: null };
-  };
-  return [ownEntries, content].every((part) => !sameJson(part(before), part(after)));
+  return [ownEntries, contentOf].every((part) => !sameJson(part(before), part(after)));
+}
+
+function contentOf(stored: StoredObject | undefined): object {
+  const object = stored?.object as KubeObject | undefined;
+  const { labels = {}, annotations = {} } = object?.metadata ?? {};
+  return { ...object, metadata: { labels, annotations }, status: null };
 }
 
 const entriesOf = (stored: StoredObject | undefined) =>

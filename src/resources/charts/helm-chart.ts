@@ -80,6 +80,8 @@ export type HelmChartStatus = {
   readonly manifestDigest?: string | undefined;
   /** The keys of the Jobs and pods whose absence would be no success. */
   readonly unfinished?: readonly string[] | undefined;
+  /** The keys of the objects that have never been seen to match that manifest. */
+  readonly unrepaired?: readonly string[] | undefined;
   /** Kind and name of some objects that were repaired lately. */
   readonly drift?: readonly string[] | undefined;
   readonly attempt?: ChartAttempt | undefined;
@@ -111,6 +113,8 @@ export const RELEASE_NAME = 'meta.helm.sh/release-name';
 export const RELEASE_NAMESPACE = 'meta.helm.sh/release-namespace';
 
 export const UNINSTALL_FINALIZER = 'skein.io/uninstall-chart';
+/** Skein leaves the release of a HelmChart with it alone. */
+export const UNMANAGED_ANNOTATION = 'helmcharts.helm.cattle.io/unmanaged';
 /** On a HelmChart that the pruner deletes. Its uninstall spares data. */
 export const PRUNED_ANNOTATION = 'skein.io/pruned';
 

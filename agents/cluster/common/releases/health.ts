@@ -1,5 +1,6 @@
 /** Whether the objects of a Bundle or chart do what their current specs ask for. */
 
+import { UNMANAGED_ANNOTATION } from '../../../../src/resources/charts/helm-chart.ts';
 import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import { SELECTED_NODE, storageClassOf } from '../../../../src/resources/core/volumes/storage.ts';
 import type {
@@ -99,6 +100,8 @@ const RULES: Readonly<Record<string, (object: never, lookUp: Lookup) => Unready 
     return { message: findCondition(job, 'Failed')?.message ?? 'it has failed', isFinal: true };
   },
   '/helm.cattle.io/helmcharts/'(chart: Reporting) {
+    if (chart.metadata.annotations?.[UNMANAGED_ANNOTATION] !== undefined)
+      return { message: `nothing checks it while it has the annotation ${UNMANAGED_ANNOTATION}` };
     const healthy = findCondition(chart, 'Healthy');
     if (!healthy || healthy.observedGeneration !== chart.metadata.generation) return UNSEEN;
     if (healthy.status === 'True') return undefined;

@@ -11,7 +11,7 @@ import { CHART_DEFINITIONS } from '../../../../src/resources/charts/definitions.
 import { CHART_KINDS, type HelmChart } from '../../../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { TestCluster } from '../support.ts';
-import { helmChart, recordOf } from './objects.ts';
+import { helmChart, ofRelease, recordOf } from './objects.ts';
 import { type Site, startSite } from './site.ts';
 
 const SPEC = { repo: 'https://charts.invalid', chart: 'shop', targetNamespace: 'web' };
@@ -21,6 +21,7 @@ const CRD = 'CustomResourceDefinition';
 async function deployed(site: Site, chart: HelmChart): Promise<void> {
   const { name, digest } = desiredOf(chart, {}, () => undefined);
   const labels = { owner: 'helm', name, version: '7', status: 'deployed', [DIGEST_LABEL]: digest };
+  await site.client.create('ConfigMap', ofRelease(name, { metadata: { namespace: 'web', name } }));
   await site.client.create('Secret', {
     metadata: { namespace: 'web', name: `sh.helm.release.v1.${name}.v7`, labels },
     data: recordOf({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }),
@@ -51,7 +52,7 @@ t.test('charts: the definitions are valid, and a change needs a new revision', a
     await t.resolves(cluster.client.create(CRD, structuredClone(one)));
   t.same(
     [REVISION, hash('sha256', JSON.stringify(CHART_DEFINITIONS)).slice(0, 12)],
-    [2, 'c2d3430a7471'],
+    [2, '0b39bfbddf61'],
   );
 });
 

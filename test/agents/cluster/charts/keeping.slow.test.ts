@@ -2,15 +2,19 @@
 
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 import t, { type Test } from 'tap';
+import { CHARTS } from '../../../../agents/cluster/charts/chart-writer.ts';
 import { desiredOf } from '../../../../agents/cluster/charts/desired.ts';
-import { DIGEST_LABEL } from '../../../../agents/cluster/charts/history.ts';
+import { DIGEST_LABEL, digestOfManifest } from '../../../../agents/cluster/charts/history.ts';
+import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { BUNDLE_ANNOTATION } from '../../../../src/resources/fleet/site-bundle.ts';
-import { helmChart, recordOf } from './objects.ts';
-import { startSite } from './site.ts';
+import { helmChart, manifestOf, ofRelease, recordOf } from './objects.ts';
+import { type Site, startSite } from './site.ts';
 
 const RECORD = 'sh.helm.release.v1.shop.v1';
+const SHOP = 'kube-system/shop';
+const UNMANAGED = 'helmcharts.helm.cattle.io/unmanaged';
 const at = (name: string) => ({ namespace: 'web', name });
 const object = (kind: KindName, name: string, fields = {}) => ({
   apiVersion: 'v1',
@@ -34,11 +38,25 @@ const claim = (storageClassName: string) =>
     },
   });
 
-/** The record has `objects`, which exist, and `texts`. */
+const setStatus = ({ client }: Site, key: string, status: object) =>
+  client.patch(
+    CHARTS,
+    parseKey(key),
+    { type: 'merge', body: { status } },
+    { subresource: 'status' },
+  );
+
+/** The record has `objects`, which exist, and `texts`. With `isPrinted` it is known as helm's own. */
 async function deploy(
   t: Test,
   objects: (typeof MAP)[],
-  { key = 'kube-system/shop', texts = [] as string[], isOfBundle = false } = {},
+  {
+    key = SHOP,
+    texts = [] as string[],
+    isOfBundle = false,
+    isPrinted = false,
+    before = async (_: Site) => {},
+  } = {},
 ) {
   const site = await startSite(t);
   const { client } = site;
@@ -53,13 +71,20 @@ async function deploy(
     [DIGEST_LABEL]: digest,
   };
   for (const one of objects)
-    await client.named('helm').create(one.kind, structuredClone(one) as never);
+    await client.named('helm').create(one.kind, ofRelease('shop', one) as never);
   await client.create('Secret', {
     metadata: { ...at(RECORD), labels },
     data: recordOf(...objects, ...texts),
   });
+  await before(site);
   await site.create(chart);
-  await site.until(() => site.chart(key)?.status);
+  const manifest = manifestOf(...objects, ...texts);
+  if (isPrinted)
+    await setStatus(site, key, {
+      digest,
+      manifestDigest: `${digest}:${digestOfManifest({ manifest })}`,
+    });
+  await site.until(() => site.chart(key)?.status?.conditions);
   const said = () => {
     const { status, reason, message } = findCondition(site.chart(key) ?? {}, 'Healthy') ?? {};
     return `${status} ${reason}: ${message}`;
@@ -105,7 +130,10 @@ t.test('charts: a deleted claim is reported, and not replaced by an empty one', 
   await site.says(/^True/);
   await site.client.delete('PersistentVolumeClaim', at('data'));
   await site.edit('PersistentVolumeClaim', 'data', { metadata: { finalizers: null } });
-  await site.says(/^False ObjectMissing: PersistentVolumeClaim data.*restore it/, 5_000);
+  await site.says(
+    /^False ObjectMissing: PersistentVolumeClaim data.*volume undelete web.data/,
+    5_000,
+  );
   t.equal(await site.get('PersistentVolumeClaim', 'data'), undefined);
 });
 
@@ -199,7 +227,7 @@ t.test(
       'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: loose\ndata: {\nkey: one\n}\n',
       JSON.stringify(object('ConfigMap', 'odd', { unknown: 1 })),
     ];
-    const site = await deploy(t, [MAP], { texts });
+    const site = await deploy(t, [MAP], { texts, isPrinted: true });
     await site.says(/RepairFailed: ConfigMap odd/);
     for (const name of ['loose', 'odd'])
       await site.client.named('kubectl').create('ConfigMap', { metadata: at(name) });
@@ -208,6 +236,131 @@ t.test(
     await site.says(/^False RepairFailed: ConfigMap map.*immutable/, 5_000);
   },
 );
+
+t.test(
+  'charts: what was edited or deleted under 0.4.0 stays so until it is set back',
+  async (t) => {
+    const names = ['edited', 'shortened', 'deleted'];
+    const site = await deploy(t, [MAP, ...names.map((name) => ({ ...MAP, metadata: at(name) }))], {
+      async before({ client }) {
+        const kubectl = client.named('kubectl-edit');
+        for (const [name, key] of [
+          ['edited', 'hotfix'],
+          ['shortened', null],
+        ] as const)
+          await kubectl.patch('ConfigMap', at(name), { type: 'merge', body: { data: { key } } });
+        await kubectl.delete('ConfigMap', at('deleted'));
+      },
+    });
+    const valueIn = async (name: string) => (await site.get('ConfigMap', name))?.data?.['key'];
+    await site.lead();
+    await site.repaired();
+    t.strictSame(await Promise.all(names.map(valueIn)), ['hotfix', undefined, undefined]);
+    t.match(site.said(), /ObjectMissing: ConfigMap deleted/);
+    await site.client.create('ConfigMap', ofRelease('shop', { ...MAP, metadata: at('deleted') }));
+    await site.edit('ConfigMap', 'edited', { data: { key: 'one' } });
+    await site.says(/^True .*until the next upgrade: ConfigMap shortened$/);
+    await site.edit('ConfigMap', 'edited', { data: { key: 'drift' } });
+    await site.repaired();
+    t.equal(await valueIn('edited'), 'one');
+  },
+);
+
+t.test("charts: a record that was there first does not lend the chart's rights", async (t) => {
+  const site = await deploy(t, [MAP], { texts: [JSON.stringify(object('ResourceQuota', 'all'))] });
+  await site.repaired();
+  t.equal(await site.get('ResourceQuota', 'all'), undefined);
+});
+
+t.test('charts: repairs pause while it is unmanaged, and go on in all namespaces', async (t) => {
+  const metadata = { namespace: 'team', name: 'far' };
+  const site = await deploy(t, [MAP, { ...MAP, metadata }], { isPrinted: true });
+  await site.patch(SHOP, { metadata: { annotations: { [UNMANAGED]: '' } } });
+  await site.until(() => !site.chart(SHOP)?.status?.conditions);
+  await site.client.delete('ConfigMap', metadata);
+  await site.patch(SHOP, { metadata: { annotations: null } });
+  await site.repaired();
+  await t.resolves(site.client.get('ConfigMap', metadata));
+});
+
+t.test('charts: a program that keeps deleting an object gets it once a minute', async (t) => {
+  const site = await deploy(t, [MAP]);
+  const endMs = site.clock.monotonicMs() + 100_000;
+  let deletions = 0;
+  await site.until(async () => {
+    if (await site.get('ConfigMap', 'map')) {
+      await site.client.delete('ConfigMap', at('map'));
+      deletions++;
+    }
+    return site.clock.monotonicMs() > endMs;
+  }, 500);
+  t.ok(deletions <= 12, `${deletions} deletions`);
+  t.match(site.said(), /^False RepairFailed: ConfigMap map is deleted again after each repair/);
+  await site.says(/^True .* is deployed$/, 5_000);
+});
+
+t.test('charts: the failure of a Job does not count against the next revision', async (t) => {
+  const site = await deploy(t, [MAP, job('seed')]);
+  await site.client.delete('Job', at('seed'), { propagationPolicy: 'Background' });
+  await site.says(/has not succeeded/);
+  const first = await site.client.get('Secret', at(RECORD));
+  const labels = { ...first.metadata.labels, version: '2' };
+  await site.client.create('Secret', {
+    ...first,
+    metadata: { ...at('sh.helm.release.v1.shop.v2'), labels },
+  });
+  await site.repaired();
+  t.match(site.said(), /^True Deployed: revision 2/);
+});
+
+t.test('charts: the blanks that templates leave are no drift, and replace no pods', async (t) => {
+  const labels = { app: 'a' };
+  const main = {
+    ...containers[0],
+    args: [],
+    envFrom: null,
+    env: [
+      { name: 'A', value: '' },
+      { name: 'B', value: null },
+    ],
+    resources: { limits: { cpu: 0.5 }, requests: {} },
+    ports: [{ containerPort: 80 }],
+  };
+  const spec = {
+    replicas: 0,
+    selector: { matchLabels: labels },
+    template: {
+      metadata: { labels, annotations: null, creationTimestamp: null },
+      spec: {
+        containers: [main],
+        affinity: { podAffinity: null },
+        securityContext: null,
+        hostNetwork: false,
+        priorityClassName: '',
+        volumes: [{ name: 'tmp', emptyDir: null }],
+      },
+    },
+  };
+  const volumeClaimTemplates = [
+    { ...claim('late'), metadata: { name: 'data', annotations: null } },
+  ];
+  const objects = [
+    object('Deployment', 'web', { apiVersion: 'apps/v1', spec: { ...spec, strategy: {} } }),
+    object('StatefulSet', 'db', { apiVersion: 'apps/v1', spec: { ...spec, volumeClaimTemplates } }),
+    object('Service', 'web', {
+      spec: { type: 'NodePort', clusterIP: '', ports: [{ port: 80, nodePort: null }] },
+    }),
+    object('Secret', 'web', { stringData: { key: 'one' }, data: null }),
+  ];
+  const site = await deploy(t, [MAP, ...objects]);
+  const annotations = { 'kubectl.kubernetes.io/restartedAt': 'now' };
+  await site.edit('StatefulSet', 'db', { spec: { template: { metadata: { annotations } } } });
+  await site.repaired();
+  const { drift, unrepaired } = site.chart(SHOP)?.status ?? {};
+  t.strictSame([drift, unrepaired], [['ConfigMap map'], undefined]);
+  t.equal((await site.get('Deployment', 'web'))?.metadata.generation, 1);
+  t.equal((await site.get('StatefulSet', 'db'))?.metadata.generation, 2);
+});
 
 t.test('charts: a record that somebody else has changed is not applied', async (t) => {
   const site = await deploy(t, [MAP]);
@@ -220,7 +373,7 @@ t.test('charts: a record that somebody else has changed is not applied', async (
 
 t.test('charts: a repair has only the rights of its chart', async (t) => {
   const texts = [JSON.stringify(object('ResourceQuota', 'all'))];
-  const site = await deploy(t, [MAP], { key: 'web/shop', texts });
+  const site = await deploy(t, [MAP], { key: 'web/shop', texts, isPrinted: true });
   await site.says(/RepairFailed: ResourceQuota all.*forbidden/);
   t.equal(await site.get('ResourceQuota', 'all'), undefined);
 });

@@ -58,9 +58,21 @@ export function helmChart(key: string, spec: HelmChartSpec): HelmChart {
   };
 }
 
+/** A copy with the marks that helm adds, for a release in the namespace web. */
+export function ofRelease<T extends { metadata: object }>(name: string, object: T): T {
+  const labels = { 'app.kubernetes.io/managed-by': 'Helm' };
+  const annotations = {
+    'meta.helm.sh/release-name': name,
+    'meta.helm.sh/release-namespace': 'web',
+  };
+  return structuredClone({ ...object, metadata: { ...object.metadata, labels, annotations } });
+}
+
+export const manifestOf = (...objects: (object | string)[]): string =>
+  objects.map((one) => (typeof one === 'string' ? one : JSON.stringify(one))).join('\n---\n');
+
 /** The data of the Secret in which helm records a revision with these objects. */
 export function recordOf(...objects: (object | string)[]): { release: string } {
-  const texts = objects.map((one) => (typeof one === 'string' ? one : JSON.stringify(one)));
-  const record = JSON.stringify({ manifest: texts.join('\n---\n') });
+  const record = JSON.stringify({ manifest: manifestOf(...objects) });
   return { release: btoa(gzipSync(record).toString('base64')) };
 }

@@ -213,6 +213,33 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     );
   },
 
+  async 'what a hook sets with kubectl is no drift'(t, helm) {
+    const site = await startSite(t, helm);
+    const hook = { namespace: 'web', name: 'hook' };
+    const extra = {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { ...hook, annotations: { 'helm.sh/hook': 'post-install' } },
+      spec: { restartPolicy: 'Never', containers: [{ name: 'main', image: 'none' }] },
+    };
+    await site.create(helmChart(SHOP, { ...BASE, valuesContent: JSON.stringify({ extra }) }));
+    await site.until(() => site.client.informer('Pod').get(hook));
+    const kubectl = site.client.named('kubectl-patch');
+    await kubectl.patch(
+      'ConfigMap',
+      { ...hook, name: 'shop' },
+      { type: 'merge', body: { data: { values: '"generated"' } } },
+    );
+    await kubectl.patch(
+      'Pod',
+      hook,
+      { type: 'merge', body: { status: { phase: 'Succeeded' } } },
+      { subresource: 'status' },
+    );
+    t.match(await site.reaches(SHOP, 'Deployed'), /until the next upgrade: ConfigMap shop$/);
+    t.equal(site.values('web/shop'), 'generated');
+  },
+
   async 'a reinstallation with another manifest is no change by hand'(t, helm) {
     const site = await startSite(t, helm);
     const archive = await archiveOf({
