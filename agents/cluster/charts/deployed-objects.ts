@@ -236,7 +236,8 @@ export class DeployedObjects {
       ? `${undelete}restore it, or create it empty`
       : 'create it again';
     return {
-      reason: 'ObjectMissing',
+      reason: member.runsOnce ? 'ObjectFailed' : 'ObjectMissing',
+      isFinal: member.runsOnce,
       message: `${titleOf(member)}: ${what}`,
       remedy: `${how} with: helm rollback -n ${namespace} ${name} ${revision}`,
     };

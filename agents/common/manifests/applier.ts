@@ -7,6 +7,7 @@ import { parseJson } from '../../../src/lib/exact-json.ts';
 import { whyUnsupported } from '../../../src/resources/chaos/kinds.ts';
 import { adviceForGroup } from '../../../src/resources/foreign/object-settings.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { ContestedFields } from './contested-fields.ts';
 import type { ManifestObject } from './documents.ts';
 import type { ApiObject, ObjectApi } from './object-api.ts';
 
@@ -56,6 +57,7 @@ export class Applier {
   readonly #components: ApplierComponents;
   readonly #owner: Owner;
   readonly #objects: readonly ManifestObject[];
+  readonly #contested: ContestedFields;
   /** The revision of each object after its last successful apply. */
   readonly #applied = new Map<string, number | undefined>();
   /** What the API said at that apply; kubectl would have printed it. */
@@ -65,6 +67,7 @@ export class Applier {
     this.#components = components;
     this.#owner = owner;
     this.#objects = objects.filter(({ otherHook }) => !otherHook);
+    this.#contested = new ContestedFields(this.#objects);
     const skipped = objects
       .filter(({ otherHook }) => otherHook)
       .map(
@@ -180,14 +183,15 @@ export class Applier {
   /** Throws if the object is another owner's. */
   #bodyOf(target: ApiObject, object: ManifestObject): object {
     const { annotation, name } = this.#owner;
-    const holder = this.#metadataOf(target.key)?.annotations?.[annotation];
+    const live = this.#components.objectApi.stored(target.key)?.object as KubeObject | undefined;
+    const holder = live?.metadata.annotations?.[annotation];
     const conflict = this.#owner.conflict(target.key, holder);
     if (conflict !== undefined) throw new Error(conflict);
     const body = parseJson(object.json) as Record<string, unknown> & {
       metadata: Record<string, unknown>;
     };
-    // Such roles ship with `rules: []`: restoring that would revoke their permissions every second.
-    if (target.kind === 'ClusterRole' && body['aggregationRule']) delete body['rules'];
+    for (const text of this.#contested.drop(object, body, live))
+      this.#warnings.set(`${target.key} ${text}`, [`${target.kind} ${object.name}: ${text}`]);
     const { metadata } = body;
     for (const field of [...SERVER_FIELDS, 'namespace']) delete metadata[field];
     const annotations = metadata['annotations'] ?? {};
@@ -196,10 +200,6 @@ export class Applier {
     }
     metadata['annotations'] = { ...annotations, [annotation]: name };
     return body;
-  }
-
-  #metadataOf(key: string): KubeObject['metadata'] | undefined {
-    return (this.#components.objectApi.stored(key)?.object as KubeObject | undefined)?.metadata;
   }
 }
 

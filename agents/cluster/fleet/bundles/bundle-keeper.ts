@@ -251,6 +251,8 @@ export class BundleKeeper {
       const isFetching = refused && artifacts.obtain(content).state === 'Fetching';
       return isFetching ? this.#advance(pass, release, running) : refused;
     }
+    if (!isSameAttempt(release, applied) && !isSameVersion(release, lastGood))
+      await objects.deleteFailedJobs(this.#status.objects ?? [], pass.signal);
     await this.#commit(pass, { ...begin(release, this.#status), failure: undefined });
     return undefined;
   }
@@ -271,6 +273,7 @@ export class BundleKeeper {
       return refused ? failed(refused) : held;
     }
     const { objects: own = [], obsolete = [], adopted = [] } = this.#status;
+    await objects.deleteFailedJobs(own, pass.signal);
     const known = new Set([...own, ...obsolete, ...adopted]);
     await this.#commit(pass, {
       ...begin(release, this.#status),

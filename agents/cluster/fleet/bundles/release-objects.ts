@@ -1,6 +1,6 @@
 /** The objects of one release in the cluster: their dry run, their apply and their health. */
 
-import { ApiError, isForbidden, isNotFound } from '../../../../src/client/errors.ts';
+import { ApiError, isForbidden, isNotFound, isTransient } from '../../../../src/client/errors.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import {
@@ -8,7 +8,8 @@ import {
   RELEASE_NAME,
   targetNamespaceOf,
 } from '../../../../src/resources/charts/helm-chart.ts';
-import type { Pod, StatefulSet } from '../../../../src/resources/generated/kinds.ts';
+import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
+import type { Job, Pod, StatefulSet } from '../../../../src/resources/generated/kinds.ts';
 import {
   Applier,
   type ApplierComponents,
@@ -17,7 +18,7 @@ import {
   type Refusal,
 } from '../../../common/manifests/applier.ts';
 import type { ManifestObject } from '../../../common/manifests/documents.ts';
-import { CHARTS_PREFIX } from '../../../common/manifests/kept.ts';
+import { asksToBeKept, CHARTS_PREFIX, holdersOfData } from '../../../common/manifests/kept.ts';
 import { controllerOf } from '../../../common/owners.ts';
 import { isPodReady } from '../../common/pods.ts';
 import { findTrouble, type Trouble } from '../../common/releases/health.ts';
@@ -144,6 +145,21 @@ export class ReleaseObjects {
     }
   }
 
+  /** So that a new attempt runs them again. Only those among `own`, the keys of the Bundle's objects. */
+  async deleteFailedJobs(own: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const key of (await this.byKey()).keys()) {
+      const job = key.startsWith('/batch/jobs/') ? this.#stored<Job>(key) : undefined;
+      if (job === undefined || !isConditionTrue(job, 'Failed') || !own.includes(key)) continue;
+      if (asksToBeKept(job) || (await holdersOfData(this.#components, [key])).size > 0) continue;
+      await this.#components.objectApi
+        .findByKey(key)
+        ?.delete(job.metadata.uid ?? '', signal)
+        .catch((error: unknown) => {
+          if (isTransient(error)) throw error;
+        });
+    }
+  }
+
   #createNamespaces(signal: AbortSignal): Promise<ApplyResult> {
     const missing = this.#namespaces.filter(
       ({ name }) => !this.#stored(`/core/namespaces//${name}`),
@@ -201,7 +217,12 @@ export function applyTrouble({
       : { reason: 'ApplyFailed', message, remedy: 'run at the site: skein status' };
   }
   const more = others.length > 0 ? ` (and ${others.length} more)` : '';
-  const message = `${first.object.kind} ${first.object.name}${more}: ${messageOf(first.error)}`;
+  const title = `${first.object.kind} ${first.object.name}${more}`;
+  if (isChangeOfJob(first)) {
+    const message = `${title}: the pod template of a Job cannot change`;
+    return { reason: 'ApplyFailed', message, remedy: 'give it a new name in the Bundle' };
+  }
+  const message = `${title}: ${messageOf(first.error)}`;
   // The site lacks its kind, or has given it to another owner.
   const reason = first.error instanceof ApiError ? 'ApplyFailed' : 'NotApplicable';
   return isForbidden(first.error)
@@ -213,6 +234,12 @@ export function applyTrouble({
           : 'allow it at the site, or correct the Bundle at the hub',
       }
     : { reason, message, remedy: 'correct the Bundle at the hub' };
+}
+
+/** The API's own message quotes the whole template. */
+function isChangeOfJob({ object, error }: Refusal): boolean {
+  const causes = error instanceof ApiError ? (error.status.details?.causes ?? []) : [];
+  return object.kind === 'Job' && causes.some(({ field }) => field === 'spec.template');
 }
 
 /** Unready, and of an update that was given up; or of the only revision, if no pod is ready. */

@@ -138,7 +138,11 @@ t.test('charts: a deleted claim is reported, and not replaced by an empty one', 
 });
 
 for (const [types, verdict, afterDeletion] of [
-  [['FailureTarget', 'Failed'], /^False ObjectFailed: Job seed/, /^False .*has not succeeded/],
+  [
+    ['FailureTarget', 'Failed'],
+    /^False ObjectFailed: Job seed/,
+    /^False ObjectFailed: .*has not succeeded/,
+  ],
   [['SuccessCriteriaMet', 'Complete'], /^True/, /^True/],
 ] as const) {
   t.test(`charts: a Job that is ${types[1]} stays so when it is deleted`, async (t) => {

@@ -308,3 +308,67 @@ t.test('bundles: an edited port is repaired, and a later revision can still drop
     [443],
   );
 });
+
+t.test(
+  'bundles: a Job does not expire, and a failed one runs again only in a new attempt',
+  async (t) => {
+    const site = await startBundles(t);
+    const text = (
+      image: string,
+    ) => `{apiVersion: batch/v1, kind: Job, metadata: {name: seed}, spec: {ttlSecondsAfterFinished: 0,
+    template: {spec: {restartPolicy: Never, containers: [{name: main, image: ${image}}]}}}}\n`;
+    const job = () => site.north.list('Job', 'shop')[0];
+    const fail = async () => {
+      const conditions = ['FailureTarget', 'Failed'].map((type) => ({ type, status: 'True' }));
+      const body = { status: { startTime: '2025-01-01T00:00:00Z', conditions } };
+      await site.client.patch(
+        'Job',
+        { namespace: 'shop', name: 'seed' },
+        { type: 'merge', body },
+        { subresource: 'status' },
+      );
+      await site.reaches('Failed');
+      return job()?.metadata.uid;
+    };
+    const first = await site.publish(text('v1'));
+    await site.reaches('NotReady');
+    t.equal(job()?.spec.ttlSecondsAfterFinished, undefined);
+    for (const attempt of [() => site.again(first), () => site.publish(text('v1') + map('a'))]) {
+      const uid = await fail();
+      await attempt();
+      t.has(await site.reaches('NotReady'), { state: 'Progressing' });
+      t.not(job()?.metadata.uid, uid);
+    }
+    t.match(JSON.stringify(site.north.list('Event')), 'ttlSecondsAfterFinished is left out');
+    await site.publish(text('v2'));
+    t.match(await site.reaches('ApplyFailed'), { message: /^Job seed: .{0,80}give it a new name/ });
+  },
+);
+
+t.test(
+  'bundles: replicas are left to an autoscaler for as long as the Bundle has it',
+  async (t) => {
+    const site = await startBundles(t);
+    const web = workload('v1').replace('spec:', 'spec:\n  replicas: 2');
+    const autoscaler = `---\n{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: web},
+    spec: {maxReplicas: 5, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}\n`;
+    const replicas = () => site.north.list('Deployment', 'shop')[0]?.spec.replicas;
+    await site.publish(web + autoscaler + map('a'));
+    await site.reaches('Ready');
+    t.equal(replicas(), 2);
+    for (const [scaled, left] of [
+      [0, 2],
+      [3, 3],
+    ]) {
+      await site.patch('Deployment', 'web', { spec: { replicas: scaled } });
+      for (const key of ['two', 'three']) {
+        await site.patch('ConfigMap', 'a', { data: { key } });
+        await site.until(() => site.maps()['a'] === 'one');
+      }
+      t.equal(replicas(), left);
+    }
+    await site.publish(web + map('a'));
+    await site.reaches('Ready');
+    t.equal(replicas(), 2);
+  },
+);

@@ -1,0 +1,53 @@
+/** Fields of manifests that would start an endless fight with one of the cluster's controllers. Pure. */
+
+import type { KubeObject } from '../../../src/resources/types.ts';
+import type { ManifestObject } from './documents.ts';
+
+type Workload = Pick<KubeObject, 'metadata'> & {
+  readonly spec?: { replicas?: number; ttlSecondsAfterFinished?: number };
+};
+type Entry = { readonly operation?: string; readonly fieldsV1?: { readonly 'f:spec'?: object } };
+
+/** Those of one content. */
+export class ContestedFields {
+  readonly #objects: readonly ManifestObject[];
+  #autoscaled: ReadonlySet<string> | undefined;
+
+  constructor(objects: readonly ManifestObject[]) {
+    this.#objects = objects;
+  }
+
+  /** Removes them from the body of `object`, and returns warnings. `live` is the stored object. */
+  drop(object: ManifestObject, body: Record<string, unknown>, live: unknown): string[] {
+    // Such roles ship with `rules: []`: restoring that would revoke their permissions every second.
+    if (object.kind === 'ClusterRole' && body['aggregationRule']) delete body['rules'];
+    const { spec } = body as Workload;
+    if (spec?.replicas && wasScaled(live as Workload | undefined) && this.#isAutoscaled(object))
+      delete spec.replicas;
+    const isJob = object.apiVersion === 'batch/v1' && object.kind === 'Job';
+    if (!isJob || typeof spec?.ttlSecondsAfterFinished !== 'number') return [];
+    delete spec.ttlSecondsAfterFinished;
+    return ['ttlSecondsAfterFinished is left out, since an expired Job would be run again'];
+  }
+
+  #isAutoscaled({ kind, namespace, name }: ManifestObject): boolean {
+    this.#autoscaled ??= new Set(
+      this.#objects
+        .filter((one) => one.kind === 'HorizontalPodAutoscaler')
+        .map((one) => {
+          const target = JSON.parse(one.json).spec?.scaleTargetRef;
+          return `${target?.kind}/${one.namespace}/${target?.name}`;
+        }),
+    );
+    return this.#autoscaled.has(`${kind}/${namespace}/${name}`);
+  }
+}
+
+/** Before that, an apply without `replicas` would set 1. An autoscaler does not scale up from 0. */
+function wasScaled(live: Workload | undefined): boolean {
+  if (!live?.spec?.replicas) return false;
+  return ((live.metadata.managedFields ?? []) as readonly Entry[]).some(
+    ({ operation, fieldsV1 }) =>
+      operation === 'Update' && 'f:replicas' in (fieldsV1?.['f:spec'] ?? {}),
+  );
+}
