@@ -154,3 +154,21 @@ t.test('serving view: it arrives when the feature level rises', async (t) => {
   await world.until(() => worker.copy.get(SERVING_GRANT));
   t.strictSame(namesOf(worker, 'Secret'), ['first']);
 });
+
+t.test('serving view: a failed translation takes no route away, at any home', async (t) => {
+  const { world, put, start } = await setUp(t);
+  const worker = await start('w', SERVING);
+  const held = () => ['Secret', 'Ingress', POOLS].flatMap((kind) => namesOf(worker, kind));
+  // The API would refuse it; it stands for any defect of the translation.
+  put('Ingress', 'shop/web', { kind: 'Ingress', spec: { ingressClassName: 'skein', rules: 1 } });
+  put(POOLS, 'wan');
+  await world.pass(2500);
+  t.strictSame(held(), ['first', 'web', 'lan', 'wan']);
+  worker.uplink.moveTo('b');
+  await world.until(() => worker.uplink.home === 'b');
+  t.strictSame(held(), ['first', 'web', 'lan', 'wan']);
+  t.ok(worker.copy.get(SERVING_GRANT));
+  put('Ingress', 'shop/web', ingress('second'));
+  await world.until(() => held().includes('second'));
+  t.strictSame(held(), ['second', 'web', 'lan', 'wan']);
+});

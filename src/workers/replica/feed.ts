@@ -31,7 +31,7 @@ export type FeedOptions = {
 };
 
 /** A key with its state at the batch's revision, projected only when it is sent. */
-type Pending = readonly [key: Key, item: () => Item | undefined];
+type Pending = readonly [key: Key, item: () => Item | 'kept' | undefined];
 
 const FRAME_BYTES = 128 * 1024;
 const PODS = prefixOf('Pod');
@@ -43,6 +43,8 @@ export class Feed {
   #serving: { readonly view: ServingView; readonly unfollow: () => void } | undefined;
   #isStale = true;
   #dirty = new Set<Key>();
+  /** The worker keeps these as an earlier home sent them, until the serving view knows better. */
+  readonly #undecided = new Set<Key>();
   /** Until the first batch is sent. */
   #held: ReadonlyMap<Key, number> | undefined;
   /** Batches begun. */
@@ -78,6 +80,11 @@ export class Feed {
     if (this.#isClosed || this.isServing) return;
     const unfollow = view.follow((keys) => {
       for (const key of keys) this.changed(key);
+      for (const key of this.#undecided) {
+        if (view.isUndecided(key)) continue;
+        this.#undecided.delete(key);
+        this.changed(key);
+      }
     });
     this.#serving = { view, unfollow };
   }
@@ -148,6 +155,10 @@ export class Feed {
     return keys.map((key) => {
       if (key === TOKEN_KEY_ID) return [key, this.#components.tokenKey];
       const [stored, project] = [store.get(key), this.#projectionOf(key)];
+      if (project === undefined && this.#serving?.view.isUndecided(key)) {
+        this.#undecided.add(key);
+        return [key, () => 'kept'];
+      }
       const served = this.#serving?.view.get(key);
       return [key, () => (project ? stored && project(stored) : served)];
     });
@@ -184,6 +195,7 @@ export class Feed {
     for (const [key, itemOf] of batch) {
       while (timeBudget.isSpent) await timeBudget.yieldNow(++slicesUsed);
       const item = itemOf();
+      if (item === 'kept') continue;
       if (held !== undefined && held.get(key) === item?.checksum) continue;
       changes.push([key, item?.bytes ?? null]);
       bytes += key.length + (item?.bytes.length ?? 0);

@@ -15,7 +15,13 @@ import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../lib/invariant.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Key, StoredObject, StoreReader, StoreWatch } from '../../store/types.ts';
-import { FOLLOWED, type FollowedKind, prefixOf, SERVING_GRANT } from '../followed.ts';
+import {
+  FOLLOWED,
+  type FollowedKind,
+  OF_ALL_WORKERS,
+  prefixOf,
+  SERVING_GRANT,
+} from '../followed.ts';
 import type { ServingScope } from '../protocol.ts';
 import { type Item, itemOf, sharedProjection } from './shared-view.ts';
 
@@ -26,6 +32,12 @@ export type ServingViewComponents = {
 };
 
 const GRANT = itemOf({});
+const POOLS = prefixOf(POOL_KIND as FollowedKind);
+/** The prefixes of what a translation may read beside the shared view. */
+const OF_ROUTES = (Object.keys(FOLLOWED) as FollowedKind[])
+  .filter((kind) => !(kind in OF_ALL_WORKERS) || kind === 'Secret' || kind === 'ConfigMap')
+  .map(prefixOf)
+  .filter((prefix) => prefix !== POOLS);
 
 /** One for all workers of a scope. It is kept up to date while one of them follows it. */
 export class ServingView {
@@ -47,6 +59,12 @@ export class ServingView {
 
   get(key: Key): Item | undefined {
     return this.#items.get(key);
+  }
+
+  /** True if no translation has succeeded yet, and one might put `key` into the view. */
+  isUndecided(key: Key): boolean {
+    if (this.#items.has(SERVING_GRANT)) return false;
+    return key === SERVING_GRANT || OF_ROUTES.some((prefix) => key.startsWith(prefix));
   }
 
   /** Resolves when the view has every change up to now. Never rejects. */
@@ -71,30 +89,31 @@ export class ServingView {
   #queueUpdate(): void {
     if (this.#isQueued) return;
     this.#isQueued = true;
-    this.#updated = this.#updated
-      .then(() => this.#update())
-      .catch((error: unknown) => {
-        this.#reads = undefined;
-        this.#components.log.error({ error }, 'the routes of workers could not be updated');
-      });
+    this.#updated = this.#updated.then(() => this.#update());
   }
 
   async #update(): Promise<void> {
-    const { store, clock } = this.#components;
+    const { store, clock, log } = this.#components;
     // Never in the turn in which the store applies a write.
     await new Promise<void>((resolve) => clock.soon(resolve));
     this.#isQueued = false;
     const reads = new RecordedReads(store, (prefix) => this.#watch(prefix));
     this.#reads = reads;
-    reads.stored(POOL_KIND);
-    if (this.#scope === 'routes' && hasRoutes(reads)) {
-      const { translateAll } = await import('../../../agents/common/routing/translate.ts');
-      const { withCaches } = await import('../../../agents/common/routing/cache.ts');
-      reads.get('ConfigMap', PORTS_RECORD);
-      await runYielding(withCaches(translateAll(reads)), clock);
+    const pools = reads.stored(POOL_KIND);
+    try {
+      if (this.#scope === 'routes' && hasRoutes(reads)) await translate(reads, clock);
+      this.#publish([[SERVING_GRANT, GRANT]], reads.all());
+    } catch (error) {
+      this.#reads = undefined;
+      log.error({ error }, 'the routes of workers could not be updated');
+      const routes = [...this.#items].filter(([key]) => !key.startsWith(POOLS));
+      this.#publish(routes, pools);
     }
-    const [before, now] = [this.#items, new Map([[SERVING_GRANT, GRANT]])];
-    for (const stored of reads.all()) {
+  }
+
+  #publish(items: readonly [Key, Item][], objects: readonly StoredObject[]): void {
+    const [before, now] = [this.#items, new Map(items)];
+    for (const stored of objects) {
       if (sharedProjection(stored.key) === undefined) now.set(stored.key, stored);
     }
     this.#items = now;
@@ -113,6 +132,14 @@ export class ServingView {
     });
     if (started.kind === 'watching') this.#watches.set(prefix, started.watch);
   }
+}
+
+/** Its result is what `reads` has recorded. */
+async function translate(reads: RecordedReads, clock: Clock): Promise<void> {
+  const { translateAll } = await import('../../../agents/common/routing/translate.ts');
+  const { withCaches } = await import('../../../agents/common/routing/cache.ts');
+  reads.get('ConfigMap', PORTS_RECORD);
+  await runYielding(withCaches(translateAll(reads)), clock);
 }
 
 /** As `untilProxyNeeded`: the translation's code is not loaded before. */
