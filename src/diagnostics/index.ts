@@ -22,6 +22,7 @@ import { mountApiRoutes } from './routes/mount.ts';
 import type { ProberComponents } from './traffic/protocol.ts';
 import { serveProbes } from './traffic/serve.ts';
 import { type Answers, HEALTH_METHOD } from './types.ts';
+import { withVisibleHealth } from './visible-health.ts';
 
 export { createAlertsController } from './alerts/start-alerts.ts';
 export { createJournalController } from './journal/journal-controller.ts';
@@ -85,7 +86,7 @@ export function startDiagnostics(
   const { members, stop } = startOwnHistory(components, options);
   serveOwnPaths(components);
   serveProbes(components.mesh, components);
-  components.mesh.serve(HEALTH_METHOD, async () => components.status().health);
+  components.mesh.serve(HEALTH_METHOD, async () => withVisibleHealth(components.status()).health);
   const { networkPolicy } = network;
   const handlers = {
     ...viewHandlers({ members, client, clock, networkPolicy }),

@@ -3,6 +3,7 @@
 import type { Query } from '../api/http/query.ts';
 import type { Explanation, ObjectRef, Problem } from '../contracts/diagnostics.ts';
 import type { PathsReport } from '../contracts/paths.ts';
+import type { NodeStatusReport } from '../control/types.ts';
 import type { VolumeReport } from '../resources/storage/replicated/report.ts';
 
 export type Resource = {
@@ -56,7 +57,7 @@ export interface Answers {
   /** Answers `{from, to}`. Rejects with config-invalid, and with 403 if `access` does not suffice. */
   explainConnection(question: Question, access: ReadAccess): Promise<object>;
   /** The report of `skein status`. */
-  status(): object;
+  status(): NodeStatusReport;
   /** The paths from one node, or from all. Rejects with config-invalid if there is no such node. */
   paths(node?: string): Promise<PathsReport>;
   /** The copies of a ReplicatedVolume; undefined if it does not exist. */

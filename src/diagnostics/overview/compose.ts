@@ -11,6 +11,7 @@ import type {
 import { twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import type { ReadAccess } from '../types.ts';
+import { withVisibleHealth } from '../visible-health.ts';
 import { kubectl, shell } from '../why/common/commands.ts';
 import { refTo } from '../why/common/refs.ts';
 import { addUnobserved, PROBE_MISSED } from '../why/unobserved.ts';
@@ -54,7 +55,9 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
       ...leadershipProblems(state, access),
       ...lostVoters(node, members, survey),
       ...lostWitnesses(node, witnesses),
-      ...(access.mayRead(nodeRef(node)) ? failedChecks(state.status) : []),
+      ...(access.mayRead(nodeRef(node))
+        ? failedChecks(withVisibleHealth(state.status, access))
+        : []),
       ...(state.otherChecks?.problems ?? []).filter(({ subject }) => access.mayRead(subject)),
     ],
     survey.problems,

@@ -9,6 +9,7 @@ import type { ServerParts, WhyTarget } from '../../api/server/diagnostic-routes.
 import { badRequest, failure, notFound, subjectOf } from '../../api/status.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { Answers, RouteHandler, RouteSources } from '../types.ts';
+import { withVisibleHealth } from '../visible-health.ts';
 import { accessOf, describeRef } from './access.ts';
 import { heartbeats } from './heartbeat.ts';
 
@@ -65,7 +66,8 @@ export async function servePath(components: Components, exchange: Exchange): Pro
   }
   if (name === 'status' && rest === '') {
     access.require('list', { group: '', resource: 'nodes' });
-    return sendJson(exchange, (await answers()).status());
+    const status = (await answers()).status();
+    return sendJson(exchange, withVisibleHealth(status, access));
   }
   if (name === 'paths' && rest === '') {
     access.require('list', { group: '', resource: 'nodes' });

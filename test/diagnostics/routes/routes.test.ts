@@ -209,3 +209,27 @@ await t.test('overview: a watch follows the quorum and the roles', async (t) => 
     ['NoQuorum', 'VoterUnreachable', 'VoterUnreachable', 'HealthCheckFailed'],
   );
 });
+
+await t.test(
+  '/skein/v1: who may read only nodes gets no names from the check serving',
+  async (t) => {
+    const metadata = { name: 'fitter' };
+    const rules = [{ apiGroups: [''], resources: ['nodes'], verbs: ['get', 'list'] }];
+    await api.create(`/apis/${RBAC}/v1/clusterroles`, { metadata, rules });
+    await api.create(`/apis/${RBAC}/v1/clusterrolebindings`, {
+      metadata,
+      roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: 'fitter' },
+      subjects: [{ apiGroup: RBAC, kind: 'User', name: 'fitter' }],
+    });
+    const fitter = await api.user('fitter');
+    member.health = [{ check: 'serving', ok: true, detail: 'Not served: bank/vault' }];
+    for (const path of [OVERVIEW, '/skein/v1/status']) {
+      await api.until(async () =>
+        JSON.stringify((await api.ask(path)).body).includes('bank/vault'),
+      );
+      const shown = JSON.stringify((await api.ask(path, { as: fitter })).body);
+      t.notMatch(shown, 'bank', path);
+      t.match(shown, 'may not serve everything', path);
+    }
+  },
+);

@@ -1,0 +1,21 @@
+/** The right to read a Node is no right to the names of other namespaces in its health checks. Pure. */
+
+import type { NodeStatusReport } from '../control/types.ts';
+import type { ReadAccess } from './types.ts';
+
+const NAMED_KINDS = ['Service', 'Pod'];
+const WITHOUT_NAMES =
+  'this node knows no leader, and may not serve everything; "skein status" as root there has the details';
+
+/** Returns `status` as `access` may see it. Without `access`, the reader is unknown. */
+export function withVisibleHealth<T extends Pick<NodeStatusReport, 'health'>>(
+  status: T,
+  access?: Pick<ReadAccess, 'mayList'>,
+): T {
+  const maySeeNames = () =>
+    NAMED_KINDS.every((kind) => access?.mayList({ apiVersion: 'v1', kind }));
+  const health = status.health.map((one) =>
+    one.check === 'serving' && !maySeeNames() ? { ...one, detail: WITHOUT_NAMES } : one,
+  );
+  return { ...status, health };
+}
