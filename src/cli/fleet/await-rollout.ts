@@ -10,6 +10,8 @@ import {
   sourceOf,
 } from '../../resources/fleet/bundle.ts';
 import { revisionName } from '../../resources/fleet/bundle-revision.ts';
+import type { ReportedSite } from '../../resources/fleet/site-facts.ts';
+import { WITNESS_NOT_UPGRADED } from '../../resources/upgrades/upgrade.ts';
 import { escapeControls } from '../describe-why.ts';
 import { say, sayAside } from '../output.ts';
 import type { BundleApi } from './bundle-api.ts';
@@ -51,7 +53,10 @@ export async function awaitRollout(
     if (status === undefined || status.observedGeneration !== metadata.generation) continue;
     const isHeld = status.conditions?.[0]?.reason === REMOVAL_HELD;
     if (isHeld && performance.now() - startMs < CONFIRMATION_MS) continue;
-    if (hasSucceeded(status)) return say(`${revision}: ${describeCounts(status)}`);
+    if (hasSucceeded(status)) {
+      if (bundle.spec.content.packages?.length) await warnOfWitnesses(api);
+      return say(`${revision}: ${describeCounts(status)}`);
+    }
     show(
       `${status.waveProgress ? `wave ${status.waveProgress}` : 'all sites'}: ${describeCounts(status)} (${status.conditions?.[0]?.reason})`,
     );
@@ -60,6 +65,20 @@ export async function awaitRollout(
     'deadline-exceeded',
     `the roll-out goes on after ${timeout} s; see "skein fleet status bundle/${api.name}"`,
   );
+}
+
+/** Names each site whose upgrade has left a witness out. Never rejects: the roll-out has succeeded. */
+async function warnOfWitnesses(api: BundleApi): Promise<void> {
+  const warn = (text: string) => sayAside(escapeControls(`warning: ${text}`));
+  const sites = await api.sites().catch((error: unknown) => {
+    warn(`it is unknown whether a site has left its witness out: ${messageOf(error)}`);
+    return [];
+  });
+  for (const { metadata, status } of sites as ReportedSite[]) {
+    const report = status?.bundles?.find(({ name }) => name === api.name);
+    if (report?.reason === WITNESS_NOT_UPGRADED)
+      warn(`site ${metadata.name} has left a witness out: ${report.message}`);
+  }
 }
 
 /** False while it goes on. Throws once it has ended badly. */

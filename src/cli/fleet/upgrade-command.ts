@@ -7,7 +7,7 @@ import { addRolloutFlags } from './rollout-flags.ts';
 const HELP = `
 Give one package for each architecture. The hub and each site must trust its key ("skein upgrade keys").
 A failure stops the roll-out and undoes nothing; only the failed node returns by itself.
-A site is ready once its nodes have the version, also if its witness was left out.`;
+A site is ready once its nodes have the version. --wait names the sites whose witness was left out.`;
 
 /** Adds the command to `fleet`. */
 export function addUpgradeCommand(fleet: Command): void {

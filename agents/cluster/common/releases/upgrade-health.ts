@@ -29,7 +29,7 @@ export function upgradeHealth(object: KubeObject): Health {
   // No node has run the version, so a dead node or a missing key does not stop other sites.
   if (healthy.status === 'False' && isInPhase(upgrade, 'Pending', 'Staging'))
     return { state: 'Failed', reason: 'NotApplicable', message };
-  // A witness that was left out says nothing against the version. The Upgrade itself reports it.
+  // A witness that was left out says nothing against the version. `omissionOf` reports it.
   if (healthy.reason === WITNESS_NOT_UPGRADED) return { state: 'Ready', message };
   if (healthy.status === 'False') return { state: 'Failed', message };
   if (isInPhase(upgrade, 'Undone') && !upgrade.metadata.annotations?.[HUB_UNDO_ANNOTATION]) {
@@ -40,4 +40,14 @@ export function upgradeHealth(object: KubeObject): Health {
   }
   const isDone = hasEnded(upgrade) || isInPhase(upgrade, 'Soaking');
   return { state: isDone ? 'Ready' : 'Progressing', message };
+}
+
+/** The reason and message about the witnesses that the Upgrade has left out, if any. */
+export function omissionOf(upgrade: Upgrade) {
+  const { reason, message } = findCondition(upgrade, 'Healthy') ?? {};
+  if (reason !== WITNESS_NOT_UPGRADED) return undefined;
+  return {
+    reason,
+    message: `${hasEnded(upgrade) ? 'as of the end of the upgrade, ' : ''}${message}`,
+  };
 }

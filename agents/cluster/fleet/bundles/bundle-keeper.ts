@@ -167,9 +167,9 @@ export class BundleKeeper {
     if (unapplied && (isGood || !lastGood)) await this.#pruneAdmission(pass);
     // An object whose apiVersion is not served has no key, and would look as if it had been dropped.
     const stuck = isGood && !unapplied ? await this.#prune(pass) : undefined;
-    return stuck?.state === 'Failed' && verdict.state === 'Ready'
-      ? { ...stuck, state: 'Degraded' }
-      : verdict;
+    if (verdict.state !== 'Ready') return verdict;
+    if (stuck?.state === 'Failed') return { ...stuck, state: 'Degraded' };
+    return { ...verdict, ...this.#running?.omission() };
   }
 
   async #apply({ bundle, signal }: Pass, objects: ReleaseObjects): Promise<Trouble | undefined> {

@@ -10,6 +10,7 @@ import {
 } from '../../../../src/resources/charts/helm-chart.ts';
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { Job, Pod, StatefulSet } from '../../../../src/resources/generated/kinds.ts';
+import type { Upgrade } from '../../../../src/resources/upgrades/upgrade.ts';
 import {
   Applier,
   type ApplierComponents,
@@ -22,6 +23,7 @@ import { asksToBeKept, CHARTS_PREFIX, holdersOfData } from '../../../common/mani
 import { controllerOf } from '../../../common/owners.ts';
 import { isPodReady } from '../../common/pods.ts';
 import { findTrouble, type Trouble } from '../../common/releases/health.ts';
+import { omissionOf } from '../../common/releases/upgrade-health.ts';
 import { REVISION_LABEL } from '../../common/revisions.ts';
 import { manifestOf, type Rendered } from './render.ts';
 
@@ -114,6 +116,14 @@ export class ReleaseObjects {
     const lacksRight =
       !this.#components.isAdministrator && LACKS_RIGHT.test(trouble?.message ?? '');
     return trouble && lacksRight ? { ...trouble, remedy: GRANT_REMEDY } : trouble;
+  }
+
+  /** What a ready release has left undone, for its report. */
+  omission(): { readonly reason: string; readonly message: string } | undefined {
+    return this.#keys
+      .filter((key) => key.startsWith('/skein.io/upgrades/'))
+      .flatMap((key) => this.#stored<Upgrade>(key) ?? [])
+      .flatMap((upgrade) => omissionOf(upgrade) ?? [])[0];
   }
 
   /** The objects that the controller of its charts has repaired lately. */

@@ -37,6 +37,7 @@ import {
 } from '../../../../../src/resources/fleet/site-bundle.ts';
 import { SITE_BUNDLE_DEFINITION } from '../../../../../src/resources/fleet/site-bundle-definition.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
+import { UPGRADE_DEFINITION } from '../../../../../src/resources/upgrades/definitions.ts';
 import type { Store } from '../../../../../src/store/types.ts';
 import { LATE_CLASS } from '../../charts/objects.ts';
 import { FakeNodes, node } from '../../support.ts';
@@ -97,7 +98,7 @@ export async function startBundles(t: Test) {
   const started = Promise.withResolvers<HubContext>();
   const fleet = await TestFleet.start({
     controllers: ['deployment', 'replicaset', 'statefulset', 'service-account'],
-    definitions: [SITE_BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION],
+    definitions: [SITE_BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION, UPGRADE_DEFINITION],
     siteParts: (cluster) => [bundlesPart(cluster)],
     hubParts: (cluster) => [
       async (context) => {
