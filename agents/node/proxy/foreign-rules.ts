@@ -2,7 +2,8 @@
  * Coexistence with other firewalls. Docker sets the FORWARD policy to drop, and a packet must pass
  * every table. So pod traffic is accepted in DOCKER-USER, the only chain outside our table that is
  * changed. Other forward chains that deny by default, by policy or (firewalld) by their last rule,
- * are reported.
+ * are reported. `../common/firewall` does not serve for that: it tells only certain refusals, so one
+ * rule such as `oifname eth0 accept` would silence the warning, and it starts iptables at each reading.
  */
 
 import { messageOf } from '../../../src/lib/errors.ts';

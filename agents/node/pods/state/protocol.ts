@@ -75,8 +75,8 @@ export type PodMessage =
     }
   /** Answered once the API has the pod's status. */
   | { readonly kind: 'await-status'; readonly replyTo: ReplyRef<'written'> }
-  /** Resolves container names for logs, exec, attach and port-forward. */
   | { readonly kind: 'observe'; readonly replyTo: ReplyRef<PodObservation> }
+  /** Resolves container names for logs, exec, attach and port-forward. */
   | { readonly kind: 'describe'; readonly replyTo: ReplyRef<PodDescription> }
   | (RunRef & { readonly kind: 'probe-due'; readonly probe: ProbeKind })
   | (RunRef & { readonly kind: 'probed'; readonly probe: ProbeKind; readonly result: CheckResult })
