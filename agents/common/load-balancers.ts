@@ -27,7 +27,7 @@ export const WEIGHT_ANNOTATION = 'skein.io/endpoint-weight';
 export const BALANCER_TEXTS = ['LoadBalancer', BALANCER_CONDITION];
 
 /** If any node has this label with the value `true`, only such nodes' addresses are used. */
-export const SELECT_LABEL = 'skein.io/load-balancer';
+const SELECT_LABEL = 'skein.io/load-balancer';
 const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
 /** The labels by which nodes are chosen, beside those that pools name. */
 export const BALANCER_NODE_LABELS = [
@@ -134,4 +134,9 @@ export async function untilBalancerNeeded(client: Client, signal: AbortSignal): 
   await promise;
   signal.removeEventListener('abort', resolve);
   unsubscribe();
+}
+
+/** The value of the node's SELECT_LABEL, or else of ServiceLB's label of that meaning. */
+export function selectionOf({ metadata }: Pick<Node, 'metadata'>): string | undefined {
+  return metadata.labels?.[SELECT_LABEL] ?? metadata.labels?.[SERVICELB_LABELS.select];
 }

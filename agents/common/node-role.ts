@@ -1,8 +1,10 @@
 /** The role of a node, as its Node's label shows it. */
 
 import type { Node } from './kinds.ts';
-import { PORTS_ANNOTATION } from './load-balancers.ts';
+import { PORTS_ANNOTATION, selectionOf } from './load-balancers.ts';
 import { PROXY_ANNOTATION } from './routing/ingress-services.ts';
+import { isUndialable } from './undialable.ts';
+import { volumeSpaceOf } from './volume-space.ts';
 
 /** NodeRestriction keeps a node from changing labels of this prefix, so pods can rely on it. */
 export const ROLE_LABEL = 'node-restriction.kubernetes.io/skein-role';
@@ -22,4 +24,13 @@ export function whyNotServing({ metadata }: Pick<Node, 'metadata'>): string | un
   const hasReport = PROXY_ANNOTATION in annotations || PORTS_ANNOTATION in annotations;
   if (labels[ROLE_LABEL] !== 'worker' || hasReport) return undefined;
   return `the worker ${name} needs release 0.5.0, feature level 5 and --load-balancer on`;
+}
+
+/**
+ * True for a worker behind NAT or on a metered link, unless a label selects it for load balancers.
+ * Clients may not reach it, or only at a price, so it serves just what no other node can.
+ */
+export function isLastResort(node: Pick<Node, 'metadata'>): boolean {
+  if (!isWorker(node) || selectionOf(node) === 'true') return false;
+  return isUndialable(node) || volumeSpaceOf(node)?.metered === true;
 }

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { messageOf } from '../../src/lib/errors.ts';
 import { FEATURES, type Trial, tryFeature } from './roles/features.ts';
-import { HOSTS, startSite } from './roles/site.ts';
+import { addressOf, HOSTS, startSite } from './roles/site.ts';
 import { waitFor } from './support/cluster.ts';
 
 /** The machine of each column. */
@@ -35,6 +35,20 @@ t.test('roles: every row and column of the page is tried', async (t) => {
     Object.keys({ ...WITH_QUORUM, ...WITHOUT_QUORUM }),
   );
 });
+
+t.test(
+  'roles: an Ingress has the address of a metered worker only if that is selected',
+  async (t) => {
+    const addressesWith = (host: string) =>
+      waitFor(`the address of ${host}`, async () => {
+        const ips = (await cluster.kubectl(['get', 'ingress', '-o=jsonpath={..ip}'])).split(/\s/);
+        return ips.includes(addressOf(cluster, host)) && ips;
+      });
+    t.notOk((await addressesWith(HOSTS.worker)).includes(addressOf(cluster, HOSTS.metered)));
+    await cluster.kubectl(['label', 'nodes', '--all', 'skein.io/load-balancer=true']);
+    await addressesWith(HOSTS.metered);
+  },
+);
 
 t.test('roles: with a quorum', { timeout: 0 }, (t) => checkColumns(t, WITH_QUORUM));
 

@@ -13,9 +13,9 @@ import {
   nodesWithEndpoints,
   PORTS_ANNOTATION,
   portKey,
-  SELECT_LABEL,
+  selectionOf,
 } from '../../common/load-balancers.ts';
-import { isWorker, ROLE_LABEL } from '../../common/node-role.ts';
+import { isLastResort, isWorker, ROLE_LABEL } from '../../common/node-role.ts';
 import {
   type Assignment,
   addressesOfNode,
@@ -130,25 +130,24 @@ function candidatesOf(
       const free = freePortsOf(node);
       if (ip === undefined || free === undefined || (isLocal && !serving.has(name))) return [];
       return whyNoServiceAddress(cluster, ip) === undefined
-        ? [{ name, ip, free, status: node.status, isWorker: isWorker(node) }]
+        ? [{ name, ip, free, status: node.status, metadata: node.metadata }]
         : [];
     });
-    const connected = preferPodNetwork(candidates);
+    const regular = candidates.filter((one) => wanted.includes(one.ip) || !isLastResort(one));
+    const connected = preferPodNetwork(regular.length > 0 ? regular : candidates);
     const workers = connected
-      .filter((one) => one.isWorker)
+      .filter(isWorker)
       .sort((a, b) => Number(preferred.has(b.ip)) - Number(preferred.has(a.ip)))
       .slice(0, WORKERS_MAX);
-    return connected.filter((one) => !one.isWorker || workers.includes(one));
+    return connected.filter((one) => !isWorker(one) || workers.includes(one));
   });
 }
 
 /** As in k3s, the labels of ServiceLB's groups count only while some nodes are selected. */
 function selectedNodes(service: Service, nodes: readonly Node[]): Node[] {
-  const choiceOf = ({ metadata: { labels = {} } }: Node) =>
-    labels[SELECT_LABEL] ?? labels[SERVICELB_LABELS.select];
   // It serves no load balancer, and by labelling itself would keep all other nodes from it.
   const isUntrusted = ({ metadata }: Node) => metadata.labels?.[ROLE_LABEL] === 'untrusted-worker';
-  const selected = nodes.filter((node) => choiceOf(node) === 'true' && !isUntrusted(node));
+  const selected = nodes.filter((node) => selectionOf(node) === 'true' && !isUntrusted(node));
   if (selected.length === 0)
     return nodes.filter(({ metadata }) => metadata.labels?.[SERVICELB_LABELS.select] !== 'false');
   const groupOf = ({ metadata }: Node | Service) => metadata.labels?.[SERVICELB_LABELS.group];

@@ -24,7 +24,7 @@ import {
   serviceKeysOf,
   slicesOf,
 } from '../../common/load-balancers.ts';
-import { whyNotServing } from '../../common/node-role.ts';
+import { isLastResort, whyNotServing } from '../../common/node-role.ts';
 import { sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { addressesOfNode, CLAIM, claimsOf, type View } from './assignment.ts';
@@ -171,7 +171,7 @@ function activeHostPorts({ spec, status }: Pod): string[] {
 
 function nodeFacts(node: Node): unknown[] {
   const { labels, annotations } = node.metadata;
-  const state = [isHostUp(node), lacksPodNetwork(node), whyNotServing(node)];
+  const state = [isHostUp(node), lacksPodNetwork(node), whyNotServing(node), isLastResort(node)];
   return [labels, annotations?.[PORTS_ANNOTATION], addressesOfNode(node), ...state];
 }
 

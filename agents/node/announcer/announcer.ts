@@ -7,7 +7,6 @@ import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { listPools, POOL_KIND } from '../../common/address-pools.ts';
-import { lacksPodNetwork } from '../../common/host-state.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,
@@ -22,7 +21,7 @@ import type { ApiAddress, Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
-import { type Announcement, announcementsOf, apiAnnouncement } from './plan.ts';
+import { type Announcement, announcementsOf, apiAnnouncement, penaltyOf } from './plan.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
 
 export type AnnouncerPorts = {
@@ -217,7 +216,10 @@ export class Announcer {
 
 /** Not a reconciler's watches, which wait for a quorum. Returns the functions that end them. */
 function watchAddresses(client: Client, nodeName: string, changed: () => void): (() => void)[] {
-  const isCutOff = () => lacksPodNetwork(client.informer('Node').get({ name: nodeName }) ?? {});
+  const hasPenalty = (): boolean => {
+    const own = client.informer('Node').get({ name: nodeName });
+    return own !== undefined && penaltyOf(own) > 0;
+  };
   const followsEndpoints = (key: string): boolean => {
     const service = client.informer('Service').get(parseKey(key));
     return service?.spec.externalTrafficPolicy === 'Local' && poolAddressesOf(service).length > 0;
@@ -237,8 +239,8 @@ function watchAddresses(client: Client, nodeName: string, changed: () => void): 
     );
   return [
     watch('Service', ({ spec }) => spec.type === 'LoadBalancer', BALANCER_TEXTS),
-    // Without its pod network, this node announces only what no other node can.
-    watch('Node', ({ metadata }) => metadata.name === nodeName || isCutOff()),
+    // With a penalty, this node announces only what no fitter node can.
+    watch('Node', ({ metadata }) => metadata.name === nodeName || hasPenalty()),
     watch('EndpointSlice', (slice) => serviceKeysOf(slice).some(followsEndpoints)),
     watch(POOL_KIND, () => true),
   ];

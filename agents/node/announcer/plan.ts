@@ -12,6 +12,7 @@ import {
   poolAddressesOf,
   portKey,
 } from '../../common/load-balancers.ts';
+import { isLastResort } from '../../common/node-role.ts';
 import type { HostAddress } from '../common/host-addresses.ts';
 
 /** An address that this node may own. */
@@ -31,7 +32,7 @@ export type VirtualRouter = Announcement & { readonly device: string };
 
 export type PlanView = {
   readonly node: Node;
-  /** All nodes. One without its pod network leaves an address to any other that may own it. */
+  /** All nodes. Each leaves an address to any with a lower `penaltyOf` that may own it. */
   readonly nodes: readonly Node[];
   readonly pools: readonly AddressPool[];
   slicesOf(service: Service): readonly EndpointSlice[];
@@ -46,9 +47,13 @@ const PLAIN_NAME = /^[\w.-]+$/;
 /** The Services' addresses that this node may own. An address outside all pools is never announced. */
 export function announcementsOf(services: readonly Service[], view: PlanView): Announcement[] {
   const { name } = view.node.metadata;
-  const better = lacksPodNetwork(view.node)
-    ? view.nodes.filter((node) => announces(node) && isNodeReady(node) && !lacksPodNetwork(node))
-    : [];
+  const penalty = penaltyOf(view.node);
+  const better =
+    penalty > 0
+      ? view.nodes.filter(
+          (node) => announces(node) && isNodeReady(node) && penaltyOf(node) < penalty,
+        )
+      : [];
   const uses = services.flatMap((service) =>
     poolAddressesOf(service).map((ip) => ({ ip, service })),
   );
@@ -62,9 +67,15 @@ export function announcementsOf(services: readonly Service[], view: PlanView): A
     return {
       address,
       ports: [...new Map(ports.map((port) => [portKey(port), port])).values()],
-      priority: 1 + (crc32(`${name} ${address}`) % PRIORITY_MAX),
+      // A worker knows few labels of other nodes, so a pool's selector may hide a better one.
+      priority: isLastResort(view.node) ? 1 : 1 + (crc32(`${name} ${address}`) % PRIORITY_MAX),
     };
   });
+}
+
+/** How unfit a node is to own addresses; 0 if no other can be fitter. */
+export function penaltyOf(node: Node): number {
+  return 2 * Number(isLastResort(node)) + Number(lacksPodNetwork(node));
 }
 
 const announces = ({ metadata }: Node): boolean =>

@@ -5,6 +5,8 @@ import { POOL_KIND } from '../../../../agents/common/address-pools.ts';
 import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { type NodeRole, ROLE_LABEL } from '../../../../agents/common/node-role.ts';
+import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
+import { VOLUME_SPACE } from '../../../../agents/common/volume-space.ts';
 import { node } from '../support.ts';
 import { A, B, internal, start } from './two-nodes.ts';
 
@@ -69,3 +71,42 @@ t.test(
     t.strictSame(await add('pinned', 81, { loadBalancerIP: '192.0.2.133' }), ['192.0.2.133']);
   },
 );
+
+for (const [place, annotations] of Object.entries({
+  'behind NAT': { [UNDIALABLE_ANNOTATION]: 'a' },
+  'on a metered link': { [VOLUME_SPACE]: '{"freeBytes":0,"metered":true}' },
+})) {
+  t.test(`load balancer: the address of a worker ${place} is the last resort`, async (t) => {
+    const { addWorker, add, addEndpoint, ips, run, patch } = await setUp(t);
+    const own = '192.0.2.101';
+    await addWorker(101, 'worker');
+    run('w101');
+    t.strictSame(await add('web', 80), [A, B, own]);
+    for (const name of ['b', 'w101']) await patch('Node', name, { metadata: { annotations } });
+    t.strictSame(ips('web'), [A, B], 'a replica there stays');
+    t.strictSame(await add('pinned', 81, { loadBalancerIP: own }), [own]);
+    await add('local', 82, { externalTrafficPolicy: 'Local' });
+    await addEndpoint('local', 'w101');
+    t.strictSame(ips('local'), [own]);
+    const labels = { 'skein.io/load-balancer': 'true' };
+    for (const name of ['a', 'w101']) await patch('Node', name, { metadata: { labels } });
+    t.strictSame(ips('web'), [A, own]);
+  });
+
+  t.test(`load balancer: a worker ${place} leaves a pool address to other nodes`, async (t) => {
+    const { client, addWorker, add, announced, lists, run, settle, patch } = await setUp(t);
+    const candidates = () => Object.keys(announced).filter((name) => announced[name]?.length);
+    await addWorker(101, 'worker', annotations);
+    run('w101');
+    await settle(writeDefaultPool(client, ['192.0.2.10']));
+    await add('web', 80);
+    t.strictSame(candidates(), ['a', 'b']);
+    for (const name of ['a', 'b']) run(name, false);
+    await settle();
+    t.strictSame([candidates(), lists['w101']?.[0]?.priority], [['w101'], 1]);
+    const conditions = ['Ready', 'NetworkUnavailable'].map((type) => ({ type, status: 'True' }));
+    run('a');
+    await patch('Node', 'a', { status: { conditions } });
+    t.strictSame(candidates(), ['a'], 'the two do not leave it to each other');
+  });
+}
