@@ -71,7 +71,10 @@ export class Autonomy implements RoutingSource {
   };
 
   problem(): string | undefined {
-    if (this.#routing === undefined || this.#components.members.hasLeader()) return undefined;
+    const { client, members, nodeName } = this.#components;
+    if (this.#routing === undefined || members.hasLeader()) return undefined;
+    if (client.informer('Node').get({ name: nodeName }) === undefined)
+      return 'this node has no saved state, so it starts no pod and sets up no route until it reaches the cluster';
     return this.#routing.unserved ?? 'this node has not checked yet what it can serve';
   }
 

@@ -196,3 +196,10 @@ t.test('autonomy: it avoids silent nodes, and says what is not served', async (t
   await setLeader(true, 10);
   t.equal(autonomy.problem(), undefined);
 });
+
+t.test('autonomy: a node that has lost its saved state does not claim to route', async (t) => {
+  const { client, autonomy, setLeader } = await setUp(t);
+  await client.delete('Node', { name: 'a' });
+  await setLeader(false);
+  t.match(autonomy.problem(), /^this node has no saved state/);
+});
