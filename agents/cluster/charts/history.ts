@@ -85,12 +85,12 @@ export class History {
   }
 
   /** Helm takes a pending revision for a lock, and has no command to break it. */
-  async markFailed(revision: number): Promise<void> {
+  async markFailed(revision: number, description: 'Interrupted' | 'NotReady'): Promise<void> {
     const key = this.#keyOf(revision);
     const { metadata, data } = await this.#client.get(this.#kind, key);
-    if (metadata.labels?.['status'] === 'deployed') return;
+    if (description === 'Interrupted' && metadata.labels?.['status'] === 'deployed') return;
     const release = await this.#edited(data?.['release'], ({ info }) => ({
-      info: { ...info, status: 'failed', description: 'Interrupted' },
+      info: { ...info, status: 'failed', description },
     }));
     const { resourceVersion } = metadata;
     const body = { metadata: { resourceVersion, labels: { status: 'failed' } }, data: { release } };

@@ -248,6 +248,7 @@ async function reconcileRelease(
     hasNamespace,
     ...{ objectApi, timeBudget, signal },
     watch: (key: string) => pass.driftWatch.add(objectApi, key),
+    clock: pass.clock,
     keeper: pass.memory.keeper,
     isOfBundle: BUNDLE_ANNOTATION in annotations,
     guard: new ReleaseGuard({ objectApi, timeBudget, history, signal }, desired.namespace),

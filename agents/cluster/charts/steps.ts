@@ -1,5 +1,6 @@
 /** Performs the steps that `decideChart` returns. */
 
+import type { Clock } from '../../../src/lib/clock.ts';
 import { hasCode } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { ChartAttempt, ChartFault } from '../../../src/resources/charts/helm-chart.ts';
@@ -15,10 +16,12 @@ import { digestOfManifest } from './history.ts';
 import type { ReleaseGuard } from './release-guard.ts';
 import type { KeeperPass, ReleaseKeeper } from './release-keeper.ts';
 import { attemptHealth } from './status.ts';
+import { awaitReady, hasIdleClaim } from './upgrade-wait.ts';
 
 /** One chart during one reconcile. */
 export type ChartWork = KeeperPass & {
   readonly account: ChartAccount;
+  readonly clock: Clock;
   readonly hasNamespace: boolean;
   readonly guard: ReleaseGuard;
   readonly keeper: ReleaseKeeper;
@@ -68,7 +71,7 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
       await letGo(work);
       return undefined;
     case 'mend':
-      await work.history.markFailed(step.revision);
+      await work.history.markFailed(step.revision, 'Interrupted');
       writer.warn(
         'Mended',
         `revision ${step.revision} was left unfinished, and is now marked as failed`,
@@ -193,7 +196,9 @@ async function redeploy(running: Running, deployment: Deployment): Promise<void>
   }
   await guard.beforeUpgrade(plan);
   noteKept(running, plan.kept);
-  if (!(await change(running, { ...deployment, skipsHooks: endangered.length > 0 }))) return;
+  const skipsWait = running.attempt.rollbackTo !== undefined && (await hasIdleClaim(running, next));
+  if (!(await change(running, { ...deployment, skipsWait, skipsHooks: endangered.length > 0 })))
+    return;
   // Helm 3 only logs a deletion that the API refuses.
   const left = plan.removed.filter((key) => guard.exists(key));
   if (left.length > 0) writer.warn('PruneFailed', `helm has left ${namesOf(left)}; delete them`);
@@ -266,6 +271,9 @@ async function run(running: Running, operation: Operation): Promise<string | und
   const printed = await orProblem(running, ended);
   if (typeof printed === 'string') return printed;
   if (printed !== undefined) {
+    const mustWait = operation.kind === 'upgrade' && operation.skipsWait;
+    const unready = mustWait ? await awaitReady(running, running.clock) : undefined;
+    if (unready !== undefined) return unready;
     // Not from the record, which the target namespace may have replaced by now.
     const manifestDigest = `${desired.digest}:${digestOfManifest(printed)}`;
     await running.writer.report(attemptHealth(running.attempt), {

@@ -16,6 +16,8 @@ export type Deployment = {
   readonly isDryRun?: boolean;
   /** Default false. */
   readonly skipsHooks?: boolean;
+  /** True if the caller waits for an upgrade to become ready. Default false. */
+  readonly skipsWait?: boolean;
 };
 
 export type Operation = (
@@ -94,7 +96,9 @@ export function releaseRun(
   const options = flags({
     namespace,
     timeout: `${timeoutMs}ms`,
-    wait: kind === 'uninstall' || (kind === 'upgrade' && spec.failurePolicy !== 'abort'),
+    wait:
+      kind === 'uninstall' ||
+      (kind === 'upgrade' && spec.failurePolicy !== 'abort' && !operation.skipsWait),
     'history-max': (kind === 'upgrade' || kind === 'rollback') && String(REVISIONS_MAX),
     // Unlike an upgrade, this runs the install hooks of a release whose installation failed.
     replace: kind === 'install',

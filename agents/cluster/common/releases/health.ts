@@ -54,6 +54,11 @@ const RULES: Readonly<Record<string, (object: never, lookUp: Lookup) => Unready 
   '/apps/deployments/'(object: Deployment) {
     const { status = {}, spec } = object;
     if (isComplete(object, status)) return undefined;
+    const { namespace, name } = object.metadata;
+    if (spec.paused && (status.updatedReplicas ?? 0) < (spec.replicas ?? 1))
+      return {
+        message: `it is paused until: kubectl rollout resume -n ${namespace} deploy/${name}`,
+      };
     // Without counts, which would make each pod a report to the hub.
     return {
       message: findCondition(object, 'ReplicaFailure')?.message ?? lacksPods(spec.replicas).message,

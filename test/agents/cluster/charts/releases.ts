@@ -147,6 +147,26 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     t.same(site.values('web/shop'), {}, 'the last value can be removed');
   },
 
+  async 'a claim that waits for its first pod fails no upgrade, and hides no failure'(t, helm) {
+    const site = await startSite(t, helm);
+    const extra = {
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { name: 'dumps' },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } },
+    };
+    await site.create(helmChart(SHOP, { ...BASE, values: { extra }, timeout: '2s' }));
+    await site.reaches(SHOP, 'Deployed');
+    await site.patch(SHOP, { spec: { set: { a: 2 } } });
+    await site.until(() => site.chart(SHOP)?.status?.revision !== 1);
+    if (!t.equal(phase(site), undefined)) return;
+    await site.patch(SHOP, { spec: { set: { a: 3, gate: 'gate' } } });
+    await site.until(() => phase(site) === 'RolledBack', 50);
+    t.match(await site.reaches(SHOP, 'UpgradeFailed'), /after 2 s, Pod gate.*back to revision 2/);
+    t.same([site.values('web/shop').a, gate(site)], [2, undefined]);
+    t.same(await history(site), ['superseded', 'superseded', 'failed', 'deployed']);
+  },
+
   async 'the leader dies during install, upgrade, rollback and uninstall'(t, helm) {
     const site = await startSite(t, helm);
     const extra = hook('post-install,post-upgrade,post-rollback,pre-delete');
@@ -215,27 +235,13 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
 
   async 'what a hook sets with kubectl is no drift'(t, helm) {
     const site = await startSite(t, helm);
-    const hook = { namespace: 'web', name: 'hook' };
-    const extra = {
-      apiVersion: 'v1',
-      kind: 'Pod',
-      metadata: { ...hook, annotations: { 'helm.sh/hook': 'post-install' } },
-      spec: { restartPolicy: 'Never', containers: [{ name: 'main', image: 'none' }] },
-    };
-    await site.create(helmChart(SHOP, { ...BASE, valuesContent: JSON.stringify({ extra }) }));
-    await site.until(() => site.client.informer('Pod').get(hook));
-    const kubectl = site.client.named('kubectl-patch');
-    await kubectl.patch(
-      'ConfigMap',
-      { ...hook, name: 'shop' },
-      { type: 'merge', body: { data: { values: '"generated"' } } },
-    );
-    await kubectl.patch(
-      'Pod',
-      hook,
-      { type: 'merge', body: { status: { phase: 'Succeeded' } } },
-      { subresource: 'status' },
-    );
+    await site.create(helmChart(SHOP, { ...BASE, values: { extra: hook('post-install') } }));
+    await site.until(() => gate(site));
+    const body = { data: { values: '"generated"' } };
+    await site.client
+      .named('kubectl-patch')
+      .patch('ConfigMap', { namespace: 'web', name: 'shop' }, { type: 'merge', body });
+    await setGate(site, { phase: 'Succeeded' });
     t.match(await site.reaches(SHOP, 'Deployed'), /until the next upgrade: ConfigMap shop$/);
     t.equal(site.values('web/shop'), 'generated');
   },

@@ -48,8 +48,10 @@ export const REMOVAL_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     const loose = await archiveOf({ 'templates/loose.yaml': LOOSE_YAML });
     await install(site, { chartContent: loose.toString('base64'), ...listing(claim('sales')) });
     const before = await uidOf(site, 'sales');
-    await site.patch(SHOP, { spec: { timeout: '2s', ...listing(claim('renamed'), map('new')) } });
-    await site.until(() => site.chart(SHOP)?.status?.attempt?.phase === 'RolledBack');
+    await site.patch(SHOP, {
+      spec: { timeout: '2s', set: { gate: 'gate' }, ...listing(claim('renamed'), map('new')) },
+    });
+    await site.until(() => site.chart(SHOP)?.status?.attempt?.phase === 'RolledBack', 50);
     t.strictSame([await uidOf(site, 'sales'), await uidOf(site, 'new')], [before, undefined]);
     t.ok(await uidOf(site, 'renamed'));
     await site.client.delete(CHARTS, { namespace: 'web', name: 'shop' });

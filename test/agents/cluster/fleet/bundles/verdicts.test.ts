@@ -56,6 +56,22 @@ t.test('bundles: each kind is ready, unready or failed by its own rule', async (
   t.equal(whyUnready('/core/secrets/', { metadata })?.message, 'it is being deleted');
 });
 
+t.test('bundles: a pause at the site is named as the cause', async (t) => {
+  const metadata = { namespace: 'shop', name: 'web', generation: 1 };
+  const paused = {
+    metadata,
+    spec: { paused: true, replicas: 1 },
+    status: { observedGeneration: 1 },
+  };
+  t.match(whyUnready('/apps/deployments/', paused), {
+    message: 'kubectl rollout resume -n shop deploy/web',
+  });
+  const annotations = { 'helmcharts.helm.cattle.io/unmanaged': '' };
+  t.match(whyUnready('/helm.cattle.io/helmcharts/', { metadata: { ...metadata, annotations } }), {
+    message: 'unmanaged',
+  });
+});
+
 const release = (revision: string) => ({ revision, deadlineSeconds: 600 }) as Release;
 const [V1, V2] = [release('v1'), release('v2')];
 const TRYING: BundleProgress = {

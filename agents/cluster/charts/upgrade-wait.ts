@@ -1,0 +1,60 @@
+/**
+ * Helm's `--wait` wants every claim bound, but that of a CronJob may wait a week for its first pod.
+ * For a release with such a claim Skein does the waiting.
+ */
+
+import { sleep } from '../../../src/lib/async.ts';
+import type { Clock } from '../../../src/lib/clock.ts';
+import type {
+  Deployment,
+  PersistentVolumeClaim,
+  Pod,
+} from '../../../src/resources/generated/kinds.ts';
+import { objectAt } from '../../common/manifests/kept.ts';
+import { DeployedObjects } from './deployed-objects.ts';
+import type { ReleaseRecord } from './history.ts';
+import { documentsOf, nameOf } from './record-documents.ts';
+import type { KeeperPass } from './release-keeper.ts';
+
+const POLL_MS = 1000;
+
+/** True if the record has a claim that is not bound, and that none of its workloads mounts at once. */
+export async function hasIdleClaim(
+  pass: KeeperPass,
+  { manifest = '' }: ReleaseRecord,
+): Promise<boolean> {
+  const { objectApi, timeBudget, desired } = pass;
+  const unbound: string[] = [];
+  const mounted = new Set<string | undefined>();
+  for await (const { object } of documentsOf(manifest, objectApi)) {
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
+    const { spec } = object as { spec?: Partial<Deployment['spec'] & Pod['spec']> };
+    const volumes = (spec?.template?.spec ?? spec)?.volumes;
+    if (Array.isArray(volumes) && spec?.replicas !== 0 && object.kind !== 'Job')
+      for (const volume of volumes) mounted.add(volume?.persistentVolumeClaim?.claimName);
+    if (object.kind !== 'PersistentVolumeClaim') continue;
+    const id = nameOf(object, desired.namespace);
+    const target = objectApi.find(id);
+    const live = target && (objectAt(pass, target.key) as PersistentVolumeClaim | undefined);
+    if (live?.status?.phase !== 'Bound') unbound.push(id.name);
+  }
+  return unbound.some((name) => !mounted.has(name));
+}
+
+/** Waits for the newest revision. If that does not become ready, marks it as failed and returns why. */
+export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string | undefined> {
+  const { desired, history, signal } = pass;
+  const endMs = clock.monotonicMs() + desired.timeoutMs;
+  const { revision = 0 } = (await history.read()).at(-1) ?? {};
+  const { manifest = '' } = await history.record(revision);
+  const objects = await DeployedObjects.read(pass, { ...desired, revision }, manifest);
+  for (;;) {
+    const { trouble } = await objects.observe([]);
+    if (trouble === undefined) return undefined;
+    if (trouble.isFinal || clock.monotonicMs() >= endMs) {
+      await history.markFailed(revision, 'NotReady');
+      return `${trouble.isFinal ? '' : `after ${desired.timeoutMs / 1000} s, `}${trouble.message}`;
+    }
+    await sleep(POLL_MS, clock, signal);
+  }
+}
