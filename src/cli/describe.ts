@@ -20,7 +20,8 @@ export function describeStatus(status: CheckedStatus): string {
     member.role,
     member.leader ? 'leader' : '',
     member.connected ? 'yes' : 'no',
-    member.ready,
+    // Without a quorum nobody records that a node has failed.
+    member.ready === 'True' && !member.connected && !status.quorum ? 'Unknown' : member.ready,
     // Omit the peer id at its end, which has a column of its own.
     member.addresses[0]?.replace(/\/p2p\/[^/]+$/, ''),
     member.peer,
@@ -55,6 +56,8 @@ export function describeStatus(status: CheckedStatus): string {
 
 function describeStore({ objects, bytes, quotaBytes, oldestRevision }: NodeStatusReport['store']) {
   const mib = (value: number) => (value / 1024 ** 2).toFixed(1);
+  // A worker without a replica knows only its own part.
+  if (quotaBytes === 0) return `${objects} objects, ${mib(bytes)} MiB`;
   return `${objects} objects, ${mib(bytes)} of ${mib(quotaBytes)} MiB (changes since revision ${oldestRevision} are at hand)`;
 }
 

@@ -68,7 +68,8 @@ export function describeVerdict(status: CheckedStatus): string {
   }
   const more = faults.length - FAULTS_SHOWN_MAX;
   const shown = [...faults.slice(0, FAULTS_SHOWN_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
-  return `WARN   cluster: ${shown.join('; ')}; see skein why`;
+  const where = status.role === 'worker' ? ' on a replica' : '';
+  return `WARN   cluster: ${shown.join('; ')}; see skein why${where}`;
 }
 
 function nameUnobserved({ count, objects }: Unobserved): string {

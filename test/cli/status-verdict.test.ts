@@ -1,6 +1,7 @@
 /** What makes `skein status --check` fail. */
 
 import t from 'tap';
+import { describeStatus } from '../../src/cli/describe.ts';
 import { describeVerdict, faultsIn, outagesAmong } from '../../src/cli/status-verdict.ts';
 import type { Problem } from '../../src/contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../../src/control/types.ts';
@@ -94,4 +95,14 @@ t.test('status: an outage is what clients feel, or a critical problem of no node
 
 t.test('status: a worker does not speak for nodes that it cannot see', async (t) => {
   t.notMatch(describeVerdict(statusOf({ role: 'worker' })), 'every node');
+  t.match(describeVerdict(statusOf({ role: 'worker', quorum: false })), /why on a replica$/);
+});
+
+t.test('status: a worker that is cut off calls no replica ready, and knows no quota', async (t) => {
+  const store = { objects: 3, bytes: 0, quotaBytes: 0, oldestRevision: 0 };
+  const text = describeStatus(
+    statusOf({ role: 'worker', quorum: false, store, ...nodes({ connected: false }) }),
+  );
+  t.match(text, /^n1 .* no +Unknown/m);
+  t.match(text, /3 objects, 0.0 MiB$/m);
 });
