@@ -78,11 +78,12 @@ async function checksFor(
     kernel: async () =>
       checkKernel(ruleSamples({ ...config, families: clusterCidrs.map(familyOf) })),
     cgroups: () => checkCgroups(),
-    firewall: () =>
+    firewall: async () =>
       checkFirewall({
         ...config,
         podCidrs: status?.podRanges?.map(({ cidr }) => cidr) ?? clusterCidrs,
         peers: status?.members.filter(({ node }) => node !== status.node),
+        ...(status?.role === 'worker' && { nodeAddresses: await ask<string[]>('/node-addresses') }),
       }),
     ports: async () =>
       status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),

@@ -21,6 +21,8 @@ export type FirewallSite = Pick<NodeConfig, 'apiPort' | 'meshPort' | 'advertiseA
   readonly podCidrs: readonly string[];
   /** The other nodes; undefined unless this one runs. */
   readonly peers: readonly Pick<MemberStatus, 'node' | 'role' | 'addresses'>[] | undefined;
+  /** Of all nodes, since a worker's `peers` lack the other workers. Default: none. */
+  readonly nodeAddresses?: readonly string[];
 };
 
 /** A rule that accepts. Ports may be a range: `80-90`. */
@@ -74,7 +76,7 @@ export async function checkFirewall(site: FirewallSite): Promise<Finding[]> {
 }
 
 function needsOf(site: FirewallSite, family: IpFamily): Need[] {
-  const { apiPort, meshPort, peers } = site;
+  const { apiPort, meshPort, peers, nodeAddresses = [] } = site;
   const pods = site.podCidrs.filter((cidr) => familyOf(cidr) === family);
   const nodes = (peers ?? []).flatMap(({ node, role, addresses }) =>
     addresses
@@ -82,7 +84,9 @@ function needsOf(site: FirewallSite, family: IpFamily): Need[] {
       .filter((ip) => parseIp(ip) !== undefined && familyOf(ip) === family && !ip.includes('%'))
       .map((ip) => ({ node, role, ip })),
   );
-  const clients = { except: [...pods, ...site.advertiseAddress, ...nodes.map(({ ip }) => ip)] };
+  const clients = {
+    except: [...pods, ...site.advertiseAddress, ...nodeAddresses, ...nodes.map(({ ip }) => ip)],
+  };
   const input = (from: Packet['from'], protocol: Packet['protocol'], port: number): Packet => ({
     hook: 'input',
     from,

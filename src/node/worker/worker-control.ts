@@ -2,6 +2,7 @@
 
 import { readdir } from 'node:fs/promises';
 import type { ActorSystem } from '../../actors/types.ts';
+import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
@@ -32,6 +33,7 @@ export type WorkerControlComponents = {
   readonly actors: ActorSystem;
   readonly images: ClusterImages;
   readonly health: HealthSources;
+  readonly clusterAddresses: () => ClusterAddresses;
 };
 
 const STATUS_DEADLINE_MS = 3000;
@@ -46,6 +48,8 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
   return {
     'GET /status': () => reportStatus(components),
     'GET /actors': () => actors.tree(),
+    'GET /node-addresses': () =>
+      components.clusterAddresses().nodes.flatMap((one) => one.addresses),
     'GET /manifests': () => skippedManifests(config),
     'GET /clocks': async (): Promise<MemberClock[]> => {
       const sentMs = clock.nowMs();
