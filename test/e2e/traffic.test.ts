@@ -132,6 +132,14 @@ await t.test('traffic: blocked UDP is named', async (t) => {
   t.match((await becomes('service/web', 'PodUnreachable')).cause, /carries nothing to node node2/);
 });
 
+await t.test('traffic: a firewall before the resolver is named', async (t) => {
+  await block(['node2', 'node3'], 'input', 'udp dport 10253 drop');
+  await waitFor('the outage', async () =>
+    (await skein('status', '--check')).stdout.includes('kube-dns fails (BlockedByFirewall'),
+  );
+  t.match((await cluster.tryOnHost('node3', [SKEIN, 'doctor'])).stdout, /inet wall refuses pods/);
+});
+
 await t.test('traffic: a pool outside the network is named', async (t) => {
   await cluster.apply(pool('192.0.2.240'));
   t.match((await becomes('ingress/web', 'AddressOutsideNetwork')).cause, /192.0.2.240 lies in no/);
@@ -140,6 +148,11 @@ await t.test('traffic: a pool outside the network is named', async (t) => {
 });
 
 await t.test('traffic: what is never probed is named, and fails no command', async (t) => {
+  await cluster.kubectl(['expose', 'pod', 'till', '--name=door', '--port=8080', '--type=NodePort']);
+  t.match(
+    JSON.stringify(await becomes('service/door', 'Serving')),
+    `node2 reaches ${cluster.address('node1')}:3`,
+  );
   await waitFor('a quiet answer', async () => {
     const { stdout } = await skein('why');
     if (stdout !== 'No problems found.\n') throw new Error(stdout);

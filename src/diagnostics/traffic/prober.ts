@@ -2,7 +2,11 @@
 
 import { networkInterfaces } from 'node:os';
 import { readFirewalls } from '../../../agents/node/common/firewall/read.ts';
-import { type Firewall, refuses } from '../../../agents/node/common/firewall/verdict.ts';
+import {
+  type Firewall,
+  type Packet,
+  refuses,
+} from '../../../agents/node/common/firewall/verdict.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import { PROBE_MARK } from '../../contracts/cluster-addresses.ts';
 import { sleep } from '../../lib/async.ts';
@@ -50,9 +54,12 @@ export class Prober {
       firewalls[family] ??= readFirewalls(openNftables(), family);
       const { nodes, ranges } = this.#components.clusterAddresses();
       const except = [...nodes.flatMap((one) => one.addresses), ...ranges.map((one) => one.cidr)];
-      const packet = { hook: kind, from: { except }, to: address, port, isTranslated: true };
+      const packet: Packet =
+        kind === 'resolver'
+          ? { hook: 'input', protocol: 'udp', from: address, port }
+          : { hook: kind, protocol: 'tcp', from: { except }, to: address, port };
       for (const firewall of await firewalls[family]) {
-        const steps = refuses(firewall, { ...packet, protocol: 'tcp' });
+        const steps = refuses(firewall, { ...packet, isTranslated: true });
         if (await runYielding(steps, this.#components.clock)) return 'refused';
       }
       return 'open';

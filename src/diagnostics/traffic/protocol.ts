@@ -6,9 +6,10 @@ import type { Clock } from '../../lib/clock.ts';
 export type Probe = {
   /**
    * `port`: a SYN. `entry`: the same, unless the address is the node's own by then. `input` and
-   * `forward`: no packet; whether that hook of the node's firewalls refuses every client.
+   * `forward`: no packet; whether that hook of the node's firewalls refuses every client. `resolver`:
+   * likewise for UDP to the node from `address`, which is then its podCIDR.
    */
-  readonly kind: 'port' | 'entry' | 'input' | 'forward';
+  readonly kind: 'port' | 'entry' | 'input' | 'forward' | 'resolver';
   readonly address: string;
   readonly port: number;
 };

@@ -152,3 +152,19 @@ t.test(
     ]);
   },
 );
+
+t.test('doctor: a worker does not take another worker for a client', async (t) => {
+  await sh(nft(`ip saddr { 192.0.2.2, 192.0.2.3, 192.0.2.9, ${PODS} } accept`));
+  t.match(await checkFirewall(SITE), [{ level: 'ok' }]);
+  t.match(await checkFirewall({ ...SITE, nodeAddresses: ['192.0.2.9'] }), [
+    { detail: /refuses clients of Ingresses/ },
+  ]);
+});
+
+t.test("firewall: the way of a node's pods to its resolver", async (t) => {
+  const probe = () => prober.probe([{ kind: 'resolver', address: '10.244.1.0/24', port: 10_253 }]);
+  await sh(nft(`ip saddr ${PODS} accept`));
+  t.strictSame(await probe(), ['open']);
+  await sh('nft insert rule inet wall in udp dport 10253 drop');
+  t.strictSame(await probe(), ['refused']);
+});

@@ -108,24 +108,33 @@ function* evaluateTargetPorts(service: Service, pods: readonly Pod[]): Steps<Fin
     yield;
   }
   // Containers may listen on ports that they do not declare, so a number is doubted only if all
-  // containers declare ports and the Service hits none.
-  const missesAll = !hitsOne && containers.every((container) => container.ports?.length);
+  // containers declare ports and the Service hits none. A headless one may only give names.
+  const missesAll =
+    !hitsOne &&
+    service.spec.clusterIP !== 'None' &&
+    containers.every((container) => container.ports?.length);
   const wrong = unnamed ?? (missesAll ? ports[0] : undefined);
   if (!wrong) return undefined;
   const names = declared.map(
     ({ name, containerPort }) => `${containerPort}${name ? ` (${name})` : ''}`,
   );
   const path = `/spec/ports/${ports.indexOf(wrong)}/targetPort`;
-  const patch = [{ op: 'replace', path, value: declared[0]?.containerPort ?? wrong.port }];
+  const { protocol = 'TCP' } = wrong;
+  const offered = declared.find((one) => (one.protocol ?? 'TCP') === protocol);
+  const patch = [{ op: 'replace', path, value: offered?.containerPort ?? wrong.port }];
   return {
     severity: unnamed ? 'error' : 'warning',
     reason: unnamed ? 'TargetPortNotFound' : 'TargetPortMismatch',
     cause: `${titleOf(service)} sends port ${wrong.port} to targetPort ${wrong.targetPort}, but its pods declare ${listOf([...new Set(names)]) || 'no port'}`,
     remedies: [
-      {
-        text: 'Send to the port on which the pods listen',
-        ...patching(refOf(service), patch, 'json'),
-      },
+      offered === undefined && declared.length > 0
+        ? {
+            text: `The pods declare no ${protocol} port: declare it, or correct the Service's protocol`,
+          }
+        : {
+            text: 'Send to the port on which the pods listen',
+            ...patching(refOf(service), patch, 'json'),
+          },
     ],
   };
 }

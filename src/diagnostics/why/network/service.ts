@@ -17,7 +17,13 @@ import { evaluateImport } from './multicluster.ts';
 import { evaluateApiAddress } from './probed/addresses.ts';
 import { probeService } from './probed/path.ts';
 
-const WITH_ENDPOINTS = ['Serving', 'HasEndpoints', 'NoLocalEndpoint', 'TargetPortMismatch'];
+const WITH_ENDPOINTS = [
+  'Serving',
+  'ServedByNodes',
+  'HasEndpoints',
+  'NoLocalEndpoint',
+  'TargetPortMismatch',
+];
 
 export const serviceExplainer: Explainer<Service> = {
   mayHaveProblem: ({ spec }) => spec.type !== 'ExternalName',
@@ -50,7 +56,7 @@ function* withProbes(service: Service, found: Finding, world: World): Steps<Find
 }
 
 function evaluateAddress(service: Service, world: World): Finding | undefined {
-  const { type, loadBalancerClass } = service.spec;
+  const { type, loadBalancerClass, externalTrafficPolicy } = service.spec;
   if (type !== 'LoadBalancer' || ingressIps(service).length > 0) return undefined;
   const condition = balancerCondition(service);
   const effect = `${titleOf(service)} gets no external address`;
@@ -82,8 +88,16 @@ function evaluateAddress(service: Service, world: World): Finding | undefined {
     reason: 'LoadBalancerPending',
     cause: condition ? cause : `${effect}: ${absent}`,
     remedies: [
+      ...(condition && externalTrafficPolicy === 'Local'
+        ? [
+            {
+              text: 'Run a ready pod on a node that serves load balancers, or let traffic cross nodes',
+              ...patching(refOf(service), { spec: { externalTrafficPolicy: 'Cluster' } }),
+            },
+          ]
+        : []),
       {
-        text: 'The built-in load balancer serves Services without a class, on nodes without --load-balancer=off',
+        text: 'The built-in load balancer serves Services without a class, on replicas and trusted workers without --load-balancer=off',
       },
     ],
   };

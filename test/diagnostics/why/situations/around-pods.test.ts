@@ -4,7 +4,7 @@ import { AUTOSCALERS } from './autoscalers.ts';
 import { CLAIMS } from './claims.ts';
 import { CLUSTER } from './cluster.ts';
 import { testSituations } from './harness.ts';
-import { testHops, testProbedServices } from './probed.ts';
+import { testEntries, testHops, testProbedServices, testProtocols } from './probed.ts';
 import { ROUTING, testRoutingPermissions } from './routing.ts';
 import { SERVICES } from './services.ts';
 
@@ -12,3 +12,5 @@ testSituations([...SERVICES, ...ROUTING, ...CLAIMS, ...AUTOSCALERS, ...CLUSTER])
 testRoutingPermissions();
 testHops();
 testProbedServices();
+testEntries();
+testProtocols();

@@ -6,10 +6,12 @@ import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import type { Hop } from '../../../../src/diagnostics/traffic/observations.ts';
 import type { Outcome } from '../../../../src/diagnostics/traffic/protocol.ts';
+import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
+import { DNS_SERVICE } from '../../../../src/resources/core/dns-service.ts';
 import { replica } from './fake-traffic.ts';
 import { inDefault, Scene } from './harness.ts';
 import { addIngress, addRoute, openIngressService } from './routing.ts';
-import { create, key, patch, serveWeb } from './steps.ts';
+import { create, key, numberNetwork, patch, serveWeb } from './steps.ts';
 
 type Step = (scene: Scene) => unknown;
 
@@ -183,6 +185,8 @@ export function testProbedServices(): void {
     scene.laterMs = 0;
     fail(scene, isTunnelled, 'timeout');
     t.match(scene.explain(SERVICE), { reason: 'PodUnreachable' }, 'a tunnel gets no such time');
+    scene.traffic.nodes.set('b', { ...replica('b'), isConnected: false });
+    t.match(scene.explain(SERVICE), { severity: 'unknown' }, 'but its other end may be off');
   });
 
   t.test('why: neither a UDP port nor a warning hides a missed probe', async (t) => {
@@ -224,7 +228,9 @@ export function testProbedServices(): void {
     fail(scene, ({ kind }) => kind === 'input', 'refused');
     t.equal(scene.explain(SERVICE)?.severity, 'ok');
     await giveAddress(scene, '192.0.2.2');
-    t.equal(scene.explain(SERVICE)?.reason, 'BlockedByFirewall');
+    t.match(scene.explain(SERVICE)?.remedies, [
+      { text: 'incoming TCP connections to 192.0.2.2:8080' },
+    ]);
   });
 
   t.test('why: a pool address needs an owner, and a network of the nodes', async (t) => {
@@ -256,4 +262,107 @@ export function testProbedServices(): void {
     scene.traffic.apiAddress = OUTSIDE;
     t.match(scene.problems(), [{ cause: `The API address ${OUTSIDE} lies in no network` }]);
   });
+}
+
+/** Declares the tests of the nodes at which an entry is tried. */
+export function testEntries(): void {
+  t.test(
+    'why: entries: a node port is tried at nodes without a pod, and not at untrusted ones',
+    async (t) => {
+      const scene = await start(t, (scene) => serveWeb(scene, { type: 'NodePort' }));
+      fail(scene, isTo('192.0.2.1'), 'timeout');
+      t.equal(scene.explain(SERVICE)?.reason, 'EntryUnreachable');
+      scene.traffic.nodes.set('b', { ...replica('b'), role: 'untrusted-worker' });
+      scene.traffic.asked = [];
+      t.equal(scene.explain(SERVICE)?.severity, 'ok');
+      await edit({ externalTrafficPolicy: 'Local' })(scene);
+      t.match(scene.explain(SERVICE), { reason: 'NotProbed', cause: /on an untrusted worker/ });
+      fail(scene, ({ kind, from }) => kind === 'forward' && from === 'b', 'refused');
+      t.equal(scene.explain(SERVICE)?.reason, 'BlockedByFirewall');
+      t.strictSame(scene.traffic.asked.filter(isEntry), []);
+    },
+  );
+
+  t.test(
+    "why: entries: a pool address has one holder, and is tried from outside the pool's nodes",
+    async (t) => {
+      const scene = await start(t, balanceWeb);
+      const { cidrs } = scene.traffic;
+      await writeDefaultPool(scene.client, ['192.0.2.240/32']);
+      await giveAddress(scene, '192.0.2.240');
+      for (const own of Object.values(cidrs)) own.push('192.0.2.240/32');
+      await scene.cluster.pass(200);
+      t.match(scene.explain(SERVICE), { severity: 'warning', reason: 'AddressAnnouncedTwice' });
+      cidrs['b']?.pop();
+      await patch(scene, 'Node', 'a', { metadata: { labels: { door: 'front' } } });
+      await patch(scene, POOL_KIND, 'default', { spec: { nodeSelector: { door: 'front' } } });
+      fail(scene, isEntry, 'timeout');
+      t.match(scene.explain(SERVICE), { reason: 'EntryUnreachable', cause: /from node b/ });
+      cidrs['b'] = [`${OUTSIDE}/24`];
+      t.equal(scene.explain(SERVICE)?.severity, 'ok');
+      await edit({ loadBalancerSourceRanges: ['203.0.113.0/24'] })(scene);
+      t.equal(
+        scene.explain(SERVICE)?.reason,
+        'NotProbed',
+        'source ranges count without a neighbour',
+      );
+    },
+  );
+
+  t.test(
+    'why: entries: kube-dns is quiet until a firewall keeps pods from their resolver',
+    async (t) => {
+      const scene = await start(t, serveWeb);
+      await scene.client.create('Namespace', { metadata: { name: DNS_SERVICE.namespace } });
+      await scene.client.create('Service', {
+        metadata: { ...DNS_SERVICE, labels: { 'skein.io/node-resolver': 'true' } },
+        spec: { ports: [{ port: 53, protocol: 'UDP' }] },
+      });
+      fail(scene, ({ kind, from }) => kind === 'resolver' && from === 'a', 'refused');
+      t.strictSame([scene.problems(), scene.unobserved()], [[], undefined], 'node a has no pod');
+      fail(scene, ({ kind }) => kind === 'resolver', 'refused');
+      t.match(scene.problems(), [{ subject: refTo('Node', undefined, 'b'), outage: DNS_SERVICE }]);
+    },
+  );
+}
+
+/** Declares the tests of ports whose protocol is not that of the pods. */
+export function testProtocols(): void {
+  t.test(
+    'why: protocols: TLS to a backend is not verified, and wrong for a plain port',
+    async (t) => {
+      const add = addIngress({}, { 'nginx.ingress.kubernetes.io/backend-protocol': 'HTTPS' });
+      const scene = await start(t, (scene) => add(scene).then(() => openIngressService(scene)));
+      await scene.settle(() => scene.problems().length === 0);
+      const ask = () => scene.explain(inDefault('Ingress', 'web'));
+      t.match(ask(), { reason: 'NotProbed', cause: /TLS handshake/ });
+      const ports = [{ name: 'http', containerPort: 8080 }];
+      const main = {
+        name: 'main',
+        image: 'web',
+        ports,
+        readinessProbe: { httpGet: { port: 'http' } },
+      };
+      const metadata = { ...key('plain'), labels: { app: 'web' } };
+      await create(scene, 'Pod', 'plain', {
+        metadata,
+        spec: { nodeName: 'b', containers: [main] },
+      });
+      await scene.cluster.pass(500);
+      await numberNetwork(scene);
+      t.match(ask(), { severity: 'warning', reason: 'BackendWithoutTLS' });
+    },
+  );
+
+  t.test(
+    'why: protocols: UDP is not sent to a TCP port, and a headless port may be unused',
+    async (t) => {
+      const ports = [{ port: 53, protocol: 'UDP' as const }];
+      const scene = await start(t, (scene) => serveWeb(scene, { ports }));
+      await create(scene, 'Service', 'names', {
+        spec: { clusterIP: 'None', selector: { app: 'web' }, ports },
+      });
+      t.match(scene.problems(), { length: 1, 0: { remedies: [{ text: /declare no UDP port/ }] } });
+    },
+  );
 }

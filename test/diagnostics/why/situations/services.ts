@@ -1,7 +1,7 @@
 /** Services behind which nothing answers. */
 
 import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
-import { PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
+import { BALANCER_CONDITION, PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import { service } from '../../../agents/cluster/objects.ts';
 import { inDefault, type Scene, type Situation } from './harness.ts';
@@ -140,6 +140,26 @@ export const SERVICES: readonly Situation[] = [
     reason: 'NoPoolAddress',
     cause: /No IPv4 address is free in AddressPool/,
     mend: (scene) => writeDefaultPool(scene.client, ['192.0.2.9-192.0.2.10']),
+  },
+  {
+    name: 'externalTrafficPolicy Local with pods only on nodes that serve no load balancer',
+    async setUp(scene) {
+      await serveWeb(scene, { ...BALANCED, externalTrafficPolicy: 'Local' });
+      const waiting = {
+        type: BALANCER_CONDITION,
+        status: 'False',
+        reason: 'WaitingForNodes',
+        message: 'b is an untrusted worker',
+        lastTransitionTime: '2026-01-01T00:00:00Z',
+      };
+      await patch(scene, 'Service', 'web', { status: { conditions: [waiting] } });
+      scene.laterMs = 120_000;
+    },
+    subject,
+    reason: 'LoadBalancerPending',
+    cause: /gets no external address/,
+    command: /"externalTrafficPolicy":"Cluster"/,
+    mend: edit({ type: 'NodePort' }),
   },
   {
     name: 'a loadBalancerClass without a controller',

@@ -28,6 +28,8 @@ export type Location = {
   readonly neighbours: readonly { readonly node: string; readonly source: string }[];
   /** A node that has not told its networks, and so may be a neighbour too. */
   readonly silentNode: string | undefined;
+  /** The replicas that have a virtual address at once, if there are several. */
+  readonly rivals?: readonly string[];
 };
 
 /** On an AddressPool: `true` if a router leads to its addresses, which lie in no node's network. */
@@ -53,15 +55,13 @@ const nodesByAddress = oncePerWorld((world) => {
 export function locate(address: string, world: World): Location | Finding {
   const holder = nodesByAddress(world).get(address);
   if (holder !== undefined) {
-    // Two sites behind NAT may use the same private network.
-    const isOpen = (name: string) => !isUndialable(nodeOf(world, name) ?? { metadata: { name } });
     const others = probersOf(world)
       .slice(0, NODES_MAX)
       .filter((name) => name !== holder);
     return {
       address,
       holder,
-      ...neighboursOf(address, isOpen(holder) ? others.filter(isOpen) : [], world),
+      ...neighboursOf(address, withoutNat(holder, others, world), world),
     };
   }
   const pool = poolsOf(world).find((one) => poolContains(one, address));
@@ -93,6 +93,12 @@ export function locate(address: string, world: World): Location | Finding {
   };
 }
 
+/** A node's own address. That of an untrusted worker is its word, so no neighbour is sent there. */
+export function locateOnNode(node: string, address: string, world: World): Location | Finding {
+  if (world.traffic.nodes.get(node)?.role !== 'untrusted-worker') return locate(address, world);
+  return { address, holder: node, neighbours: [], silentNode: undefined };
+}
+
 /** The finding of an `--api-address` that no client reaches. */
 export function evaluateApiAddress(world: World): Finding | undefined {
   const { apiAddress, nodes } = world.traffic;
@@ -116,8 +122,28 @@ function locateVirtual(address: string, nodes: readonly string[], world: World):
   const holders = asked.filter((name) =>
     world.traffic.cidrsOf(name)?.map(cidrAddress).includes(address),
   );
-  const others = asked.filter((name) => !holders.includes(name));
-  return { address, holder: holders[0], ...neighboursOf(address, others, world) };
+  const [holder] = holders;
+  const unselected = probersOf(world).filter((name) => !nodes.includes(name));
+  const others = [...asked, ...withoutNat(holder ?? asked[0], unselected, world)]
+    .filter((name) => !holders.includes(name))
+    .slice(0, NODES_MAX);
+  // The addresses of the other nodes may date from before the address has moved.
+  const rivals = withoutNat(holder, holders, world).filter((name) => {
+    const { role, isMetered } = world.traffic.nodes.get(name) ?? {};
+    return role === 'replica' && !isMetered;
+  });
+  return {
+    address,
+    holder,
+    ...neighboursOf(address, others, world),
+    ...(rivals.length > 1 && { rivals }),
+  };
+}
+
+/** The `others` whose addresses compare with those of `node`: sites behind NAT may share a subnet. */
+function withoutNat(node: string | undefined, others: readonly string[], world: World): string[] {
+  const isOpen = (name: string) => !isUndialable(nodeOf(world, name) ?? { metadata: { name } });
+  return node !== undefined && isOpen(node) ? others.filter(isOpen) : [];
 }
 
 function neighboursOf(

@@ -50,7 +50,18 @@ export function* tryEntry(entry: Entry, world: World): Steps<Finding[]> {
   const known = checkedPorts(world);
   if (!known.has(key)) known.set(key, yield* hasOwnEndpoints(entry, world));
   if (!known.get(key)) return [notProbed(`${placeOf(entry)} has endpoints that cannot be probed`)];
-  return [...tryOnHolder(entry, world), yield* tryFromNeighbour(entry, world)];
+  return [
+    ...tryOnHolder(entry, world),
+    yield* tryFromNeighbour(entry, world),
+    ...findRivals(entry, world),
+  ];
+}
+
+function findRivals({ address, rivals }: Entry, world: World): Finding[] {
+  if (rivals === undefined) return [];
+  const cause = `${rivals.map((node) => nameOf(world, node)).join(' and ')} announce ${address} at once, so connections may break`;
+  const remedies = [{ text: 'Admit VRRP (IP protocol 112) between these nodes' }];
+  return [{ severity: 'warning', reason: 'AddressAnnouncedTwice', cause, remedies }];
 }
 
 const placeOf = ({ address, port }: Entry): string => joinHostPort(address, port);
@@ -91,7 +102,8 @@ function tryOnHolder(entry: Entry, world: World): Finding[] {
   const proxy =
     tunnel && isProxyPort(targetPort) ? { address: tunnel, port: targetPort } : undefined;
   const local = behind === 'proxy' ? undefined : behind.find(({ node }) => node === holder);
-  const next = behind === 'proxy' ? proxy : (local ?? behind[0]);
+  const target = behind === 'proxy' ? undefined : (local ?? behind[0]);
+  const next = behind === 'proxy' ? proxy : target;
   const name = nameOf(world, holder);
   if (next === undefined) return [pending(`${name} has no proxy behind ${placeOf(entry)}`)];
   const hop = { from: holder, to: holder, address: next.address, port: next.port };
@@ -102,9 +114,13 @@ function tryOnHolder(entry: Entry, world: World): Finding[] {
   const fault = { severity: 'error', culprit: refTo('Node', undefined, holder) } as const;
   if (isFailure(firewall)) {
     const cause = `the firewall of ${name} admits no client to ${placeOf(entry)}, which it sees as ${inner}`;
-    return [
-      { ...fault, reason: 'BlockedByFirewall', cause, remedies: [openFirewall(world, holder)] },
-    ];
+    // `skein doctor` knows nothing of the ports of hostNetwork pods.
+    const remedy = target?.pod.spec.hostNetwork
+      ? {
+          text: `Admit ${isLocal ? 'incoming' : 'forwarded'} TCP connections to ${inner} in the firewall of ${name}`,
+        }
+      : openFirewall(world, holder);
+    return [{ ...fault, reason: 'BlockedByFirewall', cause, remedies: [remedy] }];
   }
   if (isFailure(listener)) {
     const cause = `a connection to the proxy of ${name} at ${inner} ${FAILURES[listener]}`;
@@ -118,16 +134,14 @@ function tryOnHolder(entry: Entry, world: World): Finding[] {
 function* tryFromNeighbour(entry: Entry, world: World): Steps<Finding> {
   const { address, port, holder, neighbours, service, servicePort } = entry;
   const place = placeOf(entry);
-  if (neighbours.length === 0) {
-    if (entry.silentNode !== undefined) return silent(world, entry.silentNode);
-    return holder === undefined
-      ? notProbed(`no node is in the network of ${address}`)
-      : reached(
-          `${place} was tried only on ${nameOf(world, holder)}: no other node is known in its network`,
-        );
-  }
+  const isAlone = neighbours.length === 0;
+  if (isAlone && entry.silentNode !== undefined) return silent(world, entry.silentNode);
+  if (isAlone && holder === undefined) return notProbed(`no node is in the network of ${address}`);
+  if (world.traffic.nodes.get(holder ?? '')?.role === 'untrusted-worker')
+    return notProbed(`${place} is on an untrusted worker, of which only the firewall is checked`);
+  const clients = isAlone ? [{ node: holder ?? '', source: address }] : neighbours;
   const ranges = port === servicePort.port ? sourceRangesOf(service, familyOf(address)) : [];
-  const client = neighbours.find(
+  const client = clients.find(
     ({ source }) => ranges.length === 0 || ranges.some((cidr) => cidrContains(cidr, source)),
   );
   if (client === undefined)
@@ -140,6 +154,10 @@ function* tryFromNeighbour(entry: Entry, world: World): Steps<Finding> {
     if (!(yield* admits(world, pod, { node: to, client: seenAs })))
       return notProbed(`NetworkPolicies admit no node through ${place}`);
   }
+  if (isAlone)
+    return reached(
+      `${place} was tried only on ${nameOf(world, to)}: no other node is known in its network`,
+    );
   const outcome = world.traffic.outcomeOf({ kind: 'entry', from, to, address, port });
   if (outcome === undefined) return silent(world, from);
   if (outcome === 'open') return reached(`${nameOf(world, from)} reaches ${place}`);

@@ -1,13 +1,15 @@
 /** What the checks of entries and of pods share: the nodes, the policies, and the words for a hop. */
 
+import { lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import { nodeAliases, podEndpoint } from '../../../../../agents/node/policy/endpoint.ts';
 import { proxyUidOf } from '../../../../../agents/node/policy/ingress-proxy.ts';
 import { decideConnection } from '../../../../../agents/node/policy/verdict.ts';
 import type { Remedy } from '../../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { cidrAddress, familyOf, ofFamily } from '../../../../lib/ip.ts';
+import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { Node, Pod } from '../../../../resources/generated/kinds.ts';
-import { type Finding, fine, unknown } from '../../common/diagnosis.ts';
+import { type Finding, fine, msSince, unknown } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
 import { oncePerWorld } from '../../common/lookups.ts';
 import { refTo } from '../../common/refs.ts';
@@ -60,6 +62,11 @@ export function nodeOf({ client }: World, name: string): Node | undefined {
   return client.informer('Node').get({ name });
 }
 
+/** A lab's hollow workers, and their pods, have addresses that lead nowhere. */
+export function isHollow(world: World, name: string): boolean {
+  return Boolean(nodeOf(world, name)?.metadata.labels?.['skein.io/hollow']);
+}
+
 /** A node's podCIDR of the family of `address`. */
 export function podCidrOf(world: World, node: string, address: string): string | undefined {
   return ofFamily(nodeOf(world, node)?.spec?.podCIDRs ?? [], familyOf(address));
@@ -81,6 +88,17 @@ export const probersOf = oncePerWorld(({ traffic }): string[] => {
     .sort((a, b) => a.cost - b.cost || (a.name < b.name ? -1 : 1))
     .map((one) => one.name);
 });
+
+/** The probers at which to check what every node offers: unmetered, and ready for some time. */
+export const settledNodesOf = oncePerWorld((world): string[] =>
+  probersOf(world).filter((name) => {
+    const node = nodeOf(world, name);
+    if (!node || lacksPodNetwork(node) || isHollow(world, name)) return false;
+    const { status, lastTransitionTime } = findCondition(node, 'Ready') ?? {};
+    const readyMs = msSince(world, lastTransitionTime ?? node.metadata.creationTimestamp);
+    return status === 'True' && readyMs >= SETTLING_MS && !world.traffic.nodes.get(name)?.isMetered;
+  }),
+);
 
 /**
  * True if the NetworkPolicies admit a sender. A node's own probe passes for its ingress proxy; a

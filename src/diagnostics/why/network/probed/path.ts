@@ -6,6 +6,7 @@ import type { Socket } from '../../../../../agents/common/routing/model.ts';
 import { parseKey } from '../../../../client/keys.ts';
 import { endsStep, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { familyOf } from '../../../../lib/ip.ts';
+import { isServedByNodes } from '../../../../resources/core/dns-service.ts';
 import type { Service, ServicePort } from '../../../../resources/generated/kinds.ts';
 import { type Finding, isFault, msSince, unknown } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
@@ -13,10 +14,19 @@ import { lookUp } from '../../common/lookups.ts';
 import { titleOf } from '../../common/refs.ts';
 import { PROBE_MISSED } from '../../unobserved.ts';
 import { gravest, hasService, type Served, type Use } from '../served.ts';
-import { locate } from './addresses.ts';
+import { locate, locateOnNode } from './addresses.ts';
 import { type Entry, tryEntry } from './entries.ts';
-import { nodeOf, notProbed, pending, reached, SETTLING_MS } from './hops.ts';
+import {
+  nodeOf,
+  notProbed,
+  type PodPort,
+  pending,
+  reached,
+  SETTLING_MS,
+  settledNodesOf,
+} from './hops.ts';
 import { otherNodeFor, targetsOf, tryPod } from './pods.ts';
+import { tryResolvers } from './resolvers.ts';
 
 /** The sockets and backends of an Ingress, a Gateway or a route. */
 export type Path = { readonly sockets: Iterable<Socket>; readonly uses: Iterable<Use> };
@@ -37,6 +47,7 @@ const EVIDENCE_MAX = 20;
 /** `sound`, if probes confirm it for a Service that has endpoints. */
 export function* probeService(service: Service, sound: Finding, world: World): Steps<Finding> {
   const title = titleOf(service);
+  if (isServedByNodes(service)) return conclude(title, tryResolvers(world), sound);
   if (isIngressService(service))
     return conclude(
       title,
@@ -134,6 +145,7 @@ function* tryBackends(
     for (const pod of pods) {
       const senders = proxies.length > 0 ? proxies : otherNodeFor(pod, world);
       findings.push(...(yield* tryPod(pod, senders, world)));
+      if (backend.tls) findings.push(evaluateTls(pod));
     }
   }
   return [...findings, ...beyond(seen.size, BACKENDS_MAX, 'backends')];
@@ -157,8 +169,9 @@ function* tryEntries(
     findings.push(reached(`${ADDRESSES_MAX} of ${addresses.length} addresses were tried`));
   const since =
     balancerCondition(service)?.lastTransitionTime ?? service.metadata.creationTimestamp;
-  for (const address of addresses.slice(0, ADDRESSES_MAX)) {
-    const location = locate(address, world);
+  for (const { address, node } of addresses.slice(0, ADDRESSES_MAX)) {
+    const location =
+      node === undefined ? locate(address, world) : locateOnNode(node, address, world);
     yield;
     if ('severity' in location) {
       findings.push(location);
@@ -171,23 +184,50 @@ function* tryEntries(
   return { findings, holders };
 }
 
-/** A node port is tried at the nodes of the pods, which serve it with either traffic policy. */
+/** A node port is tried at the nodes of the pods, and with the policy Cluster also at the others. */
 function addressesOf(
   { service, servicePort, behind }: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
   world: World,
-): string[] {
+): { readonly address: string; readonly node?: string }[] {
   if (service.spec.type === 'LoadBalancer') {
     return (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ports }) =>
-      ip && (ports?.some(({ port }) => port === servicePort.port) ?? true) ? ip : [],
+      ip && (ports?.some(({ port }) => port === servicePort.port) ?? true) ? { address: ip } : [],
     );
   }
-  const ofPods = (behind === 'proxy' ? [] : behind).flatMap(
-    (pod) =>
-      nodeOf(world, pod.node)?.status?.addresses?.find(
-        ({ type, address }) => type === 'InternalIP' && familyOf(address) === familyOf(pod.address),
-      )?.address ?? [],
-  );
-  return [...new Set(ofPods)];
+  if (behind === 'proxy' || behind[0] === undefined) return [];
+  const family = familyOf(behind[0].address);
+  const ofPods = behind.map(({ node }) => node);
+  const isTrusted = (node: string) => world.traffic.nodes.get(node)?.role !== 'untrusted-worker';
+  const nodes =
+    service.spec.externalTrafficPolicy === 'Local'
+      ? ofPods
+      : [...ofPods.filter(isTrusted), ...settledNodesOf(world)];
+  return [...new Set(nodes)].flatMap((node) => {
+    const own = nodeOf(world, node)?.status?.addresses?.find(
+      ({ type, address }) => type === 'InternalIP' && familyOf(address) === family,
+    );
+    return own ? { node, address: own.address } : [];
+  });
+}
+
+/** Probes make no TLS handshake, but a pod's own probe may show that the port speaks none. */
+function evaluateTls({ pod, port }: PodPort): Finding {
+  const isPlain = pod.spec.containers.some(({ readinessProbe, ports }) => {
+    const { scheme, port: asked } = readinessProbe?.httpGet ?? {};
+    const named = ports?.find(({ name }) => name === asked)?.containerPort;
+    return scheme === 'HTTP' && (named ?? asked) === port;
+  });
+  if (!isPlain) return notProbed('the TLS handshake with its backend is not probed');
+  return {
+    severity: 'warning',
+    reason: 'BackendWithoutTLS',
+    cause: `the proxy speaks TLS to port ${port} of ${titleOf(pod)}, which answers its readiness probe in plain HTTP`,
+    remedies: [
+      {
+        text: "Use the pod's TLS port, or remove the annotation backend-protocol or the BackendTLSPolicy",
+      },
+    ],
+  };
 }
 
 function conclude(title: string, findings: readonly Finding[], sound: Finding): Finding {

@@ -32,6 +32,7 @@ import { selectionOf } from '../endpoints.ts';
 import {
   admits,
   FAILURES,
+  isHollow,
   nameOf,
   nodeOf,
   notProbed,
@@ -51,9 +52,6 @@ export type Targets = {
   /** What is left out, and why. */
   readonly notes: readonly Finding[];
 };
-
-/** The pods of a lab's hollow workers have addresses that lead nowhere. */
-const HOLLOW_LABEL = 'skein.io/hollow';
 
 /** By node, how many pods claim each address. */
 const claimsOf = oncePerWorld(() => new Map<string, Map<string, number>>());
@@ -94,7 +92,7 @@ export function* targetsOf(service: Service, used: ServicePort, world: World): S
 export function* ownsAddress(pod: Pod, address: string, world: World): Steps<boolean> {
   const { nodeName: node = '', hostNetwork } = pod.spec;
   if (!ipsOf(pod).includes(address)) return false;
-  if (nodeOf(world, node)?.metadata.labels?.[HOLLOW_LABEL]) return false;
+  if (isHollow(world, node)) return false;
   if (hostNetwork) return (world.traffic.cidrsOf(node) ?? []).map(cidrAddress).includes(address);
   const cidr = podCidrOf(world, node, address);
   if (cidr === undefined) return false;
@@ -190,6 +188,8 @@ function* tryFromNode(target: PodPort, from: string, world: World): Steps<Findin
   const culprit = refTo('Node', undefined, to);
   const fault = { severity: 'error', reason: 'PodUnreachable', culprit } as const;
   if (tunnel === 'timeout' || tunnel === 'unreachable') {
+    // The machine may be off. Without a quorum its pods stay ready, but nodes send them nothing.
+    if (traffic.nodes.get(to)?.isConnected === false) return silent(world, to);
     const text = `Admit UDP ${VXLAN_PORT} between the nodes, or with NAT or encryption UDP ${WIREGUARD_PORTS.join(' and ')}; see which they use`;
     return {
       ...fault,

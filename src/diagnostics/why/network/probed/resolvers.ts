@@ -1,0 +1,41 @@
+/** Checks the hop from pods to their node's DNS resolver. */
+
+import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
+import { RESOLVER_PORT } from '../../../../../agents/node/common/resolver-address.ts';
+import type { Finding } from '../../common/diagnosis.ts';
+import type { World } from '../../common/explainer.ts';
+import { countOf, refTo } from '../../common/refs.ts';
+import { nameOf, nodeOf, openFirewall, reached, settledNodesOf, silent } from './hops.ts';
+
+const SAMPLE_MAX = 16;
+
+/** Evaluates the firewalls of some of the nodes that run pods. */
+export function tryResolvers(world: World): Finding[] {
+  const findings: Finding[] = [];
+  for (const node of settledNodesOf(world)) {
+    const [podCidr] = nodeOf(world, node)?.spec?.podCIDRs ?? [];
+    const hasPod = podsOn(world.client.informer('Pod'), node).some(({ spec }) => !spec.hostNetwork);
+    if (podCidr !== undefined && hasPod) findings.push(tryResolver(node, podCidr, world));
+    if (findings.length === SAMPLE_MAX) break;
+  }
+  return [
+    ...findings,
+    reached(`the firewall was checked on ${countOf(findings.length, 'node')} with pods`),
+  ];
+}
+
+function tryResolver(node: string, podCidr: string, world: World): Finding {
+  const hop = { from: node, to: node, address: podCidr, port: RESOLVER_PORT };
+  const outcome = world.traffic.outcomeOf({ ...hop, kind: 'resolver' });
+  const name = nameOf(world, node);
+  if (outcome === undefined) return silent(world, node);
+  if (outcome === 'open')
+    return reached(`no firewall rule of ${name} keeps its pods from its resolver`);
+  return {
+    severity: 'error',
+    reason: 'BlockedByFirewall',
+    cause: `the firewall of ${name} admits no pod to its resolver on UDP port ${RESOLVER_PORT}`,
+    remedies: [openFirewall(world, node)],
+    culprit: refTo('Node', undefined, node),
+  };
+}
