@@ -5,7 +5,7 @@ import { missingPrerequisites } from '../../../agents/node/volumes/replicated/pr
 import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { callControl } from '../../control/client.ts';
 import { remedyLines, twoMachinesAdvice } from '../../control/two-machines.ts';
-import type { MemberClock, NodeStatusReport } from '../../control/types.ts';
+import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
@@ -83,7 +83,11 @@ async function checksFor(
         ...config,
         podCidrs: status?.podRanges?.map(({ cidr }) => cidr) ?? clusterCidrs,
         peers: status?.members.filter(({ node }) => node !== status.node),
-        ...(status?.role === 'worker' && { nodeAddresses: await ask<string[]>('/node-addresses') }),
+        ...(status?.role === 'worker' && {
+          otherWorkers: (await ask<MemberStatus[]>('/workers')).filter(
+            ({ node }) => node !== status.node,
+          ),
+        }),
       }),
     ports: async () =>
       status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),

@@ -21,8 +21,8 @@ export type FirewallSite = Pick<NodeConfig, 'apiPort' | 'meshPort' | 'advertiseA
   readonly podCidrs: readonly string[];
   /** The other nodes; undefined unless this one runs. */
   readonly peers: readonly Pick<MemberStatus, 'node' | 'role' | 'addresses'>[] | undefined;
-  /** Of all nodes, since a worker's `peers` lack the other workers. Default: none. */
-  readonly nodeAddresses?: readonly string[];
+  /** At a worker, whose `peers` are the replicas. Only the pod network joins workers. Default: none. */
+  readonly otherWorkers?: FirewallSite['peers'];
 };
 
 /** A rule that accepts. Ports may be a range: `80-90`. */
@@ -76,17 +76,15 @@ export async function checkFirewall(site: FirewallSite): Promise<Finding[]> {
 }
 
 function needsOf(site: FirewallSite, family: IpFamily): Need[] {
-  const { apiPort, meshPort, peers, nodeAddresses = [] } = site;
+  const { apiPort, meshPort, peers, otherWorkers = [] } = site;
   const pods = site.podCidrs.filter((cidr) => familyOf(cidr) === family);
-  const nodes = (peers ?? []).flatMap(({ node, role, addresses }) =>
+  const nodes = [...(peers ?? []), ...otherWorkers].flatMap(({ node, role, addresses }) =>
     addresses
       .flatMap((address) => /^\/ip[46]\/([^/]+)\/tcp\/\d+(\/p2p\/\w+)?$/.exec(address)?.[1] ?? [])
       .filter((ip) => parseIp(ip) !== undefined && familyOf(ip) === family && !ip.includes('%'))
       .map((ip) => ({ node, role, ip })),
   );
-  const clients = {
-    except: [...pods, ...site.advertiseAddress, ...nodeAddresses, ...nodes.map(({ ip }) => ip)],
-  };
+  const clients = { except: [...pods, ...site.advertiseAddress, ...nodes.map(({ ip }) => ip)] };
   const input = (from: Packet['from'], protocol: Packet['protocol'], port: number): Packet => ({
     hook: 'input',
     from,
@@ -110,7 +108,9 @@ function needsOf(site: FirewallSite, family: IpFamily): Need[] {
       : [{ what: 'other nodes', samples: ofNode(clients), openings: [{ from: ANY_NODE }] }]),
     ...nodes.map(({ node, role, ip: from }) => ({
       what: `node ${node}`,
-      samples: ofNode(from),
+      samples: peers?.some((one) => one.node === node)
+        ? ofNode(from)
+        : [input(from, 'udp', VXLAN_PORT)],
       openings:
         role === 'untrusted-worker' ? nodePorts.map((ports) => ({ from, ports })) : [{ from }],
     })),

@@ -2,7 +2,6 @@
 
 import { readdir } from 'node:fs/promises';
 import type { ActorSystem } from '../../actors/types.ts';
-import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
@@ -11,7 +10,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
 import { VERSION } from '../../lib/version.ts';
-import { workerOfNode } from '../../membership/worker-records.ts';
+import { readWorkers, workerOfNode } from '../../membership/worker-records.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import {
@@ -33,7 +32,6 @@ export type WorkerControlComponents = {
   readonly actors: ActorSystem;
   readonly images: ClusterImages;
   readonly health: HealthSources;
-  readonly clusterAddresses: () => ClusterAddresses;
 };
 
 const STATUS_DEADLINE_MS = 3000;
@@ -48,8 +46,7 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
   return {
     'GET /status': () => reportStatus(components),
     'GET /actors': () => actors.tree(),
-    'GET /node-addresses': () =>
-      components.clusterAddresses().nodes.flatMap((one) => one.addresses),
+    'GET /workers': () => readWorkers(core.store).map((one) => ofWorker(core.store, one, false)),
     'GET /manifests': () => skippedManifests(config),
     'GET /clocks': async (): Promise<MemberClock[]> => {
       const sentMs = clock.nowMs();
@@ -102,6 +99,10 @@ async function reportStatus({
 }: WorkerControlComponents): Promise<NodeStatusReport> {
   const home = await askHome(core);
   const cutOff = core.uplink.problem ?? 'its replica does not answer';
+  const hasCopy = core.store.usage().objects > 0;
+  const effect = hasCopy
+    ? 'but its pods go on'
+    : 'and its saved copy of the state is missing or damaged, so it starts no pod and routes no Service';
   return {
     ...(home?.report ?? withoutHome(core)),
     node: config.nodeName,
@@ -114,10 +115,10 @@ async function reportStatus({
         check: 'quorum',
         why: home
           ? undefined
-          : `no replica serves this worker (${cutOff}), but its pods go on; ${CUT_OFF_REMEDY}`,
+          : `no replica serves this worker (${cutOff}), ${effect}; ${CUT_OFF_REMEDY}`,
       },
       { check: 'runtime', why: health.pods.runtimeProblem() },
-      ...agentFindings(core, health),
+      ...agentFindings(core, health).filter(({ check }) => hasCopy || check !== 'serving'),
     ]),
   };
 }

@@ -107,11 +107,10 @@ async function startWorker(
   serveHistory(context, actors);
   serveOwnPaths({ mesh, podPaths: agents.podPaths });
   const own = { ...config, nodeAddresses: core.nodeAddresses, site: core.site };
-  const clusterAddresses = clusterAddressesOf(store, own, core.cluster);
-  serveProbes(mesh, { clock, clusterAddresses });
+  serveProbes(mesh, { clock, clusterAddresses: clusterAddressesOf(store, own, core.cluster) });
   serveRestorer(context);
   serveOwnStop(mesh);
-  const routes = workerRoutes({ core, config, clock, actors, images, health, clusterAddresses });
+  const routes = workerRoutes({ core, config, clock, actors, images, health });
   const control = await serveControl(paths.socket, routes, log);
   stops.add('control socket', () => control.close());
   serveUpgradeHealth(core, () => agentFindings(core, health));

@@ -153,13 +153,19 @@ t.test(
   },
 );
 
-t.test('doctor: a worker does not take another worker for a client', async (t) => {
-  await sh(nft(`ip saddr { 192.0.2.2, 192.0.2.3, 192.0.2.9, ${PODS} } accept`));
-  t.match(await checkFirewall(SITE), [{ level: 'ok' }]);
-  t.match(await checkFirewall({ ...SITE, nodeAddresses: ['192.0.2.9'] }), [
-    { detail: /refuses clients of Ingresses/ },
-  ]);
-});
+t.test(
+  'doctor: a worker needs the tunnel from another, and does not take it for a client',
+  async (t) => {
+    const other = { node: 'x', role: 'worker', addresses: ['/ip4/192.0.2.9/tcp/7946'] } as const;
+    const check = () => checkFirewall({ ...SITE, otherWorkers: [other] });
+    await sh(nft(`ip saddr { 192.0.2.2, 192.0.2.3, ${PODS} } accept`));
+    t.match(await check(), [{ detail: /refuses node x, clients/ }]);
+    for (const ports of ['udp dport 4789', '']) {
+      await sh(`nft insert rule inet wall in ip saddr 192.0.2.9 ${ports} accept`);
+      t.match(await check(), [{ detail: /refuses clients of Ingresses/ }]);
+    }
+  },
+);
 
 t.test("firewall: the way of a node's pods to its resolver", async (t) => {
   const probe = () => prober.probe([{ kind: 'resolver', address: '10.244.1.0/24', port: 10_253 }]);
