@@ -30,18 +30,27 @@ export class ContestedFields {
     return ['ttlSecondsAfterFinished is left out, since an expired Job would be run again'];
   }
 
-  #isAutoscaled({ kind, namespace, name }: ManifestObject): boolean {
-    this.#autoscaled ??= new Set(
-      this.#objects
-        .filter((one) => one.kind === 'HorizontalPodAutoscaler')
-        .map((one) => {
-          const target = JSON.parse(one.json).spec?.scaleTargetRef;
-          return `${target?.kind}/${one.namespace}/${target?.name}`;
-        }),
-    );
-    return this.#autoscaled.has(`${kind}/${namespace}/${name}`);
+  #isAutoscaled(object: ManifestObject): boolean {
+    this.#autoscaled ??= scaleTargets(this.#objects);
+    return this.#autoscaled.has(titleOf(object));
   }
 }
+
+/** Names the workloads that autoscalers among the objects scale, and that are not among them. */
+export const absentScaleTargets = (objects: readonly ManifestObject[]): Set<string> =>
+  scaleTargets(objects).difference(new Set(objects.map(titleOf)));
+
+function scaleTargets(objects: readonly ManifestObject[]): Set<string> {
+  const autoscalers = objects.filter(({ kind }) => kind === 'HorizontalPodAutoscaler');
+  return new Set(
+    autoscalers.map(({ json, namespace }) =>
+      titleOf({ ...JSON.parse(json).spec?.scaleTargetRef, namespace }),
+    ),
+  );
+}
+
+const titleOf = ({ kind, namespace, name }: ManifestObject): string =>
+  `${kind} ${namespace}/${name}`;
 
 /** Before that, an apply without `replicas` would set 1. An autoscaler does not scale up from 0. */
 function wasScaled(live: Workload | undefined): boolean {

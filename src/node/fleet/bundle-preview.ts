@@ -2,6 +2,7 @@
 
 import { PLACEHOLDER_START } from '../../../agents/cluster/fleet/bundles/placeholders.ts';
 import { render } from '../../../agents/cluster/fleet/bundles/render.ts';
+import { absentScaleTargets } from '../../../agents/common/manifests/contested-fields.ts';
 import { parseManifest } from '../../../agents/common/manifests/documents.ts';
 import type { ObjectName } from '../../../agents/common/manifests/object-api.ts';
 import { kustomize } from '../../../agents/node/manifests/builder.ts';
@@ -73,17 +74,26 @@ export async function previewBundle(
     deadlineSeconds: spec.rollout.deadlineSeconds,
   };
   const problems: string[] = [];
+  const absent = new Set<string>();
   let renames = false;
   for (const inputs of groups.values().take(PREVIEWS_MAX)) {
     const source = { bundle, release, content: spec.content, inputs, isAdministrator: true };
     const api = { decode, stored: () => undefined };
-    const { flaw, hasRenamed } = await render(source, api, new TimeBudget(systemClock)).catch(
-      (error: unknown) => ({ flaw: messageOf(error), hasRenamed: false }),
-    );
+    const { objects, flaw, hasRenamed } = await render(
+      source,
+      api,
+      new TimeBudget(systemClock),
+    ).catch((error: unknown) => ({ objects: [], flaw: messageOf(error), hasRenamed: false }));
     if (flaw !== undefined) problems.push(`at site ${inputs.site.name}: ${flaw}`);
     renames ||= hasRenamed;
+    if (objects.some(({ kind }) => kind === 'HelmChart')) continue;
+    for (const target of absentScaleTargets(objects)) absent.add(target);
   }
   if (problems.length > 0 && problems.length === groups.size) throw new Error(problems[0]);
+  for (const target of absent)
+    problems.push(
+      `an autoscaler scales ${target}, which this Bundle lacks; check its scaleTargetRef`,
+    );
   const outdated = renames && sites.find(runsRelease04);
   if (outdated)
     problems.push(
