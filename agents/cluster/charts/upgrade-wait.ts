@@ -49,7 +49,8 @@ export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string
   const { manifest = '' } = await history.record(revision);
   const objects = await DeployedObjects.read(pass, { ...desired, revision }, manifest);
   for (;;) {
-    const { trouble } = await objects.observe([]);
+    // Helm waits for no Job either. A rollback would end a long one, and each retry start it again.
+    const { trouble } = await objects.observe([], { skipsJobs: true });
     if (trouble === undefined) return undefined;
     if (trouble.isFinal || clock.monotonicMs() >= endMs) {
       await history.markFailed(revision, 'NotReady');

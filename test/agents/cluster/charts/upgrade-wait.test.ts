@@ -1,0 +1,37 @@
+import t from 'tap';
+import type { KeeperPass } from '../../../../agents/cluster/charts/release-keeper.ts';
+import { awaitReady } from '../../../../agents/cluster/charts/upgrade-wait.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { manifestOf } from './objects.ts';
+
+/** The status of a revision with one object, after a wait whose time is up at once. */
+async function statusAfterWait(prefix: string, fields: object): Promise<string> {
+  const object = { metadata: { name: 'one' }, spec: {}, ...fields };
+  let status = 'deployed';
+  const pass = {
+    desired: { namespace: 'web', name: 'shop', timeoutMs: 0 },
+    timeBudget: { isSpent: false },
+    watch() {},
+    history: {
+      read: async () => [{ revision: 2 }],
+      record: async () => ({ manifest: manifestOf(object) }),
+      async markFailed() {
+        status = 'failed';
+      },
+    },
+    objectApi: {
+      decode: async (text: string) => JSON.parse(text),
+      find: () => ({ key: `${prefix}web/one`, allows: () => true }),
+      prefixOf: () => prefix,
+      stored: () => ({ object }),
+    },
+  };
+  await awaitReady(pass as unknown as KeeperPass, new VirtualClock());
+  return status;
+}
+
+t.test('charts: as with helm, an unready pod fails an upgrade, and a Job does not', async (t) => {
+  t.equal(await statusAfterWait('/core/pods/', { kind: 'Pod' }), 'failed');
+  for (const status of [{ active: 1 }, { conditions: [{ type: 'Failed', status: 'True' }] }])
+    t.equal(await statusAfterWait('/batch/jobs/', { kind: 'Job', status }), 'deployed');
+});
