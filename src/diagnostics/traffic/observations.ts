@@ -166,10 +166,16 @@ export class Observations {
       this.#hosts.set(name, known);
       if (!node?.isConnected) Object.assign(known, { value: undefined, atMs: -Infinity });
       const unmeteredMs = node?.role === 'replica' ? pace.recheckMs : pace.probeMs;
-      const isDue = this.#ageOf(known) >= (node?.isMetered ? pace.meteredMs : unmeteredMs);
+      const hasAnswered = known.value !== undefined || this.#olderPeers.has(node?.peer ?? '');
+      const meteredMs = hasAnswered ? pace.meteredMs : pace.probeMs;
+      const isDue = this.#ageOf(known) >= (node?.isMetered ? meteredMs : unmeteredMs);
       return node?.isConnected && isDue ? { known, node } : [];
     });
-    const asked = due.sort((a, b) => byAge(a.known, b.known)).slice(0, NODES_MAX);
+    // Replicas first: with answers of different ages, a moved address would seem to be on two.
+    const rank = ({ role }: TrafficNode) => Number(role !== 'replica');
+    const asked = due
+      .sort((a, b) => rank(a.node) - rank(b.node) || byAge(a.known, b.known))
+      .slice(0, NODES_MAX);
     for (const { known, node } of asked) {
       known.pending ??= this.#ask(node, HOST_METHOD, null).then((answer) =>
         this.#record(known, hostIn(answer)),

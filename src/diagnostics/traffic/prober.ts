@@ -25,15 +25,19 @@ import {
 /** With the kernel's repetitions at least ten SYNs, so that a lossy link is no outage. */
 const ATTEMPTS = 5;
 const POLL_MS = 50;
+/** How long a probe waits for those of other questions. The deadline of its request has room for that. */
+const TURN_WAIT_MS = 1000;
 /** Not `skein-lb`, which is the label of virtual addresses. */
 const OWN_DEVICES = /^(lo$|skein\.|veth[0-9a-f]{7,8}$|docker)/;
 
 export class Prober {
   readonly #components: ProberComponents;
+  readonly #sendSyn: typeof sendSyn;
   #running = 0;
 
-  constructor(components: ProberComponents) {
+  constructor(components: ProberComponents, send = sendSyn) {
     this.#components = components;
+    this.#sendSyn = send;
   }
 
   async host(): Promise<Host> {
@@ -66,7 +70,10 @@ export class Prober {
     };
     return Promise.all(
       probes.map(async (probe) => {
-        if (this.#running >= PROBES_MAX) return null;
+        for (let waitedMs = 0; this.#running >= PROBES_MAX; waitedMs += POLL_MS) {
+          if (waitedMs >= TURN_WAIT_MS) return null;
+          await sleep(POLL_MS, this.#components.clock);
+        }
         this.#running++;
         const outcome = await make(probe).catch(() => null);
         this.#running--;
@@ -81,7 +88,7 @@ export class Prober {
     const sent: HalfOpen[] = [];
     try {
       for (let poll = 0; poll < polls; poll++) {
-        if (poll % (polls / ATTEMPTS) === 0) sent.push(sendSyn(address, port, PROBE_MARK));
+        if (poll % (polls / ATTEMPTS) === 0) sent.push(this.#sendSyn(address, port, PROBE_MARK));
         await sleep(POLL_MS, this.#components.clock);
         if (sent.some((one) => one.answer() === 'open')) return 'open';
       }

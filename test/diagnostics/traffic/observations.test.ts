@@ -1,5 +1,6 @@
 import t from 'tap';
 import {
+  NODES_MAX,
   Observations,
   PACES,
   type Pace,
@@ -48,7 +49,7 @@ function start(b: Partial<TrafficNode> = {}) {
       ),
     );
   };
-  return { state, ask, clock, observations };
+  return { state, ask, clock, nodes, observations };
 }
 
 for (const [name, pace] of Object.entries(PACES)) {
@@ -170,3 +171,29 @@ t.test('observations: a known failure does not hold up a survey', async (t) => {
   clock.advance(500);
   t.strictSame(await answer, ['timeout']);
 });
+
+t.test('observations: a metered node that has not answered is soon asked again', async (t) => {
+  const { state, observations, clock } = start({ isMetered: true });
+  const ask = () => observations.around(PACES.overview, async ({ cidrsOf }) => cidrsOf('b'));
+  state.error = new SkeinError('deadline-exceeded', 'no answer');
+  t.equal(await ask(), undefined);
+  state.error = undefined;
+  clock.advance(PACES.overview.probeMs);
+  t.strictSame(await ask(), []);
+});
+
+t.test(
+  "observations: many workers do not keep a replica's addresses from being renewed",
+  async (t) => {
+    const { state, observations, clock, nodes } = start();
+    for (let index = 0; index < 3 * NODES_MAX; index++)
+      nodes.set(`w${index}`, { ...replica(`w${index}`), role: 'worker' });
+    for (const round of [1, 2]) {
+      await observations.around(PACES.overview, async ({ cidrsOf }) =>
+        [...nodes.keys()].map(cidrsOf),
+      );
+      t.equal(state.requestsToB, round);
+      clock.advance(PACES.overview.recheckMs);
+    }
+  },
+);
