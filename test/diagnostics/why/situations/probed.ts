@@ -93,6 +93,14 @@ const UNTRIED: Record<string, readonly [Step, (hop: Hop) => boolean, severity: s
     isEntry,
     'ok',
   ],
+  'a pod from a hollow worker': [
+    async (scene) => {
+      await edit({ type: 'ClusterIP' })(scene);
+      await patch(scene, 'Node', 'a', { metadata: { labels: { 'skein.io/hollow': 'true' } } });
+    },
+    ({ from }) => from === 'a',
+    'ok',
+  ],
   'an entry from behind NAT': [
     (scene) =>
       patch(scene, 'Node', 'b', { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'a' } } }),
@@ -329,7 +337,7 @@ export function testEntries(): void {
 /** Declares the tests of ports whose protocol is not that of the pods. */
 export function testProtocols(): void {
   t.test(
-    'why: protocols: TLS to a backend is not verified, and wrong for a plain port',
+    'why: protocols: TLS to a backend is not verified, and doubted for a port that speaks plain HTTP',
     async (t) => {
       const add = addIngress({}, { 'nginx.ingress.kubernetes.io/backend-protocol': 'HTTPS' });
       const scene = await start(t, (scene) => add(scene).then(() => openIngressService(scene)));
@@ -350,7 +358,8 @@ export function testProtocols(): void {
       });
       await scene.cluster.pass(500);
       await numberNetwork(scene);
-      t.match(ask(), { severity: 'warning', reason: 'BackendWithoutTLS' });
+      t.match(JSON.stringify(ask()), /plain HTTP, so check that it also speaks TLS/);
+      t.strictSame(scene.problems(), [], 'the port may speak both');
     },
   );
 

@@ -79,10 +79,12 @@ export function tunnelOf(world: World, node: string, address: string): string | 
 }
 
 /** The connected nodes whose word counts, the cheapest to ask first. */
-export const probersOf = oncePerWorld(({ traffic }): string[] => {
-  const usable = [...traffic.nodes].flatMap(([name, { isConnected, isMetered, role }]) => {
+export const probersOf = oncePerWorld((world): string[] => {
+  const usable = [...world.traffic.nodes].flatMap(([name, { isConnected, isMetered, role }]) => {
     const cost = 2 * Number(isMetered) + Number(role !== 'replica');
-    return isConnected && role !== 'untrusted-worker' ? { name, cost } : [];
+    return isConnected && role !== 'untrusted-worker' && !isHollow(world, name)
+      ? { name, cost }
+      : [];
   });
   return usable
     .sort((a, b) => a.cost - b.cost || (a.name < b.name ? -1 : 1))
@@ -93,7 +95,7 @@ export const probersOf = oncePerWorld(({ traffic }): string[] => {
 export const settledNodesOf = oncePerWorld((world): string[] =>
   probersOf(world).filter((name) => {
     const node = nodeOf(world, name);
-    if (!node || lacksPodNetwork(node) || isHollow(world, name)) return false;
+    if (!node || lacksPodNetwork(node)) return false;
     const { status, lastTransitionTime } = findCondition(node, 'Ready') ?? {};
     const readyMs = msSince(world, lastTransitionTime ?? node.metadata.creationTimestamp);
     return status === 'True' && readyMs >= SETTLING_MS && !world.traffic.nodes.get(name)?.isMetered;

@@ -210,24 +210,15 @@ function addressesOf(
   });
 }
 
-/** Probes make no TLS handshake, but a pod's own probe may show that the port speaks none. */
+/** Probes make no TLS handshake. Plain HTTP is only a hint: a port may speak both, as Argo CD's does. */
 function evaluateTls({ pod, port }: PodPort): Finding {
   const isPlain = pod.spec.containers.some(({ readinessProbe, ports }) => {
     const { scheme, port: asked } = readinessProbe?.httpGet ?? {};
     const named = ports?.find(({ name }) => name === asked)?.containerPort;
     return scheme === 'HTTP' && (named ?? asked) === port;
   });
-  if (!isPlain) return notProbed('the TLS handshake with its backend is not probed');
-  return {
-    severity: 'warning',
-    reason: 'BackendWithoutTLS',
-    cause: `the proxy speaks TLS to port ${port} of ${titleOf(pod)}, which answers its readiness probe in plain HTTP`,
-    remedies: [
-      {
-        text: "Use the pod's TLS port, or remove the annotation backend-protocol or the BackendTLSPolicy",
-      },
-    ],
-  };
+  const hint = `; port ${port} of ${titleOf(pod)} answers its readiness probe in plain HTTP, so check that it also speaks TLS`;
+  return notProbed(`the TLS handshake with its backend is not probed${isPlain ? hint : ''}`);
 }
 
 function conclude(title: string, findings: readonly Finding[], sound: Finding): Finding {
