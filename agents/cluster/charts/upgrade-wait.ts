@@ -5,6 +5,7 @@
 
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
 import type {
   Deployment,
   PersistentVolumeClaim,
@@ -46,11 +47,21 @@ export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string
   const { desired, history, signal } = pass;
   const endMs = clock.monotonicMs() + desired.timeoutMs;
   const { revision = 0 } = (await history.read()).at(-1) ?? {};
-  const { manifest = '' } = await history.record(revision);
-  const objects = await DeployedObjects.read(pass, { ...desired, revision }, manifest);
-  for (;;) {
+  let objects: DeployedObjects | undefined;
+  const observe = async () => {
+    objects ??= await DeployedObjects.read(
+      pass,
+      { ...desired, revision },
+      (await history.record(revision)).manifest ?? '',
+    );
     // Helm waits for no Job either. A rollback would end a long one, and each retry start it again.
-    const { trouble } = await objects.observe([], { skipsJobs: true });
+    return (await objects.observe([], { skipsJobs: true })).trouble;
+  };
+  for (;;) {
+    const trouble = await observe().catch((error: unknown) => {
+      signal.throwIfAborted();
+      return { isFinal: false, message: `its objects cannot be read: ${messageOf(error)}` };
+    });
     if (trouble === undefined) return undefined;
     if (trouble.isFinal || clock.monotonicMs() >= endMs) {
       await history.markFailed(revision, 'NotReady');

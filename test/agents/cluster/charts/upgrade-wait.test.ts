@@ -5,12 +5,13 @@ import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { manifestOf } from './objects.ts';
 
 /** The status of a revision with one object, after a wait whose time is up at once. */
-async function statusAfterWait(prefix: string, fields: object): Promise<string> {
+async function statusAfterWait(prefix: string, fields: object, api = {}): Promise<string> {
   const object = { metadata: { name: 'one' }, spec: {}, ...fields };
   let status = 'deployed';
   const pass = {
     desired: { namespace: 'web', name: 'shop', timeoutMs: 0 },
     timeBudget: { isSpent: false },
+    signal: new AbortController().signal,
     watch() {},
     history: {
       read: async () => [{ revision: 2 }],
@@ -24,6 +25,7 @@ async function statusAfterWait(prefix: string, fields: object): Promise<string> 
       find: () => ({ key: `${prefix}web/one`, allows: () => true }),
       prefixOf: () => prefix,
       stored: () => ({ object }),
+      ...api,
     },
   };
   await awaitReady(pass as unknown as KeeperPass, new VirtualClock());
@@ -34,4 +36,11 @@ t.test('charts: as with helm, an unready pod fails an upgrade, and a Job does no
   t.equal(await statusAfterWait('/core/pods/', { kind: 'Pod' }), 'failed');
   for (const status of [{ active: 1 }, { conditions: [{ type: 'Failed', status: 'True' }] }])
     t.equal(await statusAfterWait('/batch/jobs/', { kind: 'Job', status }), 'deployed');
+});
+
+t.test('charts: an upgrade that cannot be observed until its deadline has failed', async (t) => {
+  const stored = () => {
+    throw new Error('no answer');
+  };
+  t.equal(await statusAfterWait('/core/pods/', { kind: 'Pod' }, { stored }), 'failed');
 });
