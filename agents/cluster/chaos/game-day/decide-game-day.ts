@@ -124,7 +124,9 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
     const { fromMs, allowedMs, seconds } = status.settling;
     // A pod can lack a sample late in the baseline, and may still be recovering after a pause.
     const isLate = row.atMs - fromMs - seconds.length * 1000 >= FIRST_SAMPLES_MS + allowedMs;
-    return isLate ? cutShort(next, moment, missing) : next;
+    return isLate
+      ? cutShort(next, moment, missing)
+      : { ...next, settling: withBadSamples(status.settling, row) };
   }
   const { settling, isFull, isLast } = settle(status.settling, row, moment.game);
   if (!isFull) return { ...next, settling };
@@ -133,6 +135,15 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
   return isLast
     ? cutShort(next, moment, notSteady(finding, probes, baseline))
     : { ...next, settling };
+}
+
+/** An incomplete second does not advance the window, but if it is bad it counts with the one before. */
+function withBadSamples(settling: Settling, row: Row): Settling {
+  const last = settling.seconds.at(-1)?.map((tally, index) => {
+    const second = row.seconds[index];
+    return second && second.errors + second.slow > 0 ? addTallies(tally, second) : tally;
+  });
+  return last ? { ...settling, seconds: settling.seconds.with(-1, last) } : settling;
 }
 
 function countStep(status: Status, row: Row, moment: Moment): Status {

@@ -236,6 +236,12 @@ t.test('game day: one lost sample of a pod does not end a long baseline', async 
   }));
   const seen = { nowMs: 42_000, untilMs: 42_000, seconds: [seconds], entries: [], isPaused: false };
   t.equal(decideGameDay(game, initialStatus(game, '2030-01-01T00:00:00Z'), seen).phase, 'Running');
+  const failing = [seconds.map((one) => (one.unseen ? { ...one, errors: 2 } : one))];
+  const { verdict } = decideGameDay(game, initialStatus(game, '2030-01-01T00:00:00Z'), {
+    ...seen,
+    seconds: failing,
+  });
+  t.equal(verdict?.reason, 'NotSteady', "the other pods' errors in that second count");
 });
 
 t.test('game day: NetworkPolicies are not blamed for a server that has answered', async (t) => {
