@@ -5,7 +5,7 @@ import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport, RotationStatus, SecretsStatus } from '../control/types.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
-import { type CheckedStatus, describeVerdict, notesOn } from './status-verdict.ts';
+import { type CheckedStatus, describeVerdict, isWarning, notesOn } from './status-verdict.ts';
 
 /** `skein status`. */
 export function describeStatus(status: CheckedStatus): string {
@@ -26,9 +26,10 @@ export function describeStatus(status: CheckedStatus): string {
     member.addresses[0]?.replace(/\/p2p\/[^/]+$/, ''),
     member.peer,
   ]);
-  const health = status.health.map(
-    ({ check, ok, detail }) => `${ok ? 'ok    ' : 'FAILED'} ${check}${detail ? `: ${detail}` : ''}`,
-  );
+  const health = status.health.map((one) => {
+    const passed = isWarning(one) ? 'WARN  ' : 'ok    ';
+    return `${one.ok ? passed : 'FAILED'} ${one.check}${one.detail ? `: ${one.detail}` : ''}`;
+  });
   const advice = twoMachinesAdvice(status);
   return [
     `node      ${status.node} (${status.role})`,

@@ -12,6 +12,10 @@ export type CheckedStatus = NodeStatusReport &
 const HARMLESS_CHECK = 'priority';
 const FAULTS_SHOWN_MAX = 5;
 
+/** True for a check that passes with a warning. */
+export const isWarning = ({ ok, check, detail }: NodeStatusReport['health'][number]): boolean =>
+  ok && !!detail && check !== HARMLESS_CHECK;
+
 /** The faults, the gravest first; `skein status --check` fails on any. */
 export function faultsIn(status: CheckedStatus): string[] {
   const { members, witnesses = [], health, quorum, outages = [], unobserved } = status;
@@ -22,9 +26,7 @@ export function faultsIn(status: CheckedStatus): string[] {
   const hasNoSpare = quorum && (present.length - 1) * 2 <= voters.length;
   const risk = hasNoSpare ? ' (one more failure ends the quorum)' : '';
   const failed = health.filter(({ ok }) => !ok);
-  const warning = health.filter(
-    ({ ok, check, detail }) => ok && detail && check !== HARMLESS_CHECK,
-  );
+  const warning = health.filter(isWarning);
   return [
     ...(quorum ? [] : ['there is no quorum']),
     ...lost.map(({ node }) => `voter ${node} is not connected${risk}`),

@@ -106,3 +106,9 @@ t.test('status: a worker that is cut off calls no replica ready, and knows no qu
   t.match(text, /^n1 .* no +Unknown/m);
   t.match(text, /3 objects, 0.0 MiB$/m);
 });
+
+t.test('status: a check that warns is not printed as ok', async (t) => {
+  const health = ['disk', 'priority'].map((check) => ({ check, ok: true, detail: 'low' }));
+  const store = { objects: 3, bytes: 0, quotaBytes: 0, oldestRevision: 0 };
+  t.match(describeStatus(statusOf({ health, store })), 'WARN   disk: low\nok     priority: low');
+});
