@@ -28,7 +28,8 @@ export const BALANCER_TEXTS = ['LoadBalancer', BALANCER_CONDITION];
 
 /** If any node has this label with the value `true`, only such nodes' addresses are used. */
 const SELECT_LABEL = 'skein.io/load-balancer';
-const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
+/** Upstream's label of a node that takes no clients. */
+export const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
 /** The labels by which nodes are chosen, beside those that pools name. */
 export const BALANCER_NODE_LABELS = [
   SELECT_LABEL,

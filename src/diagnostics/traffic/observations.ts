@@ -2,7 +2,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, messageOf } from '../../lib/errors.ts';
 import { parseCidr } from '../../lib/ip.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import {
@@ -38,6 +38,8 @@ export type Traffic = {
   outcomeOf(hop: Hop): Outcome | undefined;
   /** False for a node whose release has no probes. */
   makesProbes(node: string): boolean;
+  /** True once this answer has asked for more hops than are kept. */
+  isBeyondLimit?(): boolean;
 };
 
 export type Pace = (typeof PACES)[keyof typeof PACES];
@@ -95,7 +97,7 @@ export const isFailure = (outcome: Outcome | undefined): outcome is Exclude<Outc
 export class Observations {
   readonly #components: Components;
   readonly #hosts = new Map<string, Known<Host>>();
-  /** The oldest first. */
+  /** The least recently used first. */
   readonly #hops = new Map<string, KnownHop>();
   /** The peers whose last answer was that they do not serve the request. */
   readonly #olderPeers = new Set<string>();
@@ -112,27 +114,38 @@ export class Observations {
     const cidrs = new Map<string, string>();
     const outcomes = new Map<KnownHop, Outcome | undefined>();
     const cidrsOf = (node: string) => this.#hosts.get(node)?.value?.cidrs;
+    let isBeyondLimit = false;
     const traffic: Traffic = {
       ...cluster,
+      isBeyondLimit: () => isBeyondLimit,
       makesProbes: (node) => !this.#olderPeers.has(cluster.nodes.get(node)?.peer ?? ''),
       cidrsOf(node) {
         if (!cidrs.has(node)) cidrs.set(node, `${cidrsOf(node)}`);
         return cidrsOf(node);
       },
       outcomeOf: (hop) => {
-        const known = this.#knownOf(hop);
-        if (outcomes.size < HOPS_KEPT_MAX && !outcomes.has(known)) outcomes.set(known, known.value);
+        const key = `${hop.from} ${hop.to} ${hop.kind} ${hop.address} ${hop.port}`;
+        const known = this.#hops.get(key) ?? { hop, atMs: -Infinity };
+        if (outcomes.has(known)) return known.value;
+        isBeyondLimit = outcomes.size >= HOPS_KEPT_MAX;
+        if (isBeyondLimit) return undefined;
+        this.#keep(key, known);
+        outcomes.set(known, known.value);
         return known.value;
       },
     };
+    const run = () => {
+      isBeyondLimit = false;
+      return answer(traffic);
+    };
     const olderBefore = `${[...this.#olderPeers]}`;
-    let result = await answer(traffic);
+    let result = await run();
     const ends = [...outcomes.keys()].flatMap(({ hop }) => [hop.from, hop.to]);
     await this.#renewHosts(new Set([...cidrs.keys(), ...ends]), round);
     // The addresses decide which node probes which.
     if ([...cidrs].some(([node, used]) => used !== `${cidrsOf(node)}`)) {
       outcomes.clear();
-      result = await answer(traffic);
+      result = await run();
     }
     for (let pass = 0, renewed = 0; pass < PASSES_MAX; pass++) {
       const added = [...outcomes.keys()].slice(renewed);
@@ -146,17 +159,15 @@ export class Observations {
             added.some((known) => isFailure(known.value) || isFailure(outcomes.get(known)))
           : changed.length > 0 || (pass === 0 && olderBefore !== `${[...this.#olderPeers]}`);
       if (!matters) break;
-      result = await answer(traffic);
+      result = await run();
     }
     return result;
   }
 
-  #knownOf(hop: Hop): KnownHop {
-    const key = `${hop.from} ${hop.to} ${hop.kind} ${hop.address} ${hop.port}`;
-    const known = this.#hops.get(key) ?? { hop, atMs: -Infinity };
+  #keep(key: string, known: KnownHop): void {
+    this.#hops.delete(key);
     this.#hops.set(key, known);
     if (this.#hops.size > HOPS_KEPT_MAX) this.#hops.delete(this.#hops.keys().next().value ?? '');
-    return known;
   }
 
   async #renewHosts(names: ReadonlySet<string>, { pace, nodes }: Round): Promise<void> {
@@ -278,7 +289,9 @@ export class Observations {
     const answer = await this.#components.mesh
       .request(node.peer, method, body, { deadlineMs })
       .catch((error: unknown) => {
-        isOlder = hasCode(error, 'remote-failed');
+        // A handler that fails gives the same code; 0.4.0 differs only in its words.
+        isOlder =
+          hasCode(error, 'remote-failed') && /does not serve|nobody serves/.test(messageOf(error));
       });
     if (isOlder) this.#olderPeers.add(node.peer);
     else this.#olderPeers.delete(node.peer);

@@ -145,7 +145,8 @@ t.test('observations: a node of an older release is told from one that is silent
       return traffic.makesProbes('a');
     });
   };
-  t.equal(await makesProbes(new SkeinError('remote-failed', 'not served')), false);
+  t.equal(await makesProbes(new SkeinError('remote-failed', 'the peer does not serve it')), false);
+  t.equal(await makesProbes(new SkeinError('remote-failed', 'it failed: EMFILE')), true);
   t.equal(await makesProbes(new SkeinError('peer-unreachable', 'no link')), true);
 });
 
@@ -197,3 +198,14 @@ t.test(
     }
   },
 );
+
+t.test('observations: hops beyond the limit displace no others, and are not missed', async (t) => {
+  const seen = await start().observations.around(PACES.overview, async (traffic) =>
+    Array.from({ length: 16_385 }, (_, port) => [
+      traffic.outcomeOf({ kind: 'port', from: 'a', to: 'b', address: '10.244.1.2', port }),
+      traffic.isBeyondLimit?.(),
+    ]),
+  );
+  t.strictSame(seen[0], ['open', false]);
+  t.strictSame(seen.at(-1), [undefined, true]);
+});

@@ -279,7 +279,18 @@ export function testEntries(): void {
     async (t) => {
       const scene = await start(t, (scene) => serveWeb(scene, { type: 'NodePort' }));
       fail(scene, isTo('192.0.2.1'), 'timeout');
-      t.equal(scene.explain(SERVICE)?.reason, 'EntryUnreachable');
+      t.match(scene.explain(SERVICE), { reason: 'EntryUnreachable', severity: 'warning' });
+      const exclude = async (value: string) => {
+        const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': value };
+        await patch(scene, 'Node', 'a', { metadata: { labels } });
+        await scene.cluster.pass(200);
+      };
+      await exclude('true');
+      t.equal(scene.explain(SERVICE)?.severity, 'ok', 'closed on purpose');
+      await exclude('false');
+      fail(scene, isEntry, 'timeout');
+      t.equal(scene.explain(SERVICE)?.severity, 'error', 'no node serves');
+      fail(scene, isTo('192.0.2.1'), 'timeout');
       scene.traffic.nodes.set('b', { ...replica('b'), role: 'untrusted-worker' });
       scene.traffic.asked = [];
       t.equal(scene.explain(SERVICE)?.severity, 'ok');
@@ -330,6 +341,9 @@ export function testEntries(): void {
       t.strictSame([scene.problems(), scene.unobserved()], [[], undefined], 'node a has no pod');
       fail(scene, ({ kind }) => kind === 'resolver', 'refused');
       t.match(scene.problems(), [{ subject: refTo('Node', undefined, 'b'), outage: DNS_SERVICE }]);
+      scene.traffic.nodes.set('b', { ...replica('b'), isMetered: true });
+      const dns = refTo('Service', DNS_SERVICE.namespace, DNS_SERVICE.name);
+      t.equal(scene.explain(dns)?.reason, 'NotProbed', 'no node was checked');
     },
   );
 }

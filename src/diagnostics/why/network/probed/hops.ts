@@ -44,6 +44,10 @@ export const pending = (clause: string): Finding => unknown('Pending', clause);
 export function silent(world: World, node: string): Finding {
   const clause = `${nameOf(world, node)} has made no probe`;
   if (!world.traffic.makesProbes(node)) return notProbed(`${clause} (it runs an older release)`);
+  if (world.traffic.isBeyondLimit?.())
+    return notProbed(
+      'the cluster has too many paths for one question; ask about this object alone',
+    );
   return unknown(PROBE_MISSED, `${clause} (it is down or busy, or the time ran out)`);
 }
 

@@ -1,7 +1,11 @@
 /** Joins the hops of a client's path to a verdict: entry address, proxy, pods. */
 
 import { isIngressService } from '../../../../../agents/cluster/ingress/decide-service.ts';
-import { balancerCondition } from '../../../../../agents/common/load-balancers.ts';
+import {
+  balancerCondition,
+  EXCLUDE_LABEL,
+  isExcluded,
+} from '../../../../../agents/common/load-balancers.ts';
 import type { Socket } from '../../../../../agents/common/routing/model.ts';
 import { parseKey } from '../../../../client/keys.ts';
 import { endsStep, type Steps } from '../../../../lib/event-loop/time-budget.ts';
@@ -155,7 +159,7 @@ function* tryEntries(
   entry: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
   world: World,
 ): Steps<Entered> {
-  const { service, servicePort } = entry;
+  const { service, servicePort, behind } = entry;
   const { type, externalIPs = [] } = service.spec;
   const findings = externalIPs.length > 0 ? [notProbed('externalIPs are not probed')] : [];
   const holders: string[] = [];
@@ -169,6 +173,8 @@ function* tryEntries(
     findings.push(reached(`${ADDRESSES_MAX} of ${addresses.length} addresses were tried`));
   const since =
     balancerCondition(service)?.lastTransitionTime ?? service.metadata.creationTimestamp;
+  const ofNodesWithoutPod = new Set<Finding>();
+  let isServed = false;
   for (const { address, node } of addresses.slice(0, ADDRESSES_MAX)) {
     const location =
       node === undefined ? locate(address, world) : locateOnNode(node, address, world);
@@ -180,8 +186,18 @@ function* tryEntries(
     const found = yield* tryEntry({ ...entry, ...location, port }, world);
     findings.push(...(msSince(world, since) < SETTLING_MS ? found.map(asEarly) : found));
     if (location.holder !== undefined) holders.push(location.holder);
+    isServed ||= found.length > 0 && found.every(({ severity }) => severity === 'ok');
+    if (node !== undefined && behind !== 'proxy' && !behind.some((pod) => pod.node === node))
+      for (const fault of found.filter(isFault)) ofNodesWithoutPod.add(fault);
   }
-  return { findings, holders };
+  const soften = (one: Finding) =>
+    isServed && ofNodesWithoutPod.has(one) ? asClosedNode(one) : one;
+  return { findings: findings.map(soften), holders };
+}
+
+function asClosedNode(fault: Finding): Finding {
+  const text = `If the node is closed to clients on purpose, label it ${EXCLUDE_LABEL}=true`;
+  return { ...fault, severity: 'warning', remedies: [...(fault.remedies ?? []), { text }] };
 }
 
 /** A node port is tried at the nodes of the pods, and with the policy Cluster also at the others. */
@@ -198,10 +214,14 @@ function addressesOf(
   const family = familyOf(behind[0].address);
   const ofPods = behind.map(({ node }) => node);
   const isTrusted = (node: string) => world.traffic.nodes.get(node)?.role !== 'untrusted-worker';
+  const takesClients = (name: string) => {
+    const node = nodeOf(world, name);
+    return node !== undefined && !isExcluded(node);
+  };
   const nodes =
     service.spec.externalTrafficPolicy === 'Local'
       ? ofPods
-      : [...ofPods.filter(isTrusted), ...settledNodesOf(world)];
+      : [...ofPods.filter(isTrusted), ...settledNodesOf(world).filter(takesClients)];
   return [...new Set(nodes)].flatMap((node) => {
     const own = nodeOf(world, node)?.status?.addresses?.find(
       ({ type, address }) => type === 'InternalIP' && familyOf(address) === family,

@@ -5,7 +5,15 @@ import { RESOLVER_PORT } from '../../../../../agents/node/common/resolver-addres
 import type { Finding } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
 import { countOf, refTo } from '../../common/refs.ts';
-import { nameOf, nodeOf, openFirewall, reached, settledNodesOf, silent } from './hops.ts';
+import {
+  nameOf,
+  nodeOf,
+  notProbed,
+  openFirewall,
+  reached,
+  settledNodesOf,
+  silent,
+} from './hops.ts';
 
 const SAMPLE_MAX = 16;
 
@@ -18,6 +26,8 @@ export function tryResolvers(world: World): Finding[] {
     if (podCidr !== undefined && hasPod) findings.push(tryResolver(node, podCidr, world));
     if (findings.length === SAMPLE_MAX) break;
   }
+  if (findings.length === 0)
+    return [notProbed('no pod runs on a node that is trusted, unmetered and settled')];
   return [
     ...findings,
     reached(`the firewall was checked on ${countOf(findings.length, 'node')} with pods`),
