@@ -147,11 +147,13 @@ t.test('chaos: at any width every cell is in view, and none covers another', asy
     injected(pods, { counters: { packetsDelayed: 1_200_300 } }),
   );
   await rowOf(name).getByText('packets delayed').waitFor();
+  const cells = '.chaos td:not(:empty)';
+  t.ok(await page.locator(cells, { hasText: 'Stop' }).count(), 'the cells include those of Stop');
   for (const width of [360, 800, 1100, 1200, 1300, 1920]) {
     await page.setViewportSize({ width, height: 900 });
     await screenshot(page, `chaos-${width}`);
     const hidden =
-      await page.evaluate(`[...document.querySelectorAll('.chaos td:not(:empty)')].filter((cell) => {
+      await page.evaluate(`[...document.querySelectorAll('${cells}')].filter((cell) => {
       const [own, next, table] = [cell, cell.nextElementSibling, cell.closest('section')].map((one) => one?.getBoundingClientRect());
       return own.right > table.right + 1 || (next?.top === own.top && next.left < own.right - 1);
     }).map((cell) => cell.textContent)`);

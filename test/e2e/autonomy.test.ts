@@ -347,7 +347,8 @@ spec: {podSelector: {}, policyTypes: [Egress], egress: [{ports: [{port: 53, prot
     t.match(await cluster.kubectl(['get', '--raw', stored], { host }), 'WaitingForNodes');
     const ip = await inTill('hostname -i');
     t.not(ip, formerIp, 'the pod has another address than is stored');
-    t.match(await inTill('nslookup -type=a till-node1.shop.svc.cluster.local'), ip.trim());
+    const answer = await inTill('nslookup -type=a till-node1.shop.svc.cluster.local');
+    t.match(answer, new RegExp(`${ip.trim()}\\b`));
     await t.rejects(connectToApi(), /timed out/, 'the policy holds');
     t.notMatch(await shop.untilSaid(host, 'shop/till-node2'), /till-node1|shop\/local/);
     t.match((await cluster.tryOnHost(host, [SKEIN, 'why'])).stdout, 'shop/till-node2');

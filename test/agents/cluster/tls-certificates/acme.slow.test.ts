@@ -313,7 +313,11 @@ await t.test(
     await world.health('b/apps', 'Issued');
     t.ok(states.size >= 9, `${states.size} leaders`);
     t.ok(await shownFor('any.apps.example.test'));
-    t.ok(await shownFor('till.apps.example.test'));
+    t.strictSame(
+      (await shownFor('till.apps.example.test')).subjectaltname?.split(', ').sort(),
+      ['DNS:*.apps.example.test', 'DNS:apps.example.test'],
+      "the covered host is not ordered: pebble would accept it, but Let's Encrypt does not",
+    );
     t.equal(pebble.orders(), orders + 1);
     t.strictSame(await bind.records(), zone);
     t.strictSame(secrets(), ['apps', 'astray', 'blog']);

@@ -2,7 +2,7 @@
 
 import { existsSync, readlinkSync } from 'node:fs';
 import t, { type Test } from 'tap';
-import type { LocalTarget } from '../../../../../agents/node/chaos/injector.ts';
+import type { InjectorContext, LocalTarget } from '../../../../../agents/node/chaos/injector.ts';
 import { podChaos } from '../../../../../agents/node/chaos/injectors/pod-chaos.ts';
 import { stressChaos } from '../../../../../agents/node/chaos/injectors/stress-chaos.ts';
 import { readText } from '../../../../../src/faults/lease-files.ts';
@@ -25,6 +25,10 @@ async function setUp(t: Test, fault: object, version?: number) {
 
 const changed = (target: LocalTarget, running: object) =>
   ({ ...target, running: { ...target.running, ...running } }) as LocalTarget;
+
+/** A freeze counts once it has reached every process. */
+const untilCounted = (context: InjectorContext) =>
+  until(async () => (await podChaos.measure(context)).counters['podsFailed'] === 1);
 
 t.test('cgroups: only those below the directory of the container count', async (t) => {
   const v1 = '3:cpu,cpuacct:/pods/abc\n2:freezer:/\n1:name=systemd:/pods/abc/init\n0::/../abc\n';
@@ -82,7 +86,7 @@ for (const version of CGROUP_VERSIONS) {
       for (const _ of [1, 2]) t.match(await podChaos.inject(context), [{ phase: 'Injected' }]);
       t.same([container.isFrozen(), heldDown(lease)], [true, [`sandbox-${container.id}`]]);
       await t.rejects(fetch(), /Connection refused/);
-      t.same(await podChaos.measure(context), { counters: { podsFailed: 1 } });
+      await untilCounted(context);
       container.thaw();
       await t.rejects(podChaos.measure(context), /was thawed/);
       await podChaos.inject(context);
@@ -98,7 +102,7 @@ for (const version of CGROUP_VERSIONS) {
 t.test('pod-failure: a pod that is being deleted runs again, and stays counted', async (t) => {
   const { container, lease, on, context, before } = await setUp(t, { action: 'pod-failure' });
   await podChaos.inject(context);
-  await until(async () => (await podChaos.measure(context)).counters['podsFailed'] === 1);
+  await untilCounted(context);
   const later = on(changed(container.target, { isTerminating: true }));
   t.same(await podChaos.inject(later), []);
   t.same([await container.state(), heldDown(lease)], [before, []]);
@@ -108,9 +112,9 @@ t.test('pod-failure: a pod that is being deleted runs again, and stays counted',
 t.test('pod-failure: a container without a cgroup of its own is refused', async (t) => {
   const { container, lease, on, before } = await setUp(t, { action: 'pod-failure' });
   const containers = [{ name: 'main', id: 'another', pid: container.pid }];
-  t.match(await podChaos.inject(on(changed(container.target, { containers }))), [
-    { phase: 'Failed', message: /no cgroup/ },
-  ]);
+  const context = on(changed(container.target, { containers }));
+  t.match(await podChaos.inject(context), [{ phase: 'Failed', message: /no cgroup/ }]);
+  t.same(await podChaos.measure(context), { counters: { podsFailed: 0 } });
   t.same([await container.state(), heldDown(lease)], [before, []]);
 });
 
