@@ -2,7 +2,12 @@
 
 import t from 'tap';
 import { describeStatus } from '../../src/cli/describe.ts';
-import { describeVerdict, faultsIn, outagesAmong } from '../../src/cli/status-verdict.ts';
+import {
+  type CheckedStatus,
+  describeVerdict,
+  faultsIn,
+  outagesAmong,
+} from '../../src/cli/status-verdict.ts';
 import type { Problem } from '../../src/contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../../src/control/types.ts';
 
@@ -31,8 +36,12 @@ const statusOf = (given: Partial<NodeStatusReport>) =>
     ...nodes({}, {}, {}),
     ...given,
   }) as NodeStatusReport;
+const unobserved = (missedCount: number) => {
+  const subject = { apiVersion: 'v1', kind: 'Node', name: 'n2' };
+  return { unobserved: { count: 1, missedCount, objects: [{ subject, reason: '', cause: '' }] } };
+};
 
-const CASES: Record<string, readonly [Partial<NodeStatusReport>, ...faults: string[]]> = {
+const CASES: Record<string, readonly [Partial<CheckedStatus>, ...faults: string[]]> = {
   'three voters': [{}],
   'two voters and a witness': [{ ...nodes({}, {}), ...witness({}) }],
   'one of three is lost': [nodes({}, {}, LOST), `voter n3 is not connected ${RISK}`],
@@ -68,6 +77,8 @@ const CASES: Record<string, readonly [Partial<NodeStatusReport>, ...faults: stri
     { health: [{ check: 'disk', ok: true, detail: 'low' }] },
     'the check disk warns',
   ],
+  'a probe was missed': [unobserved(1), '1 object could not be observed (Node n2)'],
+  'an object is never probed': [unobserved(0)],
   'the priority is not raised': [{ health: [{ check: 'priority', ok: true, detail: 'usual' }] }],
 };
 

@@ -42,6 +42,7 @@ t.test('witness relay: no installation begins while another cluster needs the vo
     [{ connected: 1 }, false],
     [{ connected: 1, voter: false }, true],
     [{ connected: 0 }, true],
+    [{ connected: 1, state: 'ended' }, true],
   ];
   for (const [ofB, begins] of cases) {
     const { machine, obey } = start(ofB);
@@ -58,6 +59,18 @@ t.test('witness relay: one cluster prepares at a time, for the lowest level of a
   t.has(machine.accepted, { id: 'a-x', level: 4 });
   clock.advance(120_000);
   t.equal((await obey('b', INSTALL)).preparation?.phase, 'Ready');
+});
+
+t.test("witness relay: a cluster waits for another's trial, even after the lease", async (t) => {
+  const { world, machine, clock, obey } = start();
+  await obey('a', INSTALL);
+  for (let second = 0; second < 10; second++) world.tick();
+  clock.advance(120_000);
+  t.has(await obey('b', INSTALL), {
+    preparation: { phase: 'Working' },
+    installation: { phase: 'Trial' },
+  });
+  t.equal(machine.accepted, undefined);
 });
 
 t.test('witness relay: only its cluster ends a trial, and only a sole one undoes it', async (t) => {

@@ -116,6 +116,10 @@ t.test(
     await addSlice('web', [
       endpoint('back', 'a', '10.244.0.2', false),
       endpoint('failing', 'a', '10.244.0.3'),
+      {
+        ...endpoint('deleted', 'a', '10.244.0.5'),
+        conditions: { ready: false, terminating: true },
+      },
       endpoint('far', 'b', '10.244.1.2'),
     ]);
     await addSlice('peers', [
@@ -126,6 +130,7 @@ t.test(
     machine.pods
       .set('back', pod(['10.244.0.4'], true))
       .set('failing', pod(['10.244.0.3'], false))
+      .set('deleted', pod(['10.244.0.5'], true))
       .set('waiting', pod([], false));
     const stored = { ...seen.ready };
     await setLeader(false, 2000);

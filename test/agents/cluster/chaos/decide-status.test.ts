@@ -74,6 +74,11 @@ const CASES: Record<string, readonly [verdict: string, inputs: object, record?: 
     due({ packetsDropped: 1 }),
     OF_NODES,
   ],
+  'a partition that isolated one of two': [
+    'Injecting Inconclusive',
+    due(ISOLATED),
+    { ...OF_NODES, targets: [TARGET, { ...TARGET, nodeName: 'b' }] },
+  ],
   'a partition with a gap': [
     'Injected Inconclusive AllInjected',
     due({ ...ISOLATED, peersReached: 1 }),

@@ -216,6 +216,17 @@ for (const { what, offsetMs = 0, hostAnswers = true, leastMs, mostMs } of [
   });
 }
 
+t.test('node lifecycle: the host of a silent node behind NAT is probed too', async (t) => {
+  const { cluster, nodes, hearts, answering } = await start(t);
+  const body = { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'n1' } } };
+  await cluster.client.patch('Node', { name: 'n2' }, { type: 'merge', body });
+  answering.add('n2');
+  hearts.silent.add('n2');
+  nodes.kill('n2');
+  await cluster.pass(10_000);
+  t.same([readiness(cluster, 'n2'), cluster.list('Node').every(isHostUp)], ['Unknown', true]);
+});
+
 t.test(
   'node lifecycle: an answer at the address of a node behind NAT proves nothing',
   async (t) => {
@@ -233,6 +244,12 @@ t.test(
     t.equal(
       await probeWith({ metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'n1' } } }),
       false,
+    );
+    const podCIDR = '127.0.0.1/32';
+    t.equal(
+      await probeWith({ spec: { podCIDR, podCIDRs: [podCIDR] } }),
+      true,
+      'one at its address in the pod network does',
     );
   },
 );

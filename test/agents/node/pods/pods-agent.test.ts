@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import t from 'tap';
 import type { Pod } from '../../../../agents/common/kinds.ts';
 import { LABEL } from '../../../../agents/node/pods/common/labels.ts';
+import { waitUntil } from '../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { until } from '../../../support/dockerd.ts';
 import { interceptClient } from '../../../support/intercept-client.ts';
@@ -497,15 +498,55 @@ t.test("pods: exit code 255 is the program's own, unless its sandbox has it too"
     await node.run(name, { containers: [sleeper], automountServiceAccountToken: false });
     await node.podUntil(name, 'is ready', isReady);
   }
-  const statusOf = (pod: Awaited<ReturnType<typeof node.pod>>) =>
-    pod?.status?.containerStatuses?.[0];
-  const own = statusOf(await node.pod('own'))?.containerID ?? '';
+  const lastExitOf = (pod: Pod | undefined) =>
+    pod?.status?.containerStatuses?.[0]?.lastState?.terminated;
+  const own = containerId(await node.pod('own'));
   await node.restartAgent({}, async () => {
     for (const { id } of await containersOf(w, 'cut')) runtime.crash(id, 255);
-    runtime.crash(own.replace('docker://', ''), 255);
+    runtime.crash(own, 255);
   });
   for (const [name, reason] of Object.entries(reasons)) {
-    const pod = await node.podUntil(name, 'runs again', (one) => statusOf(one)?.restartCount === 1);
-    t.match(statusOf(pod)?.lastState?.terminated, { exitCode: 255, reason }, name);
+    const pod = await node.podUntil(
+      name,
+      'runs again',
+      (one) => restarts(one) === 1 && isReady(one),
+    );
+    t.match(lastExitOf(pod), { exitCode: 255, reason }, name);
   }
+  // The new generation shows that the next agent has written the status.
+  await node.restartAgent({}, async () => {
+    const body = { spec: { activeDeadlineSeconds: 3600 } };
+    await node.client.patch('Pod', { namespace: 'default', name: 'cut' }, { type: 'merge', body });
+  });
+  const adopted = await node.podUntil(
+    'cut',
+    'is adopted',
+    (one) => one?.status?.observedGeneration === 2,
+  );
+  t.equal(lastExitOf(adopted)?.reason, 'Unknown', 'also after that sandbox is removed');
 });
+
+t.test(
+  'pods: the agent tells routing which pods are ready, and which wait for volumes',
+  async (t) => {
+    const { node } = await world(t);
+    const ready = await node.run('ready', { containers: [sleeper] });
+    const waiting = await node.run('waiting', {
+      containers: [{ ...sleeper, volumeMounts: [{ name: 'data', mountPath: '/data' }] }],
+      volumes: [{ name: 'data', configMap: { name: 'missing' } }],
+    });
+    const ip = (await node.podUntil('ready', 'is ready', isReady))?.status?.podIP;
+    await node.eventUntil('waiting', 'FailedMount', 40_000);
+    const observed = await waitUntil('both pods to answer', async () => {
+      const pods = await node.agent.observe();
+      return pods.size === 2 && pods;
+    });
+    t.strictSame(
+      [ready, waiting].map(({ metadata }) => observed.get(metadata.uid ?? '')),
+      [
+        { key: 'default/ready', ips: [ip], isReady: true, waitsForVolumes: false },
+        { key: 'default/waiting', ips: [], isReady: false, waitsForVolumes: true },
+      ],
+    );
+  },
+);
