@@ -1,6 +1,7 @@
 /** The rules that find a fault's packets, and drop or mark them. Pure. */
 
 import type { IpFamily } from '../../lib/ip.ts';
+import { count, countingParts } from './counting.ts';
 import { clearBit, setBit } from './diversion.ts';
 import { type LocalPod, type Match, podsOn, type Side } from './placement.ts';
 import {
@@ -38,14 +39,16 @@ const FIELDS = {
 /** Both tables, to drop `percent` of the matched packets and count them as `packetsDropped`. */
 export function dropTables(matches: readonly Match[], percent: number): Table[] {
   const spared = `numgen random mod ${DRAWS} >= ${Math.round((percent / 100) * DRAWS)} accept`;
-  const draw = [...(percent < 100 ? [spared] : []), 'counter name packetsDropped'];
+  const draw = percent < 100 ? [spared] : [];
+  const counting = countingParts('packetsDropped', podsOn(matches, 'sent'));
   // Connection tracking keeps the choice of a backend only for a packet that passes postrouting.
   const later = `ct status & (dnat | confirmed) == dnat meta mark set meta mark | ${DROP_MARK} accept`;
   const base = (side: Side, hook: keyof typeof HOOKS): Chain =>
     hooked(side, hook, [...PREAMBLE, ...rulesOf(matches, { side, hook }, `goto lose_${side}`)]);
   const chains = [
-    { name: 'lose_sent', rules: [...draw, 'drop'] },
-    { name: 'lose_received', rules: [...draw, later, 'drop'] },
+    ...counting.chains,
+    { name: 'lose_sent', rules: [...draw, count('sent'), 'drop'] },
+    { name: 'lose_received', rules: [...draw, count('received'), later, 'drop'] },
     ...SENDER_HOOKS.map((hook) => base('sent', hook)),
     base('received', 'postrouting'),
   ];
@@ -55,25 +58,32 @@ export function dropTables(matches: readonly Match[], percent: number): Table[] 
     rules: [`meta mark & ${DROP_MARK} != 0 drop`],
   }));
   return [
-    { family: 'inet', objects: ['counter packetsDropped {}'], chains },
+    { family: 'inet', objects: counting.objects, chains },
     { family: 'netdev', objects: [], chains: links },
   ];
 }
 
-/** Sets the bit of `slot` in the mark of the matched packets, just before their pod's link. */
+/**
+ * Sets the bit of `slot` in the mark of the matched packets, just before their pod's link, and counts
+ * them as `marked`.
+ */
 export function markTable(matches: readonly Match[], slot: number): Table {
-  const mark = `${setBit(slot)} accept`;
+  const counting = countingParts('marked', podsOn(matches, 'sent'));
+  const marking = (['sent', 'received'] as const).map((side) => ({
+    name: `mark_${side}`,
+    rules: [count(side), `${setBit(slot)} accept`],
+  }));
   const received = [
     // Another program may use the same bit earlier on the way.
     ...eachFamily(podsOn(matches, 'received'), (ip, ips) => `${ip} daddr ${ips} ${clearBit(slot)}`),
     ...PREAMBLE,
-    ...rulesOf(matches, { side: 'received', hook: 'postrouting' }, mark),
+    ...rulesOf(matches, { side: 'received', hook: 'postrouting' }, 'goto mark_received'),
   ];
   const tuple = (ip: string) => `${ip} saddr . ${ip} daddr . meta l4proto . th sport . th dport`;
   const sent = [
     ...PREAMBLE,
-    ...rulesOf(matches, { side: 'sent', hook: 'ingress' }, mark),
-    ...Object.values(SYNTAX).map(({ ip }) => `${tuple(ip)} @flows_${ip} ${mark}`),
+    ...rulesOf(matches, { side: 'sent', hook: 'ingress' }, 'goto mark_sent'),
+    ...Object.values(SYNTAX).map(({ ip }) => `${tuple(ip)} @flows_${ip} goto mark_sent`),
   ];
   const links = podsOn(matches, 'sent').map(({ link }, index) => ({
     name: `link_${index}`,
@@ -85,13 +95,15 @@ export function markTable(matches: readonly Match[], slot: number): Table {
     return `set flows_${ip} { type ${key}; flags dynamic, timeout; timeout 5m; size ${FLOWS_MAX}; }`;
   });
   const chains = [
+    ...counting.chains,
+    ...marking,
     hooked('received', 'postrouting', received),
     { name: 'sent', rules: sent },
     ...links,
     ...learningChains(matches.filter(({ peers }) => peers !== 'all')),
   ];
   const emptied = Object.values(SYNTAX).map(({ ip }) => `flows_${ip}`);
-  return { family: 'inet', objects, emptied, chains };
+  return { family: 'inet', objects: [...objects, ...counting.objects], emptied, chains };
 }
 
 /** Records matched flows with the addresses that they have on the sender's link. */

@@ -44,9 +44,13 @@ export async function applyPodFault(
 }
 
 /** The fault's counters, such as `packetsDropped`. Rejects if a part of the fault is gone. */
-export function measurePodFault(
+export async function measurePodFault(
   lease: FaultLease,
   effect: Effect,
 ): Promise<Record<string, number>> {
-  return onlyDrops(effect) ? readCounters(lease) : measureDetour(lease, effect);
+  const counted = await readCounters(lease);
+  if (onlyDrops(effect)) return counted;
+  const ofDetour = await measureDetour(lease, effect);
+  // The detour counts path probes too, and these alone prove nothing.
+  return counted['marked'] ? ofDetour : {};
 }

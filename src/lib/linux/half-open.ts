@@ -18,10 +18,18 @@ export type HalfOpen = {
   close(): void;
 };
 
+/**
+ * The maximum segment size in the SYN, by which rules on other machines recognize it. It is too small
+ * for a tunnel to clamp it, and too large for the usual filters of tiny segments.
+ */
+export const PROBE_MSS = 1003;
+
 const AF = { IPv4: 2, IPv6: 10 };
 const SOCK_STREAM_NONBLOCK_CLOEXEC = 0x80801;
 const SOL_SOCKET = 1;
 const SO = { ERROR: 4, ATTACH_FILTER: 26, MARK: 36, MEMINFO: 55 };
+const SOL_TCP = 6;
+const TCP_MAXSEG = 2;
 const SK_MEMINFO_DROPS = 8;
 
 const libc = koffi.load('libc.so.6');
@@ -56,6 +64,7 @@ export function sendSyn(address: string, port: number, mark: number): HalfOpen {
   const isReady =
     fd >= 0 &&
     setProgram(fd, SOL_SOCKET, SO.ATTACH_FILTER, program, koffi.sizeof(Program)) === 0 &&
+    setOption(fd, SOL_TCP, TCP_MAXSEG, Uint32Array.of(PROBE_MSS), 4) === 0 &&
     setOption(fd, SOL_SOCKET, SO.MARK, Uint32Array.of(mark), 4) === 0;
   if (!isReady) {
     const text = `the kernel gives no socket for a probe: error ${koffi.errno()}`;

@@ -12,10 +12,15 @@ import {
   RESOLVER_ADDRESSES,
   RESOLVER_PORT,
 } from '../../../../../agents/node/common/resolver-address.ts';
+import { Prober } from '../../../../../src/diagnostics/traffic/prober.ts';
+import type { ProberComponents } from '../../../../../src/diagnostics/traffic/protocol.ts';
 import type { Lease } from '../../../../../src/faults/lease.ts';
 import { partitionHost } from '../../../../../src/faults/network/host-partition.ts';
 import { readCounters } from '../../../../../src/faults/network/tables.ts';
+import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { sendSyn } from '../../../../../src/lib/linux/half-open.ts';
+import { tcpSocketIn } from '../../../../../src/lib/linux/network-namespace.ts';
 import type { NetworkChaosSpec } from '../../../../../src/resources/chaos/network-chaos.ts';
 import {
   at,
@@ -32,6 +37,7 @@ import {
 import {
   connectMs,
   type Endpoint,
+  inNamespace,
   sendDatagrams,
   shortestInHundreds,
   udpIn,
@@ -139,6 +145,36 @@ for (const [direction, expected] of [
     t.equal(await hundreds(client, at(two.ips[0])), 0, 'another receiver');
     t.equal(await hundreds(two, at(SERVICES.one)), 0, 'another sender');
   });
+}
+
+/** With it a probe gives up after 1.3 s. */
+const hurried: Clock = { ...systemClock, after: (ms, run) => systemClock.after(ms / 3, run) };
+
+for (const fault of [PARTITION, { ...DELAY, delay: { latency: '1m' } }]) {
+  for (const direction of ['to', 'from'] as const) {
+    t.test(
+      `path probes meet a ${fault.action} (${direction}), and only clients prove it`,
+      async (t) => {
+        const probe = (path: string, ...targets: Endpoint[]) =>
+          new Prober({ clock: hurried } as ProberComponents, (...syn) =>
+            inNamespace(path, () => sendSyn(...syn)),
+          ).probe(targets.map((target) => ({ kind: 'port', ...target })));
+        // The pod repeats its answer to this one during the fault.
+        t.same(await probe(OWN_NAMESPACE, at(one.ips[0])), ['open']);
+        const { counters } = await inject(t, { ...fault, direction }, { pods: [one] });
+        const outcomes = await Promise.all([
+          probe(OWN_NAMESPACE, at(one.ips[0]), at(one.ips[1]), at(one.ips[0], ECHO_PORT + 1)),
+          probe(outside.netnsPath, NODE_PORTS.one),
+        ]);
+        t.same(outcomes.flat(), times(4, 'timeout'));
+        const hasCounted = async () => Object.values(await counters()).some(Boolean);
+        t.notOk(await hasCounted());
+        const { address, port } = NODE_PORTS.one;
+        const socket = tcpSocketIn(outside.netnsPath, 4).connect(port, address);
+        await until(hasCounted).finally(() => socket.destroy());
+      },
+    );
+  }
 }
 
 t.test('a connection that this node masquerades is hit here', async (t) => {
