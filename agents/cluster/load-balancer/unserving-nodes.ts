@@ -1,10 +1,16 @@
-/** Tells a Service of the workers that it depends on, and that serve no load balancer. Pure. */
+/** Tells a Service of the workers that it depends on, and that do not serve it. Pure. */
 
 import { poolContains, poolSelects } from '../../common/address-pools.ts';
 import type { Node, Service } from '../../common/kinds.ts';
-import { nodesWithEndpoints } from '../../common/load-balancers.ts';
-import { whyNotServing } from '../../common/node-role.ts';
-import { type Assignment, familiesOf, type View } from './assignment.ts';
+import { isExcluded, nodesWithEndpoints } from '../../common/load-balancers.ts';
+import { isLastResort, whyNotServing } from '../../common/node-role.ts';
+import {
+  type Assignment,
+  addressesOfNode,
+  familiesOf,
+  type View,
+  wantedAddresses,
+} from './assignment.ts';
 
 const NODES_SHOWN_MAX = 3;
 
@@ -14,20 +20,47 @@ export function withUnservingNodes(
   assignment: Assignment,
   view: View,
 ): Assignment {
-  const found = [...unreachedPods(service, view), ...unannouncedAddresses(assignment, view)];
+  const hosts = localHostsOf(service, view);
+  const found = [
+    ...unreachedPods(hosts),
+    ...passedOverPods(service, hosts, assignment),
+    ...unannouncedAddresses(assignment, view),
+  ];
   if (found.length === 0) return assignment;
   return { ...assignment, problem: [assignment.problem ?? [], found].flat().join(' ') };
 }
 
-function unreachedPods(service: Service, { nodes, slices }: View): string[] {
+/** The nodes whose pods get only the traffic that enters there. */
+function localHostsOf(service: Service, { nodes, slices }: View): Node[] {
   if (service.spec.externalTrafficPolicy !== 'Local') return [];
   const hosts = familiesOf(service).map((family) => nodesWithEndpoints(slices, family));
-  const reasons = reasonsOf(
-    nodes.filter(({ metadata }) => hosts.some((names) => names.has(metadata.name))),
-  );
+  return nodes.filter(({ metadata }) => hosts.some((names) => names.has(metadata.name)));
+}
+
+function unreachedPods(hosts: readonly Node[]): string[] {
+  const reasons = reasonsOf(hosts);
   if (reasons.length === 0) return [];
   return [
     `With externalTrafficPolicy Local, pods get no traffic on nodes that serve no load balancer: ${describe(reasons)}. Move those pods, or use the policy Cluster.`,
+  ];
+}
+
+/** A pool address, like one that was asked for, is on one node anyway. */
+function passedOverPods(
+  service: Service,
+  hosts: readonly Node[],
+  { reason, ingress }: Assignment,
+): string[] {
+  if (reason !== 'NodeAddresses' || wantedAddresses(service)?.length) return [];
+  // The endpoints of an ingress Service are proxies, and an idle one is no loss.
+  if (Object.keys(service.spec.selector ?? {}).length === 0) return [];
+  const names = hosts
+    .filter((node) => isLastResort(node) && !isExcluded(node) && !whyNotServing(node))
+    .filter((node) => !ingress.some(({ ip = '' }) => addressesOfNode(node).includes(ip)))
+    .map(({ metadata }) => metadata.name);
+  if (names.length === 0) return [];
+  return [
+    `With externalTrafficPolicy Local, pods get no traffic on workers behind NAT or on a metered link while other nodes serve: ${describe(names.sort())}. Move those pods, use the policy Cluster, or label all nodes that are to serve skein.io/load-balancer=true.`,
   ];
 }
 

@@ -136,8 +136,8 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     await settle(client.create('Service', { metadata: { ...key(name), annotations }, spec }));
     return ips(name);
   };
-  const addEndpoint = (name: string, nodeName: string) => {
-    const metadata = { ...key(name), labels: { 'kubernetes.io/service-name': name } };
+  const addEndpoint = (name: string, nodeName: string, slice = name) => {
+    const metadata = { ...key(slice), labels: { 'kubernetes.io/service-name': name } };
     const endpoints = [{ addresses: ['10.244.0.5'], nodeName }];
     return settle(client.create('EndpointSlice', { metadata, addressType: 'IPv4', endpoints }));
   };

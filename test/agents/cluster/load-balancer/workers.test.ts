@@ -77,7 +77,7 @@ for (const [place, annotations] of Object.entries({
   'on a metered link': { [VOLUME_SPACE]: '{"freeBytes":0,"metered":true}' },
 })) {
   t.test(`load balancer: the address of a worker ${place} is the last resort`, async (t) => {
-    const { addWorker, add, addEndpoint, ips, run, patch } = await setUp(t);
+    const { addWorker, add, addEndpoint, ips, why, run, patch } = await setUp(t);
     const own = '192.0.2.101';
     await addWorker(101, 'worker');
     run('w101');
@@ -87,10 +87,16 @@ for (const [place, annotations] of Object.entries({
     t.strictSame(await add('pinned', 81, { loadBalancerIP: own }), [own]);
     await add('local', 82, { externalTrafficPolicy: 'Local' });
     await addEndpoint('local', 'w101');
-    t.strictSame(ips('local'), [own]);
+    t.equal(why('local'), `Assigned [${own}].`);
+    await addEndpoint('local', 'a', 'second');
+    t.strictSame(ips('local'), [A]);
+    t.equal(why('local'), `Assigned [${A}].`, 'without a selector, as an ingress Service');
+    await patch('Service', 'local', { spec: { selector: { app: 'web' } } });
+    t.match(why('local'), /get no traffic on workers behind NAT or on a metered link.*: w101\./);
     const labels = { 'skein.io/load-balancer': 'true' };
     for (const name of ['a', 'w101']) await patch('Node', name, { metadata: { labels } });
     t.strictSame(ips('web'), [A, own]);
+    t.notMatch(why('local'), 'no traffic');
   });
 
   t.test(`load balancer: a worker ${place} leaves a pool address to other nodes`, async (t) => {
