@@ -118,7 +118,7 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
     addresses,
     announced,
   } = createAnnouncerAgent(routed, options.announcer);
-  const dns = createDnsAgent(routed, options.dns);
+  const dns = createDnsAgent(routed, { ...options.dns, isWorker: deps.objectApi === undefined });
   const ingress = createIngressAgent(routed, options.ingress);
   const { disk, volumes, giveUpWhile } = volumesOnDisk(deps, options);
   const { agent: copies, mounts: replicated } = createReplicatedAgent(deps, {

@@ -6,6 +6,7 @@ import { largestBeyond, NamespaceSizes } from '../common/namespace-sizes.ts';
 import type { RecordFiles } from './record-files.ts';
 import {
   type DnsRecord,
+  endpointPodRecords,
   essentialRecords,
   podRecords,
   serviceRecords,
@@ -26,6 +27,8 @@ export type ClusterRecordsOptions = {
   readonly domain: string;
   /** The search domains of this node's pods are followed. */
   readonly nodeName: string;
+  /** A worker holds few pods, so it also names those in EndpointSlices. Default false. */
+  readonly isWorker?: boolean;
   /** Of the records of one namespace's Services, by `weightOf`. Default 200,000. */
   readonly weightMax?: number;
 };
@@ -37,6 +40,7 @@ export class ClusterRecords {
   readonly #reportTooLarge: ClusterRecordsDeps['reportTooLarge'];
   readonly #domain: string;
   readonly #nodeName: string;
+  readonly #isWorker: boolean;
   readonly #weightMax: number;
   readonly #weights = new NamespaceSizes();
   /** By namespace, the Services that have only their essential records. */
@@ -53,8 +57,9 @@ export class ClusterRecords {
   readonly #serviceBySlice = new Map<string, string>();
 
   constructor(deps: ClusterRecordsDeps, options: ClusterRecordsOptions) {
-    const { domain, nodeName, weightMax = WEIGHT_MAX } = options;
+    const { domain, nodeName, isWorker = false, weightMax = WEIGHT_MAX } = options;
     this.#nodeName = nodeName;
+    this.#isWorker = isWorker;
     this.#client = deps.client;
     this.#reportTooLarge = deps.reportTooLarge;
     this.#weightMax = weightMax;
@@ -146,7 +151,9 @@ export class ClusterRecords {
     const slices = (this.#slicesByService.get(key) ?? []).flatMap(
       (slice) => this.#client.informer('EndpointSlice').get(parseKey(slice)) ?? [],
     );
-    return service ? serviceRecords(service, slices, this.#domain) : [];
+    if (service === undefined) return [];
+    const ofPods = this.#isWorker ? endpointPodRecords(slices, this.#domain) : [];
+    return [...serviceRecords(service, slices, this.#domain), ...ofPods];
   }
 
   *#take(kind: Kind): Generator<string> {

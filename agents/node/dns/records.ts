@@ -103,10 +103,29 @@ export function weightOf(records: readonly DnsRecord[]): number {
 /** `10-244-1-5.<namespace>.pod.<domain>` for each address of a pod that has not ended. */
 export function podRecords({ metadata, status }: KindMap['Pod'], domain: string): DnsRecord[] {
   if (status?.phase === 'Succeeded' || status?.phase === 'Failed') return [];
-  return (status?.podIPs ?? [])
-    .filter(({ ip }) => isAddress(ip))
-    .map(({ ip }) => addressRecord(`${dashed(ip)}.${metadata.namespace}.pod.${domain}`, ip))
-    .filter(({ name }) => isDnsName(name));
+  return (status?.podIPs ?? []).flatMap(({ ip }) => podRecord(ip, metadata.namespace, domain));
+}
+
+/** The same records for the pods, ready or not, that one Service's slices name in their namespace. */
+export function endpointPodRecords(
+  slices: readonly KindMap['EndpointSlice'][],
+  domain: string,
+): DnsRecord[] {
+  const records: DnsRecord[] = [];
+  for (const { metadata, endpoints } of slices) {
+    for (const { targetRef, addresses } of endpoints ?? []) {
+      if (targetRef?.kind !== 'Pod' || targetRef.namespace !== metadata.namespace) continue;
+      records.push(...podRecord(addresses[0] ?? '', metadata.namespace, domain));
+      if (records.length === ADDRESSES_MAX) return records;
+    }
+  }
+  return records;
+}
+
+function podRecord(ip: string, namespace: string | undefined, domain: string): DnsRecord[] {
+  if (!isAddress(ip)) return [];
+  const name = `${dashed(ip)}.${namespace}.pod.${domain}`;
+  return isDnsName(name) ? [addressRecord(name, ip)] : [];
 }
 
 /** The A or AAAA record and the PTR record of a valid name and address. */

@@ -20,7 +20,7 @@ import { TableSyncer } from '../common/nftables/table-syncer.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
-import { ClusterRecords, RECORD_KINDS } from './cluster-records.ts';
+import { ClusterRecords, type ClusterRecordsOptions, RECORD_KINDS } from './cluster-records.ts';
 import { CONFIG_MAPS, type CustomConfig } from './config-reading.ts';
 import { readCustomConfig } from './custom-config.ts';
 import { RecordFiles } from './record-files.ts';
@@ -40,8 +40,7 @@ export type ResolverPorts = {
 
 type ResolverDeps = NodeAgentContext & ResolverPorts & { readonly ruleHealth: RuleHealth };
 
-export type ResolverOptions = {
-  readonly domain: string;
+export type ResolverOptions = Pick<ClusterRecordsOptions, 'domain' | 'isWorker'> & {
   readonly clusterCidrs: readonly string[];
   /** Names the default upstreams and the host's search domains. */
   readonly resolvConfPath: string;

@@ -6,12 +6,12 @@ import type { KubeObject } from '../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { service, slice } from './objects.ts';
 
-function start(informers = new FakeInformers()) {
+function start(informers = new FakeInformers(), isWorker = false) {
   const reported: string[] = [];
   const files = new RecordFiles('cluster.local');
   const records = new ClusterRecords(
     { client: informers.client, reportTooLarge: ({ metadata }) => reported.push(metadata.name) },
-    { domain: 'cluster.local', nodeName: 'node1', weightMax: 100 },
+    { domain: 'cluster.local', nodeName: 'node1', weightMax: 100, isWorker },
   );
   records.watch(() => {});
   const put = (object: KubeObject, namespace = 'default') =>
@@ -49,4 +49,26 @@ t.test('dns records: a Service beyond the limit keeps the name of its cluster IP
   put(service('web', ['10.96.0.5'], { ports }));
   t.match(text(), 'A 10.96.0.5');
   t.notMatch(text(), 'SRV');
+});
+
+t.test('dns records: a worker takes the names of other pods from EndpointSlices', async (t) => {
+  const { informers, put, text, reported } = start(undefined, true);
+  const putPods = (...namespaces: string[]) => {
+    const endpoints = namespaces.map((namespace, n) => ({
+      addresses: [`10.0.0.${n}`],
+      conditions: { ready: false },
+      targetRef: { kind: 'Pod', namespace, name: `web-${n}` },
+    }));
+    const changed = { ...slice('web', []), endpoints: [...endpoints, { addresses: ['10.9.9.9'] }] };
+    put(changed);
+  };
+  const records = () => text().match(/[^"]*\.pod\.cluster\.local\. [^"]*/g);
+  put(service('web', ['10.96.0.5']));
+  putPods('default', 'other');
+  t.strictSame(records(), ['10-0-0-0.default.pod.cluster.local. 5 A 10.0.0.0']);
+  t.notMatch(start(informers).text(), '10-0-0-0', 'a replica has the pods themselves');
+  putPods();
+  t.equal(records(), null);
+  putPods(...Array(100).fill('default'));
+  t.strictSame([records(), reported], [null, ['web']], "they count for the namespace's limit");
 });
