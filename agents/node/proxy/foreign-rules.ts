@@ -1,37 +1,28 @@
 /**
  * Coexistence with other firewalls. Docker sets the FORWARD policy to drop, and a packet must pass
  * every table. So pod traffic is accepted in DOCKER-USER, the only chain outside our table that is
- * changed. Other forward chains that deny by default, by policy or (firewalld) by their last rule,
- * are reported. `../common/firewall` does not serve for that: it tells only certain refusals, so one
- * rule such as `oifname eth0 accept` would silence the warning, and it starts iptables at each reading.
+ * changed. Forward chains that still refuse it are reported.
  */
 
+import { systemClock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import type { Nftables, NftObject } from '../common/nftables/port.ts';
-import type { LegacyFirewall } from './ports.ts';
-import { SYNTAX, TABLE } from './ruleset.ts';
+import { betweenPods, refuses } from '../common/firewall/verdict.ts';
+import type { Nftables } from '../common/nftables/port.ts';
+import type { LegacyFirewall, ProxyKernel } from './ports.ts';
+import { SYNTAX } from './ruleset.ts';
 
 /** Marks our rules in Docker's chain. */
 export const COMMENT = 'skein pods';
-
-/** Statements that do not restrict which packets a rule matches. */
-const UNCONDITIONAL: ReadonlySet<string> = new Set(['drop', 'reject', 'counter', 'log']);
-
-export type ForeignForward = {
-  /** Forward chains of others that drop by policy: `ip filter FORWARD`. */
-  readonly dropping: readonly string[];
-  /** Chains with policy accept; their rules have to be read. */
-  readonly accepting: readonly string[];
-  /** Whether DOCKER-USER exists. */
-  readonly dockerUser: boolean;
-};
 
 export type AdmissionDeps = {
   readonly nftables: Nftables;
   /** iptables-legacy, which nftables does not show. Default: none. */
   readonly legacy?: LegacyFirewall | undefined;
+  /** Default: none is reported. */
+  readonly firewalls?: ProxyKernel['firewalls'];
   readonly log: Logger;
   /** Called once per finding about a firewall that blocks pod traffic. Default: only logged. */
   readonly report?: (message: string) => void;
@@ -50,77 +41,43 @@ export interface ForwardAdmission {
 /** A chain of another firewall, and a range whose packets it refuses. */
 type Refusal = { readonly chain: string; readonly cidr: string };
 
-/** Finds the forward chains of other programs that see packets of `family`. Pure. */
-export function findForeignForward(
-  objects: readonly NftObject[],
-  family: IpFamily,
-): ForeignForward {
-  const { ip } = SYNTAX[family];
-  const dropping: string[] = [];
-  const accepting: string[] = [];
-  let dockerUser = false;
-  for (const { chain } of objects) {
-    if (!chain || String(chain['table']).split(/[-_]/)[0] === TABLE) continue;
-    const name = `${chain['family']} ${chain['table']} ${chain['name']}`;
-    if (name === `${ip} filter DOCKER-USER`) dockerUser = true;
-    if (chain['hook'] !== 'forward' || ![ip, 'inet'].includes(String(chain['family']))) continue;
-    (chain['policy'] === 'drop' ? dropping : accepting).push(name);
-  }
-  return { dropping, accepting, dockerUser };
-}
-
-/**
- * True if the last rule of `chain` (`inet firewalld filter_FORWARD`) drops or rejects every packet.
- * Pure.
- */
-function endsInReject(objects: readonly NftObject[], chain: string): boolean {
-  const [, , name] = chain.split(' ');
-  const last = objects.flatMap(({ rule }) => (rule?.['chain'] === name ? [rule] : [])).at(-1);
-  const parts = Array.isArray(last?.['expr']) ? (last['expr'] as readonly object[]) : [];
-  const words = parts.flatMap((part) => Object.keys(part));
-  const refuses = words.includes('drop') || words.includes('reject');
-  return refuses && words.every((word) => UNCONDITIONAL.has(word));
-}
-
-/** True if a rule mentions the CIDR: the administrator has handled it. Pure. */
-function mentionsCidr(objects: readonly NftObject[], cidr: string): boolean {
-  const [addr = '', length = ''] = cidr.split('/');
-  const prefix = JSON.stringify({ prefix: { addr, len: Number(length) } });
-  return objects.some(({ rule }) => JSON.stringify(rule?.['expr'] ?? []).includes(prefix));
-}
-
 /** Manages the forwarding of the pods' packets of one family in other firewalls. */
 export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): ForwardAdmission {
-  const { nftables, legacy, log, report } = deps;
+  const { nftables, legacy, firewalls, log, report } = deps;
   const { ip } = SYNTAX[family];
   let reported = '';
+  let evaluated = '';
 
-  const inNftables = async (cidrs: readonly string[]): Promise<readonly Refusal[]> => {
-    const found = findForeignForward((await nftables.list('chains')).nftables, family);
-    const { dropping, accepting, dockerUser } = found;
-    if (dockerUser) await admitInDockerUser(nftables, ip, cidrs);
+  /** Resolves with the legacy rules as they were before. */
+  const admit = async (cidrs: readonly string[]): Promise<string | undefined> => {
+    await admitInDockerUser(nftables, ip, cidrs);
+    const listed = await legacy?.list();
+    if (listed?.split('\n').includes('-N DOCKER-USER')) await legacy?.admit(cidrs, COMMENT);
+    return listed;
+  };
+  const findRefusals = async (cidrs: readonly string[]): Promise<Refusal[]> => {
     const refusals: Refusal[] = [];
-    for (const chain of [...dropping, ...accepting]) {
-      if (dockerUser && chain === `${ip} filter FORWARD`) continue;
-      const table = chain.split(' ', 2).join(' ');
-      const { nftables: objects } = await nftables.list(`table ${table}`);
-      if (!dropping.includes(chain) && !endsInReject(objects, chain)) continue;
-      for (const cidr of cidrs) if (!mentionsCidr(objects, cidr)) refusals.push({ chain, cidr });
+    for (const firewall of (await firewalls?.(family)) ?? []) {
+      const { program, table, chain } = firewall;
+      const name = `${program.endsWith('legacy') ? `${program} filter` : table} ${chain}`;
+      for (const cidr of cidrs)
+        if (await runYielding(refuses(firewall, betweenPods(cidr)), systemClock))
+          refusals.push({ chain: name, cidr });
     }
     return refusals;
-  };
-  const inLegacy = async (cidrs: readonly string[]): Promise<readonly Refusal[]> => {
-    const found = await legacy?.forward();
-    if (found?.dockerUser) await legacy?.admit(cidrs, COMMENT);
-    const chain = `${ip}tables-legacy filter FORWARD`;
-    return found?.drops && !found.dockerUser ? cidrs.map((cidr) => ({ chain, cidr })) : [];
   };
 
   return {
     async check(podCidrs) {
       try {
         const cidrs = podCidrs.filter((cidr) => familyOf(cidr) === family);
-        const refusals = [...(await inNftables(cidrs)), ...(await inLegacy(cidrs))];
+        const legacyRules = await admit(cidrs);
+        const generation = await nftables.generation?.();
+        // A reading starts iptables, which an idle node must not do at every check.
+        const inputs = `${generation} ${cidrs} ${legacyRules}`;
+        if (generation !== undefined && inputs === evaluated) return;
+        const refusals = await findRefusals(cidrs);
+        evaluated = inputs;
         const chains = [...new Set(refusals.map(({ chain }) => chain))];
         const refused = [...new Set(refusals.map(({ cidr }) => cidr))];
         const text = chains.length === 0 ? '' : describeRefusal(chains, refused);
@@ -134,9 +91,7 @@ export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): Forward
       }
     },
     async withdraw() {
-      const { dockerUser } = findForeignForward((await nftables.list('chains')).nftables, family);
-      if (dockerUser) await admitInDockerUser(nftables, ip, []);
-      await inLegacy([]);
+      await admit([]);
     },
   };
 }
@@ -156,6 +111,10 @@ async function admitInDockerUser(
   cidrs: readonly string[],
 ): Promise<void> {
   const chain = `${ip} filter DOCKER-USER`;
+  const exists = (await nftables.list('chains')).nftables.some(
+    ({ chain: one }) => `${one?.['family']} ${one?.['table']} ${one?.['name']}` === chain,
+  );
+  if (!exists) return;
   const wanted = new Map(
     cidrs.map((cidr, at) => [at === 0 ? COMMENT : `${COMMENT} ${cidr}`, cidr]),
   );

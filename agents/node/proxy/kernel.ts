@@ -6,6 +6,7 @@ import { networkInterfaces, release } from 'node:os';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import { kernelConntrack } from '../common/conntrack.ts';
+import { readFirewalls } from '../common/firewall/read.ts';
 import { openNftables } from '../common/nftables/libnftables.ts';
 import { legacyFirewall } from './legacy-firewall.ts';
 import type { ProxyKernel } from './ports.ts';
@@ -20,10 +21,12 @@ export function openProxyKernel({
   readonly log: Logger;
   readonly clock: Clock;
 }): ProxyKernel {
+  const nftables = openNftables();
   return {
-    nftables: openNftables(),
+    nftables,
     flows: kernelConntrack(log.child({ agent: 'proxy' }), clock),
     legacy: legacyFirewall,
+    firewalls: (family) => readFirewalls(nftables, family),
     localAddresses,
     hasSctp: kernelHasSctp,
     routeLocalhost: () => routeLocalhost(true),

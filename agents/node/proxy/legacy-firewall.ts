@@ -19,11 +19,9 @@ export function legacyFirewall(family: IpFamily): LegacyFirewall {
   const run = (args: readonly string[]): Promise<string> =>
     runCommand(`${ip}tables-legacy`, [...WAIT, ...args]);
   return {
-    async forward() {
+    async list() {
       const tables = await readFile(`/proc/net/${ip}_tables_names`, 'utf8').catch(() => '');
-      if (!tables.split('\n').includes('filter')) return undefined;
-      const listed = await run(['-S']);
-      return readForward(listed);
+      return tables.split('\n').includes('filter') ? run(['-S']) : undefined;
     },
     async admit(cidrs, comment) {
       const present = matchesWith(await run(['-S', CHAIN]), comment);
@@ -35,16 +33,6 @@ export function legacyFirewall(family: IpFamily): LegacyFirewall {
       for (const match of present) if (!wanted.includes(match)) await change('-D', match);
     },
   };
-}
-
-/** Parses the FORWARD chain in the output of `iptables -S`. Pure. */
-export function readForward(listed: string): { drops: boolean; dockerUser: boolean } {
-  const lines = new Set(listed.split('\n').map((line) => line.trim()));
-  // By policy, or by a catch-all rule.
-  const drops = [...lines].some((line) =>
-    /^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))\b/.test(line),
-  );
-  return { drops, dockerUser: lines.has(`-N ${CHAIN}`) };
 }
 
 /** `-s 10.244.0.0/16` for each rule with the comment in the output of `iptables -S`. */

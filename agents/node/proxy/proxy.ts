@@ -143,7 +143,8 @@ class ServiceProxy {
     this.#podCidrs = currentPodCidrs(asNode, options.clusterCidrs);
     this.#admissions = options.clusterCidrs.map(familyOf).map((family) => {
       const report = (message: string) => this.warn('ForeignFirewall', message);
-      return forwardAdmission({ nftables, legacy: kernel.legacy?.(family), log, report }, family);
+      const others = { legacy: kernel.legacy?.(family), firewalls: kernel.firewalls };
+      return forwardAdmission({ nftables, ...others, log, report }, family);
     });
     const tables = new ProxyTables({ ...deps, nftables }, options);
     const report: ReportFinding = (...finding) => this.#report(...finding);

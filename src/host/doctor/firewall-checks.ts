@@ -3,6 +3,7 @@
 import { PROXY_PORTS } from '../../../agents/common/routing/ingress-services.ts';
 import { readFirewalls } from '../../../agents/node/common/firewall/read.ts';
 import {
+  betweenPods,
   type Firewall,
   type Packet,
   refuses,
@@ -127,7 +128,7 @@ function needsOf(site: FirewallSite, family: IpFamily): Need[] {
       },
       {
         what: 'forwarding from pods',
-        samples: [{ ...input(cidr, 'tcp', 80), hook: 'forward' }],
+        samples: [{ ...input(cidr, 'tcp', 80), hook: 'forward' }, betweenPods(cidr)],
         openings: [{ from: cidr }],
       },
       {

@@ -3,10 +3,13 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import t from 'tap';
+import { forwardAdmission } from '../../../agents/node/proxy/foreign-rules.ts';
+import { openProxyKernel } from '../../../agents/node/proxy/kernel.ts';
 import { Prober } from '../../../src/diagnostics/traffic/prober.ts';
 import { checkFirewall } from '../../../src/host/doctor/firewall-checks.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
+import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { enterNamespaces } from '../../agents/node/ingress/haproxy/harness.ts';
 
 enterNamespaces(import.meta.filename);
@@ -173,4 +176,21 @@ t.test("firewall: the way of a node's pods to its resolver", async (t) => {
   t.strictSame(await probe(), ['open']);
   await sh('nft insert rule inet wall in udp dport 10253 drop');
   t.strictSame(await probe(), ['refused']);
+});
+
+t.test('firewall: doctor and the proxy agree on forwarding between pods', async (t) => {
+  const reports: string[] = [];
+  const { nftables, firewalls } = openProxyKernel({ log, clock: systemClock });
+  const check = () =>
+    forwardAdmission(
+      { nftables, firewalls, log, report: (text) => reports.push(text) },
+      'IPv4',
+    ).check([PODS]);
+  await sh('iptables-nft -P FORWARD DROP; iptables-nft -A FORWARD -o eth0 -j ACCEPT');
+  await check();
+  t.match(reports.pop(), '(ip filter FORWARD)');
+  t.match(await checkFirewall(SITE), [{ detail: /refuses forwarding from pods/ }]);
+  await sh('iptables-nft -N DOCKER-USER; iptables-nft -I FORWARD -j DOCKER-USER');
+  await check();
+  t.strictSame([reports, await commands()], [[], []], "Docker's chain admits them");
 });

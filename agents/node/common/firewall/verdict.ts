@@ -18,6 +18,8 @@ export type Packet = {
   readonly to?: string;
   /** Whether DNAT has changed it. Default false. */
   readonly isTranslated?: boolean;
+  /** Whether it comes and goes by devices of the pod network. Default: unknown. */
+  readonly isBetweenPods?: true;
 };
 
 /** Holds if the field has one of the values. Ports may be ranges: `80-90`. */
@@ -54,8 +56,15 @@ type Exits = { mayAccept: boolean; mayReturn: boolean };
 
 /** Devices that carry no traffic of clients, nodes or pods. */
 const OTHER_DEVICES = /^(lo$|docker|br-[0-9a-f]{12}$|podman)/;
+/** Names and patterns that may stand for a pod's link, a bridge of pods or a tunnel. */
+const POD_DEVICES = /^(veth|cni|skein)|[*+]$/;
 
 const sortedSpans = new WeakMap<readonly string[], readonly AddressSpan[]>();
+
+/** A connection between two pods of the range. */
+export function betweenPods(cidr: string): Packet {
+  return { hook: 'forward', protocol: 'tcp', port: 80, from: cidr, to: cidr, isBetweenPods: true };
+}
 
 /** True if no way through the firewall's rules accepts the packet. */
 export function* refuses(firewall: Firewall, packet: Packet): Steps<boolean> {
@@ -110,6 +119,7 @@ function hasValue(field: Match['field'], value: string, packet: Packet): Truth {
     case 'state':
       return value === 'new' || (value === 'dnat' && isTranslated);
     case 'device':
+      if (packet.isBetweenPods && !POD_DEVICES.test(value)) return false;
       return OTHER_DEVICES.test(value) ? false : undefined;
     case 'other':
       return undefined;

@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { readFirewalls } from '../../../../agents/node/common/firewall/read.ts';
 import type { Nftables, NftListing } from '../../../../agents/node/common/nftables/port.ts';
 import { forwardAdmission } from '../../../../agents/node/proxy/foreign-rules.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -21,6 +22,7 @@ table inet firewalld {
     ct status dnat accept
     iifname "lo" accept
     jump filter_FORWARD_ZONES
+    oifname "eth0" accept
     log prefix "FINAL_REJECT: "
     reject with icmpx admin-prohibited
   }
@@ -60,7 +62,8 @@ t.test('foreign: firewalld, which refuses by a rule, is reported with what helps
   const nftables = await openNamespace(t);
   const reports: string[] = [];
   const report = (message: string) => void reports.push(message);
-  const admission = forwardAdmission({ nftables, log: silentLogger, report }, 'IPv4');
+  const firewalls = () => readFirewalls(nftables, 'IPv4');
+  const admission = forwardAdmission({ nftables, firewalls, log: silentLogger, report }, 'IPv4');
   await nftables.run(
     'table inet other { chain forward { type filter hook forward priority 0; }; }',
   );
@@ -84,4 +87,13 @@ t.test('foreign: firewalld, which refuses by a rule, is reported with what helps
   await nftables.run(firewalld(`ip saddr ${CIDR} goto filter_FWD_trusted`));
   await admission.check([CIDR, '10.1.0.0/16']);
   t.match(reports[2], '--zone=trusted --add-source=10.1.0.0/16 &&', 'and for an added range');
+  await nftables.run(firewalld('ip saddr 10.0.0.0/8 accept'));
+  await admission.check([CIDR]);
+  t.equal(reports.length, 3, 'a wider range admits the pods');
+  await nftables.run(firewalld('iifname "veth*" accept'));
+  await admission.check([CIDR]);
+  t.equal(reports.length, 3, 'and so do their links');
+  await nftables.run(firewalld(`ip saddr ${CIDR} drop`));
+  await admission.check([CIDR]);
+  t.equal(reports.length, 4, 'a rule that names the range may refuse it');
 });

@@ -1,10 +1,6 @@
 import t from 'tap';
-import {
-  COMMENT,
-  findForeignForward,
-  forwardAdmission,
-} from '../../../../agents/node/proxy/foreign-rules.ts';
-import { readForward } from '../../../../agents/node/proxy/legacy-firewall.ts';
+import type { Firewall } from '../../../../agents/node/common/firewall/verdict.ts';
+import { COMMENT, forwardAdmission } from '../../../../agents/node/proxy/foreign-rules.ts';
 import type { LegacyFirewall } from '../../../../agents/node/proxy/ports.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
@@ -17,21 +13,30 @@ const DOCKER = [
   'add rule ip filter DOCKER-USER counter return',
   'add rule ip filter FORWARD jump DOCKER-USER',
 ].join('\n');
-const OTHERS =
-  'add table inet guard\nadd chain inet guard fwd { type filter hook forward priority filter; policy drop; }';
+const CLOSED: Firewall = {
+  program: 'nft',
+  family: 'IPv4',
+  table: 'inet guard',
+  chain: 'fwd',
+  hook: 'forward',
+  dropsByDefault: true,
+  chains: new Map(),
+};
 
 function admission(nftables: MemoryNftables, legacy?: LegacyFirewall) {
   const reports: string[] = [];
+  const firewalls: Firewall[] = [];
   const admit = forwardAdmission(
     {
       nftables,
+      firewalls: async () => firewalls,
       log: silentLogger,
       report: (message) => reports.push(message),
       ...(legacy ? { legacy } : {}),
     },
     'IPv4',
   );
-  return { admit, reports };
+  return { admit, reports, firewalls };
 }
 
 async function dockerUser(nftables: MemoryNftables): Promise<string[]> {
@@ -39,34 +44,10 @@ async function dockerUser(nftables: MemoryNftables): Promise<string[]> {
   return objects.flatMap(({ rule }) => (rule ? [String((rule['expr'] as string[])[0])] : []));
 }
 
-t.test('foreign: forward chains of others that drop, ours left out', async (t) => {
-  const chain = (family: string, table: string, name: string, more: object = {}) => ({
-    chain: { family, table, name, ...more },
-  });
-  const forward = { hook: 'forward', policy: 'drop' };
-  const found = findForeignForward(
-    [
-      chain('ip', 'skein', 'x', forward),
-      chain('ip', 'filter', 'FORWARD', forward),
-      chain('ip', 'filter', 'INPUT', { hook: 'input', policy: 'drop' }),
-      chain('inet', 'fw', 'fwd', { hook: 'forward', policy: 'accept' }),
-      { table: { family: 'ip', name: 'filter' } },
-    ],
-    'IPv4',
-  );
-  t.strictSame(found, {
-    dropping: ['ip filter FORWARD'],
-    accepting: ['inet fw fwd'],
-    dockerUser: false,
-  });
-  t.ok(findForeignForward([chain('ip', 'filter', 'DOCKER-USER')], 'IPv4').dockerUser);
-  t.notOk(findForeignForward([chain('ip6', 'filter', 'DOCKER-USER')], 'IPv4').dockerUser);
-});
-
 t.test('foreign: Docker’s chain for administrators admits the pods, once', async (t) => {
   const nftables = new MemoryNftables();
   await nftables.run(DOCKER);
-  const { admit, reports } = admission(nftables);
+  const { admit } = admission(nftables);
   await admit.check([CIDR]);
   await admit.check([CIDR]);
   t.strictSame(await dockerUser(nftables), [
@@ -74,7 +55,6 @@ t.test('foreign: Docker’s chain for administrators admits the pods, once', asy
     `ip saddr ${CIDR} accept comment "${COMMENT}"`,
     'counter return',
   ]);
-  t.strictSame(reports, [], 'nothing stands in the way any more');
 });
 
 t.test('foreign: rules that Docker dropped at its restart come back', async (t) => {
@@ -87,65 +67,41 @@ t.test('foreign: rules that Docker dropped at its restart come back', async (t) 
   t.equal((await dockerUser(nftables)).length, 2);
 });
 
-t.test('foreign: what cannot be helped is reported once, and again when it changes', async (t) => {
-  const nftables = new MemoryNftables();
-  const { admit, reports } = admission(nftables);
+t.test('foreign: firewalls are read again only after a change of rules or ranges', async (t) => {
+  let generation = 1;
+  const nftables = Object.assign(new MemoryNftables(), { generation: async () => generation });
+  const { admit, reports, firewalls } = admission(nftables);
+  await admit.check([CIDR]);
+  firewalls.push(CLOSED);
   await admit.check([CIDR]);
   t.strictSame(reports, []);
-  await nftables.run(OTHERS);
+  generation++;
   await admit.check([CIDR]);
-  await admit.check([CIDR]);
-  t.equal(reports.length, 1);
   t.match(reports[0], /refuses forwarded packets.* \(inet guard fwd\).*10\.244\.0\.0\/16/);
-  await nftables.run(DOCKER);
-  await admit.check([CIDR]);
-  t.equal(reports.length, 1, 'Docker beside it is admitted, and no news');
-  await nftables.run('delete table inet guard');
-  await admit.check([CIDR]);
-  await nftables.run(OTHERS);
-  await admit.check([CIDR]);
-  t.equal(reports.length, 2, 'it went and came back');
-});
-
-t.test('foreign: a forward policy of drop without Docker’s chain is reported', async (t) => {
-  const nftables = new MemoryNftables();
-  await nftables.run(
-    'add table ip filter\nadd chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }',
-  );
-  const { admit, reports } = admission(nftables);
-  await admit.check([CIDR]);
-  t.match(reports, [/ip filter FORWARD/]);
+  await admit.check([CIDR, '10.1.0.0/16']);
+  t.match(reports[1], '10.1.0.0/16');
 });
 
 t.test('foreign: the older packet filter is cared for where it is in use', async (t) => {
   let rules: string[] = [];
-  const state = { drops: true, dockerUser: true };
+  let listed = '-P FORWARD DROP\n-N DOCKER-USER\n';
   const legacy: LegacyFirewall = {
-    forward: async () => state,
+    list: async () => listed,
     async admit(cidrs, comment) {
       rules = cidrs.map((cidr) => `${cidr} ${comment}`);
     },
   };
-  const { admit, reports } = admission(new MemoryNftables(), legacy);
+  const nftables = Object.assign(new MemoryNftables(), { generation: async () => 1 });
+  const { admit, reports, firewalls } = admission(nftables, legacy);
   await admit.check([CIDR]);
   t.strictSame(rules, [`${CIDR} ${COMMENT}`]);
   t.strictSame(reports, []);
   await admit.withdraw();
   t.strictSame(rules, []);
-  state.dockerUser = false;
+  listed = '-P FORWARD DROP\n';
+  firewalls.push({ ...CLOSED, program: 'iptables-legacy', chain: 'FORWARD' });
   await admit.check([CIDR]);
   t.match(reports, [/iptables-legacy filter FORWARD/]);
-});
-
-t.test('foreign: what iptables -S says of forwarded packets', async (t) => {
-  const docker = '-P INPUT ACCEPT\n-P FORWARD DROP\n-P OUTPUT ACCEPT\n-N DOCKER\n-N DOCKER-USER\n';
-  t.strictSame(readForward(docker), { drops: true, dockerUser: true });
-  t.strictSame(readForward('-P FORWARD ACCEPT\n'), { drops: false, dockerUser: false });
-  const byRule = '-P FORWARD ACCEPT\n-A FORWARD -j REJECT --reject-with icmp-host-prohibited\n';
-  t.strictSame(readForward(byRule), { drops: true, dockerUser: false });
-  const some = '-P FORWARD ACCEPT\n-A FORWARD -s 10.9.0.0/16 -j DROP\n';
-  t.strictSame(readForward(some), { drops: false, dockerUser: false });
-  t.strictSame(readForward('-A DOCKER-USER -j RETURN\n'), { drops: false, dockerUser: false });
 });
 
 t.test('foreign: rules that cannot be read are no reason to fail', async (t) => {

@@ -14,17 +14,17 @@ const ours = async () =>
   (await iptables('-S', 'DOCKER-USER')).split('\n').filter((line) => line.includes('skein'));
 
 t.test('legacy-firewall: where its tables are not in use it is not asked', async (t) => {
-  t.equal(await worker('forward'), null);
+  t.equal(await worker('list'), null);
 });
 
 t.test(
   'legacy-firewall: Docker’s chain admits the pods once, before all else, and lets go',
   async (t) => {
     await iptables('-P', 'FORWARD', 'DROP');
-    t.strictSame(await worker('forward'), { drops: true, dockerUser: false });
+    t.match(await worker('list'), '-P FORWARD DROP');
     await iptables('-N', 'DOCKER-USER');
     await iptables('-A', 'DOCKER-USER', '-j', 'RETURN');
-    t.strictSame(await worker('admit', CIDR, 'skein pods'), { drops: true, dockerUser: true });
+    t.match(await worker('admit', CIDR, 'skein pods'), '\n-N DOCKER-USER\n');
     await worker('admit', `${CIDR},10.1.0.0/16`, 'skein pods');
     t.equal((await ours()).length, 4);
     await worker('admit', CIDR, 'skein pods');

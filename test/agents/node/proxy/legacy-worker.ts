@@ -6,4 +6,4 @@ const firewall = legacyFirewall('IPv4');
 const [action, cidrs = '', comment = ''] = process.argv.slice(2);
 if (action === 'admit') await firewall.admit(cidrs.split(','), comment);
 if (action === 'withdraw') await firewall.admit([], comment);
-process.stdout.write(JSON.stringify((await firewall.forward()) ?? null));
+process.stdout.write(JSON.stringify((await firewall.list()) ?? null));
