@@ -13,7 +13,8 @@ export function isMetered(
   nodeName: string,
 ): boolean {
   if (nodeName === config.nodeName) return config.link === 'metered';
-  if (workerOfNode(store, nodeName)?.metered) return true;
+  const worker = workerOfNode(store, nodeName);
+  if (worker !== undefined) return worker.metered === true;
   return mesh
     .peers()
     .some(({ peer, metered }) => metered && memberOfPeer(store, peer)?.node === nodeName);
