@@ -36,7 +36,13 @@ const QUESTIONS = {
   connection: { method: 'POST', path: '/why/connection', api: 'why/connection' },
 } as const;
 /** Reasons for Unknown that a sound object keeps for good, and which so must not fail a script. */
-const NEVER_PROBED = ['NotProbed', 'OtherController', 'IngressService', 'BackendHidden'];
+const NEVER_PROBED = [
+  'NotProbed',
+  'OtherController',
+  'IngressService',
+  'NoClients',
+  'BackendHidden',
+];
 const NAMESPACE_DEFAULT = "(default: that of the kubeconfig's context, or default)";
 
 const EXAMPLES = `

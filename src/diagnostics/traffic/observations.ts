@@ -2,7 +2,6 @@
 
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
-import { hasCode, messageOf } from '../../lib/errors.ts';
 import { parseCidr } from '../../lib/ip.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import {
@@ -23,6 +22,8 @@ export type TrafficNode = {
   /** Its link is metered, or that of the node that asks it. */
   readonly isMetered: boolean;
   readonly apiPort: number;
+  /** Of Skein; undefined until the node has reported it. */
+  readonly version?: string | undefined;
 };
 
 /** A probe that the node `from` makes of something on the node `to`. */
@@ -36,8 +37,6 @@ export type Traffic = {
   /** A node's addresses, with their prefix lengths. */
   cidrsOf(node: string): readonly string[] | undefined;
   outcomeOf(hop: Hop): Outcome | undefined;
-  /** False for a node whose release has no probes. */
-  makesProbes(node: string): boolean;
   /** True once this answer has asked for more hops than are kept. */
   isBeyondLimit?(): boolean;
 };
@@ -72,7 +71,6 @@ export const UNOBSERVED: Traffic = {
   apiAddress: undefined,
   cidrsOf: () => undefined,
   outcomeOf: () => undefined,
-  makesProbes: () => true,
 };
 
 /** Nodes that are asked at a time. */
@@ -93,14 +91,19 @@ const FAILURE_AGE_MS_MAX = 30_000;
 export const isFailure = (outcome: Outcome | undefined): outcome is Exclude<Outcome, 'open'> =>
   outcome !== undefined && outcome !== 'open';
 
+/**
+ * True for a node that reports a release before 0.5.0. Feature levels would not do: a replica that
+ * is starting or on trial seems to have only the first.
+ */
+export const predatesProbes = (node: TrafficNode | undefined): boolean =>
+  /^0\.[0-4]\./.test(node?.version ?? '');
+
 /** Has no timer: without a question nothing is sent. */
 export class Observations {
   readonly #components: Components;
   readonly #hosts = new Map<string, Known<Host>>();
   /** The least recently used first. */
   readonly #hops = new Map<string, KnownHop>();
-  /** The peers whose last answer was that they do not serve the request. */
-  readonly #olderPeers = new Set<string>();
 
   constructor(components: Components) {
     this.#components = components;
@@ -118,7 +121,6 @@ export class Observations {
     const traffic: Traffic = {
       ...cluster,
       isBeyondLimit: () => isBeyondLimit,
-      makesProbes: (node) => !this.#olderPeers.has(cluster.nodes.get(node)?.peer ?? ''),
       cidrsOf(node) {
         if (!cidrs.has(node)) cidrs.set(node, `${cidrsOf(node)}`);
         return cidrsOf(node);
@@ -138,7 +140,6 @@ export class Observations {
       isBeyondLimit = false;
       return answer(traffic);
     };
-    const olderBefore = `${[...this.#olderPeers]}`;
     let result = await run();
     const ends = [...outcomes.keys()].flatMap(({ hop }) => [hop.from, hop.to]);
     await this.#renewHosts(new Set([...cidrs.keys(), ...ends]), round);
@@ -157,7 +158,7 @@ export class Observations {
         pace === PACES.alerts
           ? changed.length > 0 &&
             added.some((known) => isFailure(known.value) || isFailure(outcomes.get(known)))
-          : changed.length > 0 || (pass === 0 && olderBefore !== `${[...this.#olderPeers]}`);
+          : changed.length > 0;
       if (!matters) break;
       result = await run();
     }
@@ -177,7 +178,7 @@ export class Observations {
       this.#hosts.set(name, known);
       if (!node?.isConnected) Object.assign(known, { value: undefined, atMs: -Infinity });
       const unmeteredMs = node?.role === 'replica' ? pace.recheckMs : pace.probeMs;
-      const hasAnswered = known.value !== undefined || this.#olderPeers.has(node?.peer ?? '');
+      const hasAnswered = known.value !== undefined || predatesProbes(node);
       const meteredMs = hasAnswered ? pace.meteredMs : pace.probeMs;
       const isDue = this.#ageOf(known) >= (node?.isMetered ? meteredMs : unmeteredMs);
       return node?.isConnected && isDue ? { known, node } : [];
@@ -285,17 +286,9 @@ export class Observations {
   async #ask(node: TrafficNode | undefined, method: string, body: unknown): Promise<unknown> {
     if (!node?.isConnected) return undefined;
     const deadlineMs = ASK_DEADLINE_MS + (method === PROBE_METHOD ? PROBE_MS : 0);
-    let isOlder = false;
-    const answer = await this.#components.mesh
+    return this.#components.mesh
       .request(node.peer, method, body, { deadlineMs })
-      .catch((error: unknown) => {
-        // A handler that fails gives the same code; 0.4.0 differs only in its words.
-        isOlder =
-          hasCode(error, 'remote-failed') && /does not serve|nobody serves/.test(messageOf(error));
-      });
-    if (isOlder) this.#olderPeers.add(node.peer);
-    else this.#olderPeers.delete(node.peer);
-    return answer;
+      .catch(() => undefined);
   }
 
   #hasJustFailed(known: KnownHop): boolean {

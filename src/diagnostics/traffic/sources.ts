@@ -34,10 +34,10 @@ function nodesOf({ status, linkOf }: TrafficSources): Map<string, TrafficNode> {
   const { node: self, members } = status();
   const isSelfMetered = linkOf(self).isMetered;
   return new Map(
-    members.map(({ node, peer, role, connected }) => {
+    members.map(({ node, peer, role, connected, version }) => {
       const { apiPort, isMetered } = linkOf(node);
       const one: TrafficNode = {
-        ...{ peer, apiPort, isConnected: connected },
+        ...{ peer, apiPort, version, isConnected: connected },
         role: role === 'worker' || role === 'untrusted-worker' ? role : 'replica',
         isMetered: node !== self && (isMetered || isSelfMetered),
       };

@@ -11,6 +11,7 @@ import { createWorld } from './explain.ts';
 import { EXPLAINERS, explainerOf, SERVING_KINDS } from './explainers.ts';
 import { openCondition, outdatedStatus } from './generic.ts';
 import { INGRESS_SERVICE_REASON } from './network/probed/path.ts';
+import { NO_CLIENTS_REASON } from './network/probed/resolvers.ts';
 import { addUnobserved, PROBE_MISSED } from './unobserved.ts';
 
 type Found = { readonly problems: Problem[]; readonly unobserved: Unobserved | undefined };
@@ -69,7 +70,8 @@ function asUnobserved(diagnosis: Diagnosis): Diagnosis | undefined {
   const { severity, reason, missedProbe } = diagnosis;
   if (severity === 'warning' && missedProbe !== undefined)
     return { ...diagnosis, reason: PROBE_MISSED, cause: missedProbe };
-  return severity === 'unknown' && reason !== INGRESS_SERVICE_REASON ? diagnosis : undefined;
+  const hasOwnPath = reason !== INGRESS_SERVICE_REASON && reason !== NO_CLIENTS_REASON;
+  return severity === 'unknown' && hasOwnPath ? diagnosis : undefined;
 }
 
 const byUrgency = (a: Group, b: Group): number =>

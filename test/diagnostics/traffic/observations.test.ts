@@ -1,4 +1,5 @@
 import t from 'tap';
+import type { NodeStatusReport } from '../../../src/control/types.ts';
 import {
   NODES_MAX,
   Observations,
@@ -7,7 +8,11 @@ import {
   type TrafficNode,
 } from '../../../src/diagnostics/traffic/observations.ts';
 import { HOST_METHOD, PROBES_MAX, type Probe } from '../../../src/diagnostics/traffic/protocol.ts';
+import { observeTraffic } from '../../../src/diagnostics/traffic/sources.ts';
+import type { World } from '../../../src/diagnostics/why/common/explainer.ts';
+import { silent } from '../../../src/diagnostics/why/network/probed/hops.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
+import { FakeInformers } from '../../support/fake-informers.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { replica } from '../why/situations/fake-traffic.ts';
 
@@ -135,19 +140,27 @@ t.test('observations: a hop that appears during a question is probed too', async
   t.equal(outcome, 'open');
 });
 
-t.test('observations: a node of an older release is told from one that is silent', async (t) => {
-  const { state, observations, clock } = start();
-  const makesProbes = (error: Error) => {
-    state.error = error;
-    clock.advance(2000);
-    return observations.around(PACES.overview, async (traffic) => {
-      traffic.cidrsOf('a');
-      return traffic.makesProbes('a');
-    });
-  };
-  t.equal(await makesProbes(new SkeinError('remote-failed', 'the peer does not serve it')), false);
-  t.equal(await makesProbes(new SkeinError('remote-failed', 'it failed: EMFILE')), true);
-  t.equal(await makesProbes(new SkeinError('peer-unreachable', 'no link')), true);
+t.test('observations: an older release is known by its version, not by its error', async (t) => {
+  const members = ['0.4.0', '0.5.0', undefined].map((version, at) => ({
+    node: `n${at}`,
+    peer: `p${at}`,
+    connected: true,
+    version,
+  }));
+  const error = new SkeinError('remote-failed', 'the peer does not serve it');
+  const observations = observeTraffic({
+    clock: new VirtualClock(),
+    mesh: { request: () => Promise.reject(error) },
+    client: new FakeInformers().client,
+    status: () => ({ members }) as unknown as NodeStatusReport,
+    apiAddress: () => undefined,
+    linkOf: replica,
+  });
+  const reasons = await observations.around(PACES.overview, async (traffic) => {
+    const world = { traffic, mayRead: () => true } as unknown as World;
+    return members.map(({ node }) => traffic.cidrsOf(node) ?? silent(world, node).reason);
+  });
+  t.strictSame(reasons, ['NotProbed', 'ProbeMissed', 'ProbeMissed']);
 });
 
 t.test(

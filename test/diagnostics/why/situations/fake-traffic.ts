@@ -22,7 +22,6 @@ export class FakeTraffic implements Traffic {
   /** Every hop that explainers have asked for. */
   asked: Hop[] = [];
   answer: (hop: Hop) => Outcome | undefined = () => 'open';
-  makesProbes: (node: string) => boolean = () => true;
 
   cidrsOf(node: string) {
     return this.cidrs[node];

@@ -15,6 +15,7 @@ import { create, key, numberNetwork, patch, serveWeb } from './steps.ts';
 
 type Step = (scene: Scene) => unknown;
 
+const DNS = refTo('Service', DNS_SERVICE.namespace, DNS_SERVICE.name);
 const SERVICE = inDefault('Service', 'web');
 const ROUTE = { apiVersion: 'gateway.networking.k8s.io/v1', kind: 'HTTPRoute', ...key('web') };
 const OUTSIDE = '198.51.100.7';
@@ -213,8 +214,13 @@ export function testProbedServices(): void {
     t.match(scene.problems(), [{ severity: 'warning' }]);
     t.match(scene.unobserved(), missed);
     await edit({ internalTrafficPolicy: 'Cluster' })(scene);
-    scene.traffic.makesProbes = () => false;
+    for (const name of ['a', 'b'])
+      scene.traffic.nodes.set(name, { ...replica(name), version: '0.4.0' });
     t.match(scene.unobserved(), { count: 1, missedCount: 0 }, 'nodes of an older release');
+    for (const version of ['0.5.0', '0.40.0', '1.0.0']) {
+      scene.traffic.nodes.set('b', { ...replica('b'), version });
+      t.match(scene.unobserved(), missed, version);
+    }
   });
 
   t.test("why: a node's input rules do not apply to another node's hostNetwork pod", async (t) => {
@@ -332,20 +338,21 @@ export function testEntries(): void {
     'why: entries: kube-dns is quiet until a firewall keeps pods from their resolver',
     async (t) => {
       const scene = await start(t, serveWeb);
-      await scene.client.create('Namespace', { metadata: { name: DNS_SERVICE.namespace } });
-      await scene.client.create('Service', {
-        metadata: { ...DNS_SERVICE, labels: { 'skein.io/node-resolver': 'true' } },
-        spec: { ports: [{ port: 53, protocol: 'UDP' }] },
-      });
+      await addDnsService(scene);
       fail(scene, ({ kind, from }) => kind === 'resolver' && from === 'a', 'refused');
       t.strictSame([scene.problems(), scene.unobserved()], [[], undefined], 'node a has no pod');
       fail(scene, ({ kind }) => kind === 'resolver', 'refused');
       t.match(scene.problems(), [{ subject: refTo('Node', undefined, 'b'), outage: DNS_SERVICE }]);
       scene.traffic.nodes.set('b', { ...replica('b'), isMetered: true });
-      const dns = refTo('Service', DNS_SERVICE.namespace, DNS_SERVICE.name);
-      t.equal(scene.explain(dns)?.reason, 'NotProbed', 'no node was checked');
+      t.equal(scene.explain(DNS)?.reason, 'NotProbed', 'no node was checked');
     },
   );
+
+  t.test('why: entries: a cluster without pods does not list kube-dns as unobserved', async (t) => {
+    const scene = await start(t, addDnsService);
+    t.strictSame([scene.problems(), scene.unobserved()], [[], undefined]);
+    t.match(scene.explain(DNS), { severity: 'unknown', reason: 'NoClients' });
+  });
 }
 
 /** Declares the tests of ports whose protocol is not that of the pods. */
@@ -388,4 +395,12 @@ export function testProtocols(): void {
       t.match(scene.problems(), { length: 1, 0: { remedies: [{ text: /declare no UDP port/ }] } });
     },
   );
+}
+
+async function addDnsService({ client }: Scene): Promise<void> {
+  await client.create('Namespace', { metadata: { name: DNS_SERVICE.namespace } });
+  await client.create('Service', {
+    metadata: { ...DNS_SERVICE, labels: { 'skein.io/node-resolver': 'true' } },
+    spec: { ports: [{ port: 53, protocol: 'UDP' }] },
+  });
 }

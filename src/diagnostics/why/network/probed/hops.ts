@@ -9,6 +9,7 @@ import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { cidrAddress, familyOf, ofFamily } from '../../../../lib/ip.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { Node, Pod } from '../../../../resources/generated/kinds.ts';
+import { predatesProbes } from '../../../traffic/observations.ts';
 import { type Finding, fine, msSince, unknown } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
 import { oncePerWorld } from '../../common/lookups.ts';
@@ -43,7 +44,8 @@ export const pending = (clause: string): Finding => unknown('Pending', clause);
 /** The finding of a probe without an outcome. */
 export function silent(world: World, node: string): Finding {
   const clause = `${nameOf(world, node)} has made no probe`;
-  if (!world.traffic.makesProbes(node)) return notProbed(`${clause} (it runs an older release)`);
+  if (predatesProbes(world.traffic.nodes.get(node)))
+    return notProbed(`${clause} (it runs an older release)`);
   if (world.traffic.isBeyondLimit?.())
     return notProbed(
       'the cluster has too many paths for one question; ask about this object alone',

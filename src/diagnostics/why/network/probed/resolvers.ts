@@ -2,7 +2,7 @@
 
 import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { RESOLVER_PORT } from '../../../../../agents/node/common/resolver-address.ts';
-import type { Finding } from '../../common/diagnosis.ts';
+import { type Finding, unknown } from '../../common/diagnosis.ts';
 import type { World } from '../../common/explainer.ts';
 import { countOf, refTo } from '../../common/refs.ts';
 import {
@@ -15,19 +15,26 @@ import {
   silent,
 } from './hops.ts';
 
+/** The reason of kube-dns while no pod could ask it. */
+export const NO_CLIENTS_REASON = 'NoClients';
+
 const SAMPLE_MAX = 16;
 
 /** Evaluates the firewalls of some of the nodes that run pods. */
 export function tryResolvers(world: World): Finding[] {
+  const hasPod = (node: string) =>
+    podsOn(world.client.informer('Pod'), node).some(({ spec }) => !spec.hostNetwork);
   const findings: Finding[] = [];
   for (const node of settledNodesOf(world)) {
     const [podCidr] = nodeOf(world, node)?.spec?.podCIDRs ?? [];
-    const hasPod = podsOn(world.client.informer('Pod'), node).some(({ spec }) => !spec.hostNetwork);
-    if (podCidr !== undefined && hasPod) findings.push(tryResolver(node, podCidr, world));
+    if (podCidr !== undefined && hasPod(node)) findings.push(tryResolver(node, podCidr, world));
     if (findings.length === SAMPLE_MAX) break;
   }
-  if (findings.length === 0)
-    return [notProbed('no pod runs on a node that is trusted, unmetered and settled')];
+  if (findings.length === 0) {
+    return [...world.client.informer('Node').keys()].some(({ name }) => hasPod(name))
+      ? [notProbed('no pod runs on a node that is trusted, unmetered and settled')]
+      : [unknown(NO_CLIENTS_REASON, 'no pod runs in the pod network')];
+  }
   return [
     ...findings,
     reached(`the firewall was checked on ${countOf(findings.length, 'node')} with pods`),
