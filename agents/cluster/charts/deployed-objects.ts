@@ -12,7 +12,7 @@ import type { ObjectName } from '../../common/manifests/object-api.ts';
 import { findTrouble, type Trouble, whyUnready } from '../common/releases/health.ts';
 import type { Fights } from './fights.ts';
 import { documentsOf, nameOf } from './record-documents.ts';
-import { dropCededFields, isEditedByHand } from './repair-body.ts';
+import { dropCededFields, isEditedByHand, isStoppedWithClaims } from './repair-body.ts';
 
 export type Repair = {
   /** Kind and name of each repaired object. */
@@ -35,7 +35,11 @@ type RepairLimits = {
 };
 
 type Revision = { readonly name: string; readonly namespace: string; readonly revision: number };
-type Member = ObjectName & { readonly runsOnce: boolean; readonly isOutline: boolean };
+type Member = ObjectName & {
+  readonly runsOnce: boolean;
+  readonly isOutline: boolean;
+  readonly replicas: number | undefined;
+};
 
 /** Its `objectApi` has the rights of the chart. Calls must not overlap. */
 export class DeployedObjects {
@@ -58,7 +62,8 @@ export class DeployedObjects {
       if (timeBudget.isSpent) await timeBudget.yieldNow();
       const id = nameOf(object, release.namespace);
       if (id.name === '') continue;
-      members.push({ ...id, isOutline, runsOnce: runsOnce(object) });
+      const replicas = (object as Partial<StatefulSet>).spec?.replicas;
+      members.push({ ...id, isOutline, replicas, runsOnce: runsOnce(object) });
       // A new claim would hide the loss of its data, and a Job may be one that empties a database.
       if (!isOutline && !isDataKind(id.kind) && !runsOnce(object))
         repairable.push({ ...id, json: JSON.stringify(object) });
@@ -162,6 +167,8 @@ export class DeployedObjects {
           unfinished.push(key);
         else if (isGone) continue;
       }
+      if (member.replicas && isStoppedWithClaims(objectAt(this.#components, key)))
+        unseen ??= stopped(member);
       if (objectApi.stored(key)) present.push(key);
       else unseen ??= this.#missing(member);
     }
@@ -205,6 +212,8 @@ export class DeployedObjects {
         (annotations[RELEASE_NAMESPACE] ?? namespace) === namespace;
       if (!isOwn || deletionTimestamp) return undefined;
       if ([live, body].some(losesClaimsWhenScaled)) return undefined;
+      // Its controller would replace a deleted claim by an empty one, and start a pod on that.
+      if (isStoppedWithClaims(live)) return undefined;
       dropCededFields(body, live);
       // A program may take over a further field before the apply.
       metadata.resourceVersion = String(stored.revision);
@@ -247,6 +256,12 @@ export class DeployedObjects {
 }
 
 const titleOf = ({ kind, name }: ObjectName): string => `${kind} ${name}`;
+
+const stopped = (member: Member): Trouble => ({
+  reason: 'ScaledToZero',
+  message: `${titleOf(member)}: it was scaled to zero by hand, and stays so since it has claims`,
+  remedy: `once they have their data, run: kubectl scale -n ${member.namespace} statefulset/${member.name} --replicas=${member.replicas}`,
+});
 
 const forbidden = (member: Member): Trouble => ({
   reason: 'Forbidden',

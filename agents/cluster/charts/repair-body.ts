@@ -4,6 +4,7 @@
  */
 
 import { isRecord } from '../../../src/lib/is-record.ts';
+import type { StatefulSet } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 
 /** A tree of managedFields. */
@@ -28,6 +29,15 @@ export function dropCededFields(body: KubeObject, live: KubeObject): void {
     const fields = { ...fieldsV1, ...(data && { 'f:stringData': data }) };
     drop(body, fields, !BY_HAND.test(manager));
   }
+}
+
+/** True for a StatefulSet with claims that a person has scaled to zero, as in order to replace one. */
+export function isStoppedWithClaims(live: KubeObject | undefined): boolean {
+  const { replicas, volumeClaimTemplates } = (live as Partial<StatefulSet>)?.spec ?? {};
+  if (live?.kind !== 'StatefulSet' || replicas !== 0 || !volumeClaimTemplates?.length) return false;
+  return entriesOf(live).some(
+    ({ manager = '', fieldsV1 }) => BY_HAND.test(manager) && fieldsV1?.['f:spec']?.['f:replicas'],
+  );
 }
 
 const entriesOf = ({ metadata }: KubeObject) => (metadata.managedFields ?? []) as readonly Entry[];

@@ -11,7 +11,7 @@ import {
   type RestoredVolume,
   type RestoreStatus,
 } from '../../../src/resources/backups/restore.ts';
-import { managesRelease } from '../../../src/resources/charts/helm-chart.ts';
+import { managesRelease, UNMANAGED_ANNOTATION } from '../../../src/resources/charts/helm-chart.ts';
 import { storageClassOf } from '../../../src/resources/core/volumes/storage.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
@@ -39,6 +39,7 @@ type Placed = { readonly saved: Saved; readonly live: KubeObject };
 const REFUSALS_MAX = 20;
 const REFUSAL_CHARACTERS_MAX = 500;
 const OTHER_RUN = 'name another of the runs that skein restore --list shows';
+const PAUSE = `pause what would start pods on empty claims (a manifest file with a .skip file, a HelmChart with the annotation ${UNMANAGED_ANNOTATION}, Bundles with an absent account in spec.serviceAccount of the Hub)`;
 
 /** Rejects with config-invalid if the run lacks what is asked for, or its name is taken. */
 export async function restoreObjects(task: ObjectsTask): Promise<RestoreStatus> {
@@ -117,13 +118,22 @@ async function select(task: ObjectsTask): Promise<readonly Saved[]> {
 function refuseTaken(restore: Restore, live: KubeObject | undefined): void {
   if (live === undefined) return;
   const { name, deletionTimestamp } = live.metadata;
-  if (deletionTimestamp)
-    throw refused(`${live.kind} ${name} is being deleted; wait until it is gone`);
-  if (isOwn(restore, live) || awaitedRestore(live) || restore.spec.keepExisting) return;
-  const orAdd = restore.spec.claim ? '' : ', or add only what it lacks (--keep-existing)';
-  throw refused(
-    `${live.kind} ${name} exists, and is not overwritten; delete it, or restore under another name (--as)${orAdd}`,
-  );
+  const isFree = isOwn(restore, live) || awaitedRestore(live) || restore.spec.keepExisting;
+  if (isFree && !deletionTimestamp) return;
+  const state = deletionTimestamp ? 'is being deleted' : 'exists, and is not overwritten';
+  throw refused(`${live.kind} ${name} ${state}; ${remedyForTaken(restore, live)}`);
+}
+
+/** An undeletion reserves its volume first, so whoever creates the claim again gets no empty one. */
+function remedyForTaken({ spec }: Restore, { metadata }: KubeObject): string {
+  const { namespace, name, deletionTimestamp } = metadata;
+  const remove = deletionTimestamp ? 'wait until it is gone' : 'delete it';
+  if (spec.claim === undefined) {
+    const orAdd = deletionTimestamp ? '' : ', or add only what it lacks (--keep-existing)';
+    return `restore under another name (--as)${orAdd}. Or ${PAUSE}, and ${remove}`;
+  }
+  const copy = `${name}-restored`;
+  return `to set it back, restore with "--as ${copy}", then run "kubectl delete -n ${namespace} pvc/${copy}" and "skein volume undelete ${namespace}/${copy} --to ${namespace}/${name} --replace". That needs room for both, and a class with reclaimPolicy Delete that keeps deleted volumes, as by default. Otherwise ${PAUSE}, stop its pods, and ${remove}`;
 }
 
 /** Returns the object that has the place of `saved`, which is created if there is none. */

@@ -409,3 +409,28 @@ t.test(
     await site.says(/^False ChangedByHand/);
   },
 );
+
+t.test('charts: a stopped StatefulSet is reported, and not started on empty claims', async (t) => {
+  const labels = { app: 'a' };
+  const template = { metadata: { labels }, spec: { containers } };
+  const set = (name: string, more = {}) =>
+    object('StatefulSet', name, {
+      apiVersion: 'apps/v1',
+      spec: { replicas: 2, selector: { matchLabels: labels }, template, ...more },
+    });
+  const volumeClaimTemplates = [{ ...claim('late'), metadata: { name: 'data' } }];
+  const sets = [set('db', { volumeClaimTemplates }), set('cache')];
+  const site = await deploy(t, [MAP, ...sets], { isPrinted: true });
+  const scale = async (name: string, replicas: number, manager = 'kubectl') => {
+    const body = { spec: { replicas } };
+    await site.client.named(manager).patch('StatefulSet', at(name), { type: 'merge', body });
+    await site.repaired();
+    return (await site.get('StatefulSet', name))?.spec.replicas;
+  };
+  t.equal(await scale('cache', 0), 2);
+  t.equal(await scale('db', 0), 0);
+  t.match(site.said(), 'kubectl scale -n web statefulset/db --replicas=2');
+  t.equal(await scale('db', 1), 2);
+  t.equal(await scale('db', 0, 'autoscaler'), 0);
+  t.notMatch(site.said(), 'kubectl scale');
+});
