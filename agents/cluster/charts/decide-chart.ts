@@ -25,7 +25,7 @@ export type ChartStep = { readonly afterMs?: number } & (
   | { readonly kind: 'settle' | 'give-up' | 'let-go' }
   | { readonly kind: 'mend'; readonly revision: number }
   | {
-      readonly kind: 'record' | 'rollback' | 'install' | 'upgrade' | 'uninstall';
+      readonly kind: 'record' | 'await' | 'rollback' | 'install' | 'upgrade' | 'uninstall';
       readonly attempt: ChartAttempt;
     }
 );
@@ -56,7 +56,8 @@ export function decideChart(facts: ChartFacts): ChartStep {
     if (attempt?.inputs === desired.inputs) return resume(facts, attempt);
     return isUnadopted(facts) ? { kind: 'let-go' } : start(facts);
   }
-  if (latest?.status === 'deployed' && latest.digest === desired.digest) return { kind: 'settle' };
+  if (latest?.status === 'deployed' && latest.digest === desired.digest)
+    return attempt && lacksVerdict(facts, latest) ? { kind: 'await', attempt } : { kind: 'settle' };
   if (latest !== undefined && /^pending-|^uninstalling$/.test(latest.status)) {
     // Unless it is ours, a person's helm may still be at work.
     const isOurs = attempt?.phase === 'Running' || attempt?.phase === 'RollingBack';
@@ -131,6 +132,13 @@ function start({ desired, revisions, isDeleted }: ChartFacts, before?: ChartAtte
   if (!isInstalled(revisions)) return { kind: 'install', attempt };
   if (desired.spec.failurePolicy === 'abort') return { kind: 'upgrade', attempt };
   return { kind: 'upgrade', attempt: { ...attempt, rollbackTo: lastGood(revisions)?.revision } };
+}
+
+/** Helm's record says deployed before Skein's own wait begins. `manifestDigest` is written after it. */
+function lacksVerdict({ desired, status }: ChartFacts, { revision }: ReleaseRevision): boolean {
+  const { phase, rollbackTo = revision } = status.attempt ?? {};
+  const wasReady = status.manifestDigest?.startsWith(`${desired.digest}:`);
+  return phase === 'Running' && revision > rollbackTo && !wasReady;
 }
 
 /** True for a release that somebody else has installed, and whose adoption has never succeeded. */

@@ -142,16 +142,16 @@ export class DeployedObjects {
   /** `wereUnfinished` is `unfinished` of the last call: only by that does a deleted Job count. */
   async observe(
     wereUnfinished: readonly string[],
-    { skipsJobs = false } = {},
+    counts: (member: ObjectName) => boolean = () => true,
   ): Promise<{ trouble: Trouble | undefined; unfinished: string[] }> {
     const { objectApi, timeBudget, watch } = this.#components;
     const present: string[] = [];
     const unfinished: string[] = [];
     let unseen: Trouble | undefined;
     for (const member of this.#members) {
-      if (skipsJobs && member.kind === 'Job') continue;
       if (timeBudget.isSpent) await timeBudget.yieldNow();
       await objectApi.pending;
+      if (!counts(member)) continue;
       const target = objectApi.find(member);
       if (!target?.allows('get')) {
         unseen ??= target ? forbidden(member) : this.#withoutKind(member);

@@ -53,14 +53,20 @@ type Pass = ControllerContext & {
   readonly host: ChartPorts;
   readonly memory: Memory;
   readonly driftWatch: DriftWatch;
-  /** The charts whose step runs helm. */
+  /** The charts whose step runs helm, or waits in its place. */
   readonly running: Set<Memory>;
 };
 
 const CONFIGS = CHART_KINDS.HelmChartConfig as KindName;
 const MANAGED_BY = 'helmcharts.cattle.io/managed-by';
 const HELM_RUNS_MAX = 3;
-const HELM_STEPS: readonly ChartStep['kind'][] = ['install', 'upgrade', 'rollback', 'uninstall'];
+const HELM_STEPS: readonly ChartStep['kind'][] = [
+  'install',
+  'upgrade',
+  'await',
+  'rollback',
+  'uninstall',
+];
 const TURN_WAIT_MS = 2_000;
 /** For what has no event, such as the installation of helm. */
 const RECHECK_MS = 10_000;

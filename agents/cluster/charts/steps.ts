@@ -30,20 +30,20 @@ export type ChartWork = KeeperPass & {
   readonly findHelm: () => Promise<Helm | ChartFault>;
 };
 
-type Running = ChartWork & { readonly helm: Helm; readonly attempt: ChartAttempt };
+type Attempting = ChartWork & { readonly attempt: ChartAttempt };
+type Running = Attempting & { readonly helm: Helm };
 
 const FAILURES = {
   install: { reason: 'InstallFailed', remedy: 'correct the chart or its values' },
-  upgrade: {
-    reason: 'UpgradeFailed',
-    remedy:
-      'correct the chart or its values, or raise spec.timeout if its pods need longer to become ready',
-  },
+  upgrade: { reason: 'UpgradeFailed', remedy: 'correct the chart or its values' },
   uninstall: {
     reason: 'UninstallFailed',
     remedy: 'remove the release with helm uninstall --no-hooks',
   },
 } as const;
+/** As Helm 3, Helm 4 and `awaitReady` say it. */
+const TIMED_OUT = /timed out waiting|context deadline|resource.* not ready|^after [\d.]+ s/;
+const MORE_TIME = ', or raise spec.timeout if its pods need longer to become ready';
 
 /**
  * Returns what keeps the step from starting, if anything does; that counts as no failure. Rejects
@@ -62,6 +62,12 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
         digest: desired.digest,
         attempt: undefined,
       });
+      return undefined;
+    }
+    case 'await': {
+      const unready = await awaitReady(work, work.clock);
+      if (unready === undefined) return perform(work, { kind: 'settle' });
+      await failHelm({ ...work, attempt: step.attempt }, 'upgrade', unready);
       return undefined;
     }
     case 'give-up':
@@ -223,17 +229,18 @@ async function change(
 }
 
 async function failHelm(
-  running: Running,
+  running: Attempting,
   kind: keyof typeof FAILURES,
   error: string,
 ): Promise<void> {
   const { reason, remedy } = FAILURES[kind];
   // Helm has one exit code for all failures, so only its text tells which advice fits.
   const moreRights = /forbidden: user /i.test(error) ? running.account.remedy : undefined;
+  const moreTime = kind !== 'uninstall' && TIMED_OUT.test(error) ? MORE_TIME : '';
   await fail(running, {
     reason,
     problem: `helm ${kind}: ${error}`,
-    remedy: moreRights ?? remedy,
+    remedy: moreRights ?? remedy + moreTime,
   });
 }
 
@@ -249,7 +256,7 @@ async function rollBack(running: Running): Promise<void> {
   await running.writer.report(attemptHealth(attempt), { attempt });
 }
 
-async function fail(running: Running, fault: ChartFault): Promise<void> {
+async function fail(running: Attempting, fault: ChartFault): Promise<void> {
   const revisions = await running.history.read();
   const attempt = afterFailure(running.attempt, fault, revisions);
   await running.writer.report(attemptHealth(attempt), {

@@ -12,12 +12,14 @@ import type {
   Pod,
 } from '../../../src/resources/generated/kinds.ts';
 import { objectAt } from '../../common/manifests/kept.ts';
+import type { ObjectName } from '../../common/manifests/object-api.ts';
 import { DeployedObjects } from './deployed-objects.ts';
 import type { ReleaseRecord } from './history.ts';
 import { documentsOf, nameOf } from './record-documents.ts';
 import type { KeeperPass } from './release-keeper.ts';
 
 const POLL_MS = 1000;
+const AWAITED_CORE_KINDS = ['Pod', 'PersistentVolumeClaim', 'ReplicationController'];
 
 /** True if the record has a claim that is not bound, and that none of its workloads mounts at once. */
 export async function hasIdleClaim(
@@ -54,8 +56,7 @@ export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string
       { ...desired, revision },
       (await history.record(revision)).manifest ?? '',
     );
-    // Helm waits for no Job either. A rollback would end a long one, and each retry start it again.
-    return (await objects.observe([], { skipsJobs: true })).trouble;
+    return (await objects.observe([], (member) => isAwaited(pass, member))).trouble;
   };
   for (;;) {
     const trouble = await observe().catch((error: unknown) => {
@@ -69,4 +70,15 @@ export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string
     }
     await sleep(POLL_MS, clock, signal);
   }
+}
+
+/**
+ * Only what Helm 3 waits for can cause a rollback; Healthy reports the rest. A rollback would end a
+ * long Job, and each retry start it again.
+ */
+function isAwaited(pass: KeeperPass, member: ObjectName): boolean {
+  if (member.apiVersion === 'v1') return AWAITED_CORE_KINDS.includes(member.kind);
+  const target = member.apiVersion === 'apps/v1' && pass.objectApi.find(member);
+  if (!target) return false;
+  return !(objectAt(pass, target.key) as Partial<Deployment> | undefined)?.spec?.paused;
 }

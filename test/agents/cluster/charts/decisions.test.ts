@@ -17,6 +17,7 @@ type Situation = Partial<ChartAttempt> & {
   spec?: HelmChartSpec;
   isDeleted?: boolean;
   wasDeployed?: boolean;
+  wasReady?: boolean;
 };
 
 /**
@@ -25,7 +26,7 @@ type Situation = Partial<ChartAttempt> & {
  */
 function decide(
   history: string,
-  { spec, isDeleted = false, wasDeployed, phase, ...rest }: Situation,
+  { spec, isDeleted = false, wasDeployed, wasReady, phase, ...rest }: Situation,
 ): ChartStep {
   const desired = desire(spec);
   const { digest, inputs } = desired;
@@ -39,7 +40,11 @@ function decide(
     desired,
     revisions,
     isDeleted,
-    status: { attempt, digest: wasDeployed ? digest : undefined },
+    status: {
+      attempt,
+      digest: wasDeployed ? digest : undefined,
+      manifestDigest: `${wasReady ? digest : 'other'}:1`,
+    },
   });
 }
 
@@ -51,6 +56,10 @@ t.test('charts: the next step, and the seconds until it is due', async (t) => {
     ['superseded uninstalled*', { wasDeployed: true }, 'install'],
     ['deployed', {}, 'upgrade'],
     ['deployed*', { phase: 'Running' }, 'settle'],
+    ['superseded deployed*', { phase: 'Running' }, 'await'],
+    ['superseded deployed*', { phase: 'Running', wasReady: true }, 'settle'],
+    ['superseded deployed*', { phase: 'Running', rollbackTo: undefined }, 'settle'],
+    ['superseded* failed deployed*', { phase: 'RolledBack' }, 'settle'],
     ['superseded* deployed', { wasDeployed: true }, 'settle'],
     ['deployed* failed*', { wasDeployed: true }, 'settle'],
     ['deployed pending-upgrade*', { phase: 'Running' }, 'mend'],

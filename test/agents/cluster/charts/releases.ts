@@ -2,6 +2,7 @@
 
 import { rm, symlink, writeFile } from 'node:fs/promises';
 import type { Test } from 'tap';
+import { History } from '../../../../agents/cluster/charts/history.ts';
 import { testdir } from '../../../support/testdir.ts';
 import { archiveOf, helmChart } from './objects.ts';
 import { type Site, startSite } from './site.ts';
@@ -10,6 +11,13 @@ const SHOP = 'kube-system/shop';
 const chartContent = (await archiveOf()).toString('base64');
 const BASE = { chartContent, targetNamespace: 'web' };
 const INVALID = { apiVersion: 'v1', kind: 'Service', metadata: { name: 'no-ports' }, spec: {} };
+const CLAIM = {
+  apiVersion: 'v1',
+  kind: 'PersistentVolumeClaim',
+  metadata: { name: 'dumps' },
+  spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } },
+};
+const WITH_IDLE_CLAIM = { ...BASE, values: { extra: CLAIM }, timeout: '2s' };
 
 async function history(site: Site): Promise<string[]> {
   const revisions: { status: string }[] = JSON.parse(
@@ -131,7 +139,10 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     const before = await uid();
     await site.patch(SHOP, { spec: { timeout: '2s', set: { a: 2, gate: 'gate' } } });
     await site.until(() => phase(site) === 'RolledBack');
-    t.match(await site.reaches(SHOP, 'UpgradeFailed'), 'rolled back to revision 1');
+    t.match(
+      await site.reaches(SHOP, 'UpgradeFailed'),
+      /rolled back to revision 1.*raise spec.timeout/,
+    );
     t.same([site.values('web/shop'), gate(site), await uid()], [{ a: 1 }, undefined, before]);
     t.same(await history(site), ['superseded', 'failed', 'deployed']);
 
@@ -149,13 +160,7 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
 
   async 'a claim that waits for its first pod fails no upgrade, and hides no failure'(t, helm) {
     const site = await startSite(t, helm);
-    const extra = {
-      apiVersion: 'v1',
-      kind: 'PersistentVolumeClaim',
-      metadata: { name: 'dumps' },
-      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } },
-    };
-    await site.create(helmChart(SHOP, { ...BASE, values: { extra }, timeout: '2s' }));
+    await site.create(helmChart(SHOP, WITH_IDLE_CLAIM));
     await site.reaches(SHOP, 'Deployed');
     await site.patch(SHOP, { spec: { set: { a: 2 } } });
     await site.until(() => site.chart(SHOP)?.status?.revision !== 1);
@@ -165,6 +170,25 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     t.match(await site.reaches(SHOP, 'UpgradeFailed'), /after 2 s, Pod gate.*back to revision 2/);
     t.same([site.values('web/shop').a, gate(site)], [2, undefined]);
     t.same(await history(site), ['superseded', 'superseded', 'failed', 'deployed']);
+  },
+
+  async 'the wait for an upgrade outlasts its leader and an error of the API'(t, helm) {
+    const site = await startSite(t, helm);
+    await site.create(helmChart(SHOP, WITH_IDLE_CLAIM));
+    await site.reaches(SHOP, 'Deployed');
+    await site.patch(SHOP, { spec: { set: { refuse: 'unfit' } } });
+    t.notMatch(await site.reaches(SHOP, 'UpgradeFailed'), 'spec.timeout', 'time would not help');
+    await site.patch(SHOP, { spec: { set: { refuse: null, gate: 'gate' } } });
+    const key = { namespace: 'web', name: 'sh.helm.release.v1.shop.v2' };
+    const labels = () => site.client.informer('Secret').get(key)?.metadata.labels;
+    await site.until(() => labels()?.['status'] === 'deployed', 0);
+    const { restore } = t.capture(History.prototype, 'markFailed', () => {
+      restore();
+      return Promise.reject(new Error('no answer'));
+    });
+    await site.lead();
+    await site.until(() => [undefined, 'RolledBack'].includes(phase(site)), 100);
+    t.same(await history(site), ['superseded', 'failed', 'deployed']);
   },
 
   async 'the leader dies during install, upgrade, rollback and uninstall'(t, helm) {

@@ -6,7 +6,7 @@ import { manifestOf } from './objects.ts';
 
 /** The status of a revision with one object, after a wait whose time is up at once. */
 async function statusAfterWait(prefix: string, fields: object, api = {}): Promise<string> {
-  const object = { metadata: { name: 'one' }, spec: {}, ...fields };
+  const object = { apiVersion: 'v1', metadata: { name: 'one' }, spec: {}, ...fields };
   let status = 'deployed';
   const pass = {
     desired: { namespace: 'web', name: 'shop', timeoutMs: 0 },
@@ -35,7 +35,10 @@ async function statusAfterWait(prefix: string, fields: object, api = {}): Promis
 t.test('charts: as with helm, an unready pod fails an upgrade, and a Job does not', async (t) => {
   t.equal(await statusAfterWait('/core/pods/', { kind: 'Pod' }), 'failed');
   for (const status of [{ active: 1 }, { conditions: [{ type: 'Failed', status: 'True' }] }])
-    t.equal(await statusAfterWait('/batch/jobs/', { kind: 'Job', status }), 'deployed');
+    t.equal(
+      await statusAfterWait('/batch/jobs/', { apiVersion: 'batch/v1', kind: 'Job', status }),
+      'deployed',
+    );
 });
 
 t.test('charts: an upgrade that cannot be observed until its deadline has failed', async (t) => {
@@ -43,4 +46,14 @@ t.test('charts: an upgrade that cannot be observed until its deadline has failed
     throw new Error('no answer');
   };
   t.equal(await statusAfterWait('/core/pods/', { kind: 'Pod' }, { stored }), 'failed');
+});
+
+t.test('charts: neither a custom object nor a paused Deployment fails an upgrade', async (t) => {
+  const status = { conditions: [{ type: 'Ready', status: 'False' }] };
+  const custom = { apiVersion: 'example.com/v1', kind: 'Deployment', status };
+  t.equal(await statusAfterWait('/example.com/deployments/', custom), 'deployed');
+  const withSpec = (spec: object) =>
+    statusAfterWait('/apps/deployments/', { apiVersion: 'apps/v1', kind: 'Deployment', spec });
+  t.equal(await withSpec({ replicas: 1, paused: true }), 'deployed');
+  t.equal(await withSpec({ replicas: 1 }), 'failed');
 });
