@@ -52,6 +52,7 @@ const STATUS = object({
     choice('Applying', 'Applied', 'Settled'),
   ),
   unreadySeconds: about('How much of its deadline is used up.', count),
+  failedJobs: about('The uids of the Jobs that this attempt has yet to replace.', list(string)),
   wasUnready: about('The Bundle was not ready before the last attempt either.', flag),
   lastGood: about('What the site returns to after a failure.', RELEASE),
   formerRevision: about('The good revision before that.', string),

@@ -31,6 +31,7 @@ export type BundleProgress = {
   readonly applied?: Release | undefined;
   readonly phase?: 'Applying' | 'Applied' | 'Settled' | undefined;
   readonly unreadySeconds?: number | undefined;
+  readonly failedJobs?: readonly string[] | undefined;
   readonly wasUnready?: boolean | undefined;
   readonly lastGood?: Release | undefined;
   readonly formerRevision?: string | undefined;

@@ -174,16 +174,18 @@ export class BundleKeeper {
 
   async #apply({ bundle, signal }: Pass, objects: ReleaseObjects): Promise<Trouble | undefined> {
     const { events, logger } = this.#components.context;
-    const { phase, objects: before = [], obsolete = [] } = this.#status;
+    const { phase, objects: before = [], obsolete = [], failedJobs } = this.#status;
     this.#running = objects;
+    const undeleted = failedJobs && (await objects.deleteJobs(failedJobs, signal));
     const result = await objects.apply(signal);
     signal.throwIfAborted();
-    const trouble = applyTrouble(result);
+    const trouble = applyTrouble(result) ?? undeleted;
     const isFirst = phase === 'Applying' && trouble === undefined;
     this.#status = {
       ...this.#status,
       objects: [...result.keys],
       obsolete: [...obsolete, ...before].filter((key) => !result.keys.has(key)),
+      failedJobs: undeleted && failedJobs,
       ...(isFirst && { phase: 'Applied' }),
     };
     if (isFirst && objects.warnings.length > 0)
@@ -251,9 +253,12 @@ export class BundleKeeper {
       const isFetching = refused && artifacts.obtain(content).state === 'Fetching';
       return isFetching ? this.#advance(pass, release, running) : refused;
     }
-    if (!isSameAttempt(release, applied) && !isSameVersion(release, lastGood))
-      await objects.deleteFailedJobs(this.#status.objects ?? [], pass.signal);
-    await this.#commit(pass, { ...begin(release, this.#status), failure: undefined });
+    const isRetry = !isSameAttempt(release, applied) && !isSameVersion(release, lastGood);
+    await this.#commit(pass, {
+      ...begin(release, this.#status),
+      ...(isRetry && { failedJobs: await objects.failedJobs(this.#status.objects ?? []) }),
+      failure: undefined,
+    });
     return undefined;
   }
 
@@ -273,11 +278,11 @@ export class BundleKeeper {
       return refused ? failed(refused) : held;
     }
     const { objects: own = [], obsolete = [], adopted = [] } = this.#status;
-    await objects.deleteFailedJobs(own, pass.signal);
     const known = new Set([...own, ...obsolete, ...adopted]);
     await this.#commit(pass, {
       ...begin(release, this.#status),
       adopted: [...adopted, ...(await objects.existing()).filter((key) => !known.has(key))],
+      failedJobs: await objects.failedJobs(own),
       wasUnready: running && running.state !== 'Ready',
       failure: undefined,
     });

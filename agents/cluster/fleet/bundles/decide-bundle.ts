@@ -88,6 +88,7 @@ export function begin(release: Release, progress: BundleProgress): BundleProgres
     applied: release,
     phase: 'Applying',
     unreadySeconds: goesOn ? progress.unreadySeconds : undefined,
+    failedJobs: goesOn ? progress.failedJobs : undefined,
   };
 }
 

@@ -10,6 +10,7 @@ import {
 } from '../../../../src/resources/charts/helm-chart.ts';
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { Job, Pod, StatefulSet } from '../../../../src/resources/generated/kinds.ts';
+import type { KubeObject } from '../../../../src/resources/types.ts';
 import type { Upgrade } from '../../../../src/resources/upgrades/upgrade.ts';
 import {
   Applier,
@@ -38,6 +39,8 @@ export type ReleaseComponents = ApplierComponents & {
 const LACKS_RIGHT = /forbidden: user /i;
 const GRANT_REMEDY =
   'correct the Bundle at the hub, or grant the whole cluster at the site: skein fleet join --role cluster-admin';
+const CHART_JOB_REMEDY =
+  '--retry does not run helm for an unchanged chart, so run it again at the site, or give it a new name';
 
 export class ReleaseObjects {
   readonly #components: ReleaseComponents;
@@ -113,6 +116,8 @@ export class ReleaseObjects {
   /** A HelmChart answers for the objects of its release. */
   async health(): Promise<Trouble | undefined> {
     const trouble = this.#flaw ?? (await findTrouble(this.#components, this.#keys));
+    if (trouble?.reason === 'Progressing') return this.#withAwaitedWorkload(trouble);
+    if (trouble?.reason === 'ObjectFailed') return { ...trouble, remedy: CHART_JOB_REMEDY };
     const lacksRight =
       !this.#components.isAdministrator && LACKS_RIGHT.test(trouble?.message ?? '');
     return trouble && lacksRight ? { ...trouble, remedy: GRANT_REMEDY } : trouble;
@@ -155,19 +160,55 @@ export class ReleaseObjects {
     }
   }
 
-  /** So that a new attempt runs them again. Only those among `own`, the keys of the Bundle's objects. */
-  async deleteFailedJobs(own: readonly string[], signal: AbortSignal): Promise<void> {
-    for (const key of (await this.byKey()).keys()) {
-      const job = key.startsWith('/batch/jobs/') ? this.#stored<Job>(key) : undefined;
-      if (job === undefined || !isConditionTrue(job, 'Failed') || !own.includes(key)) continue;
+  /** The uids of its failed Jobs among `own`, the keys of the Bundle's objects. Undefined for none. */
+  async failedJobs(own: readonly string[]): Promise<string[] | undefined> {
+    const uids = (await this.#jobs())
+      .filter(({ key, job }) => own.includes(key) && isConditionTrue(job, 'Failed'))
+      .flatMap(({ job }) => job.metadata.uid ?? []);
+    return uids.length > 0 ? uids : undefined;
+  }
+
+  /** So that the next apply runs them again. Returns a trouble if a repetition may help. */
+  async deleteJobs(uids: readonly string[], signal: AbortSignal): Promise<Trouble | undefined> {
+    const errors: string[] = [];
+    for (const { key, job } of await this.#jobs()) {
+      const { name, uid = '' } = job.metadata;
+      if (!uids.includes(uid)) continue;
       if (asksToBeKept(job) || (await holdersOfData(this.#components, [key])).size > 0) continue;
       await this.#components.objectApi
         .findByKey(key)
-        ?.delete(job.metadata.uid ?? '', signal)
+        ?.delete(uid, signal)
         .catch((error: unknown) => {
-          if (isTransient(error)) throw error;
+          if (isTransient(error)) errors.push(`Job ${name}: ${messageOf(error)}`);
         });
     }
+    return applyTrouble({ errors, refusals: [] });
+  }
+
+  async #jobs(): Promise<{ key: string; job: Job }[]> {
+    return [...(await this.byKey()).keys()].flatMap((key) => {
+      const job = key.startsWith('/batch/jobs/') ? this.#stored<Job>(key) : undefined;
+      return job ? { key, job } : [];
+    });
+  }
+
+  /** The deadline of a Bundle passes just before helm would say what it has waited for. */
+  async #withAwaitedWorkload(trouble: Trouble): Promise<Trouble> {
+    const { objectApi, timeBudget } = this.#components;
+    const chart = this.#charts().find(({ status }) => status?.attempt?.phase === 'Running');
+    if (chart === undefined) return trouble;
+    const keys: string[] = [];
+    for (const resource of ['deployments', 'statefulsets', 'daemonsets']) {
+      const prefix = `/apps/${resource}/${targetNamespaceOf(chart)}/`;
+      for (const { object } of objectApi.storedBelow(prefix)) {
+        if (timeBudget.isSpent) await timeBudget.yieldNow();
+        const { name, annotations } = (object as KubeObject).metadata;
+        if (annotations?.[RELEASE_NAME] === chart.metadata.name) keys.push(prefix + name);
+      }
+    }
+    const unready = await findTrouble(this.#components, keys);
+    const awaited = unready ? `waits for ${unready.message}` : 'may wait for a hook or a claim';
+    return { ...trouble, message: `${trouble.message}, and ${awaited}` };
   }
 
   #createNamespaces(signal: AbortSignal): Promise<ApplyResult> {

@@ -1,6 +1,9 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 import t from 'tap';
-import { SITE_BUNDLE_KIND } from '../../../../../agents/cluster/fleet/bundles/bundle-store.ts';
+import {
+  BundleStore,
+  SITE_BUNDLE_KIND,
+} from '../../../../../agents/cluster/fleet/bundles/bundle-store.ts';
 import { HUB_KIND } from '../../../../../agents/cluster/fleet/common/site-objects.ts';
 import { MANIFEST_KIND } from '../../../../../agents/common/manifests/claims.ts';
 import { MANIFEST_DEFINITION } from '../../../../../agents/node/manifests/definition.ts';
@@ -309,6 +312,16 @@ t.test('bundles: an edited port is repaired, and a later revision can still drop
   );
 });
 
+/** A write of a SiteBundle that rejects if it begins an attempt. */
+function failingAtAttempts(isStored: boolean): BundleStore['write'] {
+  const { write } = BundleStore.prototype;
+  return async function (this: BundleStore, bundle, path, value) {
+    const begins = 'phase' in value && value.phase === 'Applying';
+    if (isStored || !begins) await write.call(this, bundle, path, value);
+    if (begins) throw new Error('no answer');
+  };
+}
+
 t.test(
   'bundles: a Job does not expire, and a failed one runs again only in a new attempt',
   async (t) => {
@@ -333,6 +346,18 @@ t.test(
     const first = await site.publish(text('v1'));
     await site.reaches('NotReady');
     t.equal(job()?.spec.ttlSecondsAfterFinished, undefined);
+    const uid = await fail();
+    const { restore, calls } = t.capture(BundleStore.prototype, 'write', failingAtAttempts(false));
+    const { sequence } = site.again(first);
+    await site.until(() => calls.length > 2);
+    t.equal(job()?.metadata.uid, uid, 'it stays until the attempt is stored');
+    restore();
+    const stored = t.capture(BundleStore.prototype, 'write', failingAtAttempts(true));
+    await site.until(() => site.stored()?.status?.applied?.sequence === sequence);
+    stored.restore();
+    await site.fleet.changeLeader('north');
+    t.has(await site.reaches('NotReady'), { state: 'Progressing' }, 'and the rerun is not lost');
+    t.not(job()?.metadata.uid, uid);
     for (const attempt of [() => site.again(first), () => site.publish(text('v1') + map('a'))]) {
       const uid = await fail();
       await attempt();

@@ -254,3 +254,31 @@ t.test('bundles: a renamed Bundle keeps the release that it names', async (t) =>
   await site.until(() => state() === 'Ready');
   t.equal(site.tokens.length, 1, 'helm has not run again');
 });
+
+t.test('bundles: the workload for which helm waits is named', async (t) => {
+  const web = `{{ if .Values.web }}\n${workload('v1')}{{ end }}`;
+  const site = await start(t, { 'templates/web.yaml': web });
+  await grant(site.client);
+  await site.assign({}, 'Ready');
+  await site.assign({ web: true }, 'Progressing');
+  await site.until(() => site.client.informer('Deployment').list().length > 0);
+  const { unreadySeconds = 0 } = site.status() ?? {};
+  site.clock.advance(60_000);
+  await site.until(() => Number(site.status()?.unreadySeconds) >= unreadySeconds + 60);
+  t.match(site.status()?.report?.message, /helm is running.*Deployment web/);
+});
+
+t.test('bundles: a retry says how to run the failed Job of a chart again', async (t) => {
+  const job = `{apiVersion: batch/v1, kind: Job, metadata: {name: seed},
+    spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: none}]}}}}`;
+  const site = await start(t, { 'templates/job.yaml': job });
+  await grant(site.client);
+  await site.assign({}, 'Progressing');
+  await site.until(() => site.status()?.report?.message.includes('Job seed'));
+  const conditions = ['FailureTarget', 'Failed'].map((type) => ({ type, status: 'True' }));
+  const body = { status: { startTime: '2025-01-01T00:00:00Z', conditions } };
+  const key = { namespace: 'web', name: 'seed' };
+  await site.client.patch('Job', key, { type: 'merge', body }, { subresource: 'status' });
+  const report = await site.assign({}, 'Failed', 'shop-1');
+  t.match(report?.message, /Job seed.*--retry does not.*new name/);
+});
