@@ -18,3 +18,6 @@ export type ManifestStatus = {
   readonly objects: readonly string[];
   readonly obsolete: readonly string[];
 };
+
+/** On each object of a file, with the name of its Manifest. */
+export const MANIFEST_ANNOTATION = 'skein.io/manifest';

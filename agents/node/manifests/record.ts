@@ -2,7 +2,11 @@
 
 import { hash } from 'node:crypto';
 import type { Informer } from '../../../src/client/types.ts';
-import type { ManifestCopy, ManifestStatus } from '../../../src/contracts/manifests.ts';
+import {
+  MANIFEST_ANNOTATION,
+  type ManifestCopy,
+  type ManifestStatus,
+} from '../../../src/contracts/manifests.ts';
 import type { Owner } from '../../common/manifests/applier.ts';
 import { claims, type Manifest } from '../../common/manifests/claims.ts';
 import { type FolderFile, KUSTOMIZATION } from './folder-file.ts';
@@ -82,7 +86,7 @@ export function inactiveStatus(
 export function ownerOf(name: string, manifests: Informer<Manifest>): Owner {
   return {
     noun: 'file',
-    annotation: 'skein.io/manifest',
+    annotation: MANIFEST_ANNOTATION,
     name,
     conflict(key, holder = name) {
       const other = holder === name ? undefined : manifests.get({ name: holder });

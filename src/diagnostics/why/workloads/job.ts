@@ -1,7 +1,9 @@
 /** Explains a Job. */
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
+import { MANIFEST_ANNOTATION } from '../../../contracts/manifests.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { BUNDLE_ANNOTATION } from '../../../resources/fleet/site-bundle.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';
 import type { Condition, Finding } from '../common/diagnosis.ts';
@@ -35,7 +37,10 @@ function* findCause(job: Job, world: World): Steps<Finding> {
     return fine('Completed', `${title} is complete: ${countOf(succeeded, 'pod')} succeeded`);
   }
   const failure = conditionOf(job, 'Failed') ?? conditionOf(job, 'FailureTarget');
-  if (failure) return yield* explainFailure(job, failure, world);
+  if (failure) {
+    const finding = yield* explainFailure(job, failure, world);
+    return isHookOfHelm(job) ? asFailedHook(job, finding) : finding;
+  }
   if (suspend) return suspended(job);
   const pods = yield* ownedOf(world, 'Pod', job);
   const wanted = Math.min(parallelism, (completions ?? Infinity) - succeeded);
@@ -89,6 +94,24 @@ function* explainFailure(
     remove,
   ];
   return { cause: effect, ...found, severity: 'error', reason, remedies, culprit };
+}
+
+/** Files and Bundles apply an install or upgrade hook as any other Job. */
+const isHookOfHelm = ({ metadata: { annotations = {} } }: Job): boolean =>
+  'helm.sh/hook' in annotations &&
+  ![BUNDLE_ANNOTATION, MANIFEST_ANNOTATION].some((owner) => owner in annotations);
+
+/** Helm has reported the failure. After a rollback, a migration must not run again by itself. */
+function asFailedHook(job: Job, finding: Finding): Finding {
+  const ref = refOf(job);
+  const remedies = [
+    { text: 'Read its output, and correct the chart', command: kubectl('logs', ref) },
+    {
+      text: 'Then remove it, since helm keeps a failed hook even after a rollback',
+      command: kubectl('delete', ref),
+    },
+  ];
+  return { ...finding, severity: 'warning', remedies };
 }
 
 function* failedPods(job: Job, effect: string, world: World): Steps<Finding | undefined> {

@@ -323,3 +323,21 @@ for (const kind of ['Deployment', 'StatefulSet', 'DaemonSet'] as const) {
     });
   }
 }
+
+t.test('why: the Job that a failed hook of helm leaves is not to be run again', async (t) => {
+  for (const [owner, severity] of [
+    [{}, 'warning'],
+    [{ 'skein.io/bundle': 'shop' }, 'error'],
+    [{ 'skein.io/manifest': 'shop.yaml' }, 'error'],
+  ] as const) {
+    const scene = await Scene.start(t, { controllers: ['job'] });
+    const annotations = { 'helm.sh/hook': 'post-upgrade', ...owner };
+    const metadata = { ...key('report'), annotations };
+    await scene.client.create('Job', { metadata, spec: jobSpec({ backoffLimit: 0 }) });
+    await failPod(scene);
+    const found = () => scene.problems().find(({ reason }) => reason === 'BackoffLimitExceeded');
+    await scene.settle(() => found() !== undefined);
+    t.equal(found()?.severity, severity);
+    t.equal(/kubectl.* replace/.test(JSON.stringify(found()?.remedies)), severity === 'error');
+  }
+});
