@@ -32,7 +32,11 @@ export async function applyFolder(command: Command, path: string): Promise<void>
       `--namespace ${JSON.stringify(flags.namespace)}: give up to 63 lower-case letters, digits and inner hyphens, such as my-shop`,
     );
   const folder = await readFolder(path, flags.values ?? []);
-  const { manifests, chart, settings, withheld = [] } = folder;
+  const { manifests, chart, settings, withheld = [], misnamed = [] } = folder;
+  for (const file of misnamed)
+    sayAside(
+      `warning: ${escapeControls(file)} is left out; to apply it, end its name in .yaml, .yml or .json`,
+    );
   for (const file of withheld)
     sayAside(
       `warning: ${file} is neither used nor sent to the sites, since it may hold the values of all; settings are read only from the fleet.yaml of a folder`,

@@ -22,12 +22,16 @@ export type Folder = {
   readonly chart?: Buffer;
   /** The copies of settings that were found in the chart, and left out. */
   readonly withheld?: readonly string[];
+  /** The files that begin as manifests do, and were left out for their extension. */
+  readonly misnamed?: readonly string[];
   readonly settings: SettingsFile;
 };
 
 const SETTINGS = /^fleet\.ya?ml$/i;
 const CHART = 'Chart.yaml';
 const IGNORE = '.helmignore';
+const MANIFEST_OR_BACKUP = /\.(ya?ml|json)\b/i;
+const MANIFEST_START = /^[\s{"]*(apiVersion|kind)"?:/;
 const ENTRIES_MAX = 4096;
 
 /** `root` may also be one manifest or a chart's archive. Rejects with config-invalid, naming the file. */
@@ -74,7 +78,17 @@ export async function readFolder(root: string, valuesFiles: readonly string[]): 
   return {
     settings,
     manifests: await checkManifests(root, await readAll(root, names.filter(isManifest))),
+    misnamed: await findMisnamed(root, names),
   };
+}
+
+async function findMisnamed(root: string, names: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (const name of names.filter((one) => !MANIFEST_OR_BACKUP.test(basename(one)))) {
+    const text = await readUserFile(join(root, name), decodeText).catch(() => '');
+    if (MANIFEST_START.test(text.replace(/^(#|---).*/gm, ''))) found.push(name);
+  }
+  return found;
 }
 
 /** Rejects with config-invalid, naming the file, also if `parse` throws. */

@@ -3,7 +3,7 @@
 import { PLACEHOLDER_START } from '../../../agents/cluster/fleet/bundles/placeholders.ts';
 import { render } from '../../../agents/cluster/fleet/bundles/render.ts';
 import { absentScaleTargets } from '../../../agents/common/manifests/contested-fields.ts';
-import { parseManifest } from '../../../agents/common/manifests/documents.ts';
+import { type ManifestObject, parseManifest } from '../../../agents/common/manifests/documents.ts';
 import type { ObjectName } from '../../../agents/common/manifests/object-api.ts';
 import { kustomize } from '../../../agents/node/manifests/builder.ts';
 import { KUSTOMIZATION, MANIFEST } from '../../../agents/node/manifests/folder-file.ts';
@@ -21,6 +21,8 @@ import { decodeDocument as decode } from '../agents/object-api-port.ts';
 
 /** Sites with the same values and keys of labels render alike. So many such groups are tried. */
 const PREVIEWS_MAX = 16;
+/** The labels that pods have without their template. */
+const CONTROLLER_LABEL = /^(statefulset|apps|batch)\.kubernetes\.io\/|^job-name$/;
 
 export const isManifest = (path: string): boolean => MANIFEST.test(path);
 export const isKustomization = (path: string): boolean => KUSTOMIZATION.test(path);
@@ -74,7 +76,7 @@ export async function previewBundle(
     deadlineSeconds: spec.rollout.deadlineSeconds,
   };
   const problems: string[] = [];
-  const absent = new Set<string>();
+  const dangling = new Set<string>();
   let renames = false;
   for (const inputs of groups.values().take(PREVIEWS_MAX)) {
     const source = { bundle, release, content: spec.content, inputs, isAdministrator: true };
@@ -87,13 +89,17 @@ export async function previewBundle(
     if (flaw !== undefined) problems.push(`at site ${inputs.site.name}: ${flaw}`);
     renames ||= hasRenamed;
     if (objects.some(({ kind }) => kind === 'HelmChart')) continue;
-    for (const target of absentScaleTargets(objects)) absent.add(target);
+    for (const target of absentScaleTargets(objects))
+      dangling.add(
+        `an autoscaler scales ${target}, which this Bundle lacks; check its scaleTargetRef`,
+      );
+    for (const { namespace, name } of servicesWithoutPods(objects))
+      dangling.add(
+        `Service ${namespace}/${name} selects no pod of this Bundle; check its spec.selector`,
+      );
   }
   if (problems.length > 0 && problems.length === groups.size) throw new Error(problems[0]);
-  for (const target of absent)
-    problems.push(
-      `an autoscaler scales ${target}, which this Bundle lacks; check its scaleTargetRef`,
-    );
+  problems.push(...dangling);
   const outdated = renames && sites.find(runsRelease04);
   if (outdated)
     problems.push(
@@ -102,13 +108,35 @@ export async function previewBundle(
   return problems;
 }
 
-/** Refuses the unknown and mistyped fields of a built-in kind, as every site would. */
-async function decodeStrictly(document: string): Promise<unknown> {
-  const object = (await decode(document)) as Partial<KubeObject>;
-  const known = allKinds.find(
+/** None beside a custom object, whose operator may create the pods. */
+function servicesWithoutPods(objects: readonly ManifestObject[]): ManifestObject[] {
+  if (!objects.every(builtInKindOf)) return [];
+  const pods = objects.flatMap(({ kind, namespace, json }) => {
+    const object = JSON.parse(json);
+    const pod = kind === 'Pod' ? object : (object.spec?.jobTemplate ?? object).spec?.template;
+    return pod ? { namespace, labels: pod.metadata?.labels } : [];
+  });
+  return objects.filter(({ kind, namespace, json }) => {
+    if (kind !== 'Service') return false;
+    const wanted = Object.entries(JSON.parse(json).spec?.selector ?? {}).filter(
+      ([key]) => !CONTROLLER_LABEL.test(key),
+    );
+    const isSelected = (pod: (typeof pods)[number]) =>
+      pod.namespace === namespace && wanted.every(([key, value]) => pod.labels?.[key] === value);
+    return wanted.length > 0 && !pods.some(isSelected);
+  });
+}
+
+const builtInKindOf = (object: Partial<KubeObject>) =>
+  allKinds.find(
     ({ group, version, kind }) =>
       kind === object.kind && object.apiVersion === (group ? `${group}/${version}` : version),
   );
+
+/** Refuses the unknown and mistyped fields of a built-in kind, as every site would. */
+async function decodeStrictly(document: string): Promise<unknown> {
+  const object = (await decode(document)) as Partial<KubeObject>;
+  const known = builtInKindOf(object);
   if (known === undefined) return object;
   const isOpen = (part: unknown) => typeof part === 'string' && part.includes(PLACEHOLDER_START);
   const fixed = JSON.stringify(object, (key, value) =>

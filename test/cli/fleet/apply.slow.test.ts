@@ -35,6 +35,7 @@ t.test('fleet apply: files read the same however they were saved', async (t) => 
   const expected = {
     settings: parseSettings(Buffer.from(text)),
     manifests: new Map([['a.YML', MAP]]),
+    misnamed: [],
   };
   for (const [index, [form, bytes]] of savedForms(MAP).entries()) {
     await writeFile(`${folder}/a.YML`, bytes);
