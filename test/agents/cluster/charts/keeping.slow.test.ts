@@ -282,6 +282,9 @@ t.test('charts: repairs pause while it is unmanaged, and go on in all namespaces
   await site.patch(SHOP, { metadata: { annotations: { [UNMANAGED]: '' } } });
   await site.until(() => !site.chart(SHOP)?.status?.conditions);
   await site.client.delete('ConfigMap', metadata);
+  const endMs = site.clock.monotonicMs() + 10_000;
+  await site.until(() => site.clock.monotonicMs() > endMs, 500);
+  await t.rejects(site.client.get('ConfigMap', metadata), /not found/);
   await site.patch(SHOP, { metadata: { annotations: null } });
   await site.repaired();
   await t.resolves(site.client.get('ConfigMap', metadata));
@@ -421,15 +424,23 @@ t.test('charts: a stopped StatefulSet is reported, and not started on empty clai
   const volumeClaimTemplates = [{ ...claim('late'), metadata: { name: 'data' } }];
   const sets = [set('db', { volumeClaimTemplates }), set('cache')];
   const site = await deploy(t, [MAP, ...sets], { isPrinted: true });
-  const scale = async (name: string, replicas: number, manager = 'kubectl') => {
-    const body = { spec: { replicas } };
-    await site.client.named(manager).patch('StatefulSet', at(name), { type: 'merge', body });
+  const scale = async (name: string, replicas: number, program?: string) => {
+    const patch = { type: 'merge', body: { spec: { replicas } } } as const;
+    if (program)
+      await site.client
+        .named(program)
+        .patch('StatefulSet', at(name), patch, { subresource: 'scale' });
+    else
+      t.match(
+        await site.server.kubectl(['scale', '-nweb', `sts/${name}`, `--replicas=${replicas}`]),
+        { stdout: 'scaled' },
+      );
     await site.repaired();
     return (await site.get('StatefulSet', name))?.spec.replicas;
   };
   t.equal(await scale('cache', 0), 2);
   t.equal(await scale('db', 0), 0);
-  t.match(site.said(), 'kubectl scale -n web statefulset/db --replicas=2');
+  await site.says(/^False ScaledToZero.*kubectl scale -n web statefulset.db --replicas=2/, 30_000);
   t.equal(await scale('db', 1), 2);
   t.equal(await scale('db', 0, 'autoscaler'), 0);
   t.notMatch(site.said(), 'kubectl scale');

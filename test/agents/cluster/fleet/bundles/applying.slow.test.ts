@@ -187,7 +187,7 @@ t.test('bundles: the hub has only the rights of its account', async (t) => {
   await grant(client, ['configmaps'], ['patch']);
   await site.publish(map('a'));
   t.match(await site.reaches('Forbidden'), {
-    message: /skein-fleet:hub" cannot create/,
+    message: /skein-fleet:hub" cannot create.*skein fleet join --role cluster-admin/,
     excused: true,
   });
   await grant(client, ['configmaps', 'roles'], ['create', 'patch']);
