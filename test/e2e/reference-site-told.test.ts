@@ -12,8 +12,12 @@ const passes = (step: string) => (t: Test, scene: Scene) =>
   t.resolves(play(scene, parseStep(step)));
 
 await testAtSite(t, 'e2e-told', {
-  'a firewall that drops UDP is told': passes('firewall:udp@70'),
+  'a firewall that drops UDP is told': (t, scene) =>
+    t.resolves(
+      play(scene, parseStep('firewall:udp@70'), () => scene.observer.toldOf('pod network')),
+    ),
   'a deleted object that cannot be repaired is named': passes('blocked-repair:policy'),
+  'so is a Service that only its Bundle misses': passes('blocked-repair:service'),
   'a pool outside the renumbered network is named, and can be moved': passes('renumber'),
   'a firewall before the Ingress is alerted although nobody asks or buys': alertUnasked,
 });

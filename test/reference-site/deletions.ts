@@ -53,7 +53,8 @@ export async function deleteAndBlockRepair(scene: Scene, target: string): Promis
     spec: { policyName: ADMISSION.metadata.name, validationActions: ['Deny'] },
   });
   const sequel = await deleteObject(scene, target);
-  await observer.toldOf(`shop/${name}`);
+  // Without the policy that admits clients, the one that denies them is the cause.
+  await observer.toldOf(target === 'policy' ? 'NetworkPolicy shop/default' : `shop/${name}`);
   const kinds = 'validatingadmissionpolicybinding,validatingadmissionpolicy';
   await site.kubectl('delete', kinds, ADMISSION.metadata.name);
   return sequel;

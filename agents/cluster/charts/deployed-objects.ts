@@ -143,10 +143,11 @@ export class DeployedObjects {
   async observe(
     wereUnfinished: readonly string[],
     counts: (member: ObjectName) => boolean = () => true,
-  ): Promise<{ trouble: Trouble | undefined; unfinished: string[] }> {
+  ): Promise<{ trouble: Trouble | undefined; unfinished: string[]; missing: string[] }> {
     const { objectApi, timeBudget, watch } = this.#components;
     const present: string[] = [];
     const unfinished: string[] = [];
+    const missing: string[] = [];
     let unseen: Trouble | undefined;
     for (const member of this.#members) {
       if (timeBudget.isSpent) await timeBudget.yieldNow();
@@ -170,9 +171,13 @@ export class DeployedObjects {
       if (member.replicas && isStoppedWithClaims(objectAt(this.#components, key)))
         unseen ??= stopped(member);
       if (objectApi.stored(key)) present.push(key);
-      else unseen ??= this.#missing(member);
+      else {
+        missing.push(key);
+        unseen ??= this.#missing(member);
+      }
     }
-    return { trouble: unseen ?? (await findTrouble(this.#components, present)), unfinished };
+    const trouble = unseen ?? (await findTrouble(this.#components, present));
+    return { trouble, unfinished, missing };
   }
 
   async #stillDiffering(

@@ -93,7 +93,7 @@ export class ReleaseKeeper {
     const repair = isByHand ? undefined : await this.#repair(pass, loaded, manifestDigest);
     // Helm creates a missing Job again in each revision, where it may succeed and expire unseen.
     const wereUnfinished = status.revision === latest.revision ? status.unfinished : undefined;
-    const { trouble, unfinished } = await loaded.objects.observe(wereUnfinished ?? []);
+    const { trouble, unfinished, missing } = await loaded.objects.observe(wereUnfinished ?? []);
     const notes = repair
       ? notesOf(repair, loaded)
       : ['it was made by hand, so drift is not repaired'];
@@ -109,7 +109,13 @@ export class ReleaseKeeper {
     const unrepaired = repair ? unlessEmpty([...repair.unrepaired.keys()]) : status.unrepaired;
     return {
       health,
-      changes: { manifestDigest, drift, unrepaired, unfinished: unlessEmpty(unfinished) },
+      changes: {
+        manifestDigest,
+        drift,
+        unrepaired,
+        unfinished: unlessEmpty(unfinished),
+        missing: unlessEmpty(missing),
+      },
     };
   }
 

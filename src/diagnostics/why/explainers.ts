@@ -2,7 +2,9 @@
 
 import { MANIFEST_KIND } from '../../../agents/common/manifests/claims.ts';
 import type { KindMap, KindName } from '../../client/types.ts';
+import { CHART_KINDS } from '../../resources/charts/helm-chart.ts';
 import { SITES } from '../../resources/fleet/site.ts';
+import { SITE_BUNDLES } from '../../resources/fleet/site-bundle.ts';
 import { REPLICATED_VOLUMES } from '../../resources/storage/replicated/replicated-volume.ts';
 import { SNAPSHOT_KINDS } from '../../resources/storage/volume-snapshot.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -25,6 +27,7 @@ import { snapshotExplainer } from './cluster/snapshot.ts';
 import type { Explainer } from './common/explainer.ts';
 import { siteExplainer } from './fleet.ts';
 import { genericExplainer } from './generic.ts';
+import { withMissingEntries } from './missing-entries.ts';
 import { secretExplainer } from './network/certificate.ts';
 import { GATEWAY_EXPLAINERS } from './network/gateway.ts';
 import { ingressExplainer } from './network/ingress.ts';
@@ -80,7 +83,9 @@ export const EXPLAINERS = new Map<string, unknown>([
   [SNAPSHOT_KINDS.VolumeSnapshot, snapshotExplainer],
   ...GATEWAY_EXPLAINERS,
   ...MULTICLUSTER_EXPLAINERS,
-  [MANIFEST_KIND, manifestExplainer],
+  [MANIFEST_KIND, withMissingEntries(manifestExplainer, 'objects')],
+  [CHART_KINDS.HelmChart, withMissingEntries(healthExplainer, 'missing')],
+  [SITE_BUNDLES, withMissingEntries(healthExplainer, 'objects')],
   [SITES, siteExplainer],
 ]) as ReadonlyMap<string, Explainer<KubeObject>>;
 

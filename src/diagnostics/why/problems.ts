@@ -53,6 +53,7 @@ export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): 
       if (diagnosis && mayHaveProblem && isFault(diagnosis)) {
         const group = addToGroup(groups, diagnosis, world);
         if (SERVING_KINDS.has(kind) && diagnosis.severity !== 'warning') group.outage ??= subject;
+        if (diagnosis.outage) group.outage ??= diagnosis.outage;
       }
       yield;
     }

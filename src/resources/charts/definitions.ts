@@ -113,6 +113,7 @@ const STATUS = object({
   revision: about('The newest revision of the release.', int32()),
   digest: about('Of the chart and values that were deployed last.', TEXT),
   manifestDigest: about('Of the only manifest from which objects are repaired.', TEXT),
+  missing: about('Objects of the release that do not exist.', list(TEXT)),
   unfinished: about('Jobs and pods that have yet to succeed.', list(TEXT)),
   unrepaired: about('Objects that are left as they were found.', list(TEXT)),
   drift: about('Objects that were repaired lately.', list(text(0, DRIFT_CHARACTERS_MAX))),

@@ -78,6 +78,8 @@ export type HelmChartStatus = {
   readonly digest?: string | undefined;
   /** `digest`, a colon, and the digest of the manifest that helm has made for it. */
   readonly manifestDigest?: string | undefined;
+  /** The keys of the objects of the release that do not exist. */
+  readonly missing?: readonly string[] | undefined;
   /** The keys of the Jobs and pods whose absence would be no success. */
   readonly unfinished?: readonly string[] | undefined;
   /** The keys of the objects that have never been seen to match that manifest. */

@@ -41,6 +41,8 @@ export type WhyContext = Omit<World, 'explain'>;
 export type Diagnosis = Explanation & {
   /** The object to mend, if that is not the subject. The overview groups problems by it. */
   readonly culprit?: ObjectRef;
+  /** What fails its clients, if that cannot be explained itself because it is missing. */
+  readonly outage?: ObjectRef;
   /** Names a probe that was missed, and so may hide an outage behind a warning. */
   readonly missedProbe?: string | undefined;
   /** For a kind of which thousands may fail together: the overview lists only the first few. */

@@ -261,9 +261,11 @@ t.test(
     await site.repaired();
     t.strictSame(await Promise.all(names.map(valueIn)), ['hotfix', undefined, undefined]);
     t.match(site.said(), /ObjectMissing: ConfigMap deleted/);
+    t.strictSame(site.chart(SHOP)?.status?.missing, ['/core/configmaps/web/deleted']);
     await site.client.create('ConfigMap', ofRelease('shop', { ...MAP, metadata: at('deleted') }));
     await site.edit('ConfigMap', 'edited', { data: { key: 'one' } });
     await site.says(/^True .*until the next upgrade: ConfigMap shortened$/);
+    t.equal(site.chart(SHOP)?.status?.missing, undefined);
     await site.edit('ConfigMap', 'edited', { data: { key: 'drift' } });
     await site.repaired();
     t.equal(await valueIn('edited'), 'one');

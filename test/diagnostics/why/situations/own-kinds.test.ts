@@ -3,7 +3,8 @@
 import t, { type Test } from 'tap';
 import { ALERT_RECEIVER_DEFINITION } from '../../../../src/resources/alerts/definition.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
-import { Scene } from './harness.ts';
+import { inDefault, Scene } from './harness.ts';
+import { create } from './steps.ts';
 
 const FAULT = { type: 'Healthy', status: 'False', reason: 'Stuck', message: 'a; b; mend it' };
 const EXPLAINED = { severity: 'error', cause: /one: a; b$/, remedies: [{ text: 'Mend it' }] };
@@ -64,5 +65,30 @@ for (const [group, kind, status, severity] of [
     const { scene, type } = await withObject(t, { group, kind }, status);
     t.match(scene.explain({ ...type, name: 'one' }), { severity });
     t.equal(scene.problems().length, Number(severity === 'warning'));
+  });
+}
+
+const KEYS = [
+  '/core/configmaps/default/settings',
+  '/core/services/default/till',
+  '/networking.k8s.io/ingresses/default/shop',
+];
+
+for (const [group, kind, status] of [
+  ['skein.io', 'SiteBundle', { conditions: [FAULT], objects: KEYS }],
+  ['helm.cattle.io', 'HelmChart', { conditions: [FAULT], missing: KEYS }],
+  ['skein.io', 'Manifest', { state: 'Failed', message: 'denied', copies: [], objects: KEYS }],
+] as const) {
+  t.test(`why: a failing ${kind} is an outage while it lacks a Service or Ingress`, async (t) => {
+    const { scene } = await withObject(t, { group, kind }, status);
+    const problem = () => scene.problems().find(({ subject }) => subject.kind === kind);
+    t.match(problem(), {
+      outage: inDefault('Service', 'till'),
+      cause: /^Service default.till is missing\. /,
+    });
+    await create(scene, 'Service', 'till', { spec: { ports: [{ port: 80 }] } });
+    t.strictSame(problem()?.outage, inDefault('Ingress', 'shop'));
+    scene.mayRead = (ref) => ref.kind !== 'Ingress';
+    t.strictSame([problem()?.severity, problem()?.outage], ['error', undefined]);
   });
 }
