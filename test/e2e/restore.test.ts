@@ -46,6 +46,21 @@ async function restore(t: Test, lab: VolumeLab): Promise<void> {
   await lab.apply(reporter('copy', 'local', onWorker));
   t.equal(await foundAtStart(lab, 'copy'), files.far, 'a claim without a pod is filled too');
   t.notMatch(await lab.kubectl('get', 'replicatedvolumes', '-o', 'yaml'), /held-for-restore/);
+
+  for (const [name, tree] of Object.entries(files)) {
+    const [live, copy] = [`data-${name}-0`, `data-${name}-0-restored`];
+    const inPod = (line: string) =>
+      lab.kubectl('exec', '-n', 'shop', `${name}-0`, '--', 'sh', '-c', line);
+    await inPod('echo spoilt > name; sync');
+    t.match(await skein('restore', '-n', 'shop', `--claim=${live}`, `--as=${copy}`), { code: 0 });
+    await lab.kubectl('delete', '-n', 'shop', `pvc/${copy}`);
+    const isKept = async () => (await skein('volume', 'deleted')).stdout.includes(copy);
+    await waitFor(`${copy} to be listed`, isKept, DEADLINE_MS);
+    const exchange = [`shop/${copy}`, `--to=shop/${live}`, '--replace', '--yes'];
+    t.match(await skein('volume', 'undelete', ...exchange), { code: 0 });
+    t.equal(await foundAtStart(lab, name), tree, `${live} is set back while its StatefulSet runs`);
+    t.equal(await inPod('cat name'), `${name}\n`);
+  }
 }
 
 /** Runs `skein restore`, and kills the leader once a volume is being filled. */
