@@ -34,6 +34,8 @@ export type ClusterRecordsOptions = {
 };
 
 const WEIGHT_MAX = 200_000;
+/** The limit of the names that a worker takes from one namespace's slices, as a share of that. */
+const POD_NAMES_SHARE = 0.1;
 
 export class ClusterRecords {
   readonly #client: Pick<Client, 'informer'>;
@@ -43,6 +45,7 @@ export class ClusterRecords {
   readonly #isWorker: boolean;
   readonly #weightMax: number;
   readonly #weights = new NamespaceSizes();
+  readonly #podNames = new NamespaceSizes();
   /** By namespace, the Services that have only their essential records. */
   readonly #reduced = new Map<string, ReadonlySet<string>>();
   readonly #dirty: Record<Kind, Set<string>> = {
@@ -92,6 +95,7 @@ export class ClusterRecords {
     }
     for (const key of this.#take('EndpointSlice')) {
       this.#indexSlice(key);
+      if (this.#isWorker) this.#flushPodNames(files, key);
       yield;
     }
     yield* this.#flushServices(files);
@@ -151,9 +155,19 @@ export class ClusterRecords {
     const slices = (this.#slicesByService.get(key) ?? []).flatMap(
       (slice) => this.#client.informer('EndpointSlice').get(parseKey(slice)) ?? [],
     );
-    if (service === undefined) return [];
-    const ofPods = this.#isWorker ? endpointPodRecords(slices, this.#domain) : [];
-    return [...serviceRecords(service, slices, this.#domain), ...ofPods];
+    return service ? serviceRecords(service, slices, this.#domain) : [];
+  }
+
+  /** These names have their own limit, so that a Service has the same records on every node. */
+  #flushPodNames(files: RecordFiles, sliceKey: string): void {
+    const { namespace = '', name } = parseKey(sliceKey);
+    const slice = this.#client.informer('EndpointSlice').get({ namespace, name });
+    const records = slice ? endpointPodRecords(slice, this.#domain) : [];
+    this.#podNames.set(namespace, sliceKey, 0);
+    const room = this.#weightMax * POD_NAMES_SHARE - this.#podNames.of(namespace).total;
+    const kept = records.slice(0, room);
+    this.#podNames.set(namespace, sliceKey, kept.length);
+    files.set(`EndpointSlice ${sliceKey}`, kept);
   }
 
   *#take(kind: Kind): Generator<string> {

@@ -106,20 +106,14 @@ export function podRecords({ metadata, status }: KindMap['Pod'], domain: string)
   return (status?.podIPs ?? []).flatMap(({ ip }) => podRecord(ip, metadata.namespace, domain));
 }
 
-/** The same records for the pods, ready or not, that one Service's slices name in their namespace. */
+/** The same records for the pods, ready or not, that a slice names in its own namespace. */
 export function endpointPodRecords(
-  slices: readonly KindMap['EndpointSlice'][],
+  { metadata: { namespace }, endpoints }: KindMap['EndpointSlice'],
   domain: string,
 ): DnsRecord[] {
-  const records: DnsRecord[] = [];
-  for (const { metadata, endpoints } of slices) {
-    for (const { targetRef, addresses } of endpoints ?? []) {
-      if (targetRef?.kind !== 'Pod' || targetRef.namespace !== metadata.namespace) continue;
-      records.push(...podRecord(addresses[0] ?? '', metadata.namespace, domain));
-      if (records.length === ADDRESSES_MAX) return records;
-    }
-  }
-  return records;
+  return (endpoints ?? [])
+    .filter(({ targetRef }) => targetRef?.kind === 'Pod' && targetRef.namespace === namespace)
+    .flatMap(({ addresses }) => podRecord(addresses[0] ?? '', namespace, domain));
 }
 
 function podRecord(ip: string, namespace: string | undefined, domain: string): DnsRecord[] {

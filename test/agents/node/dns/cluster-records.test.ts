@@ -70,5 +70,8 @@ t.test('dns records: a worker takes the names of other pods from EndpointSlices'
   putPods();
   t.equal(records(), null);
   putPods(...Array(100).fill('default'));
-  t.strictSame([records(), reported], [null, ['web']], "they count for the namespace's limit");
+  t.equal(records()?.length, 10, 'they have a limit');
+  t.strictSame(reported, [], 'and do not count for that of the Services');
+  putPods('default');
+  t.equal(records()?.length, 1);
 });
