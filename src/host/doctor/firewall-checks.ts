@@ -1,5 +1,6 @@
 /** Finds what other firewalls refuse of a node's traffic, and gives the commands that admit it. */
 
+import { networkInterfaces } from 'node:os';
 import { PROXY_PORTS } from '../../../agents/common/routing/ingress-services.ts';
 import { readFirewalls } from '../../../agents/node/common/firewall/read.ts';
 import {
@@ -60,7 +61,7 @@ export async function checkFirewall(site: FirewallSite): Promise<Finding[]> {
   const findings = [...Map.groupBy(unmet, ({ firewall }) => nameOf(firewall))].map(
     ([name, own]) => {
       const commands = own.flatMap(({ firewall, need }) =>
-        need.openings.map((opening) => commandOf(firewall, opening)),
+        need.openings.map((opening) => commandOf(firewall, opening, site)),
       );
       if (name === 'firewalld') commands.push('firewall-cmd --reload');
       const hasPlaceholder = commands.some((command) => command.includes(ANY_NODE));
@@ -150,7 +151,8 @@ function nameOf({ program, table }: Firewall): string {
   return program === 'nft' ? `the table ${table}` : program;
 }
 
-function commandOf({ program, family, table, chain, hook }: Firewall, opening: Opening): string {
+function commandOf(firewall: Firewall, opening: Opening, site: FirewallSite): string {
+  const { program, family, table, chain, hook } = firewall;
   const { from, to, ports: [protocol, ports] = [] } = opening;
   const span = `${ports}`.replace('-', ':');
   const words = (...parts: readonly (string | false | undefined)[]) =>
@@ -160,7 +162,7 @@ function commandOf({ program, family, table, chain, hook }: Firewall, opening: O
     return words('ufw', hook === 'forward' && 'route', 'allow', from && `from ${from}`, target);
   }
   if (program === 'firewalld')
-    return `firewall-cmd --permanent ${firewalldOption(opening, family)}`;
+    return `firewall-cmd --permanent ${firewalldOptions(firewall, opening, site)}`;
   if (program === 'nft') {
     const ip = family === 'IPv4' ? 'ip' : 'ip6';
     const addresses = [from && `${ip} saddr ${from}`, to && `${ip} daddr ${to}`];
@@ -184,9 +186,27 @@ function commandOf({ program, family, table, chain, hook }: Firewall, opening: O
   );
 }
 
-function firewalldOption({ from, to, ports }: Opening, family: IpFamily): string {
+function firewalldOptions(firewall: Firewall, opening: Opening, site: FirewallSite): string {
+  const { from, to, ports } = opening;
   if (ports === undefined) return `--zone=trusted --add-source=${from ?? to}`;
   const [protocol, port] = ports;
-  if (from === undefined) return `--add-port=${port}/${protocol}`;
-  return `--add-rich-rule='rule family=${family.toLowerCase()} source address=${from} port port=${port} protocol=${protocol} accept'`;
+  const zone = zoneOf(firewall, site);
+  const add = zone === undefined ? '--add' : `--zone=${zone} --add`;
+  if (from === undefined) return `${add}-port=${port}/${protocol}`;
+  return `${add}-rich-rule='rule family=${firewall.family.toLowerCase()} source address=${from} port port=${port} protocol=${protocol} accept'`;
+}
+
+/** firewalld's zone of the interface with the node's address; undefined if it is bound to none. */
+function zoneOf({ chains }: Firewall, { advertiseAddress }: FirewallSite): string | undefined {
+  const [device] =
+    Object.entries(networkInterfaces()).find(([, own]) =>
+      own?.some(({ address }) => advertiseAddress.includes(address)),
+    ) ?? [];
+  if (device === undefined) return undefined;
+  return [...chains.values()]
+    .flat()
+    .filter(({ matches }) => matches.some(({ values }) => values.includes(device)))
+    .map(({ action }) => (typeof action === 'object' ? action.chain : ''))
+    .map((chain) => /^filter_IN_(?!policy_)([\w-]+)$/.exec(chain)?.[1])
+    .find(Boolean);
 }

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import t from 'tap';
 import { forwardAdmission } from '../../../agents/node/proxy/foreign-rules.ts';
 import { openProxyKernel } from '../../../agents/node/proxy/kernel.ts';
@@ -11,6 +12,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { enterNamespaces } from '../../agents/node/ingress/haproxy/harness.ts';
+import { until } from '../../support/until.ts';
 
 enterNamespaces(import.meta.filename);
 
@@ -155,6 +157,39 @@ t.test(
     ]);
   },
 );
+
+t.test('doctor: firewalld gets its own commands, for the zone of the uplink', async (t) => {
+  // The outline of what firewalld 1.3 writes for eth0 in the zone work.
+  const chains = (hook: string, prefix: string, allowed: string) => `
+    chain ${prefix}_work { ${allowed} accept; reject; }
+    chain ${prefix}_public { reject; }
+    chain ${hook}_zones { iifname eth0 goto ${prefix}_work; goto ${prefix}_public; }
+    chain filter_${hook} {
+      type filter hook ${hook} priority filter + 10
+      ct state { established, related } accept; ct status dnat accept; jump ${hook}_zones; reject
+    }`;
+  await sh(`nft 'table inet firewalld {
+    ${chains('input', 'filter_IN', 'tcp dport 22')}
+    ${chains('forward', 'filter_FWD', 'oifname eth0')}
+  }'`);
+  t.match((await commands()).join(), '--permanent --add-port', 'the default zone, without eth0');
+  await sh(`ip link add eth0 type veth peer name far; ip address add 192.0.2.1/24 dev eth0
+    ip link set far up; ip link set eth0 up`);
+  t.teardown(() => sh('ip link delete eth0'));
+  await until(async () => 'eth0' in networkInterfaces());
+  const ofWorker = (port: string, protocol: string) =>
+    `firewall-cmd --permanent --zone=work --add-rich-rule='rule family=ipv4 source address=192.0.2.3 port port=${port} protocol=${protocol} accept'`;
+  t.strictSame(await commands(), [
+    'firewall-cmd --permanent --zone=trusted --add-source=192.0.2.2',
+    ofWorker('7946', 'tcp'),
+    ofWorker('6443', 'tcp'),
+    ofWorker('4789', 'udp'),
+    ofWorker('61820-61821', 'udp'),
+    `firewall-cmd --permanent --zone=trusted --add-source=${PODS}`,
+    'firewall-cmd --permanent --zone=work --add-port=6443/tcp',
+    'firewall-cmd --reload',
+  ]);
+});
 
 t.test(
   'doctor: a worker needs the tunnel from another, and does not take it for a client',
