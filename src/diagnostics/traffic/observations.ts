@@ -37,8 +37,10 @@ export type Traffic = {
   /** A node's addresses, with their prefix lengths. */
   cidrsOf(node: string): readonly string[] | undefined;
   outcomeOf(hop: Hop): Outcome | undefined;
-  /** True once this answer has asked for more hops than are kept. */
-  isBeyondLimit?(): boolean;
+  /** How many addresses of one port are tried. */
+  readonly addressesMax: number;
+  /** True if this answer has asked for more hops than are kept, and `node` has missed no other. */
+  isBeyondLimit(node: string): boolean;
 };
 
 export type Pace = (typeof PACES)[keyof typeof PACES];
@@ -65,12 +67,17 @@ export const PACES = {
   alerts: { probeMs: 300_000, recheckMs: 15_000, meteredMs: 3_600_000, probesMax: 128 },
 } as const;
 
+/** By question. That about one object has room for 16 replicas and 32 workers in both families. */
+const ADDRESSES_MAX = { object: 96, survey: 16 };
+
 /** For questions that must not wait. */
 export const UNOBSERVED: Traffic = {
   nodes: new Map(),
   apiAddress: undefined,
   cidrsOf: () => undefined,
   outcomeOf: () => undefined,
+  addressesMax: ADDRESSES_MAX.survey,
+  isBeyondLimit: () => false,
 };
 
 /** Nodes that are asked at a time. */
@@ -117,27 +124,33 @@ export class Observations {
     const cidrs = new Map<string, string>();
     const outcomes = new Map<KnownHop, Outcome | undefined>();
     const cidrsOf = (node: string) => this.#hosts.get(node)?.value?.cidrs;
+    const silentNodes = new Set<string>();
     let isBeyondLimit = false;
     const traffic: Traffic = {
       ...cluster,
-      isBeyondLimit: () => isBeyondLimit,
+      addressesMax: ADDRESSES_MAX[pace === PACES.object ? 'object' : 'survey'],
+      isBeyondLimit: (node) => isBeyondLimit && !silentNodes.has(node),
       cidrsOf(node) {
         if (!cidrs.has(node)) cidrs.set(node, `${cidrsOf(node)}`);
+        if (cidrsOf(node) === undefined) silentNodes.add(node);
         return cidrsOf(node);
       },
       outcomeOf: (hop) => {
         const key = `${hop.from} ${hop.to} ${hop.kind} ${hop.address} ${hop.port}`;
         const known = this.#hops.get(key) ?? { hop, atMs: -Infinity };
-        if (outcomes.has(known)) return known.value;
-        isBeyondLimit = outcomes.size >= HOPS_KEPT_MAX;
-        if (isBeyondLimit) return undefined;
-        this.#keep(key, known);
-        outcomes.set(known, known.value);
+        if (!outcomes.has(known)) {
+          isBeyondLimit = outcomes.size >= HOPS_KEPT_MAX;
+          if (isBeyondLimit) return undefined;
+          this.#keep(key, known);
+          outcomes.set(known, known.value);
+        }
+        if (known.value === undefined) silentNodes.add(hop.from);
         return known.value;
       },
     };
     const run = () => {
       isBeyondLimit = false;
+      silentNodes.clear();
       return answer(traffic);
     };
     let result = await run();

@@ -71,8 +71,8 @@ function asUnobserved(diagnosis: Diagnosis): Diagnosis | undefined {
   const { severity, reason, missedProbe } = diagnosis;
   if (severity === 'warning' && missedProbe !== undefined)
     return { ...diagnosis, reason: PROBE_MISSED, cause: missedProbe };
-  const hasOwnPath = reason !== INGRESS_SERVICE_REASON && reason !== NO_CLIENTS_REASON;
-  return severity === 'unknown' && hasOwnPath ? diagnosis : undefined;
+  const isCounted = reason !== INGRESS_SERVICE_REASON && reason !== NO_CLIENTS_REASON;
+  return severity === 'unknown' && isCounted ? diagnosis : undefined;
 }
 
 const byUrgency = (a: Group, b: Group): number =>

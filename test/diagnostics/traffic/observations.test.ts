@@ -212,13 +212,17 @@ t.test(
   },
 );
 
-t.test('observations: hops beyond the limit displace no others, and are not missed', async (t) => {
-  const seen = await start().observations.around(PACES.overview, async (traffic) =>
-    Array.from({ length: 16_385 }, (_, port) => [
-      traffic.outcomeOf({ kind: 'port', from: 'a', to: 'b', address: '10.244.1.2', port }),
-      traffic.isBeyondLimit?.(),
-    ]),
-  );
-  t.strictSame(seen[0], ['open', false]);
-  t.strictSame(seen.at(-1), [undefined, true]);
+t.test('observations: an excess hop is NotProbed, but a silent node ProbeMissed', async (t) => {
+  const { observations, nodes } = start();
+  for (const name of ['c', 'd']) nodes.set(name, { ...replica(name), isConnected: false });
+  const seen = await observations.around(PACES.overview, async (traffic) => {
+    const world = { traffic, mayRead: () => true } as unknown as World;
+    const ask = (from: string, port: number) =>
+      traffic.outcomeOf({ kind: 'port', from, to: 'b', address: '10.244.1.2', port }) ??
+      silent(world, from).reason;
+    ask('c', 0);
+    const all = Array.from({ length: 16_384 }, (_, port) => ask('a', port));
+    return [all[0], all.at(-1), ask('c', 0), traffic.cidrsOf('d') ?? silent(world, 'd').reason];
+  });
+  t.strictSame(seen, ['open', 'NotProbed', 'ProbeMissed', 'ProbeMissed']);
 });

@@ -4,7 +4,7 @@ import { AUTOSCALERS } from './autoscalers.ts';
 import { CLAIMS } from './claims.ts';
 import { CLUSTER } from './cluster.ts';
 import { testSituations } from './harness.ts';
-import { testEntries, testHops, testProbedServices, testProtocols } from './probed.ts';
+import { testEntries, testHops, testProbedServices, testProtocols, testSamples } from './probed.ts';
 import { ROUTING, testRoutingPermissions } from './routing.ts';
 import { SERVICES } from './services.ts';
 
@@ -13,4 +13,5 @@ testRoutingPermissions();
 testHops();
 testProbedServices();
 testEntries();
+testSamples();
 testProtocols();

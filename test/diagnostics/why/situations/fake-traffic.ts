@@ -18,10 +18,12 @@ export const replica = (peer: string): TrafficNode => ({
 export class FakeTraffic implements Traffic {
   readonly nodes = new Map(['a', 'b'].map((name) => [name, replica(name)]));
   apiAddress: string | undefined;
+  addressesMax = 16;
   cidrs: Record<string, string[]> = { a: ['192.0.2.1/24'], b: ['192.0.2.2/24'] };
   /** Every hop that explainers have asked for. */
   asked: Hop[] = [];
   answer: (hop: Hop) => Outcome | undefined = () => 'open';
+  isBeyondLimit = () => false;
 
   cidrsOf(node: string) {
     return this.cidrs[node];

@@ -355,6 +355,45 @@ export function testEntries(): void {
   });
 }
 
+/** Declares the tests of Services that have more pods or addresses than are tried. */
+export function testSamples(): void {
+  t.test('why: samples: an address that is left out is no success', async (t) => {
+    const scene = await start(t, (scene) => serveWeb(scene, { type: 'NodePort' }));
+    scene.traffic.addressesMax = 2;
+    t.equal(scene.explain(SERVICE)?.severity, 'ok');
+    scene.traffic.addressesMax = 1;
+    t.match(scene.explain(SERVICE), { reason: 'NotProbed', cause: /only 1 of its 2 addresses/ });
+  });
+
+  t.test(
+    'why: samples: a closed node port beside a pod that is left out is an error',
+    async (t) => {
+      const scene = await Scene.start(t, { nodes: [...'abcdef'] });
+      for (const [at, name] of [...'abcdef'].entries()) {
+        const [address, podCIDR, ip] = [`192.0.2.${at + 1}`, `10.244.${at}.0/24`, `10.244.${at}.2`];
+        scene.traffic.nodes.set(name, replica(name));
+        scene.traffic.cidrs[name] = [`${address}/24`];
+        await patch(scene, 'Node', name, { spec: { podCIDR, podCIDRs: [podCIDR] } });
+        await patch(scene, 'Node', name, {
+          status: { addresses: [{ type: 'InternalIP', address }] },
+        });
+        await create(scene, 'Pod', name, {
+          metadata: { ...key(name), labels: { app: 'web' } },
+          spec: { nodeName: name, containers: [{ name: 'main', image: 'web' }] },
+        });
+        await scene.cluster.pass(200);
+        await patch(scene, 'Pod', name, { status: { podIP: ip, podIPs: [{ ip }] } });
+      }
+      const spec = { type: 'NodePort', selector: { app: 'web' }, ports: [{ port: 80 }] };
+      await create(scene, 'Service', 'web', { spec });
+      scene.laterMs = 60_000;
+      fail(scene, isTo('192.0.2.6'), 'timeout');
+      t.match(scene.explain(SERVICE), { reason: 'EntryUnreachable', severity: 'error' });
+      t.notOk(scene.traffic.asked.some(isTo('10.244.5.2')), 'its pod is not in the sample');
+    },
+  );
+}
+
 /** Declares the tests of ports whose protocol is not that of the pods. */
 export function testProtocols(): void {
   t.test(

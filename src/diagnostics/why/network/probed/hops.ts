@@ -46,7 +46,7 @@ export function silent(world: World, node: string): Finding {
   const clause = `${nameOf(world, node)} has made no probe`;
   if (predatesProbes(world.traffic.nodes.get(node)))
     return notProbed(`${clause} (it runs an older release)`);
-  if (world.traffic.isBeyondLimit?.())
+  if (world.traffic.isBeyondLimit(node))
     return notProbed(
       'the cluster has too many paths for one question; ask about this object alone',
     );

@@ -20,16 +20,8 @@ import { PROBE_MISSED } from '../../unobserved.ts';
 import { gravest, hasService, type Served, type Use } from '../served.ts';
 import { locate, locateOnNode } from './addresses.ts';
 import { type Entry, tryEntry } from './entries.ts';
-import {
-  nodeOf,
-  notProbed,
-  type PodPort,
-  pending,
-  reached,
-  SETTLING_MS,
-  settledNodesOf,
-} from './hops.ts';
-import { otherNodeFor, targetsOf, tryPod } from './pods.ts';
+import { nodeOf, notProbed, type PodPort, pending, SETTLING_MS, settledNodesOf } from './hops.ts';
+import { otherNodeFor, type Targets, targetsOf, tryPod } from './pods.ts';
 import { tryResolvers } from './resolvers.ts';
 
 /** The sockets and backends of an Ingress, a Gateway or a route. */
@@ -42,7 +34,6 @@ export const INGRESS_SERVICE_REASON = 'IngressService';
 
 /** Of one object. */
 const PORTS_MAX = 16;
-const ADDRESSES_MAX = 16;
 const BACKENDS_MAX = 32;
 /** Proxies that try each pod. */
 const SENDERS_MAX = 3;
@@ -63,7 +54,7 @@ export function* probeService(service: Service, sound: Finding, world: World): S
   let closedPorts = 0;
   for (const port of ports.slice(0, PORTS_MAX)) {
     const isTcp = (port.protocol ?? 'TCP') === 'TCP';
-    const { pods, notes } = isTcp
+    const { pods, hosts, notes }: Targets = isTcp
       ? yield* targetsOf(service, port, world)
       : { pods: [], notes: [notProbed(`${port.protocol} port ${port.port} cannot be probed`)] };
     const ofPods: Finding[] = [];
@@ -71,7 +62,7 @@ export function* probeService(service: Service, sound: Finding, world: World): S
       const senders = internalTrafficPolicy === 'Local' ? [] : otherNodeFor(pod, world);
       ofPods.push(...(yield* tryPod(pod, senders, world)));
     }
-    const entered = yield* tryEntries({ service, servicePort: port, behind: pods }, world);
+    const entered = yield* tryEntries({ service, servicePort: port, behind: pods }, world, hosts);
     // A probe of an entry ends at a pod, and so fails with it.
     const isEffect = ({ reason }: Finding) =>
       reason === 'EntryUnreachable' && ofPods.some(({ severity }) => severity !== 'ok');
@@ -158,8 +149,10 @@ function* tryBackends(
 function* tryEntries(
   entry: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
   world: World,
+  hosts?: Targets['hosts'],
 ): Steps<Entered> {
-  const { service, servicePort, behind } = entry;
+  const { service, servicePort } = entry;
+  const { addressesMax } = world.traffic;
   const { type, externalIPs = [] } = service.spec;
   const findings = externalIPs.length > 0 ? [notProbed('externalIPs are not probed')] : [];
   const holders: string[] = [];
@@ -169,13 +162,15 @@ function* tryEntries(
   const isWaiting = type === 'LoadBalancer' && !service.status?.loadBalancer?.ingress?.length;
   if (addresses.length === 0)
     findings.push((isWaiting ? pending : notProbed)(`port ${port} has no IP address to try`));
-  if (addresses.length > ADDRESSES_MAX)
-    findings.push(reached(`${ADDRESSES_MAX} of ${addresses.length} addresses were tried`));
+  if (addresses.length > addressesMax)
+    findings.push(
+      notProbed(`only ${addressesMax} of its ${addresses.length} addresses are probed`),
+    );
   const since =
     balancerCondition(service)?.lastTransitionTime ?? service.metadata.creationTimestamp;
   const ofNodesWithoutPod = new Set<Finding>();
   let isServed = false;
-  for (const { address, node } of addresses.slice(0, ADDRESSES_MAX)) {
+  for (const { address, node } of addresses.slice(0, addressesMax)) {
     const location =
       node === undefined ? locate(address, world) : locateOnNode(node, address, world);
     yield;
@@ -187,7 +182,7 @@ function* tryEntries(
     findings.push(...(msSince(world, since) < SETTLING_MS ? found.map(asEarly) : found));
     if (location.holder !== undefined) holders.push(location.holder);
     isServed ||= found.length > 0 && found.every(({ severity }) => severity === 'ok');
-    if (node !== undefined && behind !== 'proxy' && !behind.some((pod) => pod.node === node))
+    if (node !== undefined && !hosts?.has(node))
       for (const fault of found.filter(isFault)) ofNodesWithoutPod.add(fault);
   }
   const soften = (one: Finding) =>

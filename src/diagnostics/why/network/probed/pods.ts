@@ -49,6 +49,8 @@ import {
 
 export type Targets = {
   readonly pods: readonly PodPort[];
+  /** The nodes of all ready pods, in the sample or not. Default: none. */
+  readonly hosts?: ReadonlySet<string | undefined>;
   /** What is left out, and why. */
   readonly notes: readonly Finding[];
 };
@@ -85,7 +87,7 @@ export function* targetsOf(service: Service, used: ServicePort, world: World): S
       pods.push({ pod, node, address, port: targetPortOf(pod, used) ?? used.port });
     else notes.push(notProbed(`${titleOf(pod)} has no address that is known to be its own`));
   }
-  return { pods, notes };
+  return { pods, hosts: ready.nodes, notes };
 }
 
 /** Whoever writes a pod's status must not direct probes to another machine, the node or another pod. */
