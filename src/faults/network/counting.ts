@@ -15,7 +15,8 @@ export const count = (side: Side): string => `jump count_${side}`;
 
 /**
  * What `count` needs in the table `inet`. A probe consists of SYNs, the pod's SYN-ACKs, and resets.
- * Only its SYN can be recognized, so the answer of one of the `senders` counts if another SYN was seen.
+ * Only its SYN can be recognized, so a SYN-ACK or reset from the `senders` counts only if it answers
+ * a recorded SYN, which is a client's.
  */
 export function countingParts(
   counter: string,
@@ -32,12 +33,12 @@ export function countingParts(
     const key = `${ip} saddr . tcp sport . ${ip} daddr . tcp dport`;
     return pods ? `${ip} daddr ${pods} ${SYN} update @handshakes_${ip} { ${key} }` : [];
   });
-  const unlessUnasked = families.flatMap(({ ip }) => {
+  const skipProbeAnswers = families.flatMap(({ ip }) => {
     const key = `${ip} daddr . tcp dport . ${ip} saddr . tcp sport`;
     return [SYN_ACK, RESET].map((answer) => `${answer} ${key} != @handshakes_${ip} return`);
   });
   const chains: Chain[] = [
-    { name: 'count_sent', rules: [...unlessUnasked, `counter name ${counter}`] },
+    { name: 'count_sent', rules: [...skipProbeAnswers, `counter name ${counter}`] },
     { name: 'count_received', rules: [UNLESS_PROBE, `${RESET} return`, `counter name ${counter}`] },
     // Before and after source NAT: at the pod's link an answer still has the translated address.
     ...[89, 111].map((priority) => ({
