@@ -106,9 +106,13 @@ await t.test('traffic: a blocked entry is alerted although nobody asks', async (
 await t.test(
   "traffic: a firewall that trusts only nodes is found, and doctor's commands open it",
   async (t) => {
+    // The proxy answers for an unknown host itself, so no server ends.
+    const askAsClient = () =>
+      fetch(`http://${ADDRESS}/`, { method: 'HEAD', signal: AbortSignal.timeout(5000) });
     const trusted = [...REPLICAS.map((host) => cluster.address(host)), '10.244.0.0/16'];
     await block(REPLICAS, 'input', `ip saddr { ${trusted} } accept; tcp dport 28000-29999 drop`);
     await becomes('ingress/web', 'BlockedByFirewall');
+    await t.rejects(askAsClient(), { name: 'TimeoutError' });
     for (const host of REPLICAS) {
       const { stdout } = await cluster.tryOnHost(host, [SKEIN, 'doctor']);
       await cluster.onHost(host, [
@@ -118,6 +122,7 @@ await t.test(
       ]);
     }
     await t.resolves(becomes('ingress/web', 'Serving'));
+    t.equal((await askAsClient()).status, 404);
   },
 );
 
@@ -127,9 +132,25 @@ await t.test('traffic: a worker that forwards nothing is named', async (t) => {
   t.match(await skein('status', '--check'), { code: 1, stdout: /till fails/ });
 });
 
-await t.test('traffic: blocked UDP is named', async (t) => {
+await t.test('traffic: blocked UDP is named for a Service and an Ingress', async (t) => {
+  const patchRules = (change: object) =>
+    cluster.kubectl(['patch', 'ingress/web', '--type=json', '-p', JSON.stringify([change])]);
+  const backend = { service: { name: 'stock', port: { number: 8080 } } };
+  const path = '/spec/rules/0/http/paths/1';
+  // With a backend on each replica, the proxy needs the tunnel wherever the address is.
+  await cluster.apply(application('stock', 'node1'));
+  await becomes('service/stock', 'Serving');
+  await patchRules({ op: 'add', path, value: { path: '/stock', pathType: 'Prefix', backend } });
+  await becomes('ingress/web', 'Serving');
   await block(['node2'], 'input', 'iifname eth0 meta l4proto udp drop');
-  t.match((await becomes('service/web', 'PodUnreachable')).cause, /carries nothing to node node2/);
+  const [service, ingress] = await Promise.all([
+    becomes('service/web', 'PodUnreachable'),
+    becomes('ingress/web', 'PodUnreachable'),
+  ]);
+  t.match(service.cause, /carries nothing to node node2/);
+  t.match(ingress.cause, /carries nothing to node node[12]/);
+  await patchRules({ op: 'remove', path });
+  await cluster.kubectl(['delete', 'service/stock', 'pod/stock', '--now']);
 });
 
 await t.test('traffic: a firewall before the resolver is named', async (t) => {

@@ -19,7 +19,8 @@ import {
   uplinkOf,
   writeFiles,
 } from './restore/support.ts';
-import { TestCluster } from './support/cluster.ts';
+import { TestCluster, waitFor } from './support/cluster.ts';
+import { SKEIN } from './support/program.ts';
 import { installRelease } from './support/releases.ts';
 import { MixedCluster } from './upgrade/mixed-cluster.ts';
 
@@ -62,6 +63,7 @@ async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
   t.strictSame(await shop.versions(), [OLD.version], 'all machines run the release');
   for (const host of ['node2', WORKER, 'witness', 'node1']) {
     await shop.upgrade(host);
+    if (host === 'node2') await askAboutOldNodes(t, lab, host);
     t.ok(await writer.verify(), `the volume is whole and can be read once ${host} is upgraded`);
   }
   t.strictSame(await shop.versions(), [VERSION], 'all machines run this version');
@@ -79,6 +81,17 @@ async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
     backUpAndRestore(t, lab, shop),
   ]);
   await checkData(t, lab, { namespace: 'restored', trees });
+}
+
+/** The verdict on kube-dns needs a probe from each node with pods, such as the old worker. */
+async function askAboutOldNodes(t: Test, { cluster }: VolumeLab, host: string): Promise<void> {
+  const command = [SKEIN, 'why', 'service/kube-dns', '-n', 'kube-system', '-o', 'json'];
+  const { code } = await waitFor('the older release to be named', async () => {
+    const output = await cluster.tryOnHost(host, command);
+    if (JSON.parse(output.stdout).cause.includes('runs an older release')) return output;
+    throw new Error(output.stdout);
+  });
+  t.equal(code, 0, 'nodes that make no probes do not fail skein why');
 }
 
 /** Adds a run to the repository, and then restores the release's run as the namespace `restored`. */
