@@ -237,6 +237,8 @@ export type Settling = {
   readonly allowedMs: number;
   /** The latest seconds, up to `steadyFor`, each with a tally for each probe. */
   readonly seconds: readonly (readonly Tally[])[];
+  /** The seconds of a baseline, after `allowedMs`, in which a probe or a pod lacked a sample. */
+  readonly incomplete?: Settling['seconds'];
 };
 
 export type Verdict = Finding & {

@@ -19,6 +19,7 @@ import {
   missedFault,
   notRecovered,
   notSteady,
+  overdue,
   unsampled,
   unsteadiness,
   withCounted,
@@ -46,8 +47,8 @@ type Moment = { readonly game: Game; readonly nowMs: number };
 /** What each probe saw in the second `atMs`. */
 type Row = { readonly atMs: number; readonly seconds: readonly (ExplainedSecond | undefined)[] };
 
-/** The time that the probes have for their first samples. */
-const FIRST_SAMPLES_MS = 30_000;
+/** The baseline waits this long in all for probers that start late or lose samples. */
+const INCOMPLETE_SECONDS_MAX = 30;
 /** After this long without a leader no prober has the samples any more. */
 const UNWATCHED_MS = 120_000;
 
@@ -119,14 +120,11 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
   if (status.settling === undefined) return status;
   const baseline = counted(status.baseline ?? [], row);
   const next = { ...status, baseline };
-  const missing = unsampled(baseline);
+  const missing = unsampled(baseline) ?? overdue(probes, baseline, row.atMs);
   if (missing !== undefined) {
-    const { fromMs, allowedMs, seconds } = status.settling;
-    // A pod can lack a sample late in the baseline, and may still be recovering after a pause.
-    const isLate = row.atMs - fromMs - seconds.length * 1000 >= FIRST_SAMPLES_MS + allowedMs;
-    return isLate
-      ? cutShort(next, moment, missing)
-      : { ...next, settling: withBadSamples(status.settling, row) };
+    const settling = withIncomplete(status.settling, row);
+    const isLate = (settling.incomplete?.length ?? 0) > INCOMPLETE_SECONDS_MAX;
+    return isLate ? cutShort(next, moment, missing) : { ...next, settling };
   }
   const { settling, isFull, isLast } = settle(status.settling, row, moment.game);
   if (!isFull) return { ...next, settling };
@@ -137,13 +135,12 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
     : { ...next, settling };
 }
 
-/** An incomplete second does not advance the window, but if it is bad it counts with the one before. */
-function withBadSamples(settling: Settling, row: Row): Settling {
-  const last = settling.seconds.at(-1)?.map((tally, index) => {
-    const second = row.seconds[index];
-    return second && second.errors + second.slow > 0 ? addTallies(tally, second) : tally;
-  });
-  return last ? { ...settling, seconds: settling.seconds.with(-1, last) } : settling;
+/** An incomplete second restarts the window while a later one may still begin, and then prolongs it. */
+function withIncomplete(settling: Settling, row: Row): Settling {
+  const { fromMs, allowedMs, incomplete = [] } = settling;
+  return row.atMs + 1000 - fromMs <= allowedMs
+    ? { ...settling, seconds: [] }
+    : { ...settling, incomplete: [...incomplete, talliesOf(row)] };
 }
 
 function countStep(status: Status, row: Row, moment: Moment): Status {
@@ -200,13 +197,16 @@ function withoutHistograms({ probes = [], ...step }: StepStatus): StepStatus {
 
 /** Moves the window on by one second. `isLast`: a later window would begin too late. */
 function settle(before: Settling, row: Row, { steadyForMs }: Game) {
-  const tallies = row.seconds.map((second) => addTallies(NO_SAMPLES, second ?? NO_SAMPLES));
-  const seconds = [...before.seconds, tallies].slice(-steadyForMs / 1000);
-  const waitedMs = row.atMs + 1000 - steadyForMs - before.fromMs;
+  const seconds = [...before.seconds, talliesOf(row)].slice(-steadyForMs / 1000);
+  const windowMs = steadyForMs + (before.incomplete?.length ?? 0) * 1000;
+  const waitedMs = row.atMs + 1000 - windowMs - before.fromMs;
   const isFull = seconds.length * 1000 === steadyForMs;
   const isLast = waitedMs + 1000 > before.allowedMs;
   return { settling: { ...before, seconds }, isFull, isLast, waitedMs };
 }
+
+const talliesOf = ({ seconds }: Row) =>
+  seconds.map((second) => addTallies(NO_SAMPLES, second ?? NO_SAMPLES));
 
 function counted(results: readonly ProbeResult[], { atMs, seconds }: Row): ProbeResult[] {
   return results.map((result, index) => withCounted(result, atMs, seconds[index]));

@@ -11,7 +11,7 @@ import type {
 import type { PlannedProbe } from '../../../../src/resources/chaos/game-day-plan.ts';
 import { addTallies, secondOf, WRONG_STATUS } from '../../../../src/resources/chaos/probes.ts';
 import type { JoinedSecond } from '../probes/join-seconds.ts';
-import { NO_SAMPLES, worstSeconds } from './worst-seconds.ts';
+import { histogramOf, NO_SAMPLES, worstSeconds } from './worst-seconds.ts';
 
 /** With what `skein why` said in that second, if it saw something wrong. */
 export type ExplainedSecond = JoinedSecond & { readonly why?: Cause };
@@ -58,18 +58,25 @@ export function withCounted(
   };
 }
 
-/** What is wrong in the seconds of `settling`; undefined if they are steady. */
+/**
+ * What is wrong in the seconds of `settling`; undefined if they are steady. An incomplete second with
+ * a bad sample takes the place of a better one: as an addition it would dilute the errors.
+ */
 export function unsteadiness(
   probes: readonly PlannedProbe[],
-  { seconds }: Settling,
+  { seconds, incomplete = [] }: Settling,
   results: readonly ProbeResult[],
 ): Finding | undefined {
-  const windows = results.map((result, index) => ({
-    ...result,
-    timeouts: 0,
-    ...seconds.map((tallies) => tallies[index] ?? NO_SAMPLES).reduce(addTallies, NO_SAMPLES),
-  }));
-  return firstBreach(probes, windows) ?? unsampled(windows);
+  const windows = results.map((result, index) => {
+    const ofProbe = (row: readonly Tally[]) => row[index] ?? NO_SAMPLES;
+    const bad = incomplete.map(ofProbe).filter(({ errors, slow }) => errors + slow > 0);
+    const tallies = [...seconds.map(ofProbe), ...bad];
+    const sum = tallies.reduce(addTallies, NO_SAMPLES);
+    return { ...result, timeouts: 0, ...sum, histogram: histogramOf(tallies) };
+  });
+  // Unlike those of a step, these histograms also have the seconds between two samples.
+  const everySecond = probes.map((probe) => ({ ...probe, intervalMs: 1000 }));
+  return firstBreach(everySecond, windows, seconds.length * 1000) ?? unsampled(windows);
 }
 
 /** The finding for a baseline with this unsteadiness. */
@@ -146,6 +153,22 @@ export function unsampled(results: readonly ProbeResult[]): Finding | undefined 
   return { reason: 'SamplesMissing', probe, message };
 }
 
+/** The first probe whose next sample should have come by the second `atMs`. */
+export function overdue(
+  probes: readonly PlannedProbe[],
+  results: readonly ProbeResult[],
+  atMs: number,
+): Finding | undefined {
+  const probe = probes.find((one) => {
+    const { lastSampleAtMs = atMs } = resultOf(one, results) ?? {};
+    // The sample of a metric counts at the time of its answer.
+    return atMs - lastSampleAtMs >= one.intervalMs + (one.source.metric ? one.timeoutMs : 0);
+  })?.name;
+  if (probe === undefined) return undefined;
+  const message = `Probe ${probe} has lost too many samples to show the steady state.`;
+  return { reason: 'SamplesMissing', probe, message };
+}
+
 const ofPod = ({ podLabels }: PlannedProbe) => (podLabels ? ' of one of its pods' : '');
 
 const resultOf = (probe: PlannedProbe, results: readonly ProbeResult[]) =>
@@ -155,7 +178,7 @@ const resultOf = (probe: PlannedProbe, results: readonly ProbeResult[]) =>
 function firstBreach(
   probes: readonly PlannedProbe[],
   results: readonly ProbeResult[],
-  spanMs?: number,
+  spanMs: number,
 ): Finding | undefined {
   const breaches = probes.flatMap((probe) => {
     const result = resultOf(probe, results);
@@ -169,9 +192,9 @@ function firstBreach(
   return breaches.sort((a, b) => a.atMs - b.atMs)[0];
 }
 
-/** Over the worst `spanMs` of the result, or else over all of it. */
-function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs?: number): Finding | undefined {
-  const count = spanMs && Math.floor(spanMs / Math.max(1000, probe.intervalMs));
+/** Over the worst `spanMs` of the result. */
+function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs: number): Finding | undefined {
+  const count = Math.floor(spanMs / Math.max(1000, probe.intervalMs));
   for (const { reason, percent, text, countsOf } of limitsOf(probe)) {
     const excessOf = (tally: Tally) => {
       const [bad, whole] = countsOf(tally);
@@ -181,7 +204,7 @@ function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs?: number): Fi
     // A share exactly at the limit is within it, also if the limit is 100 - 99.9.
     if (excessOf(tally) <= 1e-6) continue;
     const [bad, whole] = countsOf(tally);
-    const when = spanMs && tally.samples < result.samples ? ` in the worst ${spanMs / 1000} s` : '';
+    const when = tally.samples < result.samples ? ` in the worst ${spanMs / 1000} s` : '';
     return {
       reason,
       message: `${Math.ceil(bad)} of ${Math.ceil(whole)} ${text}${when} (${share(bad, whole, percent)})`,

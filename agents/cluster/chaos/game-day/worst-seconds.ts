@@ -29,6 +29,11 @@ export function histogramWith(
   return Object.keys(next).length > BINS_MAX ? withNearestJoined(next) : next;
 }
 
+/** The exact histogram of these seconds. */
+export function histogramOf(seconds: readonly Tally[]): Histogram {
+  return seconds.reduce((histogram, second) => withBin(histogram, numbersOf(second), 1), {});
+}
+
 /** The sum of the `count` seconds with the greatest excess, or of all if there are fewer. */
 export function worstSeconds(
   result: ProbeResult,

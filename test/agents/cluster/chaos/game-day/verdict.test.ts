@@ -89,6 +89,7 @@ const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> =
   'all is well': ['.', 'Passed SteadyStateHeld: Passed,Passed', TWICE],
   'the probers start late': ['_____ .', 'Passed SteadyStateHeld: Passed'],
   'they never do': ['_', 'Inconclusive SamplesMissing: Skipped'],
+  'they stop after one sample': ['._', 'Inconclusive SamplesMissing: Skipped'],
   'an error before the fault': ['.x .', 'Inconclusive NotSteady: Skipped'],
   'one before it that is reported late': [
     '.. x .',

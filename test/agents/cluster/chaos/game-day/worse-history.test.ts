@@ -23,6 +23,8 @@ type History = {
   /** From then on. Good seconds follow. */
   readonly after: readonly Second[];
 };
+/** The percentages that are allowed, and whether the pods share one probe. */
+type Limits = readonly [errors: number, slow: number, isShared?: boolean];
 type Place = { readonly part: keyof History; readonly at: number; readonly pod: number };
 
 const PODS = [0, 1, 2];
@@ -54,11 +56,7 @@ function seenInPods(atMs: number, second: Second) {
   );
 }
 
-/** The second argument has the percentages that are allowed, and whether the pods share one probe. */
-function outcomeOf(
-  { before, fault, recovery, after }: History,
-  [errors, slow, isShared]: readonly [number, number, boolean?],
-) {
+function gameOf([errors, slow, isShared]: Limits, { steadyFor = '2s', recovery = '20s' } = {}) {
   const limits = { maxErrorPercent: errors, maxLatency: '100ms', latencyPercentile: 100 - slow };
   const probes = isShared
     ? [{ name: 'web', tcp: { address: 'db:80', from: { labelSelectors: { app: 'web' } } } }]
@@ -70,8 +68,29 @@ function outcomeOf(
   const faults = [
     { name: 'f', kind: 'PodChaos', spec: { duration: `${FAULT_SECONDS}s` } } as const,
   ];
-  const plan = planGameDay({ steadyState, faults, steadyFor: '2s', recovery: '20s' }, 1);
-  const game = { ...plan, prefix: 'day' };
+  return { ...planGameDay({ steadyState, faults, steadyFor, recovery }, 1), prefix: 'day' };
+}
+
+const seenByProbes = (atMs: number, second: Second, [, , isShared]: Limits) =>
+  isShared ? [seenInPods(atMs, second)] : second.map((one) => reported(atMs, one));
+
+/** Whether the first fault follows these seconds of the baseline, and good ones after them. */
+function isSteady(baseline: readonly Second[], limits: Limits, wasPaused: boolean): boolean {
+  const game = gameOf(limits, { steadyFor: '3s', recovery: '2s' });
+  const seen = { nowMs: 0, untilMs: 0, seconds: [], entries: [], isPaused: false };
+  let status = initialStatus(game, '2030-01-01T00:00:00Z');
+  for (const isPaused of [wasPaused, false])
+    status = decideGameDay(game, status, { ...seen, isPaused });
+  for (let at = 0; status.phase === 'Baseline'; at++) {
+    const [atMs, nowMs] = [at * 1000, (at + 1) * 1000];
+    const seconds = [...seenByProbes(atMs, baseline[at] ?? CALM, limits), reported(atMs)];
+    status = decideGameDay(game, status, { ...seen, nowMs, untilMs: nowMs, seconds });
+  }
+  return status.phase === 'Running';
+}
+
+function outcomeOf({ before, fault, recovery, after }: History, limits: Limits) {
+  const game = gameOf(limits);
   const rows = [...BASELINE, ...before, ...fault, ...recovery, ...after];
   const undoneAt = BASELINE.length + before.length + fault.length;
   let status = initialStatus(game, '2030-01-01T00:00:00Z');
@@ -85,7 +104,7 @@ function outcomeOf(
       nowMs: now * 1000,
       untilMs: (at + 1) * 1000,
       seconds: [
-        ...(isShared ? [seenInPods(atMs, second)] : second.map((one) => reported(atMs, one))),
+        ...seenByProbes(atMs, second, limits),
         reported(atMs, { samples: 1, errors: Number(!isReady), slow: 0 }),
       ],
       entries: [],
@@ -145,19 +164,17 @@ const everywhere =
   });
 const goodOf = ({ samples, errors, slow }: Tally) => samples - errors - slow;
 
+const failing = (one: Tally) => ({ ...one, errors: one.errors + Math.min(3, goodOf(one)) });
+const slowed = (one: Tally) => ({ ...one, slow: one.slow + Math.min(3, goodOf(one)) });
+const thinned = (one: Tally) => ({ ...one, samples: one.errors + one.slow });
+
 const NO_BETTER: Record<string, (history: History, place: Place) => History> = {
-  'more samples fail': changing((one) => ({
-    ...one,
-    errors: one.errors + Math.min(3, goodOf(one)),
-  })),
-  'more answers are slow': changing((one) => ({
-    ...one,
-    slow: one.slow + Math.min(3, goodOf(one)),
-  })),
+  'more samples fail': changing(failing),
+  'more answers are slow': changing(slowed),
   'slow answers time out': everywhere((second) =>
     second.map((one) => ({ ...one, slow: 0, errors: one.errors + one.slow, timeouts: one.slow })),
   ),
-  'good samples are lost': changing((one) => ({ ...one, samples: one.errors + one.slow })),
+  'good samples are lost': changing(thinned),
   'the recovery takes longer': prolonging('recovery'),
   'the fault takes longer to undo': prolonging('fault'),
   'the same happens to other pods': everywhere((second) => second.toReversed()),
@@ -193,6 +210,46 @@ for (const [name, worsen] of Object.entries(NO_BETTER)) {
     );
   });
 }
+
+const lossy = fc.oneof({ weight: 9, arbitrary: tallies }, fc.constant(thinned(GOOD)));
+const baselines = fc.array(fc.tuple(...PODS.map(() => lossy)), { minLength: 6, maxLength: 6 });
+
+for (const wasPaused of [false, true]) {
+  const when = wasPaused ? 'after a pause' : 'at the start';
+  t.test(
+    `game day: no harm to any pod in any second makes a baseline ${when} steady`,
+    async (t) => {
+      const outcomes = new Set<boolean>();
+      const harmed = (second: Second) =>
+        [failing, slowed, thinned].flatMap((harm) => [
+          second.map(harm),
+          ...second.map((one, pod) => second.with(pod, harm(one))),
+        ]);
+      const strict = fc.constantFrom(0, 3, 5, 10, 100);
+      const property = fc.property(
+        baselines,
+        fc.tuple(strict, strict, fc.boolean()),
+        fc.nat(5),
+        (baseline, limits, at) => {
+          const passes = (one: readonly Second[]) => isSteady(one, limits, wasPaused);
+          const hasPassed = passes(baseline);
+          outcomes.add(hasPassed);
+          return (
+            hasPassed || !harmed(baseline[at] ?? CALM).some((one) => passes(baseline.with(at, one)))
+          );
+        },
+      );
+      fc.assert(property, { numRuns: 150 });
+      t.equal(outcomes.size, 2, 'baselines lie on both sides of the limit');
+    },
+  );
+}
+
+t.test('game day: a late prober does not fail a baseline that is within its limit', async (t) => {
+  const flaky = CALM.with(0, { ...GOOD, errors: 1 });
+  const late = Array<Second>(8).fill(flaky.with(1, thinned(GOOD)));
+  t.ok(isSteady([...late, flaky, flaky, flaky], [10, 10], false));
+});
 
 t.test(
   'game day: errors that stay within the limit do not add up in a long recovery',
