@@ -5,7 +5,8 @@ import { type FileHandle, open, stat, statfs, unlink, writeFile } from 'node:fs/
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
 import { findProgram } from '../../lib/linux/find-program.ts';
-import { entriesOf, readText } from '../lease-files.ts';
+import { bootMs, entriesOf, readText } from '../lease-files.ts';
+import type { Evidence } from '../saved-counters.ts';
 import type { Action } from './action.ts';
 import { requireServiceOnMachine, requireWholeMachine } from './whole-machine.ts';
 
@@ -16,12 +17,19 @@ type Throttle = {
   readonly groups: readonly string[];
 };
 
+/** The writes of each cgroup so far. */
+type Reading = { readonly atMs: number; readonly writes: readonly number[] };
+
 type Fill = { readonly percent: number; readonly directory: string };
 
 const CGROUPS = '/sys/fs/cgroup';
 /** A shell script, since the start of Node.js may wait for the throttled disk. */
 const UNTHROTTLE = `device=$1; shift
 for group; do [ ! -e "$group/io.max" ] || echo "$device wiops=max" > "$group/io.max" || exit; done`;
+/** The kernel grants writes in slices of time, so a throttled cgroup can stay a little below its limit. */
+const AT_LIMIT_SHARE = 0.8;
+/** Over a shorter time, a single write would look like a high rate. */
+const SPAN_MS_MIN = 500;
 const BLOCK_BYTES = 4096;
 
 /** Files in use stay open here: the garbage collector would close them. */
@@ -47,13 +55,34 @@ export const throttle: Action<{ readonly iops: number }, Throttle> = {
   },
   async strike({ iops, device, groups }) {
     requireWholeMachine();
-    const countWrites = () =>
-      groups.reduce((sum, group) => sum + fieldOf(`${group}/io.stat`, device, 'wios'), 0);
     for (const group of groups) await writeFile(`${group}/io.max`, `${device} wiops=${iops}`);
-    const earlier = countWrites();
-    return async () => ({ diskWritesSlowed: countWrites() - earlier });
+    const count = writeCounter(iops, () => ({
+      atMs: bootMs(),
+      writes: groups.map((group) => fieldOf(`${group}/io.stat`, device, 'wios')),
+    }));
+    return async () => count();
   },
 };
+
+/**
+ * Returns a function that takes a reading and gives the counters. The kernel does not count the writes
+ * that waited, so those of a cgroup that has written at its limit since the last reading stand for them.
+ */
+export function writeCounter(iops: number, read: () => Reading): () => Evidence {
+  const counters = { diskWritesSeen: 0, diskWritesSlowed: 0 };
+  let last = read();
+  return () => {
+    const now = read();
+    const allowed = (iops * Math.max(SPAN_MS_MIN, now.atMs - last.atMs)) / 1000;
+    for (const [index, total] of now.writes.entries()) {
+      const writes = Math.max(0, total - (last.writes[index] ?? 0));
+      counters.diskWritesSeen += writes;
+      if (writes >= allowed * AT_LIMIT_SHARE) counters.diskWritesSlowed += writes;
+    }
+    last = now;
+    return { ...counters };
+  };
+}
 
 /** The file has no name, so its space is free as soon as the stand-in ends, in whatever way. */
 export const fill: Action<{ readonly percent: number }, Fill> = {

@@ -5,7 +5,7 @@ import { setPriority } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../lib/errors.ts';
 import { bootMs } from '../lease-files.ts';
-import { scanProcesses } from './containers.ts';
+import { scanProcesses, unlessGone } from './containers.ts';
 import {
   ORDERS_FILE,
   type OrderedContainer,
@@ -70,12 +70,27 @@ async function follow<Fault>(
       problems[container.id] = messageOf(error);
     };
     try {
-      for (const pid of processesOf(container)) await fault.hold(pid, orders).catch(failed);
+      for (const pid of processesOf(container)) {
+        await fault
+          .hold(pid, orders)
+          .then(() => require64Bits(pid))
+          .catch(failed);
+      }
     } catch (error) {
       failed(error);
     }
   }
   return problems;
+}
+
+/** Neither fault reaches a 32-bit program, while the shell that started it would be counted. */
+function require64Bits(pid: number): void {
+  // With 64 bits these bytes are the upper half of a small type; with 32 they are its value.
+  const bytes = unlessGone(() => readFileSync(`/proc/${pid}/auxv`))?.subarray(4, 8);
+  if (bytes?.some((byte) => byte !== 0))
+    throw new Error(
+      `its process ${pid} is a 32-bit program: select containers with 64-bit programs`,
+    );
 }
 
 function processesIn(containers: readonly OrderedContainer[]): number[] {

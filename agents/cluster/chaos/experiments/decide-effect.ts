@@ -24,6 +24,7 @@ export type EffectVerdict = {
 const EXPOSURES = new Map([
   ['packetsShaped', 'no packet was seen to wait, so lower the rate or send more'],
   ['packetsMatched', 'no packet was seen to change'],
+  ['diskWritesSeen', 'the writes stayed below the limit, so lower iops or write more'],
   ['nodesCordoned', 'no pod was evicted'],
 ]);
 

@@ -1,5 +1,8 @@
 /** PodChaos on a node: pod-failure and container-kill. The leader carries out pod-kill itself. */
 
+import { hash } from 'node:crypto';
+import { join } from 'node:path';
+import { readText, replaceText } from '../../../../src/faults/lease-files.ts';
 import { heldDown, setHeldDown } from '../../../../src/faults/pods/held-down.ts';
 import {
   freezing,
@@ -8,7 +11,7 @@ import {
   refusing,
 } from '../../../../src/faults/pods/pod-failure.ts';
 import { addToTally, tallyOf } from '../../../../src/faults/pods/tally.ts';
-import { identify, waitGone } from '../../../../src/faults/signals.ts';
+import { identify, isAlive, type ProcessId, waitGone } from '../../../../src/faults/signals.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { sandboxPidOf } from '../../common/running-pods.ts';
 import type { Injector, InjectorContext, RunningPod } from '../injector.ts';
@@ -27,24 +30,33 @@ const injectorFor = ({ spec }: InjectorContext): Injector =>
     ? containerKill
     : podFailure;
 
-/** A kill is on record before it is made, so that no later call repeats it. */
+/** A kill is on record before it is made, so that a later call only checks its effect. */
 const containerKill: Injector = {
   async inject({ targets, lease }) {
     const killed = new Set(await lease.names());
     return injectEach(targets, async (target) => {
-      if (killed.has(target.id)) return true;
-      const pid = containerOf(target)?.pid;
-      const victim = pid === undefined ? undefined : await identify(pid);
-      if (victim === undefined) return false;
-      const apply = ['busybox', 'kill', '-KILL', String(pid)] as const;
-      await lease.change({
-        name: target.id,
-        apply,
-        undo: ['busybox', 'true'],
-        process: victim.pid,
-      });
-      const isGone = await waitGone(victim, EXIT_DEADLINE_MS);
-      addToTally(lease, 'containersKilled', String(pid), Number(isGone));
+      const victimFile = join(lease.directory, `victim-${hash('sha256', target.id)}`);
+      if (!killed.has(target.id)) {
+        const pid = containerOf(target)?.pid;
+        const found = pid === undefined ? undefined : await identify(pid);
+        if (found === undefined) return false;
+        replaceText(victimFile, JSON.stringify(found));
+        await lease.change({
+          name: target.id,
+          apply: ['busybox', 'kill', '-KILL', String(pid)],
+          undo: ['busybox', 'true'],
+          process: found.pid,
+        });
+        await waitGone(found, EXIT_DEADLINE_MS);
+      }
+      const victim = JSON.parse(readText(victimFile) || 'null') as ProcessId | null;
+      // Release 0.4.0 kept no such file.
+      if (victim === null) return true;
+      if (await isAlive(victim)) {
+        const text = `its process ${victim.pid} has outlived SIGKILL: it is frozen or waits for a device`;
+        throw new SkeinError('command-failed', text);
+      }
+      addToTally(lease, 'containersKilled', String(victim.pid), 1);
       return true;
     });
   },

@@ -48,6 +48,10 @@ const CASES: Record<string, readonly [verdict: string, inputs: object, record?: 
       isEffectDue: true,
     },
   ],
+  'writes stayed below the limit': [
+    'Injected NoEffect AllInjected',
+    due({ diskWritesSeen: 9, diskWritesSlowed: 0 }),
+  ],
   'a target failed': [
     'Injecting Inconclusive failed',
     due({ packetsDropped: 1 }, 'Failed'),

@@ -130,6 +130,23 @@ t.test('container-kill: it kills once, and spares the successor', async (t) => {
   await t.resolves(successor.inside('busybox', 'wget', '-qO-', 'http://127.0.0.1/boot_id'));
 });
 
+t.test('container-kill: a process that lives on fails its target until it is gone', async (t) => {
+  const { container, lease, context } = await setUp(t, { action: 'container-kill' });
+  const change = lease.change.bind(lease);
+  const time = performance.now.bind(performance);
+  // The signal has no effect, and the wait for the exit passes a hundred times faster.
+  t.capture(lease, 'change', (one) => change({ ...one, apply: ['busybox', 'true'] }));
+  const { restore } = t.capture(performance, 'now', () => time() * 100);
+  const attempts = [await podChaos.inject(context), await podChaos.inject(context)];
+  restore();
+  for (const one of attempts) t.match(one, [{ phase: 'Failed', message: /outlived SIGKILL/ }]);
+  t.same(await podChaos.measure(context), { counters: { containersKilled: 0 } });
+  process.kill(container.pid, 'SIGKILL');
+  await container.exited;
+  t.match(await podChaos.inject(context), [{ phase: 'Injected' }]);
+  t.same(await podChaos.measure(context), { counters: { containersKilled: 1 } });
+});
+
 t.test(
   "StressChaos: it runs unprivileged in the container's cgroups, and is counted",
   async (t) => {

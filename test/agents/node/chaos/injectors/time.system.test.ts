@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { timeInjector } from '../../../../../agents/node/chaos/injectors/processes.ts';
@@ -5,6 +6,7 @@ import type { Lease } from '../../../../../src/faults/lease.ts';
 import { withMemory } from '../../../../../src/faults/processes/memory.ts';
 import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import { endLease, shortenLease, testLease } from '../../../../faults/support/lease.ts';
+import { testdir } from '../../../../support/testdir.ts';
 import { until } from '../../../../support/until.ts';
 import { injectorContext } from '../support/context.ts';
 import { companionOf, type Program, startProgram } from '../support/program.ts';
@@ -92,6 +94,17 @@ t.test('a container that does not run is no failure, and a renewal adds no proce
   // As if another process had got the id of the container's.
   await timeInjector.renew?.({ ...context, targets: [other.target] });
   t.match(readFileSync(`${lease.directory}/orders.json`, 'utf8'), '"containers":[]');
+});
+
+t.test('a 32-bit program fails its target, although its parent is shifted', async (t) => {
+  const [program, cwd] = [await startProgram(t), testdir(t)];
+  // It calls write(2) with one byte, and then pause(2).
+  const input = `.globl _start; _start: mov $4, %eax; mov $1, %ebx; mov %esp, %ecx; mov $1, %edx
+    int $0x80; mov $29, %eax; int $0x80\n`;
+  execFileSync('sh', ['-c', 'as --32 -o old.o && ld -m elf_i386 -o old old.o'], { cwd, input });
+  await program.run(`events.once(child_process.spawn('${cwd}/old').stdout, 'data')`);
+  const { statuses } = await shift(t, [program], { timeOffset: '1h' });
+  t.match(statuses, [{ phase: 'Failed', message: /32-bit/ }]);
 });
 
 t.test('only the named clocks are shifted', async (t) => {
