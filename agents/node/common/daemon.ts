@@ -86,7 +86,7 @@ export class Daemon {
   async ensure(command: DaemonCommand): Promise<'adopted' | 'started'> {
     const { args, env = {} } = command;
     const text = JSON.stringify([command.program, args, env]);
-    if (this.#process('supervisor') && this.#read('command') === text) return 'adopted';
+    if (this.#isSupervised() && this.#read('command') === text) return 'adopted';
     const program = findProgram(command);
     await this.#terminate();
     const script = join(this.directory, 'supervise');
@@ -144,6 +144,12 @@ export class Daemon {
   #hasExitingThreads(): boolean {
     const pid = parseProcessStat(this.#read('program'))?.pid;
     return /^State:\s+Z.*^Threads:\s+(?![01]$)\d/ms.test(this.#read(`/proc/${pid}/status`));
+  }
+
+  #isSupervised(): boolean {
+    const pid = Number.parseInt(this.#read('supervisor'), 10);
+    // In this order, since the process may vanish between the two.
+    return !isExiting(this.#read(`/proc/${pid}/stat`)) && this.#process('supervisor') !== undefined;
   }
 
   #survivor(): ProcessStat | undefined {

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import t from 'tap';
 import { Daemon, stopDaemons } from '../../../../agents/node/common/daemon.ts';
@@ -10,6 +10,8 @@ import { findProgram } from '../../../../src/lib/linux/find-program.ts';
 const root = mkdtempSync(`${tmpdir()}/skein-daemons-`);
 t.teardown(() => stopDaemons(root));
 
+const HOLD_MEMORY =
+  "held = Buffer.alloc(2 ** 28, 1); console.log('full'); setTimeout(() => {}, 6e5)";
 const sleeper = { program: 'sleep', args: ['600'], package: 'coreutils' };
 const isAlive = (pid: number): boolean =>
   existsSync(`/proc/${pid}`) && readFileSync(`/proc/${pid}/cmdline`, 'utf8') !== '';
@@ -53,12 +55,25 @@ t.test('daemon: a program that lost its supervisor is replaced, not doubled', as
   t.notOk(isAlive(orphan));
 });
 
+t.test('daemon: a supervisor that is exiting is not adopted', async (t) => {
+  const daemon = new Daemon('exiting', root);
+  const command = { program: process.execPath, args: ['-e', HOLD_MEMORY], package: 'nodejs' };
+  await daemon.ensure({ ...command, once: true });
+  const pid = await nextPid(daemon);
+  await until('the allocation', () => daemon.lastOutput() === 'full');
+  // A shell exits too quickly, so the large program is recorded in its place.
+  copyFileSync(`${daemon.directory}/program`, `${daemon.directory}/supervisor`);
+  process.kill(pid, 'SIGKILL');
+  while (readText(`/proc/${pid}/cmdline`) !== '');
+  t.equal(await daemon.ensure(command), 'started');
+  await daemon.stop();
+});
+
 t.test('daemon: a program has exited while the kernel still frees its memory', async (t) => {
   const daemon = new Daemon('large', root);
-  const script = "held = Buffer.alloc(2 ** 28, 1); console.log('full'); setTimeout(() => {}, 6e5)";
   await daemon.ensure({
     program: process.execPath,
-    args: ['-e', script],
+    args: ['-e', HOLD_MEMORY],
     package: 'nodejs',
     once: true,
   });
