@@ -390,6 +390,8 @@ export function testSamples(): void {
       fail(scene, isTo('192.0.2.6'), 'timeout');
       t.match(scene.explain(SERVICE), { reason: 'EntryUnreachable', severity: 'error' });
       t.notOk(scene.traffic.asked.some(isTo('10.244.5.2')), 'its pod is not in the sample');
+      await patch(scene, 'Service', 'web', { spec: { externalTrafficPolicy: 'Local' } });
+      t.match(scene.explain(SERVICE), { reason: 'EntryUnreachable', severity: 'error' }, 'Local');
     },
   );
 }

@@ -158,7 +158,7 @@ function* tryEntries(
   const holders: string[] = [];
   if (type !== 'LoadBalancer' && type !== 'NodePort') return { findings, holders };
   const port = (type === 'NodePort' && servicePort.nodePort) || servicePort.port;
-  const addresses = addressesOf(entry, world);
+  const addresses = addressesOf(entry, world, hosts);
   const isWaiting = type === 'LoadBalancer' && !service.status?.loadBalancer?.ingress?.length;
   if (addresses.length === 0)
     findings.push((isWaiting ? pending : notProbed)(`port ${port} has no IP address to try`));
@@ -199,6 +199,7 @@ function asClosedNode(fault: Finding): Finding {
 function addressesOf(
   { service, servicePort, behind }: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
   world: World,
+  hosts: Targets['hosts'],
 ): { readonly address: string; readonly node?: string }[] {
   if (service.spec.type === 'LoadBalancer') {
     return (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ports }) =>
@@ -215,7 +216,7 @@ function addressesOf(
   };
   const nodes =
     service.spec.externalTrafficPolicy === 'Local'
-      ? ofPods
+      ? [...ofPods, ...(hosts ?? [])].filter((node) => node !== undefined)
       : [...ofPods.filter(isTrusted), ...settledNodesOf(world).filter(takesClients)];
   return [...new Set(nodes)].flatMap((node) => {
     const own = nodeOf(world, node)?.status?.addresses?.find(
