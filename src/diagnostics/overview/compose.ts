@@ -41,7 +41,6 @@ export type ClusterState = {
 const TIMELINE_MAX = 100;
 /** The first is a problem in words of its own; the second may never have an effect. */
 const UNLISTED_CHECKS: ReadonlySet<string> = new Set(['quorum', 'priority']);
-const OUTAGE_KINDS = ['Service', 'Ingress', 'Pod'] as const;
 
 const nodeRef = (name: string) => refTo('Node', undefined, name);
 
@@ -71,7 +70,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     }))
     .reduce(addUnobserved, survey.unobserved);
   const advice = access.mayRead(nodeRef('')) && twoMachinesAdvice(state.status);
-  const hiddenKinds = OUTAGE_KINDS.filter((kind) => !access.mayRead(refTo(kind, undefined, '')));
+  const { hiddenKinds = [] } = survey;
   const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
   return {
     ...{ node, quorum, term, members, workloads: survey.workloads, problems },
