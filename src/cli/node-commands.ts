@@ -24,7 +24,7 @@ import {
 } from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 import { type CheckedStatus, faultsIn, outagesAmong } from './status-verdict.ts';
-import { askOverview } from './why-commands.ts';
+import { askOverview, PROBING_DEADLINE_MS } from './why-commands.ts';
 
 const outputFormat = oneOf('text', 'json');
 
@@ -213,19 +213,27 @@ async function showStatus(flags: StatusFlags, command: Command) {
 
 async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<CheckedStatus> {
   const status = await (isRemote
-    ? askApi<NodeStatusReport>(flags, 'status')
+    ? askApi<NodeStatusReport>(flags, 'status', flags.check && { check: 'true' })
     : ask<NodeStatusReport>(flags.dataDir, '/status'));
-  // A worker lacks most objects. Without a quorum they are stale, and the check fails anyway.
-  if (!flags.check || status.role === 'worker' || !status.quorum) return status;
-  return askOverview({ ...flags, isRemote }).then(
-    ({ problems, hiddenKinds, unobserved }) => ({
-      ...status,
-      outages: outagesAmong(problems),
-      ...(hiddenKinds && { hiddenKinds }),
-      ...(unobserved && { unobserved }),
-    }),
-    (error: unknown) => ({ ...status, outages: [`the outages are unknown: ${messageOf(error)}`] }),
-  );
+  // Without a quorum the objects are stale, and the check fails anyway.
+  if (!flags.check || !status.quorum) return status;
+  try {
+    if (status.role === 'worker') return await askCheckOfWorker(flags.dataDir);
+    const { problems, unobserved } = await askOverview({ ...flags, isRemote });
+    return { ...status, outages: outagesAmong(problems), ...(unobserved && { unobserved }) };
+  } catch (error) {
+    return { ...status, outages: [`the outages are unknown: ${messageOf(error)}`] };
+  }
+}
+
+/** A worker lacks most objects, so its replica counts the outages. */
+function askCheckOfWorker(dataDir: string): Promise<NodeStatusReport> {
+  const request = {
+    method: 'GET',
+    path: '/status/check',
+    deadlineMs: PROBING_DEADLINE_MS,
+  } as const;
+  return callControl(controlSocketPath(dataDir), request);
 }
 
 async function showPaths(flags: StatusFlags, isRemote: boolean): Promise<void> {

@@ -2,11 +2,12 @@
 
 import type { Overview, Problem, Unobserved } from '../contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../control/types.ts';
+import { isOutage } from '../diagnostics/outages.ts';
 import { countUnobserved, describeObject } from './describe-why.ts';
 
 /** Only `--check` asks for the outages, since finding them reads every object. */
 export type CheckedStatus = NodeStatusReport &
-  Pick<Overview, 'hiddenKinds' | 'unobserved'> & { readonly outages?: readonly string[] };
+  Pick<Overview, 'unobserved'> & { readonly outages?: readonly string[] };
 
 /** It may never have an effect. */
 const HARMLESS_CHECK = 'priority';
@@ -37,25 +38,21 @@ export function faultsIn(status: CheckedStatus): string[] {
     ...members.filter((member) => !lost.includes(member)).flatMap(faultsOfMember),
     ...outages,
     ...(unobserved?.missedCount ? [nameUnobserved(unobserved)] : []),
+    ...unnamedFaults(status),
     ...warning.map(({ check }) => `the check ${check} warns`),
   ];
 }
 
-/** The problems that clients feel, and the critical ones. Those of nodes are in the status itself. */
+/** One phrase for each outage. */
 export function outagesAmong(problems: readonly Problem[]): string[] {
-  return problems.flatMap(({ subject, severity, reason, outage }) => {
-    const isCritical = severity === 'critical' && subject.kind !== 'Node';
-    return outage || isCritical ? `${describeObject(outage ?? subject)} fails (${reason})` : [];
-  });
+  return problems
+    .filter(isOutage)
+    .map(({ subject, reason, outage }) => `${describeObject(outage ?? subject)} fails (${reason})`);
 }
 
 /** What `--check` cannot observe whenever it asks, and so does not fail for. */
-export function notesOn({ hiddenKinds, unobserved }: CheckedStatus): string[] {
-  const notes = hiddenKinds
-    ? [`the outages are unknown: you may not get every ${hiddenKinds.join(', ')}`]
-    : [];
-  if (unobserved?.missedCount === 0) notes.push(`${nameUnobserved(unobserved)}; see skein why`);
-  return notes;
+export function notesOn({ unobserved }: CheckedStatus): string[] {
+  return unobserved?.missedCount === 0 ? [`${nameUnobserved(unobserved)}; see skein why`] : [];
 }
 
 /** One line, aligned with those of the checks. */
@@ -63,7 +60,7 @@ export function describeVerdict(status: CheckedStatus): string {
   const faults = faultsIn(status);
   if (faults.length === 0) {
     const ready =
-      status.role === 'worker'
+      status.role === 'worker' && status.outageCounts === undefined
         ? 'the replicas and this worker are ready; ask a replica about other workers and outages'
         : 'every node is ready';
     return `ok     cluster: every voter is connected, ${ready}`;
@@ -72,6 +69,18 @@ export function describeVerdict(status: CheckedStatus): string {
   const shown = [...faults.slice(0, FAULTS_SHOWN_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
   const where = status.role === 'worker' ? ' on a replica' : '';
   return `WARN   cluster: ${shown.join('; ')}; see skein why${where}`;
+}
+
+/** Those of the objects that a worker does not hold, or that the user may not get. */
+function unnamedFaults({ outageCounts, outages = [], unobserved }: CheckedStatus): string[] {
+  if (outageCounts === undefined) return [];
+  const unnamed = {
+    outage: outageCounts.outages - outages.length,
+    'missed probe': outageCounts.missedProbes - (unobserved?.missedCount ?? 0),
+  };
+  return Object.entries(unnamed)
+    .filter(([, count]) => count > 0)
+    .map(([noun, count]) => `${count} ${noun}${count === 1 ? ' is' : 's are'} not named here`);
 }
 
 function nameUnobserved({ count, objects }: Unobserved): string {

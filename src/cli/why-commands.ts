@@ -26,13 +26,18 @@ type Flags = AccessFlags & {
 type Asking = Flags & { readonly isRemote: boolean };
 type Access = Omit<Asking, 'namespace' | 'output'>;
 
-/** It reads every object. The node gives up a little earlier, and says so. */
-const OVERVIEW_DEADLINE_MS = 65_000;
+/** For a question that waits for probes. The node gives up a little earlier, and says so. */
+export const PROBING_DEADLINE_MS = 65_000;
 /** Each question's route on the control socket, and its path below /skein/v1. */
 const QUESTIONS = {
-  overview: { method: 'GET', path: '/overview', api: 'overview', deadlineMs: OVERVIEW_DEADLINE_MS },
+  overview: { method: 'GET', path: '/overview', api: 'overview', deadlineMs: PROBING_DEADLINE_MS },
   leader: { method: 'GET', path: '/why/leader', api: 'leader/why' },
-  object: { method: 'POST', path: '/why/object', api: 'why/object' },
+  object: {
+    method: 'POST',
+    path: '/why/object',
+    api: 'why/object',
+    deadlineMs: PROBING_DEADLINE_MS,
+  },
   connection: { method: 'POST', path: '/why/connection', api: 'why/connection' },
 } as const;
 /** Reasons for Unknown that a sound object keeps for good, and which so must not fail a script. */

@@ -132,8 +132,6 @@ export type Overview = {
   readonly problems: readonly Problem[];
   /** May exceed the length of `problems`. */
   readonly problemCount: number;
-  /** The kinds that show an outage, of which the user may not get all. Omitted without any. */
-  readonly hiddenKinds?: readonly string[];
   /** Omitted without any. */
   readonly unobserved?: Unobserved;
   /** A risk in how the cluster is set up. It is not counted as a problem. */

@@ -39,6 +39,9 @@ export type PodRangeUsage = {
   readonly nodesMax: number;
 };
 
+/** Of the whole cluster, also of the objects that the reader may not get. */
+export type OutageCounts = { readonly outages: number; readonly missedProbes: number };
+
 export type NodeStatusReport = {
   readonly node: string;
   readonly peer: string;
@@ -67,6 +70,8 @@ export type NodeStatusReport = {
   readonly quorum: boolean;
   /** Target number of voters; there are fewer until new members have caught up. */
   readonly votersWanted: number;
+  /** Only for `--check` at a worker or through the API, and not from a replica of release 0.4.0. */
+  readonly outageCounts?: OutageCounts;
   readonly members: readonly MemberStatus[];
   /** Omitted without any. */
   readonly witnesses?: readonly WitnessStatus[];

@@ -11,7 +11,6 @@ import { gatherFindings, quorumFindings } from './alerts/findings.ts';
 import { newestFirst, TOPICS } from './journal/ring.ts';
 import type { ClusterState, OtherChecks } from './overview/compose.ts';
 import { OverviewFeed } from './overview/feed.ts';
-import { findHiddenKinds } from './overview/hidden-kinds.ts';
 import { asLastKnown, qualify } from './overview/last-known.ts';
 import { describeMembers, type MemberSources } from './overview/members.ts';
 import { type Survey, Surveys } from './overview/surveys.ts';
@@ -94,7 +93,6 @@ export function createAnswers(components: AnswerComponents): Answers {
       workloads,
       problems: problems.slice(0, PROBLEMS_MAX),
       problemCount: problems.length,
-      hiddenKinds: findHiddenKinds({ client, mayRead: access.mayRead }),
       unobserved,
     };
   }

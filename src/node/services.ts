@@ -180,7 +180,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     customMetrics,
     streamsOf,
   });
-  serveWorkerRequests(context, { gateway, api }, serveJoining(context, client));
+  serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   await startAfterRecovery(context, client);
   const featureRoutes = {

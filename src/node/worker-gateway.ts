@@ -3,7 +3,9 @@
 import type { NodeLiveness } from '../../agents/cluster/index.ts';
 import { createLocalClient } from '../client/local-client.ts';
 import { WORKER_SERVING_LEVEL } from '../consensus/versions.ts';
+import type { Diagnostics } from '../diagnostics/index.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { isRecord } from '../lib/is-record.ts';
 import { VERSION } from '../lib/version.ts';
 import { grantReplica } from '../membership/joining/accept-join.ts';
 import { memberOfPeer } from '../membership/members.ts';
@@ -19,9 +21,18 @@ import {
 } from '../workers/protocol.ts';
 import { Gateway } from '../workers/replica/gateway.ts';
 import type { NodeContext } from './context.ts';
-import { reportStatus, withWorkers } from './control/status-report.ts';
+import { failingWorkers, reportStatus, withWorkers } from './control/status-report.ts';
 import type { NodeApi } from './serving/api-server.ts';
 import type { LocalApi } from './serving/local-api.ts';
+
+type WorkerServers = {
+  readonly gateway: Gateway;
+  readonly api: NodeApi;
+  readonly diagnostics: Pick<Diagnostics, 'countOutages'>;
+};
+
+/** One is enough for the exit code, and a worker's link may be metered. */
+const FAILING_WORKERS_MAX = 16;
 
 /** Admits workers, and serves their sessions. */
 export function openGateway(
@@ -69,14 +80,19 @@ export function watchWorkers(
 /** Serves a worker's `skein status`, its kubelet port, its wish to leave, and the keys after its promotion. */
 export function serveWorkerRequests(
   { core, config, shared }: NodeContext,
-  { gateway, api }: { readonly gateway: Gateway; readonly api: NodeApi },
+  { gateway, api, diagnostics }: WorkerServers,
   remove: (node: string) => Promise<unknown>,
 ): void {
   const { mesh, store } = core;
-  mesh.serve(STATUS_METHOD, async (_, from): Promise<WorkerStatus> => {
+  mesh.serve(STATUS_METHOD, async (question, from): Promise<WorkerStatus> => {
+    const caller = gateway.workerOf(from);
+    const isCheck = isRecord(question) && question['check'] === true;
+    const counts = isCheck && { outageCounts: await diagnostics.countOutages() };
+    const others = isCheck ? failingWorkers(store).filter(({ peer }) => peer !== from) : [];
     const own = reportStatus(core, config, { version: VERSION, health: [] });
+    const workers = [caller, ...others.slice(0, FAILING_WORKERS_MAX)];
     return {
-      report: withWorkers(own, store, [gateway.workerOf(from)]),
+      report: { ...withWorkers(own, store, workers), ...counts },
       nowMs: shared.clock.nowMs(),
     };
   });

@@ -20,7 +20,7 @@ export const CALL_METHOD = 'worker.call';
 export const SYNC_METHOD = 'worker.sync';
 /** Shows that the home's main thread runs, and still has the session. */
 export const PING_METHOD = 'worker.ping';
-/** Answered with a `WorkerStatus`. */
+/** Null or a `StatusQuestion`; answered with a `WorkerStatus`. */
 export const STATUS_METHOD = 'worker.status';
 /** Asks for the worker's removal. */
 export const LEAVE_METHOD = 'worker.leave';
@@ -98,6 +98,9 @@ export type CallAnswer = { readonly batch: number } & (
   | { readonly text: string }
   | { readonly status: StatusObject }
 );
+
+/** Asks also for `outageCounts`, and for some of the workers that fail. Release 0.4.0 ignores it. */
+export type StatusQuestion = { readonly check: true };
 
 /** The home's `skein status`, with the caller as the only worker, and its time. */
 export type WorkerStatus = { readonly report: NodeStatusReport; readonly nowMs: number };

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { chmod, mkdtemp, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import t, { type Test } from 'tap';
 import { describeLab } from '../../src/cli/lab.ts';
@@ -116,14 +117,23 @@ t.test('cli: the last line of status names each fault, and --check fails on any'
   }
 });
 
-t.test('cli: --check fails if a replica cannot list the outages, and asks no worker', async (t) => {
+t.test('cli: --check fails if a replica or a worker cannot tell the outages', async (t) => {
   const check = async (role: string) => {
     const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, role }) });
     return skein(['status', '--check', '--data-dir', dir]);
   };
-  t.match(await check('leader'), { code: 1, out: /WARN .*the outages are unknown: / });
-  t.match(await check('worker'), { code: 0 });
+  for (const role of ['leader', 'worker'])
+    t.match(await check(role), { code: 1, out: /WARN .*the outages are unknown: / }, role);
 });
+
+t.test(
+  'cli: why waits for two passes of probes that a frozen node leaves unanswered',
+  async (t) => {
+    const answer = { severity: 'error', cause: 'node2 is frozen', evidence: [], remedies: [] };
+    const dir = await dataDir(t, { 'POST /why/object': () => delay(12_000, answer) });
+    t.match(await skein(['why', 'service/web', '--data-dir', dir]), { out: /node2 is frozen/ });
+  },
+);
 
 t.test('cli: status does not hide a stopped node behind KUBECONFIG', async (t) => {
   const env = { SKEIN_DATA_DIR: testdir(t, { 'identity.json': '' }), KUBECONFIG: '/nowhere' };
@@ -357,8 +367,6 @@ t.test('cli: a command names what it has not seen, and fails only for a verdict'
   t.match(await manifests('Applied', { quorum: false }), { code: 1, err: /has no quorum/ });
   t.match(await manifests('Applied', { role: 'worker' }), { code: 1, err: /ask a replica/ });
   t.match(await skein(['snapshots', testdir(t)]), { code: 0, err: /has no snapshot/ });
-  const hidden = { 'GET /overview': () => ({ problems: [], hiddenKinds: ['Pod'] }) };
-  t.match(await run('status --check', hidden), { code: 0, out: /NOTE .*may not get every Pod/ });
   for (const [missedCount, mark] of ['NOTE', 'WARN'].entries()) {
     const unobserved = {
       count: 1,

@@ -79,6 +79,18 @@ const CASES: Record<string, readonly [Partial<CheckedStatus>, ...faults: string[
   ],
   'a probe was missed': [unobserved(1), '1 object could not be observed (Node n2)'],
   'an object is never probed': [unobserved(0)],
+  'no outage is counted': [{ outageCounts: { outages: 0, missedProbes: 0 } }],
+  'only the numbers are known': [
+    { outageCounts: { outages: 2, missedProbes: 1 } },
+    '2 outages are not named here',
+    '1 missed probe is not named here',
+  ],
+  'one of two outages is named': [
+    { outages: ['web fails'], ...unobserved(1), outageCounts: { outages: 2, missedProbes: 1 } },
+    'web fails',
+    '1 object could not be observed (Node n2)',
+    '1 outage is not named here',
+  ],
   'the priority is not raised': [{ health: [{ check: 'priority', ok: true, detail: 'usual' }] }],
 };
 
@@ -106,6 +118,8 @@ t.test('status: an outage is what clients feel, or a critical problem of no node
 
 t.test('status: a worker does not speak for nodes that it cannot see', async (t) => {
   t.notMatch(describeVerdict(statusOf({ role: 'worker' })), 'every node');
+  const outageCounts = { outages: 0, missedProbes: 0 };
+  t.match(describeVerdict(statusOf({ role: 'worker', outageCounts })), 'every node');
   t.match(describeVerdict(statusOf({ role: 'worker', quorum: false })), /why on a replica$/);
 });
 

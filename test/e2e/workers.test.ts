@@ -153,6 +153,23 @@ spec: {podSelector: {matchLabels: {app: edge}}, ingress: [{from: [{podSelector: 
   await waitFor('the end of the policy', () => get('other', 'edge'));
 });
 
+t.test('status --check at a worker fails during an outage, and names no object', async (t) => {
+  const untilCheck = (host: string, code: number) =>
+    waitFor(`exit code ${code} at ${host}`, async () => {
+      const result = await skein(host, 'status', '--check');
+      return result.code === code && result.stdout;
+    });
+  await cluster.kubectl(['set', 'selector', 'service/core', 'app=croe']);
+  t.match(await untilCheck('node1', 1), 'Service default/core fails');
+  for (const host of [trusted, UNTRUSTED]) {
+    const { code, stdout } = await skein(host, 'status', '--check');
+    t.equal(code, 1, host);
+    t.match(stdout, /^WARN +cluster: 1 outage is not named here; see skein why on a replica$/m);
+  }
+  await cluster.kubectl(['set', 'selector', 'service/core', 'app=core']);
+  t.match(await untilCheck(UNTRUSTED, 0), 'every node is ready');
+});
+
 t.test(
   "an untrusted worker's kubelet port serves its pages to those who may read them",
   async (t) => {
@@ -175,6 +192,7 @@ t.test(
     await readyIs(UNTRUSTED, 'Unknown');
     await cluster.kill(UNTRUSTED, true);
     await cluster.startHost(UNTRUSTED);
+    t.match(await skein(trusted, 'status', '--check'), { code: 1, stdout: /node5 is not ready/ });
     t.match(await skein(UNTRUSTED, 'status'), {
       stdout: /FAILED quorum: no replica serves this worker/,
     });

@@ -120,7 +120,8 @@ async function startServices(context: NodeContext): Promise<Client> {
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };
   const objects = { verbs: local.ownVerbs, kinds: local.kinds, store: core.store };
   startControllers(context, { ...api, ...sources, actors, client, authorizer, objects });
-  serveWorkerRequests(context, { gateway, api }, serveJoining(context, client));
+  const diagnostics = { countOutages: () => Promise.reject(new Error('it has no diagnostics')) };
+  serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const routes = controlRoutes({
     ...{ ...shared, core, config, client, actors, secrets, rotation, version },

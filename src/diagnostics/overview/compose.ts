@@ -70,14 +70,12 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     }))
     .reduce(addUnobserved, survey.unobserved);
   const advice = access.mayRead(nodeRef('')) && twoMachinesAdvice(state.status);
-  const { hiddenKinds = [] } = survey;
   const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
   return {
     ...{ node, quorum, term, members, workloads: survey.workloads, problems },
     ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
     problemCount: problems.length - survey.problems.length + survey.problemCount,
     ...(witnesses.length > 0 && { witnesses }),
-    ...(hiddenKinds.length > 0 && { hiddenKinds }),
     ...(unobserved && { unobserved }),
     ...(advice && { advice }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),

@@ -10,7 +10,6 @@ export type Survey = {
   readonly workloads: readonly WorkloadCount[];
   readonly problems: readonly Problem[];
   readonly problemCount: number;
-  readonly hiddenKinds?: readonly string[];
   readonly unobserved?: Unobserved | undefined;
 };
 

@@ -8,6 +8,7 @@ import { commonHeaders, send } from '../../api/http/respond.ts';
 import type { ServerParts, WhyTarget } from '../../api/server/diagnostic-routes.ts';
 import { badRequest, failure, notFound, subjectOf } from '../../api/status.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import { countOutages } from '../outages.ts';
 import type { Answers, RouteHandler, RouteSources } from '../types.ts';
 import { withVisibleHealth } from '../visible-health.ts';
 import { accessOf, describeRef } from './access.ts';
@@ -66,8 +67,9 @@ export async function servePath(components: Components, exchange: Exchange): Pro
   }
   if (name === 'status' && rest === '') {
     access.require('list', { group: '', resource: 'nodes' });
+    const counts = query.flag('check') && { outageCounts: await countOutages(await answers()) };
     const status = (await answers()).status();
-    return sendJson(exchange, withVisibleHealth(status, access));
+    return sendJson(exchange, { ...withVisibleHealth(status, access), ...counts });
   }
   if (name === 'paths' && rest === '') {
     access.require('list', { group: '', resource: 'nodes' });

@@ -2,14 +2,11 @@
 
 import type { ControlRoutes } from '../../control/server.ts';
 import { SkeinError } from '../../lib/errors.ts';
-import type { Answers, ReadAccess } from '../types.ts';
+import { EVERYTHING, wholeOverview } from '../outages.ts';
+import type { Answers } from '../types.ts';
 import { describeRef } from './access.ts';
 
-/** Whoever can open the control socket is an administrator. */
-const EVERYTHING: ReadAccess = { mayRead: () => true, mayReadLog: () => true, mayList: () => true };
-const OVERVIEW_DEADLINE_MS = 60_000;
-
-/** Returns the routes; they call `answers` for each request. */
+/** The routes call `answers` for each request. Whoever can open the socket is an administrator. */
 export function controlRoutes(answers: () => Promise<Answers>): ControlRoutes {
   return {
     'POST /why/connection': async (question) =>
@@ -23,14 +20,6 @@ export function controlRoutes(answers: () => Promise<Answers>): ControlRoutes {
     'POST /paths': async ({ node }) =>
       (await answers()).paths(typeof node === 'string' ? node : undefined),
     'GET /why/leader': async () => (await answers()).explainLeader(),
-    'GET /overview': async () => {
-      const signal = AbortSignal.timeout(OVERVIEW_DEADLINE_MS);
-      for await (const line of (await answers()).overviews(EVERYTHING, signal, {
-        isSingle: true,
-      })) {
-        return JSON.parse(line.toString());
-      }
-      throw new SkeinError('deadline-exceeded', 'the overview took too long; try again');
-    },
+    'GET /overview': async () => wholeOverview(await answers()),
   };
 }

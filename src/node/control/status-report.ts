@@ -119,6 +119,14 @@ export function withWorkers(
   };
 }
 
+/** The workers that are not ready, or have a fault. */
+export function failingWorkers(store: StoreReader): WorkerRecord[] {
+  return readWorkers(store).filter(({ node }) => {
+    const { ready, faults } = conditionsOf(store, node);
+    return ready !== 'True' || faults !== undefined;
+  });
+}
+
 /** Returns the progress of the newest `skein rotate`; undefined if there never was one. */
 export function reportRotation(store: StoreReader): RotationStatus | undefined {
   const record = readRotation(store);

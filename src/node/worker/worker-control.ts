@@ -17,6 +17,7 @@ import {
   CHAOS_STOP_METHOD,
   LEAVE_METHOD,
   STATUS_METHOD,
+  type StatusQuestion,
   type WorkerStatus,
 } from '../../workers/protocol.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
@@ -35,6 +36,8 @@ export type WorkerControlComponents = {
 };
 
 const STATUS_DEADLINE_MS = 3000;
+/** The home gives up its survey a little earlier, and the command a little later. */
+const CHECK_DEADLINE_MS = 62_000;
 const LEAVE_DEADLINE_MS = 30_000;
 const CHAOS_STOP_DEADLINE_MS = 55_000;
 const CUT_OFF_REMEDY = 'check its network, and run skein status on a replica';
@@ -45,6 +48,7 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
   const { core, config, clock, actors, images } = components;
   return {
     'GET /status': () => reportStatus(components),
+    'GET /status/check': () => reportStatus(components, { check: true }),
     'GET /actors': () => actors.tree(),
     'GET /workers': () => readWorkers(core.store).map((one) => ofWorker(core.store, one, false)),
     'GET /manifests': () => skippedManifests(config),
@@ -85,19 +89,22 @@ async function skippedManifests({ manifestsDir, nodeName }: NodeConfig): Promise
 }
 
 /** Undefined without a home, or without its answer. */
-async function askHome({ uplink }: WorkerCore): Promise<WorkerStatus | undefined> {
+async function askHome(
+  { uplink }: WorkerCore,
+  question?: StatusQuestion,
+): Promise<WorkerStatus | undefined> {
   if (uplink.home === undefined) return undefined;
-  const asked = uplink.request(STATUS_METHOD, null, { deadlineMs: STATUS_DEADLINE_MS });
+  const deadlineMs = question ? CHECK_DEADLINE_MS : STATUS_DEADLINE_MS;
+  const asked = uplink.request(STATUS_METHOD, question ?? null, { deadlineMs });
   return (asked as Promise<WorkerStatus>).catch(() => undefined);
 }
 
 /** The cluster as the home sees it, with this node's own facts. */
-async function reportStatus({
-  core,
-  config,
-  health,
-}: WorkerControlComponents): Promise<NodeStatusReport> {
-  const home = await askHome(core);
+async function reportStatus(
+  { core, config, health }: WorkerControlComponents,
+  question?: StatusQuestion,
+): Promise<NodeStatusReport> {
+  const home = await askHome(core, question);
   const cutOff = core.uplink.problem ?? 'its replica does not answer';
   const hasCopy = core.store.usage().objects > 0;
   const effect = hasCopy

@@ -2,6 +2,7 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
 import { createLocalClient } from '../../../src/client/local-client.ts';
 import type { Overview } from '../../../src/contracts/diagnostics.ts';
@@ -64,6 +65,16 @@ await api.create(`/apis/${RBAC}/v1/namespaces/shop/rolebindings`, {
   subjects: [{ apiGroup: RBAC, kind: 'User', name: 'viewer' }],
 });
 const viewer = await api.user('viewer');
+await api.create(`/apis/${RBAC}/v1/clusterroles`, {
+  metadata: { name: 'fitter' },
+  rules: [{ apiGroups: [''], resources: ['nodes'], verbs: ['get', 'list'] }],
+});
+await api.create(`/apis/${RBAC}/v1/clusterrolebindings`, {
+  metadata: { name: 'fitter' },
+  roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: 'fitter' },
+  subjects: [{ apiGroup: RBAC, kind: 'User', name: 'fitter' }],
+});
+const fitter = await api.user('fitter');
 const codeOf = async (...asked: Parameters<typeof api.ask>) => (await api.ask(...asked)).code;
 
 await t.test('why: it needs the permission to get the object, and no other', async (t) => {
@@ -185,6 +196,30 @@ await t.test("overview: a single question has the other replicas' checks", async
   member.healthOfB = [];
 });
 
+await t.test('status: who may read only nodes learns the number of outages', async (t) => {
+  const check = () => api.ask('/skein/v1/status?check=true', { as: fitter });
+  const untilCounts = (outages: number, missedProbes: number) =>
+    api.until(async () =>
+      isDeepStrictEqual((await check()).body.outageCounts, { outages, missedProbes }),
+    );
+  await untilCounts(0, 0);
+  const services = '/api/v1/namespaces/bank/services';
+  const spec = { selector: { app: 'vualt' }, ports: [{ port: 80 }] };
+  await api.create(services, { metadata: { name: 'vault' }, spec });
+  await api.ask('/api/v1/namespaces/bank/pods/bank-pod', {
+    method: 'PATCH',
+    headers: { 'content-type': 'application/merge-patch+json' },
+    body: { metadata: { labels: { app: 'vault' } } },
+  });
+  member.healthOfB = null;
+  await untilCounts(1, 1);
+  t.notMatch((await check()).text, /bank|vault/);
+  t.notOk('outageCounts' in (await api.ask('/skein/v1/status')).body, 'only a check surveys');
+  t.equal(await codeOf('/skein/v1/status?check=true', { as: viewer }), 403);
+  member.healthOfB = [];
+  await api.ask(`${services}/vault`, { method: 'DELETE' });
+});
+
 await t.test('overview: a watch follows the quorum and the roles', async (t) => {
   const response = await api.open(`${OVERVIEW}?watch=true`, { as: viewer });
   t.teardown(() => void response.destroy());
@@ -213,15 +248,6 @@ await t.test('overview: a watch follows the quorum and the roles', async (t) => 
 await t.test(
   '/skein/v1: who may read only nodes gets no names from the check serving',
   async (t) => {
-    const metadata = { name: 'fitter' };
-    const rules = [{ apiGroups: [''], resources: ['nodes'], verbs: ['get', 'list'] }];
-    await api.create(`/apis/${RBAC}/v1/clusterroles`, { metadata, rules });
-    await api.create(`/apis/${RBAC}/v1/clusterrolebindings`, {
-      metadata,
-      roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: 'fitter' },
-      subjects: [{ apiGroup: RBAC, kind: 'User', name: 'fitter' }],
-    });
-    const fitter = await api.user('fitter');
     member.health = [{ check: 'serving', ok: true, detail: 'Not served: bank/vault' }];
     for (const path of [OVERVIEW, '/skein/v1/status']) {
       await api.until(async () =>

@@ -1,7 +1,6 @@
 /** The kinds that are explained by their condition Healthy. */
 
 import t, { type Test } from 'tap';
-import { findHiddenKinds } from '../../../../src/diagnostics/overview/hidden-kinds.ts';
 import { ALERT_RECEIVER_DEFINITION } from '../../../../src/resources/alerts/definition.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
 import { inDefault, Scene } from './harness.ts';
@@ -91,8 +90,5 @@ for (const [group, kind, status] of [
     t.strictSame(problem()?.outage, inDefault('Ingress', 'shop'));
     scene.mayRead = (ref) => ref.kind !== 'Ingress';
     t.strictSame([problem()?.severity, problem()?.outage], ['error', undefined]);
-    t.strictSame(findHiddenKinds(scene.context), ['Ingress']);
-    scene.mayRead = (ref) => ['Service', 'Ingress', 'Pod'].includes(ref.kind);
-    t.strictSame(findHiddenKinds(scene.context), [kind], 'undefined kinds hide nothing');
   });
 }

@@ -1,0 +1,36 @@
+/**
+ * What `skein status --check` takes from the overview. A worker, or a user who may read only nodes,
+ * gets the numbers without the names, so that its exit code is that of an administrator.
+ */
+
+import type { Overview, Problem } from '../contracts/diagnostics.ts';
+import type { OutageCounts } from '../control/types.ts';
+import { SkeinError } from '../lib/errors.ts';
+import type { Answers, ReadAccess } from './types.ts';
+
+export const EVERYTHING: ReadAccess = {
+  mayRead: () => true,
+  mayReadLog: () => true,
+  mayList: () => true,
+};
+
+const OVERVIEW_DEADLINE_MS = 60_000;
+
+/** True for what clients feel, and for a critical problem. Those of nodes are in the status itself. */
+export function isOutage({ subject, severity, outage }: Problem): boolean {
+  return outage !== undefined || (severity === 'critical' && subject.kind !== 'Node');
+}
+
+/** An administrator's overview, from a current survey. Rejects with deadline-exceeded. */
+export async function wholeOverview(answers: Answers): Promise<Overview> {
+  const signal = AbortSignal.timeout(OVERVIEW_DEADLINE_MS);
+  for await (const line of answers.overviews(EVERYTHING, signal, { isSingle: true }))
+    return JSON.parse(line.toString());
+  throw new SkeinError('deadline-exceeded', 'the overview took too long; try again');
+}
+
+/** Counts in the whole cluster, whoever asks. Rejects with deadline-exceeded. */
+export async function countOutages(answers: Answers): Promise<OutageCounts> {
+  const { problems, unobserved } = await wholeOverview(answers);
+  return { outages: problems.filter(isOutage).length, missedProbes: unobserved?.missedCount ?? 0 };
+}
