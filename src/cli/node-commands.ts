@@ -213,14 +213,18 @@ async function showStatus(flags: StatusFlags, command: Command) {
 
 async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<CheckedStatus> {
   const status = await (isRemote
-    ? askApi<NodeStatusReport>(flags, 'status', flags.check && { check: 'true' })
+    ? askApi<NodeStatusReport>(flags, 'status')
     : ask<NodeStatusReport>(flags.dataDir, '/status'));
   // Without a quorum the objects are stale, and the check fails anyway.
   if (!flags.check || !status.quorum) return status;
   try {
     if (status.role === 'worker') return await askCheckOfWorker(flags.dataDir);
     const { problems, unobserved } = await askOverview({ ...flags, isRemote });
-    return { ...status, outages: outagesAmong(problems), ...(unobserved && { unobserved }) };
+    // The overview has only what the user may get.
+    const counted = isRemote
+      ? await askApi<NodeStatusReport>(flags, 'status', { check: 'true' })
+      : status;
+    return { ...counted, outages: outagesAmong(problems), ...(unobserved && { unobserved }) };
   } catch (error) {
     return { ...status, outages: [`the outages are unknown: ${messageOf(error)}`] };
   }

@@ -35,10 +35,11 @@ export function faultsIn(status: CheckedStatus): string[] {
       .filter(({ connected }) => !connected)
       .map(({ node, voter }) => `witness ${node} is not connected${voter ? risk : ''}`),
     ...failed.flatMap(({ check }) => (check === 'quorum' ? [] : `the check ${check} fails`)),
+    ...faultsOfHome(status),
     ...members.filter((member) => !lost.includes(member)).flatMap(faultsOfMember),
     ...outages,
     ...(unobserved?.missedCount ? [nameUnobserved(unobserved)] : []),
-    ...unnamedFaults(status),
+    ...hiddenFaults(status),
     ...warning.map(({ check }) => `the check ${check} warns`),
   ];
 }
@@ -72,20 +73,30 @@ export function describeVerdict(status: CheckedStatus): string {
 }
 
 /** Those of the objects that a worker does not hold, or that the user may not get. */
-function unnamedFaults({ outageCounts, outages = [], unobserved }: CheckedStatus): string[] {
+function hiddenFaults({ role, outageCounts, outages = [], unobserved }: CheckedStatus): string[] {
   if (outageCounts === undefined) return [];
-  const unnamed = {
+  const reader = role === 'worker' ? 'workers' : 'your user';
+  const hidden = {
     outage: outageCounts.outages - outages.length,
     'missed probe': outageCounts.missedProbes - (unobserved?.missedCount ?? 0),
   };
-  return Object.entries(unnamed)
+  return Object.entries(hidden)
     .filter(([, count]) => count > 0)
-    .map(([noun, count]) => `${count} ${noun}${count === 1 ? ' is' : 's are'} not named here`);
+    .map(
+      ([noun, count]) => `${count} ${noun}${count === 1 ? ' is' : 's are'} hidden from ${reader}`,
+    );
 }
 
 function nameUnobserved({ count, objects }: Unobserved): string {
   const names = objects.map(({ subject }) => describeObject(subject)).join(', ');
   return `${countUnobserved(count)} (${names}${count > objects.length ? ' and more' : ''})`;
+}
+
+function faultsOfHome({ home }: CheckedStatus): string[] {
+  if (home === undefined) return [];
+  return home.health
+    .filter((one) => !one.ok || isWarning(one))
+    .map(({ check, ok }) => `the check ${check} of ${home.node} ${ok ? 'warns' : 'fails'}`);
 }
 
 function faultsOfMember({ node, ready, faults = [] }: MemberStatus): string[] {

@@ -26,7 +26,7 @@ type Flags = AccessFlags & {
 type Asking = Flags & { readonly isRemote: boolean };
 type Access = Omit<Asking, 'namespace' | 'output'>;
 
-/** For a question that waits for probes. The node gives up a little earlier, and says so. */
+/** For a question that waits for probes. Of the overview, the node gives up a little earlier. */
 export const PROBING_DEADLINE_MS = 65_000;
 /** Each question's route on the control socket, and its path below /skein/v1. */
 const QUESTIONS = {

@@ -72,6 +72,8 @@ export type NodeStatusReport = {
   readonly votersWanted: number;
   /** Only for `--check` at a worker or through the API, and not from a replica of release 0.4.0. */
   readonly outageCounts?: OutageCounts;
+  /** For `--check` at a worker: the checks of its replica, some of which concern the whole cluster. */
+  readonly home?: Pick<NodeStatusReport, 'node' | 'health'>;
   readonly members: readonly MemberStatus[];
   /** Omitted without any. */
   readonly witnesses?: readonly WitnessStatus[];

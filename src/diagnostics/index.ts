@@ -6,7 +6,6 @@ import type { ConsoleServer } from '../contracts/console-session.ts';
 import type { Explain } from '../contracts/diagnostics.ts';
 import type { Journal } from '../contracts/journal.ts';
 import type { ControlRoutes } from '../control/server.ts';
-import type { OutageCounts } from '../control/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -17,7 +16,7 @@ import { viewHandlers } from './history/handlers.ts';
 import { type OwnHistoryComponents, startOwnHistory } from './history/own-history.ts';
 import { recordElections } from './journal/elections.ts';
 import { SharedJournal } from './journal/shared-journal.ts';
-import { countOutages } from './outages.ts';
+import { checkForWorker, type WorkerCheck } from './outages.ts';
 import { type OwnPathsComponents, serveOwnPaths } from './paths/own-paths.ts';
 import { controlRoutes } from './routes/control-routes.ts';
 import { mountApiRoutes } from './routes/mount.ts';
@@ -55,8 +54,8 @@ export type Diagnostics = {
   readonly explain: Explain;
   /** For the alerts controller, and a site's summary. */
   readonly findings: Answers['findings'];
-  /** For `skein status --check` at a worker. */
-  countOutages(): Promise<OutageCounts>;
+  /** What `skein status --check` at a worker learns beyond its view. */
+  checkForWorker(): Promise<WorkerCheck>;
   stop(): void;
 };
 
@@ -115,7 +114,7 @@ export function startDiagnostics(
         { probes: false },
       ),
     findings: async (signal, mayRead) => (await answers()).findings(signal, mayRead),
-    countOutages: async () => countOutages(await answers()),
+    checkForWorker: async () => checkForWorker(await answers()),
     stop() {
       stopAlerts();
       stop();

@@ -4,9 +4,11 @@
  */
 
 import type { Overview, Problem } from '../contracts/diagnostics.ts';
-import type { OutageCounts } from '../control/types.ts';
+import type { NodeStatusReport, OutageCounts } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Answers, ReadAccess } from './types.ts';
+
+export type WorkerCheck = Required<Pick<NodeStatusReport, 'outageCounts' | 'home'>>;
 
 export const EVERYTHING: ReadAccess = {
   mayRead: () => true,
@@ -15,6 +17,7 @@ export const EVERYTHING: ReadAccess = {
 };
 
 const OVERVIEW_DEADLINE_MS = 60_000;
+const WITHOUT_DETAIL = 'run skein status on that replica';
 
 /** True for what clients feel, and for a critical problem. Those of nodes are in the status itself. */
 export function isOutage({ subject, severity, outage }: Problem): boolean {
@@ -33,4 +36,12 @@ export async function wholeOverview(answers: Answers): Promise<Overview> {
 export async function countOutages(answers: Answers): Promise<OutageCounts> {
   const { problems, unobserved } = await wholeOverview(answers);
   return { outages: problems.filter(isOutage).length, missedProbes: unobserved?.missedCount ?? 0 };
+}
+
+/** Adds this replica's checks, without their details: those may name objects. */
+export async function checkForWorker(answers: Answers): Promise<WorkerCheck> {
+  const outageCounts = await countOutages(answers);
+  const { node, health: all } = answers.status();
+  const health = all.map((one) => (one.detail ? { ...one, detail: WITHOUT_DETAIL } : one));
+  return { outageCounts, home: { node, health } };
 }

@@ -28,7 +28,7 @@ import type { LocalApi } from './serving/local-api.ts';
 type WorkerServers = {
   readonly gateway: Gateway;
   readonly api: NodeApi;
-  readonly diagnostics: Pick<Diagnostics, 'countOutages'>;
+  readonly diagnostics: Pick<Diagnostics, 'checkForWorker'>;
 };
 
 /** One is enough for the exit code, and a worker's link may be metered. */
@@ -87,12 +87,12 @@ export function serveWorkerRequests(
   mesh.serve(STATUS_METHOD, async (question, from): Promise<WorkerStatus> => {
     const caller = gateway.workerOf(from);
     const isCheck = isRecord(question) && question['check'] === true;
-    const counts = isCheck && { outageCounts: await diagnostics.countOutages() };
+    const checked = isCheck && (await diagnostics.checkForWorker());
     const others = isCheck ? failingWorkers(store).filter(({ peer }) => peer !== from) : [];
     const own = reportStatus(core, config, { version: VERSION, health: [] });
     const workers = [caller, ...others.slice(0, FAILING_WORKERS_MAX)];
     return {
-      report: { ...withWorkers(own, store, workers), ...counts },
+      report: { ...withWorkers(own, store, workers), ...checked },
       nowMs: shared.clock.nowMs(),
     };
   });

@@ -99,10 +99,10 @@ export type CallAnswer = { readonly batch: number } & (
   | { readonly status: StatusObject }
 );
 
-/** Asks also for `outageCounts`, and for some of the workers that fail. Release 0.4.0 ignores it. */
+/** Asks also for `outageCounts`, `home` and some of the workers that fail. Release 0.4.0 ignores it. */
 export type StatusQuestion = { readonly check: true };
 
-/** The home's `skein status`, with the caller as the only worker, and its time. */
+/** The home's `skein status`, without the other workers unless they were asked for, and its time. */
 export type WorkerStatus = { readonly report: NodeStatusReport; readonly nowMs: number };
 
 /** A worker with its report, or without one when its session has ended. */

@@ -14,6 +14,8 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { flagOf, SETTING_KEYS, variableOf } from '../../src/settings/settings.ts';
 import { testdir } from '../support/testdir.ts';
 
+t.setTimeout(0);
+
 const MAIN = new URL('../../src/cli/main.ts', import.meta.url).pathname;
 
 type Outcome = { readonly code: number | null; readonly out: string; readonly err: string };

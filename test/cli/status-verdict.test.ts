@@ -82,14 +82,29 @@ const CASES: Record<string, readonly [Partial<CheckedStatus>, ...faults: string[
   'no outage is counted': [{ outageCounts: { outages: 0, missedProbes: 0 } }],
   'only the numbers are known': [
     { outageCounts: { outages: 2, missedProbes: 1 } },
-    '2 outages are not named here',
-    '1 missed probe is not named here',
+    '2 outages are hidden from your user',
+    '1 missed probe is hidden from your user',
   ],
   'one of two outages is named': [
     { outages: ['web fails'], ...unobserved(1), outageCounts: { outages: 2, missedProbes: 1 } },
     'web fails',
     '1 object could not be observed (Node n2)',
-    '1 outage is not named here',
+    '1 outage is hidden from your user',
+  ],
+  'checks of the replica of a worker': [
+    {
+      home: {
+        node: 'n1',
+        health: [
+          { check: 'disk', ok: true },
+          { check: 'space', ok: false, detail: 'full' },
+          { check: 'lost-writes', ok: true, detail: 'some' },
+          { check: 'priority', ok: true, detail: 'usual' },
+        ],
+      },
+    },
+    'the check space of n1 fails',
+    'the check lost-writes of n1 warns',
   ],
   'the priority is not raised': [{ health: [{ check: 'priority', ok: true, detail: 'usual' }] }],
 };

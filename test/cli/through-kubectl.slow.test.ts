@@ -1,7 +1,9 @@
 /** `skein why` and `skein status` on a machine without a node, through the real kubectl. */
 
 import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
 import t from 'tap';
+import { parse } from 'yaml';
 import { createLocalClient } from '../../src/client/local-client.ts';
 import type { Answers } from '../../src/diagnostics/types.ts';
 import { systemClock } from '../../src/lib/clock.ts';
@@ -64,6 +66,24 @@ await t.test('cli: a broken pod fails --check once a Service depends on it', asy
     text: /\nWARN +cluster: Service shop\/web fails \(\w+\); see/,
   });
   t.match(await skein(['status']), { code: 0 });
+});
+
+await t.test('cli: that outage also fails --check for who may read only nodes', async (t) => {
+  await api.kubectl(['create', 'clusterrole', 'fitter', '--verb=get,list', '--resource=nodes']);
+  await api.kubectl([
+    'create',
+    'clusterrolebinding',
+    'fitter',
+    '--clusterrole=fitter',
+    '--user=fitter',
+  ]);
+  const config = parse(await readFile(KUBECONFIG, 'utf8'));
+  config.users[0].user.as = 'fitter';
+  const file = `${testdir(t, { fitter: JSON.stringify(config) })}/fitter`;
+  t.match(await skein(['status', '--check'], { KUBECONFIG: file }), {
+    code: 1,
+    text: /\nWARN +cluster: 1 outage is hidden from your user; see/,
+  });
 });
 
 await t.test(

@@ -164,7 +164,10 @@ t.test('status --check at a worker fails during an outage, and names no object',
   for (const host of [trusted, UNTRUSTED]) {
     const { code, stdout } = await skein(host, 'status', '--check');
     t.equal(code, 1, host);
-    t.match(stdout, /^WARN +cluster: 1 outage is not named here; see skein why on a replica$/m);
+    t.match(
+      stdout,
+      /^WARN +cluster: 1 outage is hidden from workers; see skein why on a replica$/m,
+    );
   }
   await cluster.kubectl(['set', 'selector', 'service/core', 'app=core']);
   t.match(await untilCheck(UNTRUSTED, 0), 'every node is ready');

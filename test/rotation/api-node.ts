@@ -120,7 +120,7 @@ async function startServices(context: NodeContext): Promise<Client> {
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };
   const objects = { verbs: local.ownVerbs, kinds: local.kinds, store: core.store };
   startControllers(context, { ...api, ...sources, actors, client, authorizer, objects });
-  const diagnostics = { countOutages: () => Promise.reject(new Error('it has no diagnostics')) };
+  const diagnostics = { checkForWorker: () => Promise.reject(new Error('it has no diagnostics')) };
   serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const routes = controlRoutes({

@@ -88,15 +88,17 @@ async function skippedManifests({ manifestsDir, nodeName }: NodeConfig): Promise
   }));
 }
 
-/** Undefined without a home, or without its answer. */
+/** Undefined without a home, or without its answer. A `question` that fails rejects instead. */
 async function askHome(
   { uplink }: WorkerCore,
   question?: StatusQuestion,
 ): Promise<WorkerStatus | undefined> {
   if (uplink.home === undefined) return undefined;
   const deadlineMs = question ? CHECK_DEADLINE_MS : STATUS_DEADLINE_MS;
-  const asked = uplink.request(STATUS_METHOD, question ?? null, { deadlineMs });
-  return (asked as Promise<WorkerStatus>).catch(() => undefined);
+  const asked = uplink.request(STATUS_METHOD, question ?? null, {
+    deadlineMs,
+  }) as Promise<WorkerStatus>;
+  return question ? asked : asked.catch(() => undefined);
 }
 
 /** The cluster as the home sees it, with this node's own facts. */

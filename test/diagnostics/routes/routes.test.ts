@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
 import { createLocalClient } from '../../../src/client/local-client.ts';
 import type { Overview } from '../../../src/contracts/diagnostics.ts';
+import { checkForWorker } from '../../../src/diagnostics/outages.ts';
 import type { Answers, RouteHandler } from '../../../src/diagnostics/types.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -218,6 +219,17 @@ await t.test('status: who may read only nodes learns the number of outages', asy
   t.equal(await codeOf('/skein/v1/status?check=true', { as: viewer }), 403);
   member.healthOfB = [];
   await api.ask(`${services}/vault`, { method: 'DELETE' });
+});
+
+await t.test("status: a worker gets its replica's checks without their details", async (t) => {
+  member.health = [{ check: 'lost-writes', ok: true, detail: 'Secret bank/vault was lost' }];
+  const { home } = await checkForWorker(answers);
+  t.match(home, {
+    node: 'a',
+    health: [{ check: 'lost-writes', ok: true, detail: /skein status/ }],
+  });
+  t.notMatch(JSON.stringify(home), 'bank');
+  member.health = [];
 });
 
 await t.test('overview: a watch follows the quorum and the roles', async (t) => {
