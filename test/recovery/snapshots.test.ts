@@ -207,7 +207,9 @@ t.test('snapshots: a failure is a condition until the next attempt succeeds', as
   await after(0.1, 'the failure', () => condition()?.status === 'True');
   t.match(condition()?.message, /EEXIST.*; repair that/);
   await rm(directory);
-  await after(1, 'the second attempt', () => condition()?.status === 'False');
+  const repairedMs = cluster.clock.nowMs();
+  await after(0.01, 'the second attempt', () => condition()?.status === 'False');
+  t.ok(cluster.clock.nowMs() - repairedMs < HOUR_MS / 2, 'the first retry does not wait an hour');
   t.same(await numbers(), [1]);
   await after(12, 'the next snapshot', async () => (await numbers()).includes(2));
   await Promise.all([agent.current?.take(), agent.current?.take()]);

@@ -14,6 +14,7 @@ import { syncQueue } from '../../../agents/node/common/sync-queue.ts';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 import type { ReconcileResult } from '../../client/types.ts';
 import type { ControlRoutes } from '../../control/server.ts';
+import { backoffMs } from '../../lib/backoff.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { VERSION } from '../../lib/version.ts';
@@ -30,8 +31,10 @@ export type SnapshotsAgentOptions = SnapshotOptions & {
 
 /** A start has better uses for the disk, and the clock may not be set yet. */
 const FIRST_CHECK_MS = 5 * 60_000;
-/** No timer notices a step of the wall clock, or a suspended machine. Also the wait after a failure. */
+/** No timer notices a step of the wall clock, or a suspended machine. */
 const RECHECK_MS = 3_600_000;
+/** Short at first, so that the alert of a disk that was full for a moment does not last an hour. */
+const RETRY = { initialMs: 30_000, maxMs: RECHECK_MS };
 const FINE = {
   status: 'False',
   reason: 'SnapshotsFine',
@@ -88,7 +91,8 @@ class SnapshotKeeper {
   readonly #mutex = new KeyedMutex();
   /** Monotonic time of the last snapshot, or else of the start. */
   #sinceMs: number;
-  #hasFailed = false;
+  /** Failed attempts since the last snapshot. */
+  #failures = 0;
 
   constructor(agent: NodeAgentContext, source: BackupComponents, options: SnapshotsAgentOptions) {
     this.#agent = agent;
@@ -125,7 +129,7 @@ class SnapshotKeeper {
       const { takeSnapshot } = await import('../../recovery/snapshots/take-snapshot.ts');
       const path = await takeSnapshot(this.#source, this.#options, signal);
       this.#sinceMs = clock.monotonicMs();
-      this.#hasFailed = false;
+      this.#failures = 0;
       this.#setCondition(FINE);
       log.info({ path }, "saved a snapshot of the cluster's state");
       return path;
@@ -138,7 +142,7 @@ class SnapshotKeeper {
     }
   }
 
-  /** Returns the time until the next one is due. */
+  /** Returns the time until the next check. */
   async #takeIfDue(intervalMs: number): Promise<number> {
     const { clock } = this.#agent;
     // If the folder cannot be read, the attempt says why.
@@ -147,12 +151,12 @@ class SnapshotKeeper {
     );
     const wallMs = clock.nowMs() - (files.at(-1)?.takenMs ?? -Infinity);
     const waitMs = dueInMs({ wallMs, atLeastMs: clock.monotonicMs() - this.#sinceMs }, intervalMs);
-    if (waitMs > 0 && !this.#hasFailed) {
+    if (waitMs > 0 && this.#failures === 0) {
       this.#setCondition(FINE);
       return waitMs;
     }
     await this.#takeOrReport();
-    return intervalMs;
+    return Math.min(intervalMs, this.#waitMs());
   }
 
   /** A new snapshot deletes the outdated ones, so the replica is never without any. */
@@ -166,14 +170,19 @@ class SnapshotKeeper {
       .finally(release);
     if (outdated?.length === 0) return { kind: 'done' };
     if (outdated !== undefined) await this.#takeOrReport();
-    return { kind: 'again', afterMs: RECHECK_MS };
+    return { kind: 'again', afterMs: this.#waitMs() };
+  }
+
+  #waitMs(): number {
+    if (this.#failures === 0) return RECHECK_MS;
+    return backoffMs(this.#failures - 1, this.#agent.random, RETRY);
   }
 
   async #takeOrReport(): Promise<void> {
     const { log, signal } = this.#agent;
     await this.take().catch((error: unknown) => {
       if (signal.aborted) return;
-      this.#hasFailed = true;
+      this.#failures++;
       log.warn({}, messageOf(error));
       this.#setCondition({ status: 'True', reason: 'SnapshotFailed', message: messageOf(error) });
     });
