@@ -1,4 +1,4 @@
-/** `scripts/bench idle`: what nodes without pods cost, beside release 0.3.0 and Kubernetes' servers. */
+/** `scripts/bench idle`: what idle nodes cost, beside earlier releases and Kubernetes' servers. */
 
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -9,7 +9,7 @@ import { installRelease } from '../../../test/e2e/support/releases.ts';
 import { resident } from '../api/memory.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { cpuSecondsOf, startBenchHosts } from '../common/hosts.ts';
-import { type BenchLabOptions, startBenchLab } from '../common/lab.ts';
+import { type BenchLab, type BenchLabOptions, startBenchLab } from '../common/lab.ts';
 import type { Row } from '../common/report.ts';
 import { checkRoles, type Roles, rolesOf } from '../common/roles.ts';
 import {
@@ -19,6 +19,7 @@ import {
 } from '../kubernetes/control-plane.ts';
 import type { NetworkBenchOptions } from '../network/part.ts';
 import { type CountedDisk, mountCountedDisk, unmountDisk } from './counted-disk.ts';
+import { openShop } from './shop.ts';
 import {
   type Counters,
   idleRows,
@@ -26,6 +27,7 @@ import {
   parseSentBytes,
   parseSleeps,
   SIZES,
+  shopRows,
   sizeRows,
   type Trio,
   type Usage,
@@ -35,11 +37,13 @@ import {
 
 /** Processes of one host, and the disk of their data. */
 type Subject = { readonly pids: readonly number[]; readonly disk: CountedDisk };
-type IdleLab = { readonly name: string; subject(host: string): Promise<Subject> };
+type IdleLab = BenchLab & { subject(host: string): Promise<Subject> };
 type Timing = { readonly settleMs: number; readonly windowMs: number };
 
 /** A node has released the memory of its start after 75 s. */
 const FULL: Timing = { settleMs: 75_000, windowMs: 180_000 };
+/** Alerts probe each path, and send their heartbeat, once in this time. */
+const ALERT_ROUND_MS = 300_000;
 const QUICK: Timing = { settleMs: 15_000, windowMs: 30_000 };
 
 /** Builds dist/ and measures it. Throws if Kubernetes' programs are missing. */
@@ -63,13 +67,15 @@ export async function benchIdle({ quick, pathOf }: NetworkBenchOptions): Promise
   console.log(JSON.stringify({ current, release, kubernetes }));
   const others = await withEnds((ends) => measureLearners(ends, program, timing));
   const sizes = await withEnds((ends) => measureSizes(ends, program, timing));
+  const shopTiming = quick ? QUICK : { ...FULL, windowMs: ALERT_ROUND_MS };
+  const shops = await withEnds((ends) => measureShops(ends, program, shopTiming));
   const rows = idleRows({
     current: { ...current, ...others },
     release,
     kubernetes,
     names: { release: old.version, kubernetes: `Kubernetes' four servers (${programs.versions})` },
   });
-  return [...rows, ...sizeRows(sizes)];
+  return [...rows, ...sizeRows(sizes), ...shopRows(shops)];
 }
 
 /** Runs `work`, and then ends all that it has started, the last first. */
@@ -103,7 +109,7 @@ async function startIdleLab(
     pids: [await lab.skeinPid(host)],
     disk: disks.get(host) as CountedDisk,
   });
-  return { name, subject };
+  return { ...lab, subject };
 }
 
 async function startKubernetes(
@@ -159,6 +165,20 @@ async function measureSizes(ends: AsyncDisposableStack, program: string, timing:
   };
   const usages = await Promise.all([measureLab(small), measureLab(large)]);
   return { small: usages[0], large: usages[1] };
+}
+
+/** Beside the last release that probes no path. */
+async function measureShops(ends: AsyncDisposableStack, program: string, timing: Timing) {
+  const old = await installRelease('0.4.0');
+  const ours = await startIdleLab(ends, 'benchidle', { nodes: 3, program });
+  const theirs = await startIdleLab(ends, 'benchidle-r', { nodes: 3, program: old.program });
+  await Promise.all([openShop(ends, ours), openShop(ends, theirs)]);
+  await pause(timing.settleMs);
+  const [current, release] = await Promise.all([
+    measureTrio(ours, timing),
+    measureTrio(theirs, timing),
+  ]);
+  return { current, release };
 }
 
 async function measureHosts(

@@ -53,6 +53,7 @@ const FIGURES = [
   { key: 'writtenMbPerDay', what: 'written to the disk', unit: 'MB a day', digits: 1 },
   { key: 'residentMib', what: 'resident memory', unit: 'MiB', digits: 0 },
 ] as const;
+const COMPARED = FIGURES.filter(({ key }) => key === 'cpuPercent' || key === 'sentMbPerDay');
 
 /** `text` is a block device's file `stat` in sysfs. */
 export function parseWrittenBytes(text: string): number {
@@ -121,16 +122,35 @@ export function idleRows({ current, release, kubernetes, names }: IdleFigures): 
 /** CPU and traffic of each role in the large cluster, beside the same role in the small one. */
 export function sizeRows({ small, large }: Record<keyof typeof SIZES, WithWorker>): Row[] {
   const names = { voter: 'a voter', worker: 'a worker', leader: 'the leader' };
-  const figures = FIGURES.filter(({ key }) => key === 'cpuPercent' || key === 'sentMbPerDay');
-  return figures.flatMap(({ key, what, unit, digits }) =>
-    (['voter', 'worker', 'leader'] as const).map((role) => {
-      const [few, many] = [small[role][key], large[role][key]];
-      return {
-        what: `${what}, ${names[role]} among ${SIZES.large} nodes`,
-        measured: `${many.toFixed(digits)} ${unit} (${(many / few).toFixed(2)} x)`,
-        peer: `among ${SIZES.small}: ${few.toFixed(digits)} ${unit}`,
-        goal: role === 'leader' ? 'none' : '1 x',
-      };
-    }),
+  return COMPARED.flatMap((figure) =>
+    (['voter', 'worker', 'leader'] as const).map((role) => ({
+      what: `${figure.what}, ${names[role]} among ${SIZES.large} nodes`,
+      ...compare(figure, large[role], { name: `among ${SIZES.small}`, usage: small[role] }),
+      goal: role === 'leader' ? 'none' : '1 x',
+    })),
   );
+}
+
+/** CPU and traffic with an Ingress and alerts, beside the same role in release 0.4.0. */
+export function shopRows({ current, release }: Record<'current' | 'release', Trio>): Row[] {
+  const names = { voter: 'a voter', leader: 'the leader' };
+  return COMPARED.flatMap((figure) =>
+    (['voter', 'leader'] as const).map((role) => ({
+      what: `${figure.what}, ${names[role]} with an Ingress and alerts`,
+      ...compare(figure, current[role], { name: '0.4.0', usage: release[role] }),
+      goal: '1 x',
+    })),
+  );
+}
+
+function compare(
+  { key, unit, digits }: (typeof FIGURES)[number],
+  usage: Usage,
+  peer: { readonly name: string; readonly usage: Usage },
+): Pick<Row, 'measured' | 'peer'> {
+  const [ours, theirs] = [usage[key], peer.usage[key]];
+  return {
+    measured: `${ours.toFixed(digits)} ${unit} (${(ours / theirs).toFixed(2)} x)`,
+    peer: `${peer.name}: ${theirs.toFixed(digits)} ${unit}`,
+  };
 }

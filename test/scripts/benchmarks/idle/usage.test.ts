@@ -6,6 +6,7 @@ import {
   parseSentBytes,
   parseSleeps,
   parseWrittenBytes,
+  shopRows,
   sizeRows,
   type Usage,
   usageBetween,
@@ -94,3 +95,17 @@ t.test(
     );
   },
 );
+
+t.test('bench idle: a role with alerts is compared with itself in the last release', async (t) => {
+  const rows = shopRows({
+    current: { leader: all(6), voter: all(1) },
+    release: { leader: all(4), voter: all(2) },
+  });
+  t.match(
+    rows.find(({ what }) => what === 'sent, the leader with an Ingress and alerts'),
+    {
+      measured: '6.0 MB a day (1.50 x)',
+      peer: '0.4.0: 4.0 MB a day',
+    },
+  );
+});
