@@ -1,7 +1,8 @@
 /** The supervisor's inputs: its messages, and the API server as a source of pods. */
 
 import { isNotFound } from '../../../../src/client/errors.ts';
-import type { Pod } from '../../../common/kinds.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
+import type { Node, Pod } from '../../../common/kinds.ts';
 import type { SavedPod } from '../checkpoints/checkpoints.ts';
 import type { ChangedObject, Objects } from '../checkpoints/object-source.ts';
 import { withTimeout } from '../common/deadlines.ts';
@@ -66,12 +67,29 @@ export function apiPodSource(
       const subscriptions = [
         bound.subscribe(tell),
         objects.subscribe((object) => tell({ kind: 'object-changed', object })),
+        onNodeFailure(client, () => tell({ kind: 'relist' })),
       ];
       return () => {
         for (const unsubscribe of subscriptions) unsubscribe();
       };
     },
   };
+}
+
+/**
+ * What broke one node's runtime, such as an update, may have broken all. That node's pods are evicted
+ * only while another is Ready, so this one must not wait for its next relist to find out.
+ */
+function onNodeFailure(client: PodServices['client'], listener: () => void): () => void {
+  const readyOf = (node: Node) => findCondition(node, 'Ready')?.status;
+  return client.informer('Node').subscribe(
+    (event) => {
+      if (event.type !== 'modified') return;
+      if (readyOf(event.object) === 'False' && readyOf(event.previous) === 'True') listener();
+    },
+    undefined,
+    { changesOnly: true },
+  );
 }
 
 /** Checks with a live GET whether the pod still exists under its uid. Never rejects. */

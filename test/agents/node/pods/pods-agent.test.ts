@@ -110,6 +110,28 @@ t.test('pods: a hung start does not delay other pods', async (t) => {
   t.equal((await node.pod('hung'))?.status?.phase, 'Pending');
 });
 
+t.test('node: when another one reports a failure, it asks its own runtime at once', async (t) => {
+  const { node, runtime } = await world(t);
+  const report = (status: string) => {
+    const body = { status: { conditions: [{ type: 'Ready', status }] } };
+    return node.client.patch(
+      'Node',
+      { name: 'other' },
+      { type: 'merge', body },
+      { subresource: 'status' },
+    );
+  };
+  await node.client.create('Node', { metadata: { name: 'other' }, spec: {} });
+  await report('True');
+  await node.run('web', { containers: [sleeper] });
+  await node.podUntil('web', 'is ready', isReady);
+  runtime.list = () => Promise.reject(new Error('it has failed here too'));
+  await report('False');
+  // The next periodic relist is up to 30 s away.
+  await until('its own problem', 10_000, async () => node.agent.runtimeProblem() !== undefined);
+  t.match(node.agent.runtimeProblem(), 'it has failed here too');
+});
+
 t.test('pods: a relist finds an exit whose event was lost', async (t) => {
   const { node, runtime } = await world(t);
   await node.run('lost', { containers: [sleeper] });
