@@ -18,6 +18,7 @@ await testAtSite(t, 'e2e-told', {
     ),
   'a deleted object that cannot be repaired is named': passes('blocked-repair:policy'),
   'so is a Service that only its Bundle misses': passes('blocked-repair:service'),
+  'and the workload of a Service behind no Ingress': passes('blocked-repair:statefulset'),
   'a pool outside the renumbered network is named, and can be moved': passes('renumber'),
   'a firewall before the Ingress is alerted although nobody asks or buys': alertUnasked,
 });

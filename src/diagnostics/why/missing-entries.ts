@@ -1,15 +1,19 @@
 /**
- * A Service, Ingress, Gateway or route that does not exist has no error of its own. Only the
- * Bundle, chart or manifest that should have made it can tell of that outage.
+ * A Service, Ingress, Gateway or route that does not exist has no error of its own, and a Service
+ * without a workload only a warning. The Bundle, chart or manifest that should have made the missing
+ * object tells of that outage.
  */
 
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
 import { ROUTE_KINDS } from '../../../agents/common/routing/gateway/route.ts';
 import type { KindName } from '../../client/types.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { Explainer, World } from './common/explainer.ts';
+import { readableNames } from './common/lookups.ts';
 import { refTo, titleOf } from './common/refs.ts';
+import { NO_MATCH_REASON } from './network/selector.ts';
 
 /** The list of store keys in the owner's status. */
 type Field = 'objects' | 'missing';
@@ -19,35 +23,66 @@ const BUILT_IN = new Map<string, KindName>([
   ['services.core', 'Service'],
   ['ingresses.networking.k8s.io', 'Ingress'],
 ]);
+const WORKLOADS = new Map<string, KindName>([
+  ['deployments.apps', 'Deployment'],
+  ['statefulsets.apps', 'StatefulSet'],
+  ['daemonsets.apps', 'DaemonSet'],
+  ['pods.core', 'Pod'],
+]);
 
-/** Makes an error of the owner an outage if an entry for clients among its `field` is missing. */
+/** Makes an error of the owner an outage if clients miss one of the objects of its `field`. */
 export function withMissingEntries(inner: Explainer<KubeObject>, field: Field): Explainer<Owner> {
   return {
     ...inner,
     *explain(owner, world) {
       const own = yield* inner.explain(owner, world);
       if (own.severity !== 'error' || owner.metadata.deletionTimestamp) return own;
+      const lookedAt = new Set<string | undefined>();
       for (const key of owner.status?.[field] ?? []) {
-        const outage = missingEntry(key, world);
-        if (outage) return { ...own, outage, cause: `${titleOf(outage)} is missing. ${own.cause}` };
         yield;
+        const missing = ifMissing(key, world);
+        if (missing === undefined) continue;
+        const lead = `${titleOf(missing)} is missing`;
+        if (!isWorkload(missing))
+          return { ...own, outage: missing, cause: `${lead}. ${own.cause}` };
+        if (lookedAt.has(missing.namespace)) continue;
+        lookedAt.add(missing.namespace);
+        const outage = yield* serviceWithoutPods(world, missing.namespace ?? '');
+        if (outage)
+          return {
+            ...own,
+            outage,
+            cause: `${lead}, and ${titleOf(outage)} has no pod. ${own.cause}`,
+          };
       }
       return own;
     },
   };
 }
 
-function missingEntry(key: string, world: World): ObjectRef | undefined {
+const isWorkload = ({ kind }: ObjectRef): boolean => WORKLOADS.values().some((one) => one === kind);
+
+/** The labels of a missing workload are not known, so any such Service may have been its own. */
+function* serviceWithoutPods(world: World, namespace: string): Steps<ObjectRef | undefined> {
+  for (const name of yield* readableNames(world, 'Service', namespace)) {
+    const found = yield* world.explain(refTo('Service', namespace, name));
+    if (found?.reason === NO_MATCH_REASON) return found.subject;
+  }
+  return undefined;
+}
+
+/** The object of a store key, if it is an entry for clients or a workload, and does not exist. */
+function ifMissing(key: string, world: World): ObjectRef | undefined {
   const [, group, plural, namespace = '', name = ''] = key.split('/');
   const definition = `${plural}.${group}`;
-  const ifMissing = (kind: KindName, ref: ObjectRef) =>
+  const unlessStored = (kind: KindName, ref: ObjectRef) =>
     world.mayRead(ref) && !world.client.informer(kind).get(ref) ? ref : undefined;
-  const builtIn = BUILT_IN.get(definition);
-  if (builtIn) return ifMissing(builtIn, refTo(builtIn, namespace, name));
+  const builtIn = BUILT_IN.get(definition) ?? WORKLOADS.get(definition);
+  if (builtIn) return unlessStored(builtIn, refTo(builtIn, namespace, name));
   const kind = (['Gateway', ...ROUTE_KINDS] as const).find(
     (one) => GATEWAY_KINDS[one] === definition,
   );
   if (!kind || !world.client.definitionOutlines().get({ name: definition })) return undefined;
   const apiVersion = `${GATEWAY_GROUP}/v1`;
-  return ifMissing(definition as KindName, { apiVersion, kind, namespace, name });
+  return unlessStored(definition as KindName, { apiVersion, kind, namespace, name });
 }

@@ -14,6 +14,8 @@ type Label = readonly [key: string, value: string];
 /** A pod, and those of its labels that the selector probably means. */
 type Meant = { readonly pod: Pod; readonly labels: readonly Label[]; readonly score: number };
 
+export const NO_MATCH_REASON = 'SelectorMatchesNothing';
+
 /** Longer selectors are not searched for typos. */
 const SELECTOR_LABELS_MAX = 16;
 /** A label that every pod of a release shares says little; one that differs by a typo says most. */
@@ -41,7 +43,7 @@ export function* evaluateSelector(service: Service, world: World): Steps<Finding
   }
   const cause = `The selector ${format(selector)} of ${titleOf(service)} matches no pod`;
   const meant = yield* findMeant(selector, yield* readable(world, 'Pod', namespace));
-  const reason = 'SelectorMatchesNothing';
+  const reason = NO_MATCH_REASON;
   if (!meant) {
     const command = shell('kubectl', '-n', namespace, 'get', 'pods', '--show-labels');
     const remedies = [

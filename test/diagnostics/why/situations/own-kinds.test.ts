@@ -92,3 +92,23 @@ for (const [group, kind, status] of [
     t.strictSame([problem()?.severity, problem()?.outage], ['error', undefined]);
   });
 }
+
+t.test('why: a missing workload is an outage only while a Service lacks its pods', async (t) => {
+  const status = { conditions: [FAULT], objects: ['/apps/statefulsets/default/database'] };
+  const { scene } = await withObject(t, { group: 'skein.io', kind: 'SiteBundle' }, status);
+  const problem = () => scene.problems().find(({ subject }) => subject.kind === 'SiteBundle');
+  t.strictSame([problem()?.severity, problem()?.outage], ['error', undefined]);
+  const labels = { app: 'database' };
+  await create(scene, 'Service', 'db', { spec: { selector: labels, ports: [{ port: 5432 }] } });
+  t.match(problem(), {
+    outage: inDefault('Service', 'db'),
+    cause: /^StatefulSet default.database is missing, and Service default.db has no pod\. /,
+  });
+  const template = {
+    metadata: { labels: { app: 'other' } },
+    spec: { containers: [{ name: 'c', image: 'i' }] },
+  };
+  const spec = { replicas: 0, selector: { matchLabels: { app: 'other' } }, template };
+  await create(scene, 'StatefulSet', 'database', { spec });
+  t.equal(problem()?.outage, undefined, 'the Service alone is a warning');
+});
