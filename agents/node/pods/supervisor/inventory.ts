@@ -17,6 +17,8 @@ export type RuntimeListener = (problem: string | undefined) => void;
 
 const RELIST_MS = 30_000;
 const RELIST_RETRY_MS = 1_000;
+/** The failures of other nodes, which an untrusted one can feign, cause no more lists than this. */
+const RELIST_PAUSE_MS_MIN = 5_000;
 /** Startup waits this long for the informers, then runs the pods from their checkpoints. */
 const SYNC_WAIT_MS = 3_000;
 
@@ -43,6 +45,8 @@ export class Relister {
   readonly #context: ActorContext<SupervisorMessage>;
   readonly #onRuntime: RuntimeListener;
   #listing = false;
+  /** Monotonic time at which the last list ended. */
+  #endedMs = 0;
   /** The event stream has reconnected since the last successful list. */
   #reconnected = false;
 
@@ -72,6 +76,13 @@ export class Relister {
     );
   }
 
+  /** Lists as soon as the pause after the last list allows. */
+  relistSoon(): void {
+    if (this.#listing) return;
+    const waitMs = this.#endedMs + RELIST_PAUSE_MS_MIN - this.#services.clock.monotonicMs();
+    this.#context.startTimer('relist', Math.max(0, waitMs), { kind: 'relist' });
+  }
+
   onReconnected(): void {
     this.#reconnected = true;
   }
@@ -89,6 +100,7 @@ export class Relister {
 
   #scheduleNext(problem: string | undefined): void {
     this.#listing = false;
+    this.#endedMs = this.#services.clock.monotonicMs();
     this.#onRuntime(problem);
     const delayMs = problem === undefined ? RELIST_MS : RELIST_RETRY_MS;
     this.#context.startTimer('relist', delayMs, { kind: 'relist' });

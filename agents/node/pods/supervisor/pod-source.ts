@@ -23,6 +23,8 @@ export type SupervisorMessage =
   | { readonly kind: 'container-event'; readonly event: ContainerEvent }
   /** `reconnected`: the runtime may have been down. */
   | { readonly kind: 'relist'; readonly reconnected?: boolean }
+  /** A node has turned Ready=False. */
+  | { readonly kind: 'node-failed' }
   | { readonly kind: 'listed'; readonly containers: readonly ContainerSummary[] }
   | { readonly kind: 'list-failed'; readonly message: string }
   /** A slot of a backlog may have expired. */
@@ -67,7 +69,7 @@ export function apiPodSource(
       const subscriptions = [
         bound.subscribe(tell),
         objects.subscribe((object) => tell({ kind: 'object-changed', object })),
-        onNodeFailure(client, () => tell({ kind: 'relist' })),
+        onNodeFailure(client, () => tell({ kind: 'node-failed' })),
       ];
       return () => {
         for (const unsubscribe of subscriptions) unsubscribe();

@@ -214,6 +214,9 @@ export class Supervisor {
         if (message.reconnected) this.#relister.onReconnected();
         if (this.#state.kind !== 'starting') this.#relister.relist();
         break;
+      case 'node-failed':
+        this.#relister.relistSoon();
+        break;
       case 'listed':
         this.#onListed(message.containers);
         break;

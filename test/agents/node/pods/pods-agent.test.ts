@@ -110,25 +110,37 @@ t.test('pods: a hung start does not delay other pods', async (t) => {
   t.equal((await node.pod('hung'))?.status?.phase, 'Pending');
 });
 
-t.test('node: when another one reports a failure, it asks its own runtime at once', async (t) => {
+t.test('node: when another one fails it asks its own runtime, but not without pause', async (t) => {
   const { node, runtime } = await world(t);
-  const report = (status: string) => {
-    const body = { status: { conditions: [{ type: 'Ready', status }] } };
-    return node.client.patch(
-      'Node',
-      { name: 'other' },
-      { type: 'merge', body },
-      { subresource: 'status' },
-    );
+  const failAnother = async () => {
+    for (const status of ['True', 'False']) {
+      const body = { status: { conditions: [{ type: 'Ready', status }] } };
+      await node.client.patch(
+        'Node',
+        { name: 'other' },
+        { type: 'merge', body },
+        { subresource: 'status' },
+      );
+    }
   };
   await node.client.create('Node', { metadata: { name: 'other' }, spec: {} });
-  await report('True');
-  await node.run('web', { containers: [sleeper] });
-  await node.podUntil('web', 'is ready', isReady);
+  await until('the first list', 10_000, async () => node.agent.runtimeProblem() === undefined);
+  let lists = 0;
+  const list = runtime.list.bind(runtime);
+  runtime.list = (...args) => {
+    lists++;
+    return list(...args);
+  };
+  const beganMs = performance.now();
+  for (let count = 0; count < 30; count++) await failAnother();
+  // The start lists once more by itself.
+  t.ok(lists <= 3 + (performance.now() - beganMs) / 5_000, `${lists} lists`);
   runtime.list = () => Promise.reject(new Error('it has failed here too'));
-  await report('False');
-  // The next periodic relist is up to 30 s away.
-  await until('its own problem', 10_000, async () => node.agent.runtimeProblem() !== undefined);
+  // The next periodic relist is about 30 s away.
+  await until('its own problem', 20_000, async () => {
+    await failAnother();
+    return node.agent.runtimeProblem() !== undefined;
+  });
   t.match(node.agent.runtimeProblem(), 'it has failed here too');
 });
 
