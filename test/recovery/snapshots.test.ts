@@ -215,3 +215,34 @@ t.test('snapshots: a failure is a condition until the next attempt succeeds', as
   await Promise.all([agent.current?.take(), agent.current?.take()]);
   t.same(await numbers(), [3, 4], 'requests take turns');
 });
+
+t.test('snapshots: the waits after failures grow, and begin long if one was saved', async (t) => {
+  const attemptsIn = async (minutes: number, reserveBytes: number) => {
+    const cluster = await TestCluster.start();
+    await new FakeNodes(cluster).register(node('n1'));
+    const { replica, options, directory } = await setUp(t, cluster.clock);
+    // Reading it fails as on a bad disk, after the new snapshot has got its name.
+    await mkdir(`${directory}/node1-000001-1970-01-01T000000Z.backup`, { recursive: true });
+    let attempts = 0;
+    const store = { readBarrier: async () => void attempts++ };
+    const settings = { ...options, reserveBytes, intervalMs: 12 * HOUR_MS };
+    const agent = createSnapshotsAgent(
+      agentDeps(t, cluster, 'n1'),
+      { ...replica, store },
+      settings,
+    );
+    t.teardown(() => agent.stop().then(() => cluster.stop()));
+    await agent.start();
+    cluster.clock.advance(0.1 * HOUR_MS);
+    await untilOnDisk(cluster, 'the failure', () => conditionOf(cluster, 'SnapshotFailed'));
+    const endMs = cluster.clock.nowMs() + minutes * 60_000;
+    await untilOnDisk(cluster, 'the end', () => {
+      cluster.clock.advance(1000);
+      return cluster.clock.nowMs() >= endMs;
+    });
+    return attempts;
+  };
+  const withoutRoom = await attemptsIn(30, Number.MAX_SAFE_INTEGER);
+  t.ok(withoutRoom > 1 && withoutRoom <= 7, `${withoutRoom} attempts without room`);
+  t.equal(await attemptsIn(30, 0), 1);
+});

@@ -20,7 +20,11 @@ import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { VERSION } from '../../lib/version.ts';
 import type { BackupComponents } from '../../recovery/backup.ts';
 import { outdatedSnapshots } from '../../recovery/snapshots/purge-snapshots.ts';
-import { dueInMs, listSnapshots } from '../../recovery/snapshots/snapshot-files.ts';
+import {
+  dueInMs,
+  listSnapshots,
+  type SnapshotFile,
+} from '../../recovery/snapshots/snapshot-files.ts';
 import type { SnapshotOptions } from '../../recovery/snapshots/take-snapshot.ts';
 import type { NodeContext } from '../context.ts';
 
@@ -91,7 +95,7 @@ class SnapshotKeeper {
   readonly #mutex = new KeyedMutex();
   /** Monotonic time of the last snapshot, or else of the start. */
   #sinceMs: number;
-  /** Failed attempts since the last snapshot. */
+  /** Failed attempts since the last snapshot. Infinity gives the longest wait. */
   #failures = 0;
 
   constructor(agent: NodeAgentContext, source: BackupComponents, options: SnapshotsAgentOptions) {
@@ -145,11 +149,7 @@ class SnapshotKeeper {
   /** Returns the time until the next check. */
   async #takeIfDue(intervalMs: number): Promise<number> {
     const { clock } = this.#agent;
-    // If the folder cannot be read, the attempt says why.
-    const files = await listSnapshots(this.#options.directory, this.#source.cluster.node).catch(
-      () => [],
-    );
-    const wallMs = clock.nowMs() - (files.at(-1)?.takenMs ?? -Infinity);
+    const wallMs = clock.nowMs() - ((await this.#newest())?.takenMs ?? -Infinity);
     const waitMs = dueInMs({ wallMs, atLeastMs: clock.monotonicMs() - this.#sinceMs }, intervalMs);
     if (waitMs > 0 && this.#failures === 0) {
       this.#setCondition(FINE);
@@ -173,6 +173,12 @@ class SnapshotKeeper {
     return { kind: 'again', afterMs: this.#waitMs() };
   }
 
+  /** If the folder cannot be read, the attempt says why. */
+  async #newest(): Promise<SnapshotFile | undefined> {
+    const files = listSnapshots(this.#options.directory, this.#source.cluster.node);
+    return (await files.catch(() => [])).at(-1);
+  }
+
   #waitMs(): number {
     if (this.#failures === 0) return RECHECK_MS;
     return backoffMs(this.#failures - 1, this.#agent.random, RETRY);
@@ -180,9 +186,12 @@ class SnapshotKeeper {
 
   async #takeOrReport(): Promise<void> {
     const { log, signal } = this.#agent;
-    await this.take().catch((error: unknown) => {
+    const before = await this.#newest();
+    await this.take().catch(async (error: unknown) => {
       if (signal.aborted) return;
-      this.#failures++;
+      // If only the clean-up has failed, quick retries would displace the older snapshots.
+      const isSaved = (await this.#newest())?.path !== before?.path;
+      this.#failures = isSaved ? Infinity : this.#failures + 1;
       log.warn({}, messageOf(error));
       this.#setCondition({ status: 'True', reason: 'SnapshotFailed', message: messageOf(error) });
     });
