@@ -217,16 +217,18 @@ async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<Checked
     : ask<NodeStatusReport>(flags.dataDir, '/status'));
   // Without a quorum the objects are stale, and the check fails anyway.
   if (!flags.check || !status.quorum) return status;
+  const outages: string[] = [];
   try {
     if (status.role === 'worker') return await askCheckOfWorker(flags.dataDir);
     const { problems, unobserved } = await askOverview({ ...flags, isRemote });
+    outages.push(...outagesAmong(problems));
     // The overview has only what the user may get.
     const counted = isRemote
       ? await askApi<NodeStatusReport>(flags, 'status', { check: 'true' })
       : status;
-    return { ...counted, outages: outagesAmong(problems), ...(unobserved && { unobserved }) };
+    return { ...counted, outages, ...(unobserved && { unobserved }) };
   } catch (error) {
-    return { ...status, outages: [`the outages are unknown: ${messageOf(error)}`] };
+    return { ...status, outages: [...outages, `the outages are unknown: ${messageOf(error)}`] };
   }
 }
 

@@ -2,9 +2,10 @@
 
 import { MANIFEST_KIND } from '../../../agents/common/manifests/claims.ts';
 import type { KindMap, KindName } from '../../client/types.ts';
-import { CHART_KINDS } from '../../resources/charts/helm-chart.ts';
+import { MANIFEST_ANNOTATION } from '../../contracts/manifests.ts';
+import { CHART_KINDS, RELEASE_NAME } from '../../resources/charts/helm-chart.ts';
 import { SITES } from '../../resources/fleet/site.ts';
-import { SITE_BUNDLES } from '../../resources/fleet/site-bundle.ts';
+import { BUNDLE_ANNOTATION, SITE_BUNDLES } from '../../resources/fleet/site-bundle.ts';
 import { REPLICATED_VOLUMES } from '../../resources/storage/replicated/replicated-volume.ts';
 import { SNAPSHOT_KINDS } from '../../resources/storage/volume-snapshot.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -83,9 +84,18 @@ export const EXPLAINERS = new Map<string, unknown>([
   [SNAPSHOT_KINDS.VolumeSnapshot, snapshotExplainer],
   ...GATEWAY_EXPLAINERS,
   ...MULTICLUSTER_EXPLAINERS,
-  [MANIFEST_KIND, withMissingEntries(manifestExplainer, 'objects')],
-  [CHART_KINDS.HelmChart, withMissingEntries(healthExplainer, 'missing')],
-  [SITE_BUNDLES, withMissingEntries(healthExplainer, 'objects')],
+  [
+    MANIFEST_KIND,
+    withMissingEntries(manifestExplainer, { field: 'objects', annotation: MANIFEST_ANNOTATION }),
+  ],
+  [
+    CHART_KINDS.HelmChart,
+    withMissingEntries(healthExplainer, { field: 'missing', annotation: RELEASE_NAME }),
+  ],
+  [
+    SITE_BUNDLES,
+    withMissingEntries(healthExplainer, { field: 'objects', annotation: BUNDLE_ANNOTATION }),
+  ],
   [SITES, siteExplainer],
 ]) as ReadonlyMap<string, Explainer<KubeObject>>;
 

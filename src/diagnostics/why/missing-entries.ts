@@ -8,15 +8,20 @@ import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../agents/common/routing/gat
 import { ROUTE_KINDS } from '../../../agents/common/routing/gateway/route.ts';
 import type { KindName } from '../../client/types.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
-import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
+import { isFault } from './common/diagnosis.ts';
 import type { Explainer, World } from './common/explainer.ts';
-import { readableNames } from './common/lookups.ts';
-import { refTo, titleOf } from './common/refs.ts';
+import { readable } from './common/lookups.ts';
+import { refOf, refTo, titleOf } from './common/refs.ts';
 import { NO_MATCH_REASON } from './network/selector.ts';
 
-/** The list of store keys in the owner's status. */
 type Field = 'objects' | 'missing';
+type Ownership = {
+  /** The list of store keys in the owner's status. */
+  readonly field: Field;
+  /** On each of its objects, with the owner's name. */
+  readonly annotation: string;
+};
 type Owner = KubeObject & { readonly status?: { readonly [F in Field]?: readonly string[] } };
 
 const BUILT_IN = new Map<string, KindName>([
@@ -30,30 +35,33 @@ const WORKLOADS = new Map<string, KindName>([
   ['pods.core', 'Pod'],
 ]);
 
-/** Makes an error of the owner an outage if clients miss one of the objects of its `field`. */
-export function withMissingEntries(inner: Explainer<KubeObject>, field: Field): Explainer<Owner> {
+/** Makes an error of the owner an outage if clients miss one of its objects. */
+export function withMissingEntries(
+  inner: Explainer<KubeObject>,
+  { field, annotation }: Ownership,
+): Explainer<Owner> {
   return {
     ...inner,
     *explain(owner, world) {
       const own = yield* inner.explain(owner, world);
       if (own.severity !== 'error' || owner.metadata.deletionTimestamp) return own;
-      const lookedAt = new Set<string | undefined>();
+      const workloads = new Map<string | undefined, ObjectRef>();
       for (const key of owner.status?.[field] ?? []) {
-        yield;
         const missing = ifMissing(key, world);
-        if (missing === undefined) continue;
-        const lead = `${titleOf(missing)} is missing`;
-        if (!isWorkload(missing))
-          return { ...own, outage: missing, cause: `${lead}. ${own.cause}` };
-        if (lookedAt.has(missing.namespace)) continue;
-        lookedAt.add(missing.namespace);
-        const outage = yield* serviceWithoutPods(world, missing.namespace ?? '');
-        if (outage)
-          return {
-            ...own,
-            outage,
-            cause: `${lead}, and ${titleOf(outage)} has no pod. ${own.cause}`,
-          };
+        if (missing && !isWorkload(missing))
+          return { ...own, outage: missing, cause: `${titleOf(missing)} is missing. ${own.cause}` };
+        if (missing) workloads.set(missing.namespace, missing);
+        yield;
+      }
+      // The labels of a missing workload are not known, so any of the owner's Services may be its.
+      for (const [namespace, workload] of workloads) {
+        for (const service of yield* readable(world, 'Service', namespace)) {
+          if (service.metadata.annotations?.[annotation] !== owner.metadata.name) continue;
+          const found = yield* world.explain(refOf(service));
+          if (found?.reason !== NO_MATCH_REASON || !isFault(found)) continue;
+          const lead = `${titleOf(workload)} is missing, and ${titleOf(service)} has no pod`;
+          return { ...own, outage: found.subject, cause: `${lead}. ${own.cause}` };
+        }
       }
       return own;
     },
@@ -61,15 +69,6 @@ export function withMissingEntries(inner: Explainer<KubeObject>, field: Field): 
 }
 
 const isWorkload = ({ kind }: ObjectRef): boolean => WORKLOADS.values().some((one) => one === kind);
-
-/** The labels of a missing workload are not known, so any such Service may have been its own. */
-function* serviceWithoutPods(world: World, namespace: string): Steps<ObjectRef | undefined> {
-  for (const name of yield* readableNames(world, 'Service', namespace)) {
-    const found = yield* world.explain(refTo('Service', namespace, name));
-    if (found?.reason === NO_MATCH_REASON) return found.subject;
-  }
-  return undefined;
-}
 
 /** The object of a store key, if it is an entry for clients or a workload, and does not exist. */
 function ifMissing(key: string, world: World): ObjectRef | undefined {

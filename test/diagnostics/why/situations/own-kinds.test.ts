@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { ALERT_RECEIVER_DEFINITION } from '../../../../src/resources/alerts/definition.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
 import { inDefault, Scene } from './harness.ts';
-import { create } from './steps.ts';
+import { create, key } from './steps.ts';
 
 const FAULT = { type: 'Healthy', status: 'False', reason: 'Stuck', message: 'a; b; mend it' };
 const EXPLAINED = { severity: 'error', cause: /one: a; b$/, remedies: [{ text: 'Mend it' }] };
@@ -93,22 +93,46 @@ for (const [group, kind, status] of [
   });
 }
 
-t.test('why: a missing workload is an outage only while a Service lacks its pods', async (t) => {
-  const status = { conditions: [FAULT], objects: ['/apps/statefulsets/default/database'] };
-  const { scene } = await withObject(t, { group: 'skein.io', kind: 'SiteBundle' }, status);
-  const problem = () => scene.problems().find(({ subject }) => subject.kind === 'SiteBundle');
-  t.strictSame([problem()?.severity, problem()?.outage], ['error', undefined]);
-  const labels = { app: 'database' };
-  await create(scene, 'Service', 'db', { spec: { selector: labels, ports: [{ port: 5432 }] } });
-  t.match(problem(), {
-    outage: inDefault('Service', 'db'),
-    cause: /^StatefulSet default.database is missing, and Service default.db has no pod\. /,
-  });
-  const template = {
-    metadata: { labels: { app: 'other' } },
-    spec: { containers: [{ name: 'c', image: 'i' }] },
-  };
-  const spec = { replicas: 0, selector: { matchLabels: { app: 'other' } }, template };
-  await create(scene, 'StatefulSet', 'database', { spec });
-  t.equal(problem()?.outage, undefined, 'the Service alone is a warning');
-});
+const DATABASE = ['/apps/statefulsets/default/database'];
+
+for (const [group, kind, annotation, status] of [
+  ['skein.io', 'SiteBundle', 'skein.io/bundle', { conditions: [FAULT], objects: DATABASE }],
+  [
+    'helm.cattle.io',
+    'HelmChart',
+    'meta.helm.sh/release-name',
+    { conditions: [FAULT], missing: DATABASE },
+  ],
+  [
+    'skein.io',
+    'Manifest',
+    'skein.io/manifest',
+    { state: 'Failed', message: 'denied', copies: [], objects: DATABASE },
+  ],
+] as const) {
+  t.test(
+    `why: a ${kind} without its workload is an outage while its Service has no pod`,
+    async (t) => {
+      const { scene } = await withObject(t, { group, kind }, status);
+      const problem = () => scene.problems().find(({ subject }) => subject.kind === kind);
+      const serve = (name: string, owner: string) =>
+        create(scene, 'Service', name, {
+          metadata: { ...key(name), annotations: { [annotation]: owner } },
+          spec: { selector: { app: 'database' }, ports: [{ port: 5432 }] },
+        });
+      await serve('foreign', 'two');
+      await serve('own', 'one');
+      t.equal(problem()?.outage, undefined, 'the Service is new');
+      scene.laterMs = 120_000;
+      t.match(problem(), {
+        outage: inDefault('Service', 'own'),
+        cause: /^StatefulSet default.database is missing, and Service default.own has no pod\. /,
+      });
+      const labels = { app: 'other' };
+      const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'i' }] } };
+      const spec = { replicas: 0, selector: { matchLabels: labels }, template };
+      await create(scene, 'StatefulSet', 'database', { spec });
+      t.strictSame([problem()?.severity, problem()?.outage], ['error', undefined]);
+    },
+  );
+}
