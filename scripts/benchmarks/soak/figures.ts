@@ -14,9 +14,6 @@ export type Compared = {
   readonly leaked: boolean;
 };
 
-/** Processes whose inspector listens. */
-const inspected = new Set<number>();
-
 const PROBE = new URL('./process-resources.ts', import.meta.url).pathname;
 
 /** Growth that is tolerated, since it occurs without a leak. All other counts must not grow at all. */
@@ -57,9 +54,8 @@ export async function figuresOf(lab: LabCluster, host: string): Promise<Figures>
 export async function processFiguresOf(lab: LabCluster, host: string): Promise<Figures> {
   const pid = await lab.pid(host);
   const files = await readdir(`/proc/${pid}/fd`);
-  // Opens the process's inspector on the host's own loopback.
-  if (!inspected.has(pid)) process.kill(pid, 'SIGUSR1');
-  inspected.add(pid);
+  // Opens the inspector on the host's own loopback. Each time: a node that restarts keeps its pid.
+  process.kill(pid, 'SIGUSR1');
   const inside = numbersOf(await lab.onHost(host, [process.execPath, PROBE]));
   return { 'open files of the process': files.length, ...inside };
 }
