@@ -169,7 +169,7 @@ function addStatusCommands(program: Command): void {
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .option(
       '--check',
-      `exit with ${EXIT_UNWELL} also for a lost voter, a failing node, an outage or a warning`,
+      `exit with ${EXIT_UNWELL} also for a lost voter, a failing node, an outage or a check that warns`,
     )
     .addOption(
       new Option(

@@ -11,6 +11,7 @@ export type CheckedStatus = NodeStatusReport &
 
 /** It may never have an effect. */
 const HARMLESS_CHECK = 'priority';
+const CUT_OFF = 'this worker reaches no replica with a quorum';
 const FAULTS_SHOWN_MAX = 5;
 
 /** True for a check that passes with a warning. */
@@ -29,7 +30,7 @@ export function faultsIn(status: CheckedStatus): string[] {
   const failed = health.filter(({ ok }) => !ok);
   const warning = health.filter(isWarning);
   return [
-    ...(quorum ? [] : ['there is no quorum']),
+    ...(quorum ? [] : [status.role === 'worker' ? CUT_OFF : 'there is no quorum']),
     ...lost.map(({ node }) => `voter ${node} is not connected${risk}`),
     ...witnesses
       .filter(({ connected }) => !connected)

@@ -135,7 +135,10 @@ t.test('status: a worker does not speak for nodes that it cannot see', async (t)
   t.notMatch(describeVerdict(statusOf({ role: 'worker' })), 'every node');
   const outageCounts = { outages: 0, missedProbes: 0 };
   t.match(describeVerdict(statusOf({ role: 'worker', outageCounts })), 'every node');
-  t.match(describeVerdict(statusOf({ role: 'worker', quorum: false })), /why on a replica$/);
+  t.match(
+    describeVerdict(statusOf({ role: 'worker', quorum: false })),
+    /reaches no replica with a quorum; see skein why on a replica$/,
+  );
 });
 
 t.test('status: a worker that is cut off calls no replica ready, and knows no quota', async (t) => {

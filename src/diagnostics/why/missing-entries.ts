@@ -1,6 +1,6 @@
 /**
  * A Service, Ingress, Gateway or route that does not exist has no error of its own, and a Service
- * without a workload only a warning. The Bundle, chart or manifest that should have made the missing
+ * without a workload may only warn. The Bundle, chart or manifest that should have made the missing
  * object tells of that outage.
  */
 

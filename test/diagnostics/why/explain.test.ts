@@ -195,3 +195,19 @@ t.test('why: the leader, its absence, and too many elections', async (t) => {
   scene.laterMs = 3_600_000;
   t.equal(ask('b', 'abc').reason, 'Elected');
 });
+
+t.test('why: a Service that selects nothing is an outage if it is exposed', async (t) => {
+  const scene = await Scene.start(t);
+  await serveWeb(scene);
+  const selectors = { gone: { app: 'till' }, narrow: { app: 'web', tier: 'front' } };
+  for (const type of ['ClusterIP', 'NodePort']) {
+    for (const [name, selector] of Object.entries(selectors)) {
+      const spec = { type, selector, ports: [{ port: 80 }] };
+      await create(scene, 'Service', `${name}-${type.toLowerCase()}`, { spec });
+    }
+  }
+  const outages = () => outagesIn(scene).map(({ name }) => name);
+  t.strictSame(outages(), [], 'the pods of a new one may be yet to come');
+  scene.laterMs = 120_000;
+  t.strictSame(outages().sort(), ['gone-nodeport', 'narrow-nodeport']);
+});

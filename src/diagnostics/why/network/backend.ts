@@ -10,6 +10,7 @@ import type { World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readableNames } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
 import { evaluateEndpoints } from './endpoints.ts';
+import { NO_MATCH_REASON } from './selector.ts';
 
 export type Backend = {
   readonly namespace: string;
@@ -19,7 +20,7 @@ export type Backend = {
 };
 
 /** Reasons of a Service that has no error, and yet no endpoint. */
-const NOT_YET = ['PodsStarting', 'NoPods', 'SelectorMatchesNothing', 'NoEndpoints'];
+const NOT_YET = ['PodsStarting', 'NoPods', NO_MATCH_REASON, 'NoEndpoints'];
 
 /**
  * Why nothing answers at a backend, after `effect`: with the severity `ok` while its pods are new.

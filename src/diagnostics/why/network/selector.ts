@@ -44,18 +44,20 @@ export function* evaluateSelector(service: Service, world: World): Steps<Finding
   const cause = `The selector ${format(selector)} of ${titleOf(service)} matches no pod`;
   const meant = yield* findMeant(selector, yield* readable(world, 'Pod', namespace));
   const reason = NO_MATCH_REASON;
+  // Inside the cluster the selector may be right, as that of a database's replicas while it has none.
+  const isExposed = service.spec.type === 'NodePort' || service.spec.type === 'LoadBalancer';
+  const severity = isExposed && !isNew(world, service) ? 'error' : 'warning';
   if (!meant) {
     const command = shell('kubectl', '-n', namespace, 'get', 'pods', '--show-labels');
     const remedies = [
       { text: 'Start its pods in this namespace, or correct the selector', command },
     ];
-    return { severity: isNew(world, service) ? 'ok' : 'warning', reason, cause, remedies };
+    return { severity: isNew(world, service) ? 'ok' : severity, reason, cause, remedies };
   }
   const { pod, labels, score } = meant;
   const all = format(Object.entries(pod.metadata.labels ?? {}));
   return {
-    // Without a typo the selector may be right, as that of a database's replicas while it has none.
-    severity: score > selector.length ? 'error' : 'warning',
+    severity: score > selector.length ? 'error' : severity,
     reason,
     cause: `${cause}; pod ${pod.metadata.name} has ${format(labels)}`,
     evidence: [{ text: `${titleOf(pod)} has the labels ${all}`, object: refOf(pod) }],
