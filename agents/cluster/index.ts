@@ -2,21 +2,43 @@
 
 import type { Aggregator } from '../../src/client/aggregated-client.ts';
 import type { Client, KindName } from '../../src/client/types.ts';
-import type { BackupNodes } from '../../src/contracts/backups.ts';
 import type { ClusterUsage, CustomMetrics } from '../../src/contracts/usage.ts';
+import { createBackupsController } from '../../src/features/backups/cluster/backups/backups-controller.ts';
+import { createRestoresController } from '../../src/features/backups/cluster/restores/restores-controller.ts';
+import type { BackupNodes } from '../../src/features/backups/protocol/backup-orders.ts';
+import type { Restorers } from '../../src/features/backups/protocol/restore-orders.ts';
+import { createTlsCertificatesController } from '../../src/features/certificates/cluster/tls-certificates-controller.ts';
+import {
+  type ChaosOptions,
+  createChaosController,
+} from '../../src/features/chaos/cluster/chaos-controller.ts';
+import { createChaosDefinitionsController } from '../../src/features/chaos/cluster/definitions/chaos-definitions-controller.ts';
+import {
+  type ChartsOptions,
+  createChartsController,
+} from '../../src/features/charts/cluster/charts-controller.ts';
+import { createFleetControllers } from '../../src/features/fleet/cluster/fleet-controllers.ts';
+import type { FleetPorts } from '../../src/features/fleet/cluster/ports.ts';
+import type { RebootPorts } from '../../src/features/maintenance/cluster/reboots/facts.ts';
+import { createRebootsController } from '../../src/features/maintenance/cluster/reboots/reboots-controller.ts';
+import {
+  createUpgradesController,
+  type UpgradesOptions,
+} from '../../src/features/maintenance/cluster/upgrades/upgrades-controller.ts';
+import {
+  createReplicatedVolumesController,
+  type ReplicatedVolumesOptions,
+} from '../../src/features/volumes/cluster/replicated/replicated-volumes-controller.ts';
+import { createSnapshotDefinitionsController } from '../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
+import { createVolumeSnapshotsController } from '../../src/features/volumes/cluster/snapshots/volume-snapshots-controller.ts';
 import type { ResourceKind } from '../../src/resources/types.ts';
-import type { Restorers } from '../common/restore-orders.ts';
 import { createApiServicesController } from './api-services/api-services-controller.ts';
 import { createAttachDetachController } from './attach-detach/attach-detach-controller.ts';
 import { createAutoscalerController } from './autoscaler/autoscaler-controller.ts';
-import { createBackupsController } from './backups/backups-controller.ts';
 import {
   type CertificateSigner,
   createCertificatesController,
 } from './certificates/certificates-controller.ts';
-import { type ChaosOptions, createChaosController } from './chaos/chaos-controller.ts';
-import { createChaosDefinitionsController } from './chaos-definitions/chaos-definitions-controller.ts';
-import { type ChartsOptions, createChartsController } from './charts/charts-controller.ts';
 import type { ClusterAuthority } from './common/cluster-authority.ts';
 import type { Controller, ControllerDeps } from './common/controller.ts';
 import { addOwnerIndex } from './common/owner-index.ts';
@@ -42,8 +64,6 @@ import {
   type EventTtlOptions,
 } from './event-ttl/event-ttl-controller.ts';
 import { createExternalDnsController } from './external-dns/external-dns-controller.ts';
-import { createFleetControllers } from './fleet/fleet-controllers.ts';
-import type { FleetPorts } from './fleet/ports.ts';
 import { createFlowControlController } from './flow-control/flow-control-controller.ts';
 import { createGarbageCollectorController } from './garbage-collector/garbage-collector-controller.ts';
 import { createGatewayDefinitionsController } from './gateway-definitions/gateway-definitions-controller.ts';
@@ -85,18 +105,11 @@ import {
 import { createPodGcController, type PodGcOptions } from './pod-gc/pod-gc-controller.ts';
 import { createPolicyStatusController } from './policy-status/policy-status-controller.ts';
 import { createQuotaController } from './quota/quota-controller.ts';
-import type { RebootPorts } from './reboots/facts.ts';
-import { createRebootsController } from './reboots/reboots-controller.ts';
 import {
   createReplicaSetController,
   createReplicationControllerController,
 } from './replicaset/replicaset-controller.ts';
-import {
-  createReplicatedVolumesController,
-  type ReplicatedVolumesOptions,
-} from './replicated-volumes/replicated-volumes-controller.ts';
 import { createResourceClaimsController } from './resource-claims/resource-claims-controller.ts';
-import { createRestoresController } from './restores/restores-controller.ts';
 import { createRolesController } from './roles/roles-controller.ts';
 import { ReadySnapshot } from './scheduler/ready-snapshot.ts';
 import {
@@ -108,11 +121,7 @@ import { createSkeinDefinitionsController } from './skein-definitions/skein-defi
 import { addClaimIndex } from './statefulset/claims.ts';
 import { createStatefulSetController } from './statefulset/statefulset-controller.ts';
 import { createStorageProtectionController } from './storage-protection/storage-protection-controller.ts';
-import { createTlsCertificatesController } from './tls-certificates/tls-certificates-controller.ts';
 import { createTokenSecretsController } from './token-secrets/token-secrets-controller.ts';
-import { createUpgradesController, type UpgradesOptions } from './upgrades/upgrades-controller.ts';
-import { createSnapshotDefinitionsController } from './volume-snapshots/snapshot-definitions-controller.ts';
-import { createVolumeSnapshotsController } from './volume-snapshots/volume-snapshots-controller.ts';
 
 export type { CertificateSigner } from './certificates/certificates-controller.ts';
 export { CLUSTER_FENCE, type ControllerDeps } from './common/controller.ts';

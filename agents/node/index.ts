@@ -1,5 +1,13 @@
 /** The registry of node agents. Each runs on every replica, most on workers too. Only this file connects them. */
 
+import type { BackupHost } from '../../src/features/backups/node/backups/ports.ts';
+import { createChaosAgent } from '../../src/features/chaos/node/chaos-agent.ts';
+import type { ChaosPorts } from '../../src/features/chaos/node/ports.ts';
+import { missingPrerequisites } from '../../src/features/volumes/node/prerequisites.ts';
+import {
+  createReplicatedAgent,
+  type ReplicatedOptions,
+} from '../../src/features/volumes/node/replicated-agent.ts';
 import type { Registry } from '../../src/lib/metrics.ts';
 import type { ObjectApi } from '../common/manifests/object-api.ts';
 import type { ProxyReport } from '../common/routing/ingress-services.ts';
@@ -8,9 +16,6 @@ import {
   type AnnouncerOptions,
   createAnnouncerAgent,
 } from './announcer/announcer-agent.ts';
-import type { BackupHost } from './backups/ports.ts';
-import { createChaosAgent } from './chaos/chaos-agent.ts';
-import type { ChaosPorts } from './chaos/ports.ts';
 import { kernelConntrack } from './common/conntrack.ts';
 import type { Members } from './common/members.ts';
 import { openNftables } from './common/nftables/libnftables.ts';
@@ -35,11 +40,6 @@ import { createProxyAgent } from './proxy/proxy.ts';
 import { DeletedSpace } from './volumes/deleted-space.ts';
 import { createDeletedSpaceAgent } from './volumes/deleted-space-agent.ts';
 import { createVolumesAgent } from './volumes/local/local-provisioner.ts';
-import { missingPrerequisites } from './volumes/replicated/prerequisites.ts';
-import {
-  createReplicatedAgent,
-  type ReplicatedOptions,
-} from './volumes/replicated/replicated-agent.ts';
 
 /** What this node serves now, whatever the API says of it. */
 export type OwnServing = {

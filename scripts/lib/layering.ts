@@ -4,9 +4,10 @@
  * - an import between layers that MAY_IMPORT does not list, and an entry there that nothing uses;
  * - an import of a controller or node agent by another one, or by their common code;
  * - an import between agents/cluster/ and agents/node/, or of either by agents/common/;
+ * - an import of a feature by the core, but for the list, which only the entry point imports;
+ * - an import of a feature by another, unless that one `needs` it and imports its index.ts;
  * - any package in raft/, and libp2p outside src/mesh/;
- * - in src/console/, which runs in a browser: Node's modules, and more than types of layers
- *   other than src/plots/, which obeys the same rule;
+ * - in code that runs in a browser: Node's modules, and more than types of other code;
  * - a cycle among the files and subfolders of any folder, `import type` and `import()` included.
  */
 
@@ -135,7 +136,6 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/witness': [
     'src/lib',
     'src/contracts',
-    'agents',
     'src/mesh',
     'src/consensus',
     'src/control',
@@ -144,9 +144,8 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/membership',
     'src/host',
   ],
-  'src/plots': ['src/resources'],
-  'src/console': ['src/contracts', 'src/resources', 'src/plots'],
-  'src/hollow': [
+  'src/console': ['src/contracts', 'src/resources'],
+  'src/lab/hollow': [
     'src/lib',
     'src/mesh',
     'src/consensus',
@@ -159,8 +158,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/membership',
     'src/workers',
   ],
-  'src/lab': ['src/lib', 'src/faults', 'src/control', 'src/hollow'],
-  'src/chaos': ['src/lib', 'src/lab'],
+  'src/lab': ['src/lib', 'src/faults', 'src/control', 'src/lab/hollow'],
   'src/cli': [
     'src/lib',
     'src/contracts',
@@ -175,15 +173,62 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/node',
     'src/witness',
     'src/lab',
-    'src/chaos',
-    'src/plots',
+  ],
+  'src/features': [
+    'src/lib',
+    'src/contracts',
+    'src/faults',
+    'src/mesh',
+    'src/actors',
+    'src/consensus',
+    'src/encryption',
+    'src/store',
+    'src/resources',
+    'src/api',
+    'src/client',
+    'agents',
+    'src/control',
+    'src/diagnostics',
+    'src/settings',
+    'src/data-directory',
+    'src/membership',
+    'src/workers',
+    'src/recovery',
+    'src/node',
+    'src/host',
+    'src/witness',
+    'src/cli',
+    'src/console',
   ],
 };
+
+/** Features that other code still imports. Their imports are not checked. */
+const OPEN_FEATURES: readonly string[] = [
+  'alerts',
+  //
+  'backups',
+  //
+  'certificates',
+  //
+  'chaos',
+  //
+  'charts',
+  //
+  'fleet',
+  //
+  'maintenance',
+  //
+  'volumes',
+];
+
+/** The list of features, and the only file that imports it. */
+const FEATURE_LIST = 'src/features/index.ts';
+const ENTRY_POINT = 'src/cli/main.ts';
 
 /** Outside the product: they may import everything, and no layer imports them. */
 const TOP = ['scripts/', 'test/'];
 
-const IN_BROWSER = /^src\/(console|plots)\//;
+const IN_BROWSER = /^src\/(console|features\/[\w-]+\/(console|plots))\//;
 
 const IMPORT =
   /^\s*(?:import|export)\b[^'"]*?from\s*['"]([^'"]+)['"]|import\(\s*['"]([^'"]+)['"]\s*\)|^\s*import\s+['"]([^'"]+)['"]/gm;
@@ -206,12 +251,43 @@ function agentOf(path: string): string | undefined {
   return parts[1] === 'common' || parts[2] === 'common' ? undefined : parts.slice(0, 3).join('/');
 }
 
+const featureOf = (path: string): string | undefined =>
+  /^src\/features\/([\w-]+)\//.exec(path)?.[1];
+
+/** Why `file` may not import `target` in src/features/. `needs`: what the file's feature declares. */
+function whyFeatureForbidden(
+  file: string,
+  target: string,
+  needs: readonly string[],
+): string | undefined {
+  const [from, to] = [featureOf(file), featureOf(target)];
+  if (to === undefined)
+    return file === ENTRY_POINT ? undefined : `only ${ENTRY_POINT} imports the list of features`;
+  if (from === to) return undefined;
+  if (file === FEATURE_LIST && target === `src/features/${to}/feature.ts`) return undefined;
+  if (from === undefined) return 'the core imports no feature';
+  if (!needs.includes(to)) return `add ${to} to the needs of src/features/${from}/feature.ts`;
+  return target === `src/features/${to}/index.ts` ? undefined : `import ${to} from its index.ts`;
+}
+
+/** The names in `needs` of the declaration of the feature that `file` belongs to. */
+async function needsOf(root: string, file: string): Promise<readonly string[]> {
+  const declaration = join(root, `src/features/${featureOf(file)}/feature.ts`);
+  const text = await readFile(declaration, 'utf8').catch(() => '');
+  return /needs: \[([^\]]*)\]/.exec(text)?.[1]?.match(/[\w-]+/g) ?? [];
+}
+
 /** Why `file` may not import `target` (both relative to the repository), or undefined when it may. */
-export function whyForbidden(file: string, target: string): string | undefined {
+export function whyForbidden(
+  file: string,
+  target: string,
+  needs: readonly string[] = [],
+): string | undefined {
   const from = layerOf(file);
   if (from === undefined) return undefined;
   const to = layerOf(target);
-  if (to === undefined || (to === 'src/cli' && from !== to))
+  if (to === 'src/features') return whyFeatureForbidden(file, target, needs);
+  if (to === undefined || (to === 'src/cli' && from !== to && from !== 'src/features'))
     return `${from} may not import ${target}: it composes the layers`;
   if (from !== to && !MAY_IMPORT[from]?.includes(to)) return `${from} may not import ${to}`;
   const isRegistry = /^agents\/(cluster|node)\/index\.ts$/.test(file);
@@ -321,8 +397,12 @@ export async function findViolations(root: string): Promise<Violation[]> {
           continue;
         }
         const target = relative(root, resolve(root, dirname(file), specifier));
-        imports.push({ file, target });
-        const why = whyForbidden(file, target) ?? whyOnlyTypes(file, target, statement);
+        const isAcross = featureOf(target) !== featureOf(file);
+        if (isAcross && OPEN_FEATURES.includes(featureOf(target) ?? '')) continue;
+        // The entry point stands above the features, although it lies in a folder below them.
+        if (target !== FEATURE_LIST) imports.push({ file, target });
+        const needs = isAcross && featureOf(target) ? await needsOf(root, file) : [];
+        const why = whyForbidden(file, target, needs) ?? whyOnlyTypes(file, target, statement);
         if (why) violations.push({ file, imports: target, why });
       }
     }

@@ -10,8 +10,8 @@ import { DEFINITIONS } from '../../agents/cluster/skein-definitions/definitions.
 import { POOL_DEFINITION } from '../../agents/common/default-pool.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
 import { MANIFEST_DEFINITION } from '../../agents/node/manifests/definition.ts';
-import { apiVersionOf, CHAOS_KINDS, type ChaosKind } from '../../src/resources/chaos/kinds.ts';
-import { definitionOf as chaosDefinitionOf } from '../../src/resources/chaos/schemas/index.ts';
+import { apiVersionOf, CHAOS_KINDS, type ChaosKind } from '../../src/features/chaos/kinds/kinds.ts';
+import { definitionOf as chaosDefinitionOf } from '../../src/features/chaos/kinds/schemas/index.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
 import { POD_RANGE_DEFINITION } from '../../src/resources/networking/pod-range.ts';
 import { allKinds } from '../../src/resources/registry.ts';

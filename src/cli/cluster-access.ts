@@ -5,10 +5,10 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { controlSocketPath } from '../control/client.ts';
+import { sitePath } from '../features/fleet/kinds/access.ts';
+import { SITE_NAME_PATTERN } from '../features/fleet/kinds/site.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
-import { sitePath } from '../resources/fleet/access.ts';
-import { SITE_NAME_PATTERN } from '../resources/fleet/site.ts';
 import { escapeControls } from './describe-why.ts';
 
 export type KubeconfigFlags = { readonly kubeconfig?: string; readonly context?: string };

@@ -3,8 +3,8 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import type { FaultKind } from '../chaos/fault-kinds.ts';
-import type { Step } from '../chaos/schedule.ts';
+import type { FaultKind } from '../lab/chaos/fault-kinds.ts';
+import type { Step } from '../lab/chaos/schedule.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { wholeNumber } from './arguments.ts';
 import { say } from './output.ts';
@@ -86,7 +86,7 @@ function minutes(text: string): number {
 }
 
 async function run(options: Options): Promise<void> {
-  const { FAULTS } = await import('../chaos/fault-kinds.ts');
+  const { FAULTS } = await import('../lab/chaos/fault-kinds.ts');
   const kinds = options.only && checkKinds(options.only, Object.keys(FAULTS) as FaultKind[]);
   const seed = options.seed ?? Math.floor(Math.random() * SEEDS);
   const { witness = false } = options;
@@ -95,8 +95,8 @@ async function run(options: Options): Promise<void> {
     await showPlan({ seed, hosts: nodes + Number(witness), ...(kinds ? { kinds } : {}) }, options);
     return;
   }
-  const { runChaos } = await import('../chaos/run.ts');
-  const { describeVerdict, outcomeOf, passed } = await import('../chaos/verdict.ts');
+  const { runChaos } = await import('../lab/chaos/run.ts');
+  const { describeVerdict, outcomeOf, passed } = await import('../lab/chaos/verdict.ts');
   const { labDown } = await import('../lab/index.ts');
   const early = new AbortController();
   const giveUp = () => void labDown(options.hosts, () => {}).finally(() => process.exit(1));
@@ -149,7 +149,7 @@ async function showPlan(
   schedule: { seed: number; hosts: number; kinds?: readonly FaultKind[] },
   { minutes: length, witness }: Options,
 ): Promise<void> {
-  const { planSteps } = await import('../chaos/schedule.ts');
+  const { planSteps } = await import('../lab/chaos/schedule.ts');
   say(
     `seed ${schedule.seed}, ${schedule.hosts} hosts; about this much happens in ${length} minutes`,
   );
@@ -166,7 +166,7 @@ async function describeStep(
   { number, faults, lastMs }: Step,
   nameOf: (at: number) => string,
 ): Promise<string> {
-  const { faultOf } = await import('../chaos/fault-kinds.ts');
+  const { faultOf } = await import('../lab/chaos/fault-kinds.ts');
   const parts = faults.map(({ kind, victim, other, amount }) => {
     const { victim: role, says } = faultOf(kind);
     const who = role === 'leader' ? 'the leader' : nameOf(victim);

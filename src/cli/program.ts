@@ -4,10 +4,13 @@
  */
 
 import { Command } from 'commander';
+import { addScheduledBackupCommands } from '../features/backups/cli/backup-commands.ts';
+import { addChaosCommands } from '../features/chaos/cli/chaos-commands.ts';
+import { addFleetCommands } from '../features/fleet/cli/fleet-command.ts';
+import { addUpgradeCommands } from '../features/maintenance/cli/commands.ts';
+import { addVolumeCommands } from '../features/volumes/cli/volume-commands.ts';
 import { VERSION } from '../lib/version.ts';
 import { addBackupCommands } from './backup-commands.ts';
-import { addChaosCommands } from './chaos-commands.ts';
-import { addFleetCommands } from './fleet/fleet-command.ts';
 import { addImageCommands } from './image-commands.ts';
 import { addLabCommands } from './lab.ts';
 import { addMachineCommands } from './machine-commands.ts';
@@ -15,12 +18,9 @@ import { addNetworkCommands } from './network-commands.ts';
 import { addNodeCommands } from './node-commands.ts';
 import { addRecoveryCommands } from './recovery-commands.ts';
 import { addRotateCommand } from './rotate-command.ts';
-import { addScheduledBackupCommands } from './scheduled-backup-commands.ts';
 import { addSecretsCommands } from './secrets-commands.ts';
 import { addSnapshotCommands } from './snapshot-commands.ts';
 import { addUiCommand } from './ui-command.ts';
-import { addUpgradeCommands } from './upgrade/commands.ts';
-import { addVolumeCommands } from './volume-commands.ts';
 import { addWhyCommands } from './why-commands.ts';
 import { addWitnessCommands } from './witness-commands.ts';
 

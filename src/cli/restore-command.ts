@@ -1,10 +1,10 @@
 /** The flags of `skein restore`, and which of its forms they select. */
 
 import { type Command, InvalidArgumentError } from 'commander';
+import type { RestoreFlags } from '../features/backups/cli/restore-forms.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { SETTING_KEYS } from '../settings/settings.ts';
 import { oneOf } from './arguments.ts';
-import type { RestoreFlags } from './restore-forms.ts';
 import { withSettings } from './settings-flags.ts';
 
 const OF_A_NODE = ['newAuthority', ...SETTING_KEYS];
@@ -64,7 +64,7 @@ export function addRestoreCommand(program: Command): void {
     );
     const stray = command.options.find((option) => others.has(option.attributeName()));
     if (stray) throw new SkeinError('config-invalid', `${stray.long} does not go with ${title}`);
-    const { RESTORE_FORMS } = await import('./restore-forms.ts');
+    const { RESTORE_FORMS } = await import('../features/backups/cli/restore-forms.ts');
     await RESTORE_FORMS[form](flags, path ?? '');
   });
 }

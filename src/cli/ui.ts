@@ -9,8 +9,8 @@ import { parse } from 'yaml';
 import type { LoginCode } from '../contracts/console-session.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
+import { isSiteServer } from '../features/fleet/kinds/access.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { isSiteServer } from '../resources/fleet/access.ts';
 import { type AccessFlags, mayUseSocket, runKubectl } from './cluster-access.ts';
 import { printSecret } from './output.ts';
 

@@ -75,7 +75,9 @@ export function addWitnessCommands(program: Command): void {
     .description('install packages for the witness; only systemd starts this')
     .action(async () => {
       const { createLogger } = await import('../lib/logger.ts');
-      const { runInstallerService } = await import('../witness/upgrade/installer-service.ts');
+      const { runInstallerService } = await import(
+        '../features/maintenance/witness/installer-service.ts'
+      );
       await runInstallerService(createLogger('info', { node: 'witness' }, { sync: true }));
     });
 }
@@ -89,7 +91,7 @@ async function trust(path: string): Promise<void> {
   const pem = await readFile(path, 'utf8').catch((cause: unknown) => {
     throw new SkeinError('config-invalid', `${path} cannot be read`, { cause });
   });
-  const { trustKey } = await import('../witness/upgrade/trusted-keys.ts');
+  const { trustKey } = await import('../features/maintenance/witness/trusted-keys.ts');
   const file = await trustKey(pem);
   say(
     `Each cluster of this witness may now install later packages that this key has signed.\nTo end that, delete ${file}`,

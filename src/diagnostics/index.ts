@@ -6,10 +6,10 @@ import type { ConsoleServer } from '../contracts/console-session.ts';
 import type { Explain } from '../contracts/diagnostics.ts';
 import type { Journal } from '../contracts/journal.ts';
 import type { ControlRoutes } from '../control/server.ts';
+import { startQuorumAlerts } from '../features/alerts/cluster/start-alerts.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { startQuorumAlerts } from './alerts/start-alerts.ts';
 import type { AnswerComponents } from './answers.ts';
 import type { MemberList } from './history/ask-members.ts';
 import { viewHandlers } from './history/handlers.ts';
@@ -25,7 +25,7 @@ import { serveProbes } from './traffic/serve.ts';
 import { type Answers, HEALTH_METHOD } from './types.ts';
 import { withVisibleHealth } from './visible-health.ts';
 
-export { createAlertsController } from './alerts/start-alerts.ts';
+export { createAlertsController } from '../features/alerts/cluster/start-alerts.ts';
 export { createJournalController } from './journal/journal-controller.ts';
 export { accessOf } from './routes/access.ts';
 

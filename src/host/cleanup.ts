@@ -55,7 +55,7 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<stri
     (await import('./end-faults.ts')).removeFaults(),
   );
   await attempt('the guard of an upgrade', async () => {
-    const { Guard } = await import('../../agents/node/upgrades/guard.ts');
+    const { Guard } = await import('../features/maintenance/node/upgrades/guard.ts');
     await new Guard(dataDir).uninstall();
   });
   const runtime = createDockerRuntime({ socketPath: dockerSocket });

@@ -1,11 +1,11 @@
 /** Ends the faults of chaos experiments on this machine. It needs neither Skein's process nor a quorum. */
 
 import { rmdir, writeFile } from 'node:fs/promises';
-import type { LeaseNote } from '../../agents/node/chaos/injection-run.ts';
-import type { EndedFault } from '../contracts/chaos-stop.ts';
 import { type Lease, openLeases } from '../faults/lease.ts';
 import { resetFileOf } from '../faults/node/daemon.ts';
 import { LEASE_DIRECTORY } from '../faults/types.ts';
+import type { LeaseNote } from '../features/chaos/node/injection-run.ts';
+import type { EndedFault } from '../features/chaos/protocol/chaos-stop.ts';
 import { SkeinError } from '../lib/errors.ts';
 
 /**

@@ -2,9 +2,9 @@
 
 import { callControl } from '../control/client.ts';
 import { isAlive } from '../faults/signals.ts';
-import type { StopRequest } from '../hollow/protocol.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
+import type { StopRequest } from './hollow/protocol.ts';
 import { hollowCutRuleset, hollowName, processOf, selectHollow } from './hollow-plan.ts';
 import { type LabSession, nameFlag, onLab } from './session.ts';
 import type { HollowState } from './state.ts';

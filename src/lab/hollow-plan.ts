@@ -1,8 +1,8 @@
 /** The names, addresses, zones and processes of a lab's hollow workers, by their numbers from 1. Pure. */
 
-import { HOLLOW_PREFIX, type HollowSpec } from '../hollow/protocol.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { nthAddress } from '../lib/ip.ts';
+import { HOLLOW_PREFIX, type HollowSpec } from './hollow/protocol.ts';
 
 export type HollowSize = { readonly nodes: number; readonly zones: number };
 

@@ -1,11 +1,11 @@
-/** Adds hollow workers to a lab, and starts them. See src/hollow. */
+/** Adds hollow workers to a lab, and starts them. See src/lab/hollow. */
 
 import { mkdir } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
 import { identify, isAlive } from '../faults/signals.ts';
-import type { StartRequest } from '../hollow/protocol.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { familyOf } from '../lib/ip.ts';
+import type { StartRequest } from './hollow/protocol.ts';
 import { hollowOf, hollowSocket, setHollowFaults } from './hollow-faults.ts';
 import { checkHollowSize, hollowName, hollowSpec, processOf, selectHollow } from './hollow-plan.ts';
 import { launch, waitFor } from './launch.ts';
@@ -24,7 +24,7 @@ export type LabHollowOptions = {
   readonly report: Report;
 };
 
-const PROGRAM = new URL('../hollow/main.ts', import.meta.url).pathname;
+const PROGRAM = new URL('./hollow/main.ts', import.meta.url).pathname;
 const ZONES = 3;
 /** Each has room for 2,048 nodes or more. */
 const FURTHER_RANGE = { IPv4: '10.248.0.0/13', IPv6: 'fd00:10:248::/52' } as const;

@@ -1,6 +1,6 @@
 /** Tells from the store whether this cluster is the hub of a fleet: it is while it has a hub's key. */
 
-import { HUB_KEY_SECRET } from '../resources/fleet/site.ts';
+import { HUB_KEY_SECRET } from '../features/fleet/kinds/site.ts';
 import { objectKey } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 

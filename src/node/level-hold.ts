@@ -1,6 +1,6 @@
 /** Reads from the replicated state whether an Upgrade keeps the feature level from rising. */
 
-import { holdsLevel, type Upgrade } from '../resources/upgrades/upgrade.ts';
+import { holdsLevel, type Upgrade } from '../features/maintenance/kinds/upgrades/upgrade.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 

@@ -13,6 +13,16 @@ import type { StreamsFor } from '../api/streams/endpoints.ts';
 import type { Client } from '../client/types.ts';
 import { type ControlRoutes, serveControl } from '../control/server.ts';
 import { ClusterKey } from '../encryption/cluster-key.ts';
+import { startBackups } from '../features/backups/wiring/backup-ports.ts';
+import { backupRoutes, clusterStateOf } from '../features/backups/wiring/backup-state.ts';
+import { restoreRoutes, serveRestorer } from '../features/backups/wiring/restorers.ts';
+import { serveStop, withStopRoute } from '../features/chaos/wiring/serve-stop.ts';
+import { HubEntrance } from '../features/fleet/wiring/hub-entrance.ts';
+import { membershipRoutes } from '../features/fleet/wiring/membership-routes.ts';
+import { serveInstaller } from '../features/maintenance/wiring/installers.ts';
+import { serveUpgradeHealth } from '../features/maintenance/wiring/upgrade-ports.ts';
+import { upgradeRoutes } from '../features/maintenance/wiring/upgrade-routes.ts';
+import { volumeContext } from '../features/volumes/wiring/volume-routes.ts';
 import type { Logger } from '../lib/logger.ts';
 import { VERSION } from '../lib/version.ts';
 import { acceptJoin } from '../membership/joining/accept-join.ts';
@@ -30,30 +40,20 @@ import { bindProblem } from '../settings/own-addresses.ts';
 import type { Gateway } from '../workers/replica/gateway.ts';
 import { startAfterRecovery } from './after-recovery.ts';
 import { agentOptions } from './agents/agent-options.ts';
-import { startBackups } from './agents/backup-ports.ts';
-import { backupRoutes, clusterStateOf } from './agents/backup-state.ts';
 import { type ClusterImages, startClusterImages } from './agents/cluster-images.ts';
 import { startControllers } from './agents/controllers.ts';
-import { serveInstaller } from './agents/installers.ts';
 import { membersPort } from './agents/members-port.ts';
 import { connectNodeLeases } from './agents/node-leases.ts';
 import { objectApiPort } from './agents/object-api-port.ts';
 import { openPodPorts, podTokens, VAULT } from './agents/pod-ports.ts';
-import { restoreRoutes, serveRestorer } from './agents/restorers.ts';
 import { ownOutdatedSnapshots, startSnapshots } from './agents/snapshots-agent.ts';
 import { startAgents } from './agents/start-agents.ts';
-import { serveUpgradeHealth } from './agents/upgrade-ports.ts';
 import { serveWorkerImages } from './agents/worker-images.ts';
 import { Autonomy } from './autonomy/autonomy.ts';
-import { serveStop, withStopRoute } from './chaos/serve-stop.ts';
 import type { NodeContext } from './context.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
 import { hasQuorum, reportStatus, withWorkers } from './control/status-report.ts';
-import { upgradeRoutes } from './control/upgrades.ts';
-import { volumeContext } from './control/volumes.ts';
-import { HubEntrance } from './fleet/hub-entrance.ts';
-import { membershipRoutes } from './fleet/membership-routes.ts';
 import { startApi } from './serving/api-server.ts';
 import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
 import { keepKeys } from './serving/keys.ts';
@@ -158,7 +158,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const objects = { verbs: local.ownVerbs, kinds: local.kinds, store };
   startControllers(context, {
     fleet: async () =>
-      (await import('./fleet/fleet-ports.ts')).fleetPorts(context, {
+      (await import('../features/fleet/wiring/fleet-ports.ts')).fleetPorts(context, {
         port: entrance.port,
         images,
         access: await api.siteRouter(),

@@ -11,6 +11,7 @@ import {
 } from '../control/server.ts';
 import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
 import { dataPaths, takeDataDir } from '../data-directory/data-dir.ts';
+import type { UpgradeRelay } from '../features/maintenance/witness/relay.ts';
 import { keepIdleMemoryLow, releaseAfterStart } from '../host/idle-memory.ts';
 import { releaseMemory } from '../host/release-memory.ts';
 import { systemClock as clock } from '../lib/clock.ts';
@@ -24,7 +25,6 @@ import { parseToken } from '../mesh/join-token.ts';
 import { type GivenSettings, readSiteSettings } from './site-file.ts';
 import type { SiteComponents } from './site-run.ts';
 import { Sites } from './sites.ts';
-import type { UpgradeRelay } from './upgrade/relay.ts';
 
 export type WitnessProcess = { stop(): Promise<void> };
 
@@ -76,7 +76,9 @@ function upgradesOf(root: string, sites: () => SiteReport[]): SiteComponents['up
   let relay: UpgradeRelay | undefined;
   return {
     async obey(site, order, signal) {
-      const { UpgradeRelay, packagedInstaller } = await import('./upgrade/relay.ts');
+      const { UpgradeRelay, packagedInstaller } = await import(
+        '../features/maintenance/witness/relay.ts'
+      );
       relay ??= new UpgradeRelay({ clock, sites, installer: packagedInstaller(root) });
       return relay.obey(site, order, signal);
     },

@@ -2,7 +2,7 @@
 
 import { POOL_KIND } from '../../agents/common/address-pools.ts';
 import { GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
-import { TLS_CERTIFICATES } from '../resources/certificates/issuance/kinds.ts';
+import { TLS_CERTIFICATES } from '../features/certificates/kinds/kinds.ts';
 import { internalKey, resourcePrefix } from '../store/keys.ts';
 
 const core = (plural: string) => ({ group: '', plural });

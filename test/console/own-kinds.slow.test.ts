@@ -3,8 +3,8 @@
 import t from 'tap';
 import type { KindName } from '../../src/client/types.ts';
 import type { Answers } from '../../src/diagnostics/types.ts';
-import { ALERT_RECEIVERS } from '../../src/resources/alerts/alert-receiver.ts';
-import { ALERT_RECEIVER_DEFINITION } from '../../src/resources/alerts/definition.ts';
+import { ALERT_RECEIVERS } from '../../src/features/alerts/kinds/alert-receiver.ts';
+import { ALERT_RECEIVER_DEFINITION } from '../../src/features/alerts/kinds/definition.ts';
 import { FakeMember } from '../diagnostics/overview/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';

@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream';
 import t from 'tap';
-import { startNorth } from '../agents/cluster/fleet/access/support.ts';
+import { startNorth } from '../features/fleet/cluster/access/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
 

@@ -3,16 +3,16 @@
 import { globSync, readFileSync } from 'node:fs';
 import t from 'tap';
 import { parse, parseAllDocuments } from 'yaml';
-import { definitionOf as multiclusterDefinitionOf } from '../../agents/cluster/fleet/services/cluster/definitions.ts';
 import { definitionOf } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { DEFINITIONS as OWN_DEFINITIONS } from '../../agents/cluster/skein-definitions/definitions.ts';
-import { definitionOf as snapshotDefinitionOf } from '../../agents/cluster/volume-snapshots/definitions.ts';
-import { INJECT_ANNOTATION } from '../../src/resources/chaos/kinds.ts';
-import { CHART_DEFINITIONS } from '../../src/resources/charts/definitions.ts';
+import { INJECT_ANNOTATION } from '../../src/features/chaos/kinds/kinds.ts';
+import { CHART_DEFINITIONS } from '../../src/features/charts/kinds/definitions.ts';
+import { definitionOf as multiclusterDefinitionOf } from '../../src/features/fleet/cluster/services/cluster/definitions.ts';
+import { definitionOf as snapshotDefinitionOf } from '../../src/features/volumes/cluster/snapshots/definitions.ts';
 import { SNAPSHOT_KINDS, type SnapshotKind } from '../../src/resources/storage/volume-snapshot.ts';
-import { ALL_CHAOS_KINDS, preinstalled } from '../agents/cluster/chaos-definitions/install.ts';
 import { ALL_GATEWAY_KINDS } from '../agents/cluster/gateway-definitions/install.ts';
 import { startServer } from '../api/http/harness.ts';
+import { ALL_CHAOS_KINDS, preinstalled } from '../features/chaos/cluster/definitions/install.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';

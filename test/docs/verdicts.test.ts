@@ -10,8 +10,8 @@ const UNIT_MS: Record<string, number> = { s: 1000, min: 60_000, h: 3_600_000 };
 const PACES = 'src/diagnostics/traffic/observations.ts PACES';
 const SURVEYS = 'src/diagnostics/overview/surveys.ts';
 const PROBER = 'agents/node/network/probes/prober.ts';
-const CERTIFICATES = 'agents/cluster/tls-certificates/common/tracked.ts RECHECK_MS';
-const SITE_GRACE = 'agents/cluster/fleet/sites/hub/decide-site.ts GRACE_MS';
+const CERTIFICATES = 'src/features/certificates/cluster/common/tracked.ts RECHECK_MS';
+const SITE_GRACE = 'src/features/fleet/cluster/sites/hub/decide-site.ts GRACE_MS';
 
 /** By the start of a row: for each of its ages the file, and the names that lead to the number. */
 const AGES: Record<string, readonly string[]> = {
@@ -37,7 +37,7 @@ const AGES: Record<string, readonly string[]> = {
   CertificateIssuer: [CERTIFICATES],
   'Local claim': ['agents/node/volumes/local/volume-checks.ts CHECK_MS sound'],
   'Claim not full': ['agents/node/volumes/full-volumes.ts MEASURE_MS'],
-  ReplicatedVolume: ['agents/node/volumes/replicated/copy-watch.ts LOOK_INTERVAL_MS'],
+  ReplicatedVolume: ['src/features/volumes/node/copy-watch.ts LOOK_INTERVAL_MS'],
   'Copies equal': ['src/resources/storage/replicated/scrub.ts SCRUB_INTERVAL_SECONDS'],
   Manifest: ['agents/node/manifests/folder.ts POLL_MS'],
   'Site and Hub': [
@@ -45,7 +45,7 @@ const AGES: Record<string, readonly string[]> = {
     `${SITE_GRACE} lost`,
     `${SITE_GRACE} unseen`,
   ],
-  'Site Healthy': ['agents/cluster/fleet/summary/summary-site.ts PAUSE_MAX_MS'],
+  'Site Healthy': ['src/features/fleet/cluster/summary/summary-site.ts PAUSE_MAX_MS'],
 };
 
 /** Reads the source, since most of these constants are private. NaN if there is none. */

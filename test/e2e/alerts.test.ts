@@ -2,8 +2,8 @@
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import t from 'tap';
+import type { AlertReceiver } from '../../src/features/alerts/kinds/alert-receiver.ts';
 import { loadLab } from '../../src/lab/state.ts';
-import type { AlertReceiver } from '../../src/resources/alerts/alert-receiver.ts';
 import { AlertHook } from '../support/alert-hook.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';

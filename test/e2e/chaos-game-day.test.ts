@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import t from 'tap';
-import type { Report } from '../../src/cli/game-day/report/report.ts';
+import type { Report } from '../../src/features/chaos/cli/game-day/report/report.ts';
 import { outputOf } from '../../src/lab/cluster.ts';
 import { testdir } from '../support/testdir.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

@@ -1,8 +1,8 @@
 /** PodChaos on three nodes, as a user of kubectl sees it: guards, kills, pauses and a leader's death. */
 
 import t from 'tap';
-import { IGNORE_BUDGETS_ANNOTATION } from '../../src/resources/chaos/kinds.ts';
-import type { ChaosStatus } from '../../src/resources/chaos/status.ts';
+import { IGNORE_BUDGETS_ANNOTATION } from '../../src/features/chaos/kinds/kinds.ts';
+import type { ChaosStatus } from '../../src/features/chaos/kinds/status.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { byApp, ChaosNamespace } from './support/chaos.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

@@ -1,7 +1,7 @@
 /** Workflows and Schedules with real containers, and a leader that dies in the middle. */
 
 import t from 'tap';
-import type { Workflow } from '../../src/resources/chaos/workflow.ts';
+import type { Workflow } from '../../src/features/chaos/kinds/workflow.ts';
 import { byApp, ChaosNamespace } from './support/chaos.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 

@@ -4,8 +4,8 @@
  */
 
 import t from 'tap';
-import { runChaos } from '../../src/chaos/run.ts';
-import { describeVerdict, LAWS, type Law } from '../../src/chaos/verdict.ts';
+import { runChaos } from '../../src/lab/chaos/run.ts';
+import { describeVerdict, LAWS, type Law } from '../../src/lab/chaos/verdict.ts';
 import { labDown } from '../../src/lab/index.ts';
 import { secondOpinion } from '../support/second-opinion.ts';
 import { claimLab } from './support/claim.ts';

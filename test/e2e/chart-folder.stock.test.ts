@@ -3,11 +3,11 @@
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
+import type { HelmChart } from '../../src/features/charts/kinds/helm-chart.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
-import type { HelmChart } from '../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../src/resources/common/conditions.ts';
-import { archiveOf, helmChart } from '../agents/cluster/charts/objects.ts';
+import { archiveOf, helmChart } from '../features/charts/cluster/objects.ts';
 import { stockProgram } from '../support/stock-program.ts';
 import { testdir } from '../support/testdir.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

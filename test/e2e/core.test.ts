@@ -6,7 +6,7 @@
 import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { isPodReady } from '../../agents/cluster/common/pods.ts';
-import { ApiClient } from '../../src/chaos/api-client.ts';
+import { ApiClient } from '../../src/lab/chaos/api-client.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { ask } from './ingress/clients.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { Guard } from '../../agents/node/upgrades/guard.ts';
-import { THIS_MACHINE } from '../../agents/node/upgrades/machine.ts';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
+import { Guard } from '../../src/features/maintenance/node/upgrades/guard.ts';
+import { THIS_MACHINE } from '../../src/features/maintenance/node/upgrades/machine.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { waitFor } from './support/cluster.ts';

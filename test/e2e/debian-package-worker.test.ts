@@ -2,7 +2,7 @@
 
 import { copyFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { THIS_MACHINE } from '../../agents/node/upgrades/machine.ts';
+import { THIS_MACHINE } from '../../src/features/maintenance/node/upgrades/machine.ts';
 import { waitFor } from './support/cluster.ts';
 import type { DebianHost } from './support/debian-hosts.ts';
 import { NODE_FLAGS, startPackagedHosts } from './support/signed-packages.ts';

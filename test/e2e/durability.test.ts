@@ -7,11 +7,11 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { AffectedHosts } from '../../src/chaos/affected-hosts.ts';
-import { ApiClient, statusOf } from '../../src/chaos/api-client.ts';
-import { audit } from '../../src/chaos/audit.ts';
-import { Clients } from '../../src/chaos/clients.ts';
-import { Leaders } from '../../src/chaos/observers.ts';
+import { AffectedHosts } from '../../src/lab/chaos/affected-hosts.ts';
+import { ApiClient, statusOf } from '../../src/lab/chaos/api-client.ts';
+import { audit } from '../../src/lab/chaos/audit.ts';
+import { Clients } from '../../src/lab/chaos/clients.ts';
+import { Leaders } from '../../src/lab/chaos/observers.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { DamagedCopy, sweepLog, sweepSnapshot } from '../support/power-loss.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

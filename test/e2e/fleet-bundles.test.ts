@@ -3,8 +3,8 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { DEFAULT_DATA_DIR } from '../../src/control/client.ts';
+import type { SiteBundle } from '../../src/features/fleet/kinds/site-bundle.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
-import type { SiteBundle } from '../../src/resources/fleet/site-bundle.ts';
 import { waitFor } from './support/cluster.ts';
 import { LabFleet } from './support/fleet.ts';
 

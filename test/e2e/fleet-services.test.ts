@@ -1,7 +1,7 @@
 /** Services across a hub and two sites with the same ranges, one of them behind NAT. */
 
 import t, { type Test } from 'tap';
-import { SITE_FLOWS_MAX } from '../../agents/cluster/fleet/services/flows/flow.ts';
+import { SITE_FLOWS_MAX } from '../../src/features/fleet/cluster/services/flows/flow.ts';
 import type { Node } from '../../src/resources/generated/kinds.ts';
 import { type TestCluster, waitFor } from './support/cluster.ts';
 import { LabFleet } from './support/fleet.ts';

@@ -1,7 +1,7 @@
 /** A dozen hollow workers beside one real node, driven by the commands of the lab. */
 
 import t from 'tap';
-import { HOLLOW_KEY } from '../../src/hollow/protocol.ts';
+import { HOLLOW_KEY } from '../../src/lab/hollow/protocol.ts';
 import { labDown } from '../../src/lab/index.ts';
 import { leftoversOf } from '../../src/lab/leftovers.ts';
 import { cidrContains } from '../../src/lib/ip.ts';

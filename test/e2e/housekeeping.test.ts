@@ -8,9 +8,9 @@ import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import t from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
+import { rebootResultOf } from '../../src/features/maintenance/kinds/reboots/reboot-note.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import type { Node } from '../../src/resources/generated/kinds.ts';
-import { rebootResultOf } from '../../src/resources/reboots/reboot-note.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';
 

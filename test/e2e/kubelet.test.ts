@@ -5,7 +5,7 @@
  */
 
 import t from 'tap';
-import { ApiClient } from '../../src/chaos/api-client.ts';
+import { ApiClient } from '../../src/lab/chaos/api-client.ts';
 import { KNOWN } from './kubelet/known.ts';
 import { createPods, logOf, type Outcomes, outcomesNow, recorded } from './kubelet/pods.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

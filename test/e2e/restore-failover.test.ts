@@ -1,7 +1,7 @@
 /** The machine that fills a replicated volume loses power: during the fill, and just after it. */
 
 import t, { type Test } from 'tap';
-import type { Restore, RestoredVolume } from '../../src/resources/backups/restore.ts';
+import type { Restore, RestoredVolume } from '../../src/features/backups/kinds/restore.ts';
 import type { ReplicatedVolume } from '../../src/resources/storage/replicated/replicated-volume.ts';
 import { sftpRepository } from '../support/repositories.ts';
 import { runCases } from './replicated-volumes/cases.ts';

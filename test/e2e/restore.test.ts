@@ -1,7 +1,7 @@
 /** A namespace and a claim come back from an SFTP server into the running cluster, while leaders die. */
 
 import t, { type Test } from 'tap';
-import type { Restore } from '../../src/resources/backups/restore.ts';
+import type { Restore } from '../../src/features/backups/kinds/restore.ts';
 import { sftpRepository } from '../support/repositories.ts';
 import { runCases } from './replicated-volumes/cases.ts';
 import type { VolumeLab } from './replicated-volumes/volume-lab.ts';

@@ -1,8 +1,8 @@
 /** Certificates from pebble and from the cluster's CA, checked by a TLS client at every node. */
 
 import t from 'tap';
-import type { TlsCertificate } from '../../src/resources/certificates/issuance/kinds.ts';
-import { ASKS, ingress, issuer } from '../agents/cluster/tls-certificates/objects.ts';
+import type { TlsCertificate } from '../../src/features/certificates/kinds/kinds.ts';
+import { ASKS, ingress, issuer } from '../features/certificates/cluster/objects.ts';
 import { startPebble } from '../support/pebble.ts';
 import { ask } from './ingress/clients.ts';
 import { applyAll, ingressAddresses } from './ingress/fixture.ts';

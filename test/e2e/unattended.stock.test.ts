@@ -3,15 +3,15 @@
 import { copyFile, cp, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { THIS_MACHINE } from '../../agents/node/upgrades/machine.ts';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
 import { POWER_SWITCH } from '../../src/faults/node/whole-machine.ts';
+import { THIS_MACHINE } from '../../src/features/maintenance/node/upgrades/machine.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { loadLab } from '../../src/lab/state.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { findProgram } from '../../src/lib/linux/find-program.ts';
 import { parsePrivateKey, signPackage } from '../../src/lib/package-signature.ts';
-import { archiveOf } from '../agents/cluster/charts/objects.ts';
+import { archiveOf } from '../features/charts/cluster/objects.ts';
 import { AlertHook } from '../support/alert-hook.ts';
 import { scratch } from '../support/data-dir.ts';
 import { s3Repository } from '../support/repositories.ts';

@@ -4,8 +4,8 @@
  */
 
 import t, { type Test } from 'tap';
+import type { BackupRun } from '../../src/features/backups/kinds/backup-run.ts';
 import { VERSION } from '../../src/lib/version.ts';
-import type { BackupRun } from '../../src/resources/backups/backup-run.ts';
 import { sftpRepository } from '../support/repositories.ts';
 import { runCases } from './replicated-volumes/cases.ts';
 import { losePrimary } from './replicated-volumes/host-loss.ts';

@@ -1,10 +1,10 @@
 /** Two machines and a witness: each is killed and cut in turn, under all checks of a chaos run. */
 
 import t from 'tap';
-import type { FaultKind } from '../../src/chaos/fault-kinds.ts';
-import { runChaos } from '../../src/chaos/run.ts';
-import type { Step } from '../../src/chaos/schedule.ts';
-import { describeVerdict, LAWS, type Law } from '../../src/chaos/verdict.ts';
+import type { FaultKind } from '../../src/lab/chaos/fault-kinds.ts';
+import { runChaos } from '../../src/lab/chaos/run.ts';
+import type { Step } from '../../src/lab/chaos/schedule.ts';
+import { describeVerdict, LAWS, type Law } from '../../src/lab/chaos/verdict.ts';
 import { labDown } from '../../src/lab/index.ts';
 import { secondOpinion } from '../support/second-opinion.ts';
 import { claimLab } from './support/claim.ts';

@@ -12,12 +12,9 @@ import {
   makeFileSystem,
   mountFileSystem,
 } from '../../agents/node/volumes/file-system.ts';
-import { emptyNode } from '../../agents/node/volumes/replicated/block-graph.ts';
-import { Device } from '../../agents/node/volumes/replicated/device.ts';
-import {
-  RUN_DIRECTORY,
-  STORAGE_DAEMON,
-} from '../../agents/node/volumes/replicated/prerequisites.ts';
+import { emptyNode } from '../../src/features/volumes/node/block-graph.ts';
+import { Device } from '../../src/features/volumes/node/device.ts';
+import { RUN_DIRECTORY, STORAGE_DAEMON } from '../../src/features/volumes/node/prerequisites.ts';
 import { stopVolumes } from '../../src/host/stop-volumes.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../src/lib/linux/mounts.ts';

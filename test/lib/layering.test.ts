@@ -30,6 +30,27 @@ t.test('layering: nothing imports the module that composes it', async (t) => {
   t.match(whyForbidden('src/cli/main.ts', 'test/support/lab.ts'), 'may not import');
 });
 
+t.test(
+  'layering: only the list imports a feature, and only the entry point the list',
+  async (t) => {
+    const [list, charts] = ['src/features/index.ts', 'src/features/charts'];
+    t.equal(whyForbidden('src/cli/main.ts', list), undefined);
+    t.match(whyForbidden('src/node/node.ts', list), 'only src/cli/main.ts');
+    t.match(whyForbidden(`${charts}/feature.ts`, list), 'only src/cli/main.ts');
+    t.equal(whyForbidden(list, `${charts}/feature.ts`), undefined);
+    for (const file of [list, 'src/cli/main.ts', 'agents/cluster/index.ts'])
+      t.equal(whyForbidden(file, `${charts}/index.ts`), 'the core imports no feature');
+  },
+);
+
+t.test('layering: a feature imports only the index.ts of a feature that it needs', async (t) => {
+  const [file, charts] = ['src/features/fleet/cluster/a.ts', 'src/features/charts'];
+  t.equal(whyForbidden(file, 'src/features/fleet/kinds/site.ts'), undefined);
+  t.match(whyForbidden(file, `${charts}/index.ts`), 'add charts to the needs');
+  t.equal(whyForbidden(file, `${charts}/index.ts`, ['charts']), undefined);
+  t.match(whyForbidden(file, `${charts}/kinds/helm-chart.ts`, ['charts']), 'from its index.ts');
+});
+
 t.test('layering: folders do not import each other in cycles', async (t) => {
   const imports = (...pairs: readonly string[]) =>
     pairs.map((pair) => {
@@ -90,7 +111,7 @@ t.test(
     const short = (layer: string) => layer.replace('src/', '');
     const above = new Set<string>();
     for (const [, layer = '', cell = ''] of page.matchAll(
-      /^\| \[?(raft|agents|src\/[\w-]+)\/.*\| ([^|]*?) *\|$/gm,
+      /^\| \[?(raft|agents|src\/[\w/-]+)\/ .*\| ([^|]*?) *\|$/gm,
     )) {
       const listed =
         cell === 'everything above'

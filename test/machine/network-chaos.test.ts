@@ -8,7 +8,7 @@ import { Guest } from './support/guest.ts';
 
 const LAB = 't-netem';
 const ROOT = join(import.meta.dirname, '../..');
-const SUITE = 'test/agents/node/chaos/injectors/network.system.test.ts';
+const SUITE = 'test/features/chaos/node/injectors/network.system.test.ts';
 const FILES = ['package.json', 'node_modules', 'raft', 'src', 'agents', 'test'];
 
 await TestCluster.start(t, { name: LAB, nodes: 1, images: false });

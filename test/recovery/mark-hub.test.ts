@@ -1,10 +1,10 @@
 import t from 'tap';
 import { describeDoubt } from '../../src/cli/describe-recovery.ts';
+import { HUB_KEY_SECRET, HUB_RESTORED } from '../../src/features/fleet/kinds/site.ts';
 import { HUB_KEY } from '../../src/membership/hub-key.ts';
 import { putRecord } from '../../src/membership/members.ts';
 import { planRecovery, recoverNode } from '../../src/recovery/recover.ts';
 import { restoreBackup } from '../../src/recovery/restore.ts';
-import { HUB_KEY_SECRET, HUB_RESTORED } from '../../src/resources/fleet/site.ts';
 import { backup, configOf, restoredState, source } from '../support/backup-source.ts';
 import { nodeFiles, scratch } from '../support/data-dir.ts';
 

@@ -1,6 +1,6 @@
 /** Makes backups of the site, and holds each that is called good against the observer's ledgers. */
 
-import type { BackupRun } from '../../src/resources/backups/backup-run.ts';
+import type { BackupRun } from '../../src/features/backups/kinds/backup-run.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
 import { shopBooks } from './observer/books.ts';
 import { Violation } from './observer/observer.ts';

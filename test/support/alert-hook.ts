@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import type { Test } from 'tap';
 import type { KeyPair } from '../../src/api/auth/pki.ts';
-import type { Alert } from '../../src/resources/alerts/alert-receiver.ts';
+import type { Alert } from '../../src/features/alerts/kinds/alert-receiver.ts';
 
 export type HookMessage = { readonly status: string; readonly alerts: readonly [Alert] };
 

@@ -3,7 +3,7 @@
  * modifies them to be invalid.
  */
 
-import type { Operation } from '../../src/chaos/history.ts';
+import type { Operation } from '../../src/lab/chaos/history.ts';
 import { type Random, seededRandom } from '../../src/lib/random.ts';
 
 type Done = Extract<Operation, { outcome: 'done' }>;

@@ -1,9 +1,9 @@
 /** Sites and a Bundle as a hub stores them, for the tests of what shows them. */
 
-import { BUNDLE_DEFINITION } from '../../src/resources/fleet/bundle-definition.ts';
-import { sequenceOf } from '../../src/resources/fleet/bundle-sequence.ts';
-import { SITE_DEFINITION } from '../../src/resources/fleet/site-definition.ts';
-import { type SiteSummary, SUMMARY_REPORT } from '../../src/resources/fleet/summary.ts';
+import { BUNDLE_DEFINITION } from '../../src/features/fleet/kinds/bundle-definition.ts';
+import { sequenceOf } from '../../src/features/fleet/kinds/bundle-sequence.ts';
+import { SITE_DEFINITION } from '../../src/features/fleet/kinds/site-definition.ts';
+import { type SiteSummary, SUMMARY_REPORT } from '../../src/features/fleet/kinds/summary.ts';
 import { type putDefinitions, putObject } from './stored-definitions.ts';
 
 type Sample = {

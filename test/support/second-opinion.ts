@@ -1,9 +1,9 @@
 /**
  * Checks histories with the search of the simulator's checker, which does not use revisions. Slower
- * than ours (src/chaos/check-history.ts), and independent of it.
+ * than ours (src/lab/chaos/check-history.ts), and independent of it.
  */
 
-import type { History, Operation as Seen } from '../../src/chaos/history.ts';
+import type { History, Operation as Seen } from '../../src/lab/chaos/history.ts';
 import { checkLinearizable, type Verdict } from '../sim/linearizability/checker.ts';
 import type { Operation } from '../sim/linearizability/operations.ts';
 

@@ -1,13 +1,12 @@
 /** The API calls of a worker, from its client to the verbs of its home. */
 
 import t, { type Test } from 'tap';
-import { INJECTIONS } from '../../agents/node/chaos/ports.ts';
 import { volumeFor } from '../../agents/node/volumes/local/provisioning.ts';
 import type { Client } from '../../src/client/types.ts';
+import { INJECTIONS } from '../../src/features/chaos/node/ports.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import type { Transition } from '../../src/resources/storage/replicated/transitions.ts';
 import { CALL_METHOD, type CallAnswer } from '../../src/workers/protocol.ts';
-import { installChaosDefinitions } from '../agents/cluster/chaos-definitions/install.ts';
 import { installVolumeDefinition } from '../agents/cluster/volume-definitions/install.ts';
 import {
   advance,
@@ -17,7 +16,8 @@ import {
   volumeName,
   writeStatus,
 } from '../agents/cluster/volume-definitions/volumes.ts';
-import { order } from '../agents/node/chaos/support/rig.ts';
+import { installChaosDefinitions } from '../features/chaos/cluster/definitions/install.ts';
+import { order } from '../features/chaos/node/support/rig.ts';
 import { World } from './support.ts';
 
 const MIRROR = 'kubernetes.io/config.mirror';

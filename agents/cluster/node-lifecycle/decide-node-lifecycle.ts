@@ -1,7 +1,7 @@
 /** Conditions, taints and evictions that follow from a node's liveness and reports. Pure. */
 
+import { UPGRADING_ANNOTATION } from '../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
-import { UPGRADING_ANNOTATION } from '../../../src/resources/upgrades/upgrade.ts';
 import { isHostUp, SKEIN_DOWN_MESSAGE, STOPPED_AT_ANNOTATION } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
 import {

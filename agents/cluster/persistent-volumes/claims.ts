@@ -3,7 +3,7 @@
  * users and tools know them.
  */
 
-import { awaitsNodes } from '../../../src/resources/backups/restore.ts';
+import { awaitsNodes } from '../../../src/features/backups/kinds/restore.ts';
 import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
 import {
   BIND_COMPLETED,

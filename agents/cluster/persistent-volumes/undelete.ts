@@ -5,11 +5,11 @@
 
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
+import { awaitedRestore } from '../../../src/features/backups/kinds/restore.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { collect, runYielding } from '../../../src/lib/event-loop/time-budget.ts';
-import { awaitedRestore } from '../../../src/resources/backups/restore.ts';
 import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
 import {
   LOCAL_PROVISIONER,

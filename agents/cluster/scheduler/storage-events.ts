@@ -2,7 +2,7 @@
 
 import { keyOf } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
-import { awaitsNodes } from '../../../src/resources/backups/restore.ts';
+import { awaitsNodes } from '../../../src/features/backups/kinds/restore.ts';
 import { sameJson } from '../../../src/resources/common/equality.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
 import type { PersistentVolumeClaim } from '../../common/kinds.ts';

@@ -3,7 +3,7 @@
  * volume must exist or be provisioned. Pure. Messages are upstream's, where it has one.
  */
 
-import { awaitsNodes } from '../../../src/resources/backups/restore.ts';
+import { awaitsNodes } from '../../../src/features/backups/kinds/restore.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
 import {

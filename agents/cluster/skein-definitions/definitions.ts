@@ -1,26 +1,26 @@
 /** The definitions of Skein's own kinds. They are loaded only to be written. */
 
-import { ALERT_RECEIVER_DEFINITION } from '../../../src/resources/alerts/definition.ts';
+import { ALERT_RECEIVER_DEFINITION } from '../../../src/features/alerts/kinds/definition.ts';
 import {
   BACKUP_RUN_DEFINITION,
   BACKUP_SCHEDULE_DEFINITION,
-} from '../../../src/resources/backups/definitions.ts';
-import { RESTORE_DEFINITION } from '../../../src/resources/backups/restore-definition.ts';
+} from '../../../src/features/backups/kinds/definitions.ts';
+import { RESTORE_DEFINITION } from '../../../src/features/backups/kinds/restore-definition.ts';
 import {
   CERTIFICATE_ISSUER_DEFINITION,
   TLS_CERTIFICATE_DEFINITION,
-} from '../../../src/resources/certificates/issuance/definitions.ts';
-import { BUNDLE_DEFINITION } from '../../../src/resources/fleet/bundle-definition.ts';
-import { BUNDLE_REVISION_DEFINITION } from '../../../src/resources/fleet/bundle-revision.ts';
-import { HUB_DEFINITION } from '../../../src/resources/fleet/hub-definition.ts';
-import { SITE_BUNDLE_DEFINITION } from '../../../src/resources/fleet/site-bundle-definition.ts';
-import { SITE_DEFINITION } from '../../../src/resources/fleet/site-definition.ts';
-import { REBOOT_POLICY_DEFINITION } from '../../../src/resources/reboots/definition.ts';
-import { REPLICATED_VOLUME_DEFINITION } from '../../../src/resources/storage/replicated/definition.ts';
+} from '../../../src/features/certificates/kinds/definitions.ts';
+import { BUNDLE_DEFINITION } from '../../../src/features/fleet/kinds/bundle-definition.ts';
+import { BUNDLE_REVISION_DEFINITION } from '../../../src/features/fleet/kinds/bundle-revision.ts';
+import { HUB_DEFINITION } from '../../../src/features/fleet/kinds/hub-definition.ts';
+import { SITE_BUNDLE_DEFINITION } from '../../../src/features/fleet/kinds/site-bundle-definition.ts';
+import { SITE_DEFINITION } from '../../../src/features/fleet/kinds/site-definition.ts';
+import { REBOOT_POLICY_DEFINITION } from '../../../src/features/maintenance/kinds/reboots/definition.ts';
 import {
   UPGRADE_DEFINITION,
   UPGRADE_KEY_DEFINITION,
-} from '../../../src/resources/upgrades/definitions.ts';
+} from '../../../src/features/maintenance/kinds/upgrades/definitions.ts';
+import { REPLICATED_VOLUME_DEFINITION } from '../../../src/resources/storage/replicated/definition.ts';
 
 export const DEFINITIONS = {
   ReplicatedVolume: REPLICATED_VOLUME_DEFINITION,

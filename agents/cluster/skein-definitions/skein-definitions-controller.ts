@@ -1,20 +1,23 @@
 /** Installs the definitions of Skein's own kinds, unless they exist. */
 
-import { ALERT_RECEIVERS } from '../../../src/resources/alerts/alert-receiver.ts';
-import { BACKUP_RUNS } from '../../../src/resources/backups/backup-run.ts';
-import { BACKUP_SCHEDULES } from '../../../src/resources/backups/backup-schedule.ts';
-import { RESTORES } from '../../../src/resources/backups/restore.ts';
+import { ALERT_RECEIVERS } from '../../../src/features/alerts/kinds/alert-receiver.ts';
+import { BACKUP_RUNS } from '../../../src/features/backups/kinds/backup-run.ts';
+import { BACKUP_SCHEDULES } from '../../../src/features/backups/kinds/backup-schedule.ts';
+import { RESTORES } from '../../../src/features/backups/kinds/restore.ts';
 import {
   CERTIFICATE_ISSUERS,
   TLS_CERTIFICATES,
-} from '../../../src/resources/certificates/issuance/kinds.ts';
-import { BUNDLES } from '../../../src/resources/fleet/bundle.ts';
-import { HUBS } from '../../../src/resources/fleet/hub.ts';
-import { SITES } from '../../../src/resources/fleet/site.ts';
-import { BUNDLE_REVISIONS, SITE_BUNDLES } from '../../../src/resources/fleet/site-bundle.ts';
-import { REBOOT_POLICIES } from '../../../src/resources/reboots/reboot-policy.ts';
+} from '../../../src/features/certificates/kinds/kinds.ts';
+import { BUNDLES } from '../../../src/features/fleet/kinds/bundle.ts';
+import { HUBS } from '../../../src/features/fleet/kinds/hub.ts';
+import { SITES } from '../../../src/features/fleet/kinds/site.ts';
+import { BUNDLE_REVISIONS, SITE_BUNDLES } from '../../../src/features/fleet/kinds/site-bundle.ts';
+import { REBOOT_POLICIES } from '../../../src/features/maintenance/kinds/reboots/reboot-policy.ts';
+import {
+  UPGRADE_KEYS,
+  UPGRADES,
+} from '../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
 import { REPLICATED_VOLUMES } from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import { UPGRADE_KEYS, UPGRADES } from '../../../src/resources/upgrades/upgrade.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { type PreinstallOptions, preinstall } from '../common/preinstall.ts';

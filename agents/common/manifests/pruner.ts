@@ -1,11 +1,11 @@
 /** Decides on the objects that a file, a Bundle or a chart has dropped, and deletes them in waves. */
 
-import { messageOf } from '../../../src/lib/errors.ts';
 import {
   type HelmChart,
   PRUNED_ANNOTATION,
   targetNamespaceOf,
-} from '../../../src/resources/charts/helm-chart.ts';
+} from '../../../src/features/charts/kinds/helm-chart.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
 import {
   confirmCommand,
   type HeldRemoval,

@@ -95,7 +95,7 @@ async function giveUpCopy(
   { clusterId, root }: Options,
   name: string,
 ): Promise<boolean> {
-  const { VolumeApi } = await import('./replicated/volume-api.ts');
+  const { VolumeApi } = await import('../../../src/features/volumes/node/volume-api.ts');
   const api = new VolumeApi({ ...context, clusterId }, name);
   const deadline = AbortSignal.timeout(QUORUM_WAIT_MS);
   const volume = await abortableWait(api.read(), deadline);

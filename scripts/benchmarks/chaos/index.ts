@@ -5,7 +5,7 @@
 
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/index.ts';
 import { startBenchLab } from '../common/lab.ts';
 import { limitRow } from '../common/limits.ts';

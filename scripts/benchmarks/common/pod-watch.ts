@@ -1,6 +1,6 @@
 /** Watches the pods of one namespace, and waits for them to reach a state. */
 
-import type { ApiClient } from '../../../src/chaos/api-client.ts';
+import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 
 export type WatchedPod = {
   readonly metadata: { readonly name: string; readonly resourceVersion: string };

@@ -1,7 +1,7 @@
 /** The gaps at addresses that move between nodes: that of the API, and that of the Ingresses. */
 
 import { connect } from 'node:net';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import type { LabCluster } from '../../../src/lab/cluster.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import type { Ingress } from '../../../src/resources/generated/kinds.ts';

@@ -1,6 +1,6 @@
 /** Writes of others, and turns of the consensus thread, while large definitions come and go. */
 
-import type { Call } from '../../../src/chaos/api-client.ts';
+import type { Call } from '../../../src/lab/chaos/api-client.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { sampleDefinitions } from '../../lib/sample-definitions.ts';
 import { limitRow } from '../common/limits.ts';

@@ -1,6 +1,6 @@
 /** `scripts/bench failover`: what each fault costs a client, beside its limit. */
 
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { startBenchLab } from '../common/lab.ts';
 import { stallRow } from '../common/limits.ts';

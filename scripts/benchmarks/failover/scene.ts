@@ -1,6 +1,6 @@
 /** What the parts of `scripts/bench failover` share: a lab of three nodes, and the measure of a gap. */
 
-import type { ApiClient } from '../../../src/chaos/api-client.ts';
+import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import type { LabCluster } from '../../../src/lab/cluster.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import type { Row } from '../common/report.ts';

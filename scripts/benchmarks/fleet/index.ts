@@ -2,11 +2,11 @@
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { decodeFleetToken } from '../../../agents/cluster/fleet/sites/wire/fleet-token.ts';
+import { decodeFleetToken } from '../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
+import type { Bundle } from '../../../src/features/fleet/kinds/bundle.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { FLEET_LIMITS } from '../../../src/mesh/fleet/limits.ts';
-import type { Bundle } from '../../../src/resources/fleet/bundle.ts';
 import { resident } from '../api/memory.ts';
 import { ApiClient } from '../common/api-client.ts';
 import { buildProgram } from '../common/built-program.ts';

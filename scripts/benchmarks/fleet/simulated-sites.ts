@@ -1,24 +1,24 @@
 /** Sites without clusters: the real session and transport, and Bundles that are fetched but not applied. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fetchContent } from '../../../agents/cluster/fleet/common/revision-fetch.ts';
-import { SERVICES_ASSIGNMENT } from '../../../agents/cluster/fleet/services/sections.ts';
-import { SiteSession } from '../../../agents/cluster/fleet/sites/site/site-session.ts';
-import type { FleetToken } from '../../../agents/cluster/fleet/sites/wire/fleet-token.ts';
-import { HUB_ADDRESSES } from '../../../agents/cluster/fleet/sites/wire/protocol.ts';
+import { fetchContent } from '../../../src/features/fleet/cluster/common/revision-fetch.ts';
+import { SERVICES_ASSIGNMENT } from '../../../src/features/fleet/cluster/services/sections.ts';
+import { SiteSession } from '../../../src/features/fleet/cluster/sites/site/site-session.ts';
+import type { FleetToken } from '../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
+import { HUB_ADDRESSES } from '../../../src/features/fleet/cluster/sites/wire/protocol.ts';
+import {
+  assignmentId,
+  BUNDLE_ASSIGNMENTS,
+  BUNDLE_REPORTS,
+  type BundleState,
+} from '../../../src/features/fleet/kinds/bundle-sections.ts';
+import { SUMMARY_REPORT } from '../../../src/features/fleet/kinds/summary.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { systemClock as clock } from '../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../src/lib/logger.ts';
 import { entropyRandom } from '../../../src/lib/random.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { createFleetTransport } from '../../../src/mesh/fleet/transport.ts';
-import {
-  assignmentId,
-  BUNDLE_ASSIGNMENTS,
-  BUNDLE_REPORTS,
-  type BundleState,
-} from '../../../src/resources/fleet/bundle-sections.ts';
-import { SUMMARY_REPORT } from '../../../src/resources/fleet/summary.ts';
 
 const JOINS_AT_ONCE = 50;
 /** Longer than a session rests between reports, so that the hub gets each state. */

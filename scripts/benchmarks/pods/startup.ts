@@ -5,7 +5,7 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { BenchLab } from '../common/lab.ts';
 import { isReady, PodWatch } from '../common/pod-watch.ts';

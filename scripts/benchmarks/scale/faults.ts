@@ -1,6 +1,6 @@
 /** The faults of `scripts/bench scale`: a dead host, a lost zone, a power cut of all hollow workers. */
 
-import { HOLLOW_KEY } from '../../../src/hollow/protocol.ts';
+import { HOLLOW_KEY } from '../../../src/lab/hollow/protocol.ts';
 import { labHollowKill, labHollowStart } from '../../../src/lab/index.ts';
 import { ZONE_LABEL } from '../../../src/membership/members.ts';
 import type { ApiClient, Listed } from '../common/api-client.ts';

@@ -1,7 +1,7 @@
 /** The pods of `scripts/bench scale`, and the waits for them. */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { HOLLOW_KEY, PHASE_ANNOTATION } from '../../../src/hollow/protocol.ts';
+import { HOLLOW_KEY, PHASE_ANNOTATION } from '../../../src/lab/hollow/protocol.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import type { ApiClient } from '../common/api-client.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';

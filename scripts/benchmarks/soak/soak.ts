@@ -4,7 +4,7 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';

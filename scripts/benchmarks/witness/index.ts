@@ -1,8 +1,8 @@
 /** `scripts/bench witness`: what a far witness costs two machines, and what it costs its own. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
 import { callControl } from '../../../src/control/client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { controlSocketOf, labDown, labUp } from '../../../src/lab/index.ts';
 import { hostOf } from '../../../src/lab/plan.ts';

@@ -4,20 +4,21 @@
  * kube-apiserver mean the same here.
  */
 
+import { backupSchedules } from '../../features/backups/api/admission.ts';
+import { chaosExperiments } from '../../features/chaos/api/plugin.ts';
+import { FLEET_PLUGINS } from '../../features/fleet/api/admission.ts';
+import { REPLICATED_VOLUME_PLUGINS } from '../../features/volumes/api/admission.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
 import { nowIso } from '../objects/context.ts';
-import { backupSchedules } from './backup-schedules.ts';
 import {
   certificateApproval,
   certificateSigning,
   certificateSubjectRestriction,
   trustBundleAttest,
 } from './certificates.ts';
-import { chaosExperiments } from './chaos/plugin.ts';
 import { customResourceLifecycle, definitionNames, definitionsAhead } from './custom-resources.ts';
 import { deviceAdminAccess } from './device-admin-access.ts';
-import { FLEET_PLUGINS } from './fleet.ts';
 import { foreignSettings } from './foreign-settings.ts';
 import { granting } from './granting.ts';
 import { hostPorts } from './host-ports.ts';
@@ -34,7 +35,6 @@ import { podSecurity } from './pod-security/plugin.ts';
 import { podServiceAccount } from './pod-service-account.ts';
 import { mutatingPolicies } from './policies/mutate.ts';
 import { validatingPolicies } from './policies/plugin.ts';
-import { REPLICATED_VOLUME_PLUGINS } from './replicated-volumes.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
 import { defaultTolerationSeconds, podPriority, taintNodesByCondition } from './scheduling.ts';

@@ -3,7 +3,7 @@
  * so that it returns in the SubjectAccessReviews of aggregated APIs. It never grants anything.
  */
 
-import { CEILING_EXTRA } from '../../resources/fleet/access.ts';
+import { CEILING_EXTRA } from '../../features/fleet/kinds/access.ts';
 import type { UserInfo } from '../types.ts';
 import { serviceAccountGroups } from './service-account-groups.ts';
 

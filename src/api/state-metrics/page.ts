@@ -1,5 +1,7 @@
 /** Renders the page of kube-state-metrics from the local replica. */
 
+import { BACKUPS } from '../../features/backups/api/state-metrics.ts';
+import { REPLICATED } from '../../features/volumes/api/state-metrics.ts';
 import { headerText, joinPieces, labelPair, sampleText } from '../../lib/instruments.ts';
 import type { SummaryContext } from '../../resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -7,12 +9,10 @@ import { resourcePrefix } from '../../store/keys.ts';
 import type { StoreReader, StoreView } from '../../store/types.ts';
 import type { Query } from '../http/query.ts';
 import { badRequest } from '../status.ts';
-import { BACKUPS } from './backup-schedules.ts';
 import { CLUSTER } from './cluster.ts';
 import { info, labelName, type Row, type StateResource, type Value } from './families.ts';
 import { NETWORKING } from './networking.ts';
 import { PODS } from './pods.ts';
-import { REPLICATED } from './replicated-volumes.ts';
 import { STORAGE } from './storage.ts';
 import { WORKLOADS } from './workloads.ts';
 

@@ -23,7 +23,9 @@ export const PAGES: readonly PageEntry[] = [
   { name: '', View: OverviewPage, link: { label: 'Overview', icon: 'home' } },
   {
     name: 'fleet',
-    View: lazy(() => import('../fleet/fleet-page.tsx').then((module) => module.FleetPage)),
+    View: lazy(() =>
+      import('../../features/fleet/console/fleet-page.tsx').then((module) => module.FleetPage),
+    ),
     link: { label: 'Fleet', icon: 'node' },
   },
   {
@@ -53,7 +55,9 @@ export const PAGES: readonly PageEntry[] = [
   },
   {
     name: 'chaos',
-    View: lazy(() => import('../chaos/chaos-page.tsx').then((module) => module.ChaosPage)),
+    View: lazy(() =>
+      import('../../features/chaos/console/chaos-page.tsx').then((module) => module.ChaosPage),
+    ),
     link: { label: 'Chaos', icon: 'bolt' },
   },
   {

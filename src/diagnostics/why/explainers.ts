@@ -3,15 +3,21 @@
 import { MANIFEST_KIND } from '../../../agents/common/manifests/claims.ts';
 import type { KindMap, KindName } from '../../client/types.ts';
 import { MANIFEST_ANNOTATION } from '../../contracts/manifests.ts';
-import { CHART_KINDS, RELEASE_NAME } from '../../resources/charts/helm-chart.ts';
-import { SITES } from '../../resources/fleet/site.ts';
-import { BUNDLE_ANNOTATION, SITE_BUNDLES } from '../../resources/fleet/site-bundle.ts';
+import { EXPERIMENT_EXPLAINERS } from '../../features/chaos/why/experiment.ts';
+import { withNodeChaos, withPodChaos, withServiceChaos } from '../../features/chaos/why/targets.ts';
+import { VERDICT_EXPLAINERS } from '../../features/chaos/why/verdict.ts';
+import { CHART_KINDS, RELEASE_NAME } from '../../features/charts/kinds/helm-chart.ts';
+import { SITES } from '../../features/fleet/kinds/site.ts';
+import { BUNDLE_ANNOTATION, SITE_BUNDLES } from '../../features/fleet/kinds/site-bundle.ts';
+import { siteExplainer } from '../../features/fleet/why/fleet.ts';
+import {
+  persistentVolumeExplainer,
+  replicatedVolumeExplainer,
+} from '../../features/volumes/why/replicated-volume.ts';
+import { snapshotExplainer } from '../../features/volumes/why/snapshot.ts';
 import { REPLICATED_VOLUMES } from '../../resources/storage/replicated/replicated-volume.ts';
 import { SNAPSHOT_KINDS } from '../../resources/storage/volume-snapshot.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import { EXPERIMENT_EXPLAINERS } from './chaos/experiment.ts';
-import { withNodeChaos, withPodChaos, withServiceChaos } from './chaos/targets.ts';
-import { VERDICT_EXPLAINERS } from './chaos/verdict.ts';
 import { autoscalerExplainer } from './cluster/autoscaler.ts';
 import { budgetExplainer } from './cluster/budget.ts';
 import { claimExplainer } from './cluster/claim.ts';
@@ -20,13 +26,7 @@ import { withExternalDns } from './cluster/external-dns.ts';
 import { namespaceExplainer } from './cluster/namespace.ts';
 import { networkPolicyExplainer } from './cluster/network-policy.ts';
 import { nodeExplainer } from './cluster/node.ts';
-import {
-  persistentVolumeExplainer,
-  replicatedVolumeExplainer,
-} from './cluster/replicated-volume.ts';
-import { snapshotExplainer } from './cluster/snapshot.ts';
 import type { Explainer } from './common/explainer.ts';
-import { siteExplainer } from './fleet.ts';
 import { genericExplainer } from './generic.ts';
 import { withMissingEntries } from './missing-entries.ts';
 import { secretExplainer } from './network/certificate.ts';

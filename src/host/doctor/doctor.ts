@@ -1,12 +1,12 @@
 /** The checks of `skein doctor`. */
 
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
-import { missingPrerequisites } from '../../../agents/node/volumes/replicated/prerequisites.ts';
 import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { callControl } from '../../control/client.ts';
 import { remedyLines, twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
+import { missingPrerequisites } from '../../features/volumes/node/prerequisites.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { removedError } from '../../membership/removal.ts';

@@ -2,7 +2,7 @@
 
 import { globSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { RUN_DIRECTORY } from '../../../agents/node/volumes/replicated/prerequisites.ts';
+import { RUN_DIRECTORY } from '../../features/volumes/node/prerequisites.ts';
 
 export type ShutdownVolumes = {
   /** Gives the cluster time to close the volumes of ended pods, so that they need no fail-over. */

@@ -1,6 +1,5 @@
 /** Starts the controllers: they run while this node leads, with the fence of its term. */
 
-import type { FleetPorts } from '../../../agents/cluster/fleet/ports.ts';
 import {
   CLUSTER_FENCE,
   createControllers,
@@ -20,7 +19,6 @@ import {
   INTEGRITY_LEVEL,
   OWN_KINDS_LEVEL,
 } from '../../consensus/versions.ts';
-import type { BackupNodes } from '../../contracts/backups.ts';
 import type { ContainerStreams } from '../../contracts/container-streams.ts';
 import type { Explain } from '../../contracts/diagnostics.ts';
 import type { Journal } from '../../contracts/journal.ts';
@@ -31,6 +29,12 @@ import {
   type Diagnostics,
 } from '../../diagnostics/index.ts';
 import { trustBundle } from '../../encryption/key-set.ts';
+import type { BackupNodes } from '../../features/backups/protocol/backup-orders.ts';
+import { restorersOf } from '../../features/backups/wiring/restorers.ts';
+import { helmHost } from '../../features/charts/cluster/helm-host.ts';
+import type { FleetPorts } from '../../features/fleet/cluster/ports.ts';
+import { rebootPorts } from '../../features/maintenance/wiring/reboots.ts';
+import { upgradePorts } from '../../features/maintenance/wiring/upgrade-ports.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { probeHost } from '../../membership/heartbeats.ts';
@@ -39,11 +43,7 @@ import { allKinds } from '../../resources/registry.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
 import { certificateSigner } from '../serving/certificates.ts';
-import { helmHost } from './helm-host.ts';
 import { type ObjectApiComponents, objectApiPort } from './object-api-port.ts';
-import { rebootPorts } from './reboots.ts';
-import { restorersOf } from './restorers.ts';
-import { upgradePorts } from './upgrade-ports.ts';
 
 export type ControllerComponents = {
   readonly actors: ActorSystem;
@@ -99,7 +99,11 @@ export function startControllers(
     customMetrics: components.customMetrics,
     chaos: {
       readLog: components.streamsOf,
-      nodes: async () => (await import('./node-chaos-ports.ts')).nodeChaosPorts(core, clock),
+      nodes: async () =>
+        (await import('../../features/chaos/wiring/node-chaos-ports.ts')).nodeChaosPorts(
+          core,
+          clock,
+        ),
       gameDay: { journal, explain: components.explain, customMetrics: components.customMetrics },
     },
     reboots: rebootPorts(core, clock),

@@ -2,11 +2,11 @@
 
 import type { NodeAgents } from '../../../agents/node/index.ts';
 import type { Client } from '../../client/types.ts';
+import { serveReboots } from '../../features/maintenance/wiring/reboots.ts';
 import { serveContainerStreams } from '../../mesh/container-server.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import { announceStop } from './announce-stop.ts';
 import type { ClusterImages } from './cluster-images.ts';
-import { serveReboots } from './reboots.ts';
 
 /** Starts them in order, then serves the logs, exec and ports of their pods over the mesh. */
 export async function startAgents(

@@ -9,6 +9,7 @@ import type { Client } from '../../client/types.ts';
 import { requireLevel, WITNESS_LEVEL, WORKERS_LEVEL } from '../../consensus/versions.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
+import { volumeRoutes, volumesAtRisk } from '../../features/volumes/wiring/volume-routes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -41,7 +42,6 @@ import { clusterKubeconfig } from '../serving/cluster-names.ts';
 import { deletedVolumeRoutes } from './deleted-volumes.ts';
 import type { NodeHealth } from './status-parts.ts';
 import { reportRotation, reportStatus, withWorkers } from './status-report.ts';
-import { volumeRoutes, volumesAtRisk } from './volumes.ts';
 
 export type ControlComponents = {
   readonly core: ClusterCore;

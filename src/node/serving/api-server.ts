@@ -20,10 +20,11 @@ import type { OpenSite } from '../../contracts/site-access.ts';
 import type { CustomMetrics } from '../../contracts/usage.ts';
 import type { ClusterKeys } from '../../encryption/key-set.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
+import { SITES_DOMAIN } from '../../features/fleet/kinds/access.ts';
+import type { SiteRouter } from '../../features/fleet/wiring/site-router.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { VERSION } from '../../lib/version.ts';
 import { certificateNames } from '../../membership/api-names.ts';
-import { SITES_DOMAIN } from '../../resources/fleet/access.ts';
 import { allKinds } from '../../resources/registry.ts';
 import type { SummaryContext } from '../../resources/storage/replicated/summary.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
@@ -33,7 +34,6 @@ import { openIdOf, tokenLookups } from './access.ts';
 import { authorityOf, servingCertificate } from './certificates.ts';
 import { maybeConsoleGate } from './console.ts';
 import type { LocalApi } from './local-api.ts';
-import type { SiteRouter } from './site-router.ts';
 import { WorkerKubelets } from './worker-kubelets.ts';
 
 /** What the listeners serve besides the verbs. */
@@ -150,7 +150,7 @@ function routeSites({ mesh, consensus }: NodeContext['core'], clock: Clock, api:
   };
   let loaded: Promise<SiteRouter> | undefined;
   const siteRouter = () => {
-    loaded ??= import('./site-router.ts').then(
+    loaded ??= import('../../features/fleet/wiring/site-router.ts').then(
       ({ SiteRouter }) => new SiteRouter({ mesh, otherLeader, clock, api: api() }),
     );
     return loaded;

@@ -6,6 +6,7 @@ import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { onlyOnReplicas } from '../../data-directory/data-dir.ts';
+import { volumesAtRisk } from '../../features/volumes/wiring/volume-routes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
@@ -23,7 +24,6 @@ import {
 import type { ClusterImages } from '../agents/cluster-images.ts';
 import { agentFindings, type HealthSources } from '../control/agent-health.ts';
 import { conditionsOf, describeHealth, ofWorker } from '../control/status-parts.ts';
-import { volumesAtRisk } from '../control/volumes.ts';
 import type { WorkerCore } from './worker-core.ts';
 
 export type WorkerControlComponents = {

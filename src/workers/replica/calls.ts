@@ -14,8 +14,8 @@ import {
 } from '../../../agents/node/volumes/local/provisioning.ts';
 import { failure, notFound } from '../../api/status.ts';
 import type { Client, ObjectKey, PatchBody } from '../../client/types.ts';
+import { INJECTION_KIND } from '../../features/chaos/kinds/injection.ts';
 import { optional, shaped } from '../../lib/shapes.ts';
-import { INJECTION_KIND } from '../../resources/chaos/injection.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import {
   nodeOfLocalVolume,

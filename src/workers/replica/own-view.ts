@@ -3,7 +3,7 @@
 import { coversNamespace, type PodPeer, parsePolicy } from '../../../agents/node/policy/policy.ts';
 import { NodePods } from '../../api/auth/nodes/node-pods.ts';
 import { referencesOf } from '../../api/auth/nodes/pod-references.ts';
-import { INJECTION_KIND, type Injection } from '../../resources/chaos/injection.ts';
+import { INJECTION_KIND, type Injection } from '../../features/chaos/kinds/injection.ts';
 import { nodeOfLocalVolume, SELECTED_NODE } from '../../resources/core/volumes/storage.ts';
 import type {
   Namespace,

@@ -3,12 +3,15 @@
 import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
 import type { KindName } from '../../../src/client/types.ts';
-import { apiVersionOf, CHAOS_KINDS } from '../../../src/resources/chaos/kinds.ts';
+import { apiVersionOf, CHAOS_KINDS } from '../../../src/features/chaos/kinds/kinds.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
 import { forgetParsed, StoredVersion } from '../../../src/store/stored-version.ts';
-import { installChaosDefinitions, optIn } from './chaos-definitions/install.ts';
+import {
+  installChaosDefinitions,
+  optIn,
+} from '../../features/chaos/cluster/definitions/install.ts';
 import { replicaSet, service } from './objects.ts';
 import { node, pod, TestCluster } from './support.ts';
 

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import WebSocket from 'ws';
 import { readPolicyFile } from '../../../src/api/auth/abac.ts';
 import { combineAuthorizers } from '../../../src/api/auth/combine-authorizers.ts';
-import { CEILING_EXTRA } from '../../../src/resources/fleet/access.ts';
+import { CEILING_EXTRA } from '../../../src/features/fleet/kinds/access.ts';
 import { startServer } from '../http/harness.ts';
 import { fakeContainers } from '../streams/fake-container.ts';
 

@@ -8,9 +8,9 @@ import {
 } from '../../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { DEFINITIONS } from '../../../agents/cluster/skein-definitions/definitions.ts';
 import { GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
-import { CHAOS_KINDS, type ChaosKind } from '../../../src/resources/chaos/kinds.ts';
-import { definitionOf as chaosDefinition } from '../../../src/resources/chaos/schemas/index.ts';
-import { CHART_DEFINITIONS } from '../../../src/resources/charts/definitions.ts';
+import { CHAOS_KINDS, type ChaosKind } from '../../../src/features/chaos/kinds/kinds.ts';
+import { definitionOf as chaosDefinition } from '../../../src/features/chaos/kinds/schemas/index.ts';
+import { CHART_DEFINITIONS } from '../../../src/features/charts/kinds/definitions.ts';
 import { putDefinitions } from '../../support/stored-definitions.ts';
 import { startServer } from './harness.ts';
 

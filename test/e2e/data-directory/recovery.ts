@@ -5,7 +5,7 @@
 
 import { mkdir, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import type { Test } from 'tap';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import type { BackupReport } from '../../../src/recovery/backup-file.ts';
 import type { DataDirReport } from '../../../src/recovery/verify.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';

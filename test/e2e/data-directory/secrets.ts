@@ -5,8 +5,8 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Test } from 'tap';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
 import type { SecretsStatus } from '../../../src/control/types.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { SKEIN } from '../support/program.ts';
 

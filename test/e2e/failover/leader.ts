@@ -7,7 +7,7 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Test } from 'tap';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { labLogFile } from '../../../src/lab/index.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { CAUSES, electionsAfter } from '../support/elections.ts';

@@ -7,7 +7,7 @@
 
 import type { Test } from 'tap';
 import { sampleDefinitions, sampleObject } from '../../../scripts/lib/sample-definitions.ts';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { CAUSES, electionsAfter } from '../support/elections.ts';

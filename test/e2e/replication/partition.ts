@@ -5,7 +5,7 @@
  */
 
 import type { Test } from 'tap';
-import { type Answer, ApiClient, statusOf } from '../../../src/chaos/api-client.ts';
+import { type Answer, ApiClient, statusOf } from '../../../src/lab/chaos/api-client.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { CONFIG_MAPS, Writes } from '../support/writes.ts';
 

@@ -1,7 +1,7 @@
 /** What the end-to-end tests of restoring share. */
 
+import type { BackupRun } from '../../../src/features/backups/kinds/backup-run.ts';
 import { loadLab } from '../../../src/lab/state.ts';
-import type { BackupRun } from '../../../src/resources/backups/backup-run.ts';
 import { DESCRIBE_TREE, MAKE_TREE } from '../../support/file-tree.ts';
 import type { TestRepository } from '../../support/repositories.ts';
 import type { VolumeLab } from '../replicated-volumes/volume-lab.ts';

@@ -7,8 +7,8 @@ import {
   type ExperimentKind,
   INJECT_ANNOTATION,
   PAUSE_ANNOTATION,
-} from '../../../src/resources/chaos/kinds.ts';
-import type { ChaosStatus, Experiment } from '../../../src/resources/chaos/status.ts';
+} from '../../../src/features/chaos/kinds/kinds.ts';
+import type { ChaosStatus, Experiment } from '../../../src/features/chaos/kinds/status.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
 import { type TestCluster, waitFor } from './cluster.ts';

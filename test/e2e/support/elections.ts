@@ -1,7 +1,7 @@
 /** Why a lab's leader changed, from the journal that `skein why leader` reads. */
 
-import type { ApiClient } from '../../../src/chaos/api-client.ts';
 import type { Overview } from '../../../src/contracts/diagnostics.ts';
+import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { waitFor } from './cluster.ts';
 
 const ELECTED = /^\S+ became leader in term (\d+): (.*)$/;

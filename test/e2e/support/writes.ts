@@ -1,7 +1,7 @@
 /** A client that writes ConfigMaps one after the other and records which were acknowledged. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApiClient } from '../../../src/chaos/api-client.ts';
+import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { waitFor } from './cluster.ts';
 

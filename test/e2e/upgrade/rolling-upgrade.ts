@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { ApiClient } from '../../../src/chaos/api-client.ts';
 import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
+import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
 import type { LoadReport } from '../network/load-program.ts';

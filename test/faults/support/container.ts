@@ -6,9 +6,9 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import type { LocalTarget } from '../../../agents/node/chaos/injector.ts';
 import { readText } from '../../../src/faults/lease-files.ts';
 import { identify, signalProcess } from '../../../src/faults/signals.ts';
+import type { LocalTarget } from '../../../src/features/chaos/node/injector.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { until } from '../../support/until.ts';
 

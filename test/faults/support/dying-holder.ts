@@ -6,10 +6,10 @@
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
-import type { LocalTarget } from '../../../agents/node/chaos/injector.ts';
-import { podChaos } from '../../../agents/node/chaos/injectors/pod-chaos.ts';
 import { createLease } from '../../../src/faults/lease.ts';
-import { injectorContext } from '../../agents/node/chaos/support/context.ts';
+import type { LocalTarget } from '../../../src/features/chaos/node/injector.ts';
+import { podChaos } from '../../../src/features/chaos/node/injectors/pod-chaos.ts';
+import { injectorContext } from '../../features/chaos/node/support/context.ts';
 
 export type Dying = {
   readonly runDirectory: string;

@@ -1,8 +1,8 @@
 /** NodeChaos under systemd, and its actions on a real clock, disk and kernel: those of the guest. */
 
 import type { Test } from 'tap';
-import type { NodeChaosSpec } from '../../../src/resources/chaos/node-chaos.ts';
-import type { Experiment } from '../../../src/resources/chaos/status.ts';
+import type { NodeChaosSpec } from '../../../src/features/chaos/kinds/node-chaos.ts';
+import type { Experiment } from '../../../src/features/chaos/kinds/status.ts';
 import { eventually, type Server } from '../support/server.ts';
 
 type Fault = Omit<NodeChaosSpec, 'target'>;

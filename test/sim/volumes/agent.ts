@@ -1,6 +1,6 @@
 /** One run of Skein on a node: the reconciler around `decide`, and the link monitor. */
 
-import type { Local, Peer, Step } from '../../../agents/node/volumes/replicated/steps.ts';
+import type { Local, Peer, Step } from '../../../src/features/volumes/node/steps.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { Copy } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { Image, type Machine } from './machine.ts';

@@ -4,7 +4,7 @@ import {
   type NodeFacts,
   type PodFacts,
   progressMark,
-} from '../../../agents/cluster/replicated-volumes/facts.ts';
+} from '../../../src/features/volumes/cluster/replicated/facts.ts';
 import {
   copiesInSync,
   copyOn,

@@ -1,6 +1,6 @@
 /** A machine with its disk and its daemons, which outlive the Skein process. */
 
-import type { Disk, Peer } from '../../../agents/node/volumes/replicated/steps.ts';
+import type { Disk, Peer } from '../../../src/features/volumes/node/steps.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import {
   type Generation,

@@ -6,7 +6,7 @@ import type {
   Peer,
   SessionState,
   Step,
-} from '../../../agents/node/volumes/replicated/steps.ts';
+} from '../../../src/features/volumes/node/steps.ts';
 import type { Laws } from './laws.ts';
 import { blocksOf, type Image, type Machine, type ReceiverDaemon } from './machine.ts';
 import type { Task, VolumeWorld } from './world.ts';

@@ -1,10 +1,10 @@
 /** The objects of a Bundle or chart that were repaired lately. */
 
-import type { Clock } from '../../../../src/lib/clock.ts';
 import {
   DRIFT_CHARACTERS_MAX,
   DRIFT_MAX,
-} from '../../../../src/resources/fleet/bundle-sections.ts';
+} from '../../../../src/features/fleet/kinds/bundle-sections.ts';
+import type { Clock } from '../../../../src/lib/clock.ts';
 
 const SHOWN_MS = 3_600_000;
 

@@ -1,6 +1,6 @@
 /** Whether the objects of a Bundle or chart do what their current specs ask for. */
 
-import { UNMANAGED_ANNOTATION } from '../../../../src/resources/charts/helm-chart.ts';
+import { UNMANAGED_ANNOTATION } from '../../../../src/features/charts/kinds/helm-chart.ts';
 import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import { SELECTED_NODE, storageClassOf } from '../../../../src/resources/core/volumes/storage.ts';
 import type {

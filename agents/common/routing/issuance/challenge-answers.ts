@@ -7,11 +7,11 @@
 
 import { formatKey } from '../../../../src/client/keys.ts';
 import type { KindName } from '../../../../src/client/types.ts';
-import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import {
   TLS_CERTIFICATES,
   type TlsCertificate,
-} from '../../../../src/resources/certificates/issuance/kinds.ts';
+} from '../../../../src/features/certificates/kinds/kinds.ts';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { CHALLENGES } from '../ingress/paths.ts';
 import { isChallenge } from '../merge.ts';
 import type { Condition, Rule, Socket, VirtualHost } from '../model.ts';

@@ -1,8 +1,8 @@
 /** Reads which TLS Secrets the served Ingresses and Gateways ask the cluster to fill. Pure. */
 
 import { formatKey } from '../../../../src/client/keys.ts';
+import { issuerAskedBy } from '../../../../src/features/certificates/kinds/kinds.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import { issuerAskedBy } from '../../../../src/resources/certificates/issuance/kinds.ts';
 import { dnsSubdomainProblems } from '../../../../src/resources/common/names-validation.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { parentsOf } from '../gateway/gateways.ts';

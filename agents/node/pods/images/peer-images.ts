@@ -4,12 +4,12 @@
  */
 
 import type { BlobSource } from '../../../../src/contracts/blobs.ts';
+import { prefixOfTag } from '../../../../src/features/fleet/kinds/carried-tags.ts';
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import type { Random } from '../../../../src/lib/random.ts';
-import { prefixOfTag } from '../../../../src/resources/fleet/carried-tags.ts';
 import { BlobStore } from '../../common/blob-store.ts';
 import type { PullProgress } from '../ports.ts';
 import { packArchive } from './archive.ts';

@@ -4,7 +4,7 @@
  * of the cluster.
  */
 
-import type { Injection } from '../../../resources/chaos/injection.ts';
+import type { Injection } from '../../../features/chaos/kinds/injection.ts';
 import type {
   PersistentVolume,
   ResourceSlice,

@@ -1,7 +1,8 @@
 /** The first tab of an object: facts, labels, conditions, and its containers, rules, data or pods. */
 
-import type { Bundle } from '../../../resources/fleet/bundle.ts';
-import type { ReportedSite } from '../../../resources/fleet/site-facts.ts';
+import { BundleFailures, SiteReports } from '../../../features/fleet/console/summary.tsx';
+import type { Bundle } from '../../../features/fleet/kinds/bundle.ts';
+import type { ReportedSite } from '../../../features/fleet/kinds/site-facts.ts';
 import type { Ingress, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject, Selection } from '../../api/types.ts';
 import { LiveTable } from '../../tables/live-table.tsx';
@@ -22,12 +23,13 @@ import { Containers } from './containers.tsx';
 import { Copies } from './copies.tsx';
 import { Data } from './data.tsx';
 import { factsOf, textOf } from './facts.ts';
-import { BundleFailures, SiteReports } from './fleet.tsx';
 import { IngressRules } from './ingress-rules.tsx';
 
 type Props = { readonly object: KubeObject };
 
-const GameDays = lazy(() => import('./game-day.tsx').then((module) => module.GameDays));
+const GameDays = lazy(() =>
+  import('../../../features/chaos/console/game-day-summary.tsx').then((module) => module.GameDays),
+);
 
 const SELECT_PODS = new Set([
   ...['Service', 'ReplicationController', 'Job.batch', 'PodDisruptionBudget.policy'],

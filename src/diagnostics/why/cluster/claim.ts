@@ -8,6 +8,11 @@ import {
   whyMismatched,
 } from '../../../../agents/common/volume-matching.ts';
 import { keyOf } from '../../../client/keys.ts';
+import {
+  explainCopies,
+  explainTooFewNodes,
+  replicatedNameOf,
+} from '../../../features/volumes/why/replicated-volume.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import {
@@ -30,7 +35,6 @@ import { eventsOf, lookUp, mayReadAll, readable, warningsOf } from '../common/lo
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { evaluateBound, mayBeUnusable } from './bound-claim.ts';
 import { explainRecreated, keptFor, mayHaveKept, undeletions } from './kept-volumes.ts';
-import { explainCopies, explainTooFewNodes, replicatedNameOf } from './replicated-volume.ts';
 
 const VOLUMES_MAX = 5;
 const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class=true';

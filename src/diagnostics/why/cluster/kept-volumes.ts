@@ -2,11 +2,11 @@
 
 import { listDeleted } from '../../../../agents/cluster/persistent-volumes/list-deleted.ts';
 import { localVolumesOf, recordPathOf } from '../../../../agents/common/local-volume-report.ts';
-import { RESTORED_BY } from '../../../../agents/node/restores/decide-objects.ts';
 import { keyOf } from '../../../client/keys.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
+import { awaitedRestore } from '../../../features/backups/kinds/restore.ts';
+import { RESTORED_BY } from '../../../features/backups/node/restores/decide-objects.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
-import { awaitedRestore } from '../../../resources/backups/restore.ts';
 import type {
   PersistentVolumeClaim as Claim,
   Node,

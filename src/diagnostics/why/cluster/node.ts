@@ -5,8 +5,8 @@ import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
+import { isCordonedForReboot } from '../../../features/maintenance/kinds/reboots/reboot-note.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
-import { isCordonedForReboot } from '../../../resources/reboots/reboot-note.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import {
   type Condition,

@@ -1,8 +1,8 @@
 /** Explains ServiceExports, ServiceImports, and the Services that are derived from imports. */
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
+import { HUB_NAME } from '../../../features/fleet/kinds/hub.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
-import { HUB_NAME } from '../../../resources/fleet/hub.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
 import { IMPORT_LABEL, MULTICLUSTER_KINDS } from '../../../resources/networking/multicluster.ts';
 import type { KubeObject } from '../../../resources/types.ts';

@@ -2,8 +2,8 @@
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { MANIFEST_ANNOTATION } from '../../../contracts/manifests.ts';
+import { BUNDLE_ANNOTATION } from '../../../features/fleet/kinds/site-bundle.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
-import { BUNDLE_ANNOTATION } from '../../../resources/fleet/site-bundle.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';
 import type { Condition, Finding } from '../common/diagnosis.ts';

@@ -1,11 +1,11 @@
 /** Exports and imports of a site. */
 
 import t, { type Test } from 'tap';
-import { exportConditions } from '../../../../agents/cluster/fleet/services/cluster/decide-export.ts';
-import { derivedService } from '../../../../agents/cluster/fleet/services/cluster/decide-import.ts';
-import { definitionOf } from '../../../../agents/cluster/fleet/services/cluster/definitions.ts';
-import { refusalIn } from '../../../../agents/cluster/fleet/services/hub/sharing-policy.ts';
-import { HUB_DEFINITION } from '../../../../src/resources/fleet/hub-definition.ts';
+import { exportConditions } from '../../../../src/features/fleet/cluster/services/cluster/decide-export.ts';
+import { derivedService } from '../../../../src/features/fleet/cluster/services/cluster/decide-import.ts';
+import { definitionOf } from '../../../../src/features/fleet/cluster/services/cluster/definitions.ts';
+import { refusalIn } from '../../../../src/features/fleet/cluster/services/hub/sharing-policy.ts';
+import { HUB_DEFINITION } from '../../../../src/features/fleet/kinds/hub-definition.ts';
 import { MULTICLUSTER_GROUP } from '../../../../src/resources/networking/multicluster.ts';
 import { storeFleet } from '../../../support/sample-fleet.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';

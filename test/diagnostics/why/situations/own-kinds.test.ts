@@ -1,7 +1,7 @@
 /** The kinds that are explained by their condition Healthy. */
 
 import t, { type Test } from 'tap';
-import { ALERT_RECEIVER_DEFINITION } from '../../../../src/resources/alerts/definition.ts';
+import { ALERT_RECEIVER_DEFINITION } from '../../../../src/features/alerts/kinds/definition.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
 import { inDefault, Scene } from './harness.ts';
 import { create, key } from './steps.ts';

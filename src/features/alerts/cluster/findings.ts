@@ -1,0 +1,59 @@
+/**
+ * The overview's problems, made the same on every node: a new leader must not end an alert of its
+ * predecessor and begin its twin.
+ */
+
+import type { Explanation, Problem } from '../../../contracts/diagnostics.ts';
+import type { NodeStatusReport } from '../../../control/types.ts';
+import { failedChecks, lostWitnesses } from '../../../diagnostics/overview/compose.ts';
+import { type Findings, HEALTH_METHOD } from '../../../diagnostics/types.ts';
+import { refTo } from '../../../diagnostics/why/common/refs.ts';
+import type { Mesh } from '../../../mesh/types.ts';
+
+type OwnView = { readonly status: NodeStatusReport; readonly leadership: Explanation };
+
+const HEALTH_DEADLINE_MS = 3000;
+const ALONE = { affected: [], affectedCount: 0 };
+
+/** Adds to the problems of objects those of elections, of witnesses and of every replica's checks. */
+export async function gatherFindings(
+  mesh: Pick<Mesh, 'request'>,
+  { status, leadership }: OwnView,
+  ofObjects: readonly Problem[],
+): Promise<Findings> {
+  const healthOf = async (peer: string) =>
+    peer === status.peer
+      ? status.health
+      : mesh.request(peer, HEALTH_METHOD, {}, { deadlineMs: HEALTH_DEADLINE_MS });
+  const replicas = status.members.filter(({ role }) => !role.endsWith('worker'));
+  const silentNodes: string[] = [];
+  const ofChecks = replicas.map(async ({ node, peer }) => {
+    const health = await healthOf(peer).catch(() => undefined);
+    if (Array.isArray(health)) return failedChecks({ node, health });
+    silentNodes.push(node);
+    return [];
+  });
+  const ofCluster: Problem[] = [
+    ...(leadership.severity === 'ok' ? [] : [{ ...leadership, ...ALONE }]),
+    ...lostWitnesses(status.node, status.witnesses ?? []),
+  ];
+  const problems = [
+    ...ofCluster.map(({ subject: _answeringNode, ...problem }) => problem),
+    ...(await Promise.all(ofChecks)).flat(),
+    ...ofObjects,
+  ];
+  return { problems, silentNodes };
+}
+
+/** One problem while this node has no quorum, whether or not an election is under way. */
+export function quorumFindings({ status, leadership }: OwnView): Findings {
+  const subject = refTo('Node', undefined, status.node);
+  const lost: Problem = {
+    ...leadership,
+    ...ALONE,
+    subject,
+    severity: 'critical',
+    reason: 'NoQuorum',
+  };
+  return { problems: status.quorum ? [] : [lost], silentNodes: [] };
+}

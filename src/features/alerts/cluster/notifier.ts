@@ -1,0 +1,178 @@
+/** Delivers the ledger of one receiver: its news, the repeats for Alertmanager, the heartbeat. */
+
+import type { ControllerDeps } from '../../../../agents/cluster/common/controller.ts';
+import type { Findings } from '../../../diagnostics/types.ts';
+import { backoffMs } from '../../../lib/backoff.ts';
+import { runYielding } from '../../../lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import type { Alert, AlertReceiver, TrackedAlert } from '../kinds/alert-receiver.ts';
+import { heartbeatAlert } from './alert-of.ts';
+import { type Endpoints, endpointsOf, type Failure, post } from './endpoint.ts';
+import { Ledger, type Moment } from './ledger.ts';
+import { postableAlert, webhookMessage } from './payloads.ts';
+
+export type NotifierContext = ControllerDeps & { readonly signal: AbortSignal };
+
+export type NotifierOptions = {
+  /** The state to continue from. */
+  readonly alerts: readonly TrackedAlert[];
+  readonly hasHeartbeat: boolean;
+  /** How long Alertmanager keeps an alert that is not repeated. */
+  readonly lifetimeMs: number;
+  /** Called for each start and end that the receiver has accepted. Default: nothing. */
+  readonly onSent?: (alert: Alert) => void;
+};
+
+/** Requests to a webhook in one round; also the most that a new leader repeats. */
+const MESSAGES_MAX = 100;
+/** A slow webhook must not hold up the heartbeat, or a worse problem. */
+const ROUND_MS_MAX = 10_000;
+/** Alerts in one request to Alertmanager. A proxy before it often takes only 1 MB. */
+const BATCH_MAX = 200;
+/** A Date has whole seconds, and is some time on its way. */
+const OFFSET_TOLERANCE_MS = 5_000;
+const REPEAT_MS = 60_000;
+/** Alertmanager drops an alert that ends within its `group_interval`, by default 5 minutes. */
+const LINGER_MS = 360_000;
+const MISSED_HEARTBEATS_MAX = 3;
+const BACKOFF = { initialMs: 1000, maxMs: 60_000 };
+
+/** Calls must not overlap. */
+export class Notifier {
+  /** That of the last request; undefined before the first call of `deliver`. */
+  outcome: Failure | 'delivered' | 'untried' | undefined;
+  readonly #context: NotifierContext;
+  readonly #options: NotifierOptions;
+  readonly #ledger: Ledger;
+  readonly #startedAt: string;
+  #settings = '';
+  #failures = 0;
+  /** By how much Alertmanager's clock is ahead of this one. */
+  #offsetMs = 0;
+  /** Wall time minus monotonic time when that was measured. */
+  #epochMs = Infinity;
+  /** Monotonic. */
+  #dueMs = { retry: 0, repeat: 0, heartbeat: 0 };
+
+  constructor(context: NotifierContext, options: NotifierOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#ledger = new Ledger(options.alerts, this.#now());
+    this.#startedAt = isoSeconds(context.clock.nowMs());
+  }
+
+  get alerts(): readonly TrackedAlert[] {
+    return this.#ledger.alerts;
+  }
+
+  observe({ spec }: AlertReceiver, findings: Findings): Promise<void> {
+    return runYielding(this.#ledger.observe(findings, spec, this.#now()), this.#context.clock);
+  }
+
+  /** Sends what is due. The heartbeat comes last, so that it vouches for the delivery of alerts. */
+  async deliver(receiver: AlertReceiver): Promise<void> {
+    const { client, clock, random } = this.#context;
+    const endpoints = endpointsOf(receiver.spec, client);
+    const settings = JSON.stringify([receiver.spec, endpoints]);
+    if (settings !== this.#settings) {
+      this.#settings = settings;
+      this.#epochMs = Infinity;
+      this.#dueMs = { retry: 0, repeat: 0, heartbeat: 0 };
+      this.outcome = 'reason' in endpoints ? endpoints : 'untried';
+    }
+    if ('reason' in endpoints || clock.monotonicMs() < this.#dueMs.retry) return;
+    const isDelivered = await (receiver.spec.type === 'Webhook'
+      ? this.#toWebhook(receiver, endpoints)
+      : this.#toAlertmanager(endpoints));
+    if (isDelivered && (await this.#beat(receiver, endpoints))) this.#failures = 0;
+    else this.#dueMs.retry = clock.monotonicMs() + backoffMs(this.#failures++, random, BACKOFF);
+  }
+
+  async #toWebhook({ metadata }: AlertReceiver, { alerts }: Endpoints): Promise<boolean> {
+    const begun = this.#now();
+    for (const alert of this.#ledger.news(begun, 0).slice(0, MESSAGES_MAX)) {
+      if (this.#now().monotonicMs - begun.monotonicMs > ROUND_MS_MAX) break;
+      if (!(await this.#post(alerts, webhookMessage(metadata.name, alert)))) {
+        if (typeof this.outcome === 'object' && this.outcome.reason === 'Refused')
+          this.#ledger.postpone(alert, this.#now());
+        return false;
+      }
+      this.#acknowledge(alert);
+    }
+    return true;
+  }
+
+  async #toAlertmanager({ alerts }: Endpoints): Promise<boolean> {
+    const now = this.#now();
+    const postAll = async (all: Alert[], { areNews = false } = {}) => {
+      while (all.length > 0) {
+        const batch = all.splice(0, BATCH_MAX);
+        if (!(await this.#postAlerts(alerts, batch, this.#options.lifetimeMs))) return false;
+        if (areNews) for (const alert of batch) this.#acknowledge(alert);
+      }
+      return true;
+    };
+    if (!(await postAll(this.#ledger.news(now, LINGER_MS), { areNews: true }))) return false;
+    if (now.monotonicMs < this.#dueMs.repeat) return true;
+    if (!(await postAll(this.#ledger.firing()))) return false;
+    this.#dueMs.repeat = now.monotonicMs + REPEAT_MS;
+    return true;
+  }
+
+  async #beat({ metadata, spec }: AlertReceiver, { alerts, heartbeat }: Endpoints) {
+    const now = this.#now();
+    const intervalMs = this.#options.hasHeartbeat ? spec.heartbeatSeconds * 1000 : 0;
+    if (intervalMs === 0 || now.monotonicMs < this.#dueMs.heartbeat) return true;
+    const alert = { ...heartbeatAlert(spec), startsAt: this.#startedAt };
+    const isAccepted = await (heartbeat || spec.type === 'Webhook'
+      ? this.#post(heartbeat ?? alerts, webhookMessage(metadata.name, alert))
+      : this.#postAlerts(alerts, [alert], intervalMs * MISSED_HEARTBEATS_MAX));
+    if (!isAccepted) return false;
+    this.#dueMs.heartbeat = now.monotonicMs + intervalMs;
+    return true;
+  }
+
+  /**
+   * After a step of the clock it first posts nothing, to learn the time: Alertmanager never shortens
+   * the life of a firing alert, so one heartbeat dated ahead would hide the death of the site.
+   */
+  async #postAlerts(
+    endpoint: Endpoints['alerts'],
+    alerts: readonly Alert[],
+    lifetimeMs: number,
+  ): Promise<boolean> {
+    const send = async (some: readonly Alert[]) => {
+      const clocks = { wallMs: this.#now().wallMs, offsetMs: this.#offsetMs };
+      const accepted = await this.#post(
+        endpoint,
+        some.map((alert) => postableAlert(alert, lifetimeMs, clocks)),
+      );
+      if (accepted === undefined) return false;
+      const now = this.#now();
+      const offsetMs = accepted.dateMs - now.wallMs;
+      if (Math.abs(offsetMs - this.#offsetMs) > OFFSET_TOLERANCE_MS) this.#offsetMs = offsetMs;
+      this.#epochMs = now.wallMs - now.monotonicMs;
+      return true;
+    };
+    const { wallMs, monotonicMs } = this.#now();
+    const hasStepped = Math.abs(wallMs - monotonicMs - this.#epochMs) > OFFSET_TOLERANCE_MS;
+    return (!hasStepped || (await send([]))) && send(alerts);
+  }
+
+  /** Undefined unless it is accepted. */
+  async #post(endpoint: Endpoints['alerts'], body: object) {
+    const answer = await post(endpoint, body, this.#context);
+    this.outcome = 'reason' in answer ? answer : 'delivered';
+    return 'reason' in answer ? undefined : answer;
+  }
+
+  #acknowledge(alert: Alert): void {
+    this.#ledger.acknowledge(alert, this.#now());
+    this.#options.onSent?.(alert);
+  }
+
+  #now(): Moment {
+    const { clock } = this.#context;
+    return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
+  }
+}

@@ -1,0 +1,161 @@
+/** Runs a notifier for each AlertReceiver: on the leader for problems, everywhere for the quorum. */
+
+import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
+import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
+import { sameStatus } from '../../../../agents/common/writes.ts';
+import { runReconciler } from '../../../client/reconciler.ts';
+import type { Informer, KindName } from '../../../client/types.ts';
+import type { Answers } from '../../../diagnostics/types.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { runYielding } from '../../../lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { ALERT_RECEIVERS, type AlertReceiver } from '../kinds/alert-receiver.ts';
+import { Notifier, type NotifierContext, type NotifierOptions } from './notifier.ts';
+import { fromStored, toStored } from './stored-alerts.ts';
+
+type Rounds = {
+  readonly name: string;
+  optionsOf(receiver: AlertReceiver): NotifierOptions;
+  round(receiver: AlertReceiver, notifier: Notifier): Promise<void>;
+};
+
+/** Without an outcome the condition stays as it is. */
+type Progress = Pick<Notifier, 'alerts' | 'outcome'>;
+
+const KIND = ALERT_RECEIVERS as KindName;
+const ROUND_SECONDS = { min: 1, max: 10 };
+/** Receivers that may stall before others wait. */
+const CONCURRENCY = 8;
+/** Long, so that a lost uplink does not look like the end of all problems. */
+const PROBLEM_LIFETIME_MS = 24 * 3_600_000;
+/** Short, since a node that restarts does not remember to end it. */
+const QUORUM_LIFETIME_MS = 300_000;
+
+/** The body of the controller. */
+export function reportProblems(
+  context: ControllerContext,
+  findings: Answers['findings'],
+): Promise<void> {
+  const { events, logger, signal } = context;
+  // A store that refuses writes is among the problems to send. The next round writes again.
+  const save = (receiver: AlertReceiver, progress: Progress) =>
+    writeStatus(context, receiver, progress).catch((error: unknown) => {
+      const facts = { receiver: receiver.metadata.name, error: messageOf(error) };
+      if (!signal.aborted) logger.warn(facts, 'the status of an AlertReceiver was not written');
+    });
+  return runRounds(context, {
+    name: 'alerts',
+    optionsOf: (receiver) => ({
+      alerts: fromStored(receiver.status),
+      hasHeartbeat: true,
+      lifetimeMs: PROBLEM_LIFETIME_MS,
+      // Not the summary: readers of events may not be allowed to read its object.
+      onSent: ({ labels, endsAt }) =>
+        events.event(
+          receiver,
+          'Normal',
+          'Sent',
+          `Sent the ${endsAt ? 'end' : 'start'} of ${labels['alertname']}`,
+        ),
+    }),
+    async round(receiver, notifier) {
+      const found = await findings(signal);
+      if (found === undefined) return;
+      await notifier.observe(receiver, found);
+      // Before the delivery too: the next leader must know of every start, or it sends no end.
+      // The last outcome may be that of another spec.
+      await save(receiver, { alerts: notifier.alerts, outcome: undefined });
+      await notifier.deliver(receiver);
+      await save(receiver, notifier);
+    },
+  });
+}
+
+/** Runs until the signal fires. It only reads the local replica. */
+export function reportQuorum(
+  context: NotifierContext,
+  findings: Answers['quorumFindings'],
+): Promise<void> {
+  return runRounds(context, {
+    name: 'quorum-alerts',
+    optionsOf: () => ({ alerts: [], hasHeartbeat: false, lifetimeMs: QUORUM_LIFETIME_MS }),
+    async round(receiver, notifier) {
+      await notifier.observe(receiver, await findings());
+      if (notifier.alerts.length > 0) await notifier.deliver(receiver);
+    },
+  });
+}
+
+async function runRounds(context: NotifierContext, rounds: Rounds): Promise<void> {
+  const receivers = receiversOf(context);
+  const notifiers = new Map<string, { uid: string | undefined; notifier: Notifier }>();
+  const reconciler = runReconciler({
+    ...context,
+    name: rounds.name,
+    concurrency: CONCURRENCY,
+    timeoutMs: 'none',
+    // The reconciler would wait for a watch to sync, which takes a quorum.
+    watches: [],
+    async reconcile(name) {
+      const receiver = receivers.get({ name });
+      const uid = receiver?.metadata.uid;
+      if (notifiers.get(name)?.uid !== uid) notifiers.delete(name);
+      if (receiver === undefined) return { kind: 'done' };
+      const notifier =
+        notifiers.get(name)?.notifier ?? new Notifier(context, rounds.optionsOf(receiver));
+      notifiers.set(name, { uid, notifier });
+      await rounds.round(receiver, notifier);
+      const { holdSeconds, heartbeatSeconds } = receiver.spec;
+      const seconds = Math.min(ROUND_SECONDS.max, holdSeconds / 2, heartbeatSeconds || Infinity);
+      return { kind: 'again', afterMs: Math.max(ROUND_SECONDS.min, seconds) * 1000 };
+    },
+  });
+  const unsubscribe = receivers.subscribe((event) => {
+    const isStatus =
+      event.type === 'modified' &&
+      event.object.metadata.generation === event.previous.metadata.generation;
+    if (!isStatus) reconciler.add(event.key.name);
+  });
+  await reconciler.stopped.finally(unsubscribe);
+}
+
+const receiversOf = ({ client }: NotifierContext) =>
+  client.informer(KIND) as Informer<unknown> as Informer<AlertReceiver>;
+
+async function writeStatus(
+  context: ControllerContext,
+  { metadata }: AlertReceiver,
+  { alerts, outcome }: Progress,
+): Promise<void> {
+  const { client, clock, events } = context;
+  const { name, uid, generation: observedGeneration } = metadata;
+  const ledger = await runYielding(toStored(alerts), clock);
+  const stored = receiversOf(context).get({ name });
+  if (stored === undefined || stored.metadata.uid !== uid) return;
+  const before = findCondition(stored, 'Healthy');
+  const healthy = outcome ? { type: 'Healthy', observedGeneration, ...healthOf(outcome) } : before;
+  const status = withTransitionTimes(
+    {
+      ...ledger,
+      firing: alerts.filter(({ state, endsAt }) => state !== 'Pending' && !endsAt).length,
+      queued: alerts.filter(({ state, endsAt }) => state === 'Unsent' || endsAt).length,
+      conditions: healthy ? [healthy] : [],
+    },
+    stored.status,
+    isoSeconds(clock.nowMs()),
+  );
+  if (sameStatus(status, stored.status)) return;
+  const body = { metadata: { uid }, status: { furtherAlerts: null, ...status } };
+  await client.patch(KIND, { name }, { type: 'merge', body }, { subresource: 'status' });
+  if (healthy?.status === 'False' && healthy.message !== before?.message)
+    events.event(stored, 'Warning', healthy.reason, healthy.message);
+}
+
+function healthOf(outcome: NonNullable<Notifier['outcome']>) {
+  if (outcome === 'untried')
+    return { status: 'Unknown', reason: 'NotTried', message: 'there was nothing to send yet' };
+  if (outcome === 'delivered')
+    return { status: 'True', reason: 'Delivered', message: 'the last request was accepted' };
+  return { status: 'False', ...outcome };
+}

@@ -1,0 +1,151 @@
+/** What each form of `skein restore` does. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { say, sayAside } from '../../../cli/output.ts';
+import { readSecret } from '../../../cli/read-secret.ts';
+import { loadConfig, type SettingFlags } from '../../../cli/settings-flags.ts';
+import { type ControlRequest, callControl, controlSocketPath } from '../../../control/client.ts';
+import { messageOf, SkeinError } from '../../../lib/errors.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { SETTING_KEYS } from '../../../settings/settings.ts';
+import type { Restore, RestoreSpec } from '../kinds/restore.ts';
+import type { ListedRun } from '../restic/layout.ts';
+import { describeRestored, describeRuns, describeSite } from './describe-restore.ts';
+
+export type RestoreFlags = SettingFlags &
+  Pick<RestoreSpec, 'schedule' | 'run' | 'namespace' | 'claim' | 'keepExisting'> & {
+    readonly passphraseFile?: string;
+    readonly newAuthority?: boolean;
+    readonly secretsKeyFile?: string;
+    readonly repository?: string;
+    readonly credentials?: string;
+    readonly nodes?: number;
+    readonly keepSuspended?: boolean;
+    readonly list?: boolean;
+    readonly storageClass?: Readonly<Record<string, string>>;
+    readonly as?: string;
+    readonly output: string;
+  };
+
+type AskNode = <T>(request: ControlRequest) => Promise<T>;
+
+export const RESTORE_FORMS = { file, list, site, part };
+
+const LIST_DEADLINE_MS = 600_000;
+const POLL_MS = 500;
+/** The node may restart meanwhile, or wait for a new leader. */
+const FAILED_POLLS_MAX = 120;
+/** A fault that lasts for so many polls ends the command. A retry may cure a shorter one. */
+const FAULTY_POLLS_MAX = 120;
+/** These faults wait for a person. */
+const LASTING = ['Refused', 'NoSchedule', 'ProgramMissing', 'WrongPassword', 'NoRepository'];
+
+const loadSite = () => import('../site/restore-site.ts');
+
+async function file(flags: RestoreFlags, path: string): Promise<void> {
+  const { passphraseFile, newAuthority = false, secretsKeyFile } = flags;
+  const { restoreBackup } = await import('../../../recovery/restore.ts');
+  const config = await configOf(flags);
+  const passphrase = passphraseFile && (await readSecret(passphraseFile));
+  const secretsKey = secretsKeyFile && (await readSecret(secretsKeyFile));
+  const restored = await restoreBackup(path, {
+    config,
+    newAuthority,
+    ...(passphrase ? { passphrase: passphrase.text, misreadings: passphrase.misreadings } : {}),
+    ...(secretsKey ? { secretsKey: secretsKey.text } : {}),
+  });
+  print(flags, restored, describeRestored(path, restored));
+}
+
+async function list(flags: RestoreFlags): Promise<void> {
+  const { repository, credentials, schedule } = flags;
+  const request = { path: '/restorable-runs', body: { schedule }, deadlineMs: LIST_DEADLINE_MS };
+  const { runs } =
+    (repository ?? credentials) === undefined
+      ? await (await nodeOf(flags))<{ runs: ListedRun[] }>({ method: 'POST', ...request })
+      : { runs: await (await loadSite()).runsOf(await repositoryOf(flags)) };
+  const shown = runs.filter((one) => one.schedule === (schedule ?? one.schedule));
+  print(flags, shown, describeRuns(shown));
+}
+
+async function site(flags: RestoreFlags): Promise<void> {
+  const { run, schedule, nodes, keepSuspended, storageClass, newAuthority = false } = flags;
+  const restored = await (await loadSite()).restoreSite({
+    ...(await repositoryOf(flags)),
+    ...{ run, schedule, nodes, keepSuspended, newAuthority },
+    storageClasses: storageClass,
+    config: await configOf(flags),
+  });
+  print(flags, restored, describeSite(restored, flags));
+}
+
+async function part(flags: RestoreFlags): Promise<void> {
+  const { schedule, run, namespace, claim, keepExisting, storageClass, as: newName } = flags;
+  const ask = await nodeOf(flags);
+  const body = {
+    apiVersion: 'skein.io/v1',
+    kind: 'Restore',
+    metadata: { generateName: `${claim ?? namespace}-` },
+    spec: { schedule, run, namespace, claim, newName, keepExisting, storageClasses: storageClass },
+  };
+  const { name } = (await ask<Restore>({ method: 'POST', path: '/restores', body })).metadata;
+  sayAside(`restore/${name} created; it continues if this command is interrupted`);
+  const restore = await follow(ask, name);
+  const { message = '' } = findCondition(restore, 'Healthy') ?? {};
+  const { phase, volumes } = restore.status ?? {};
+  if (phase === 'Completed') return print(flags, restore, `restored from ${message}`);
+  // Left alone, a refused Restore would begin unasked on the day that its obstacle goes.
+  const isWithdrawn = volumes === undefined && needsPerson(restore);
+  if (isWithdrawn) await ask({ method: 'DELETE', path: `/restores/${name}` });
+  const rest = isWithdrawn ? `restore/${name} is withdrawn` : `see skein why restore/${name}`;
+  throw new SkeinError('remote-failed', `${message}\n${rest}`);
+}
+
+/** Prints the progress of a Restore until it has ended, or is stuck. */
+async function follow(ask: AskNode, name: string): Promise<Restore> {
+  let [told, failed, faulty] = ['', 0, 0];
+  for (; ; await sleep(POLL_MS)) {
+    const request = { method: 'GET', path: `/restores/${name}` } as const;
+    const restore = await ask<Restore>(request).catch((error: unknown) => {
+      if (failed === 0) sayAside(messageOf(error));
+      if (++failed > FAILED_POLLS_MAX) throw error;
+    });
+    if (!restore) continue;
+    const { status, message = '' } = findCondition(restore, 'Healthy') ?? {};
+    [failed, faulty] = [0, status === 'False' ? faulty + 1 : 0];
+    const isStuck = needsPerson(restore) || faulty > FAULTY_POLLS_MAX;
+    if (isStuck || restore.status?.completionTime) return restore;
+    if (message !== told) sayAside(message);
+    told = message;
+  }
+}
+
+function needsPerson(restore: Restore): boolean {
+  const { reason = '' } = findCondition(restore, 'Healthy') ?? {};
+  const isBusy = restore.status?.volumes?.some(({ state }) =>
+    ['Pending', 'Filling'].includes(state),
+  );
+  return LASTING.includes(reason) || (reason === 'VolumesMissing' && !isBusy);
+}
+
+async function configOf(flags: RestoreFlags) {
+  const keys: readonly string[] = ['config', ...SETTING_KEYS];
+  const settings = Object.entries(flags).filter(([key]) => keys.includes(key));
+  return (await loadConfig(Object.fromEntries(settings))).config;
+}
+
+async function nodeOf(flags: RestoreFlags): Promise<AskNode> {
+  const socket = controlSocketPath((await configOf(flags)).dataDir);
+  return (request) => callControl(socket, request);
+}
+
+async function repositoryOf({ repository: url, credentials }: RestoreFlags) {
+  if (url === undefined || credentials === undefined) {
+    throw new SkeinError('config-invalid', 'give both --repository and --credentials');
+  }
+  return { url, credentials: await (await loadSite()).readCredentials(credentials) };
+}
+
+function print({ output }: RestoreFlags, result: object, text: string): void {
+  say(output === 'json' ? JSON.stringify(result, null, 2) : text);
+}

@@ -1,0 +1,197 @@
+/** Lists the steps of a run. Pure. */
+
+import { volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+} from '../../../../../agents/common/kinds.ts';
+import { controllerOf } from '../../../../../agents/common/owners.ts';
+import { keyOf } from '../../../../client/keys.ts';
+import type { Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
+import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
+import type { Action, Step } from '../../kinds/backup-run.ts';
+import type { ScheduleSpec } from '../../kinds/backup-schedule.ts';
+import { awaitedRestore } from '../../kinds/restore.ts';
+import type { LoadedImages } from '../../protocol/backup-orders.ts';
+
+export type ChosenClaim = {
+  readonly claim: PersistentVolumeClaim;
+  /** The volume that it names. */
+  readonly volume: PersistentVolume | undefined;
+  /** The keys of the running pods that use it and have hooks. */
+  readonly pods: readonly string[];
+};
+
+export type Findings = {
+  readonly claims: readonly ChosenClaim[];
+  readonly images: readonly LoadedImages[];
+  readonly replicas: readonly string[];
+  readonly verifies: boolean;
+};
+
+const EXCLUDE_LABEL = 'velero.io/exclude-from-backup';
+/** The steps must fit into one object. */
+export const CLAIMS_MAX = 250;
+const IMAGES_MAX = 250;
+const HOOKED_PODS_MAX = 250;
+const NAME_LENGTH_MAX = 253;
+
+/** True for a claim with data that the schedule selects. That of an ephemeral volume ends with its pod. */
+export function isChosen(spec: ScheduleSpec, claim: PersistentVolumeClaim): boolean {
+  return isWorthSaving(claim) && selects(spec, claim);
+}
+
+/** True if there are claims to save and the schedule selects none, unless it asks for none. */
+export function* missesAllClaims(
+  spec: ScheduleSpec,
+  claims: Iterable<PersistentVolumeClaim>,
+): Work<boolean> {
+  if (spec.volumes.namespaces?.length === 0) return false;
+  let missesAny = false;
+  for (const claim of claims) {
+    yield;
+    if (selects(spec, claim)) return false;
+    missesAny ||= isWorthSaving(claim);
+  }
+  return missesAny;
+}
+
+/** A namespace of the schedule that does not exist, if one that it does not name has claims to save. */
+export function* findMistypedNamespace(
+  { volumes: { namespaces = [] } }: ScheduleSpec,
+  claims: Iterable<PersistentVolumeClaim>,
+  exists: (namespace: string) => boolean,
+): Work<string | undefined> {
+  const missing = namespaces.find((name) => !exists(name));
+  if (missing === undefined) return undefined;
+  for (const claim of claims) {
+    yield;
+    if (isWorthSaving(claim) && !namespaces.includes(claim.metadata.namespace ?? ''))
+      return missing;
+  }
+  return undefined;
+}
+
+function isWorthSaving(claim: PersistentVolumeClaim): boolean {
+  if ((claim.status?.phase ?? 'Pending') === 'Pending' && !awaitedRestore(claim)) return false;
+  return claim.metadata.labels?.[EXCLUDE_LABEL] !== 'true' && controllerOf(claim)?.kind !== 'Pod';
+}
+
+function selects({ volumes }: ScheduleSpec, claim: PersistentVolumeClaim): boolean {
+  const { namespace = '', labels } = claim.metadata;
+  return (
+    (volumes.namespaces?.includes(namespace) ?? true) &&
+    matchesLabelSelector(volumes.selector ?? {}, labels)
+  );
+}
+
+/** What cannot be saved is a step that has failed already. */
+export function planRun(
+  spec: ScheduleSpec,
+  { claims, images, replicas, verifies }: Findings,
+): Step[] {
+  return [
+    pending('Open'),
+    pending('State'),
+    ...claimSteps(spec, claims),
+    ...imageSteps(images, replicas),
+    pending('Index'),
+    ...(verifies ? [pending('Verify')] : []),
+    pending('Prune'),
+  ];
+}
+
+function claimSteps(spec: ScheduleSpec, claims: readonly ChosenClaim[]): Step[] {
+  const refused: Step[] = [];
+  let groups: ChosenClaim[][] = [];
+  let podsLeft = HOOKED_PODS_MAX;
+  for (const one of claims.slice(0, CLAIMS_MAX)) {
+    const why = whyRefused(one, podsLeft);
+    if (why !== undefined) {
+      refused.push({ ...failed('Volume', why), subject: keyOf(one.claim) });
+      continue;
+    }
+    podsLeft -= one.pods.length;
+    const tied = groups.filter((group) => podsOf(group).some((pod) => one.pods.includes(pod)));
+    groups = [...groups.filter((group) => !tied.includes(group)), [...tied.flat(), one]];
+  }
+  if (claims.length > CLAIMS_MAX) {
+    refused.push(failed('Volume', `a run saves only ${CLAIMS_MAX}; divide them among schedules`));
+  }
+  return [...groups.flatMap((members, group) => groupSteps(spec, members, group)), ...refused];
+}
+
+function whyRefused({ claim, volume, pods }: ChosenClaim, podsLeft: number): string | undefined {
+  const remedy = `label the claim ${EXCLUDE_LABEL}=true`;
+  const restore = awaitedRestore(claim)?.slice(0, NAME_LENGTH_MAX);
+  if (restore !== undefined)
+    return `it waits for its data; see "skein why restore/${restore}", or if that is gone, restore the claim again or delete it`;
+  // A claim's own word is not enough: its author can name any volume.
+  if (!volume || volume.spec.claimRef?.uid !== claim.metadata.uid) {
+    return `it has lost its volume; restore it, or ${remedy}`;
+  }
+  if (volumeRefOf(volume) === undefined) {
+    return `Skein reads only volumes that it has provisioned; save this one in another way, and ${remedy}`;
+  }
+  if (pods.length <= podsLeft) return undefined;
+  return `a run has hooks in only ${HOOKED_PODS_MAX} pods; divide the claims among schedules`;
+}
+
+function groupSteps(spec: ScheduleSpec, members: readonly ChosenClaim[], group: number): Step[] {
+  const ofPods = (action: Action) =>
+    podsOf(members).map((subject) => ({ ...pending(action), group, subject }));
+  const ofClaims = (action: Action, claims: readonly ChosenClaim[]) =>
+    claims.map(({ claim }) => ({
+      ...pending(action),
+      group,
+      subject: keyOf(claim),
+      volume: claim.spec.volumeName ?? '',
+    }));
+  const replicated = members.filter(
+    ({ volume }) => volume && volumeRefOf(volume)?.kind === 'replicated',
+  );
+  return [
+    ...ofPods('PreHook'),
+    ...ofClaims('Snapshot', spec.volumes.snapshots ? replicated : []),
+    ...ofClaims('Volume', members),
+    ...ofPods('PostHook'),
+  ];
+}
+
+/** No image is taken from a worker, since a restore would give it to all nodes. */
+function imageSteps(answers: readonly LoadedImages[], replicas: readonly string[]): Step[] {
+  const all = answers.flatMap((one) =>
+    'images' in one ? one.images.map((image) => ({ ...image, node: one.node })) : [],
+  );
+  const byId = Map.groupBy(
+    all.filter(({ node }) => replicas.includes(node)),
+    ({ id }) => id,
+  );
+  const steps: Step[] = [...byId].slice(0, IMAGES_MAX).map(([subject, copies]) => ({
+    ...pending('Image'),
+    subject,
+    names: [...new Set(copies.flatMap(({ names }) => names))],
+    sources: copies.map(({ node }) => node),
+  }));
+  if (byId.size > IMAGES_MAX) {
+    steps.push(failed('Image', `a run saves only ${IMAGES_MAX}; use "skein image remove"`));
+  }
+  for (const one of answers) {
+    if (!('error' in one) || !replicas.includes(one.node)) continue;
+    const message = `those of node ${one.node} are unknown (${one.error}); bring it back, or remove it`;
+    steps.push({ ...failed('Image', message), failures: 1 });
+  }
+  const known = new Set(steps.flatMap(({ names = [] }) => names));
+  const [stray] = all
+    .filter(({ node }) => !replicas.includes(node))
+    .flatMap(({ node, names }) => names.flatMap((name) => (known.has(name) ? [] : { node, name })));
+  if (stray === undefined) return steps;
+  const message = `only the worker ${stray.node} has it; load it on a replica, or remove it`;
+  return [...steps, { ...failed('Image', message), subject: stray.name }];
+}
+
+const podsOf = (group: readonly ChosenClaim[]): string[] => [
+  ...new Set(group.flatMap(({ pods }) => pods)),
+];
+const pending = (action: Action): Step => ({ action, state: 'Pending' });
+const failed = (action: Action, message: string): Step => ({ action, state: 'Failed', message });

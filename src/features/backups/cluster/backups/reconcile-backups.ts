@@ -1,0 +1,114 @@
+/** Reconciles all schedules, and then the one run whose turn it is. */
+
+import { addVolumeIndexes } from '../../../../../agents/cluster/common/volume-index.ts';
+import { controllerOf, controllerReference } from '../../../../../agents/common/owners.ts';
+import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
+import type { KindName } from '../../../../client/types.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
+import { type BackupRun, isFinished } from '../../kinds/backup-run.ts';
+import type { BackupSchedule } from '../../kinds/backup-schedule.ts';
+import { RESTORES } from '../../kinds/restore.ts';
+import { decideSchedule, withDamageFound } from './decide-schedule.ts';
+import {
+  type Context,
+  RUNS,
+  restoresOf,
+  runsOf,
+  SCHEDULES,
+  schedulesOf,
+  writeStatus,
+} from './objects.ts';
+import { findMistypedNamespace, missesAllClaims } from './plan-run.ts';
+import { RunDriver } from './run-driver.ts';
+import { releaseUnneeded, VOLUMES } from './snapshots.ts';
+
+const KEY = 'backups';
+const POLL_MS = 500;
+const READ = [
+  'Namespace',
+  'Node',
+  'Pod',
+  'PersistentVolume',
+  'PersistentVolumeClaim',
+  VOLUMES,
+  RESTORES as KindName,
+] as const;
+
+/** Resolves when the context's signal has fired. */
+export async function reconcileBackups(context: Context): Promise<void> {
+  const { client, signal } = context;
+  addVolumeIndexes(client);
+  await Promise.all(READ.map((kind) => client.informer(kind).whenIndexed(signal)));
+  let current: { readonly uid: string | undefined; readonly driver: RunDriver } | undefined;
+  await runReconciler({
+    ...context,
+    name: KEY,
+    timeoutMs: 'none',
+    watches: [SCHEDULES, RUNS, RESTORES].map(
+      (kind) => ({ kind, keys: () => [KEY] }) as ReconcilerWatch,
+    ),
+    async reconcile() {
+      // First, so that a new run begins only after its schedule has recorded it.
+      const turn = runInTurn(runsOf(client))?.metadata.name;
+      let afterMs = Infinity;
+      for (const schedule of schedulesOf(client).list()) {
+        afterMs = Math.min(afterMs, await reconcileSchedule(context, schedule));
+      }
+      const run = runsOf(client).find(({ metadata }) => metadata.name === turn);
+      await releaseUnneeded(client, run);
+      if (run === undefined)
+        return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };
+      const { uid } = run.metadata;
+      if (!current || current.uid !== uid) current = { uid, driver: new RunDriver(context) };
+      await current.driver.advance(run);
+      return { kind: 'again', afterMs: POLL_MS };
+    },
+  }).stopped;
+}
+
+/** Resolves with the time until it has to be done again. */
+async function reconcileSchedule(context: Context, schedule: BackupSchedule): Promise<number> {
+  const { client, clock, events } = context;
+  const { name, uid, deletionTimestamp } = schedule.metadata;
+  if (deletionTimestamp) return Infinity;
+  const claims = client.informer('PersistentVolumeClaim');
+  const misses = await runInSharedBudget(context, missesAllClaims(schedule.spec, claims.scan()));
+  const exists = (name: string) => client.informer('Namespace').get({ name }) !== undefined;
+  const mistypedNamespace = await runInSharedBudget(
+    context,
+    findMistypedNamespace(schedule.spec, claims.scan(), exists),
+  );
+  // Those of a former schedule of this name are about to be collected.
+  const runs = runsOf(client, name).filter((run) => (controllerOf(run)?.uid ?? uid) === uid);
+  const marked = withDamageFound(schedule, restoresOf(client));
+  const decision = decideSchedule(
+    { ...marked, missesAllClaims: misses, mistypedNamespace },
+    runs,
+    clock.nowMs(),
+  );
+  const ownerReferences = [controllerReference(schedule, 'skein.io/v1', 'BackupSchedule')];
+  await writeStatus(client, schedule, decision.status);
+  if (decision.start !== undefined) {
+    const run = { metadata: { name: decision.start, ownerReferences }, spec: { schedule: name } };
+    // A refusal, as by a webhook, must not hold up other schedules. This one stays due.
+    await client.create(RUNS, run as never).catch((error: unknown) => {
+      events.event(schedule, 'Warning', 'FailedCreate', messageOf(error));
+    });
+  }
+  for (const { metadata } of runs.filter((run) => !run.metadata.ownerReferences)) {
+    await client.patch(RUNS, metadata, { type: 'merge', body: { metadata: { ownerReferences } } });
+  }
+  for (const run of decision.delete) await deleteIfPresent(client, RUNS, run);
+  return decision.againMs;
+}
+
+/** The run that has begun, or else the one that has waited longest. */
+function runInTurn(runs: readonly BackupRun[]): BackupRun | undefined {
+  const rankOf = ({ metadata, status }: BackupRun) =>
+    status ? 0 : Number(metadata.resourceVersion);
+  return runs
+    .filter((run) => !isFinished(run) && !run.metadata.deletionTimestamp)
+    .sort((a, b) => rankOf(a) - rankOf(b))[0];
+}

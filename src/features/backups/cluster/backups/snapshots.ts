@@ -1,0 +1,109 @@
+/**
+ * The temporary snapshots of replicated volumes. They are ReplicatedVolumes without a VolumeSnapshot,
+ * so they need no class, count against no quota, and are out of their namespace's reach.
+ */
+
+import { hash } from 'node:crypto';
+import { releaseVolumes, volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
+import { controllerOf, controllerReference } from '../../../../../agents/common/owners.ts';
+import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import {
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { copiesDiffer } from '../../../../resources/storage/replicated/scrub.ts';
+import { OBSTACLE_ANNOTATION } from '../../../../resources/storage/replicated/summary.ts';
+import type { BackupRun, Step } from '../../kinds/backup-run.ts';
+import { nextStep, readsSnapshot, siblingOf } from './decide-run.ts';
+
+export type SnapshotState =
+  | { readonly kind: 'done' }
+  | { readonly kind: 'working' }
+  | { readonly kind: 'waiting'; readonly why: string };
+
+export const VOLUMES = REPLICATED_VOLUMES as KindName;
+
+/** The name of the snapshot for a claim's step. Each round has another. */
+export function snapshotName({ metadata }: BackupRun, { subject, round = 0 }: Step): string {
+  const digest = hash('sha256', `${metadata.uid} ${subject} ${round}`);
+  return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, 'snapshot-$1-$2-$3-$4-$5');
+}
+
+/** Creates the snapshot `name` of the ReplicatedVolume `source`. It is done with its first copy. */
+export async function takeSnapshot(
+  client: Client,
+  run: BackupRun,
+  { name, source }: { readonly name: string; readonly source: string },
+): Promise<SnapshotState> {
+  const snapshot = volumesOf(client).get({ name });
+  if (snapshot?.status?.seededAt) return { kind: 'done' };
+  const spec = volumesOf(client).get({ name: source })?.spec;
+  if (snapshot === undefined && spec !== undefined) {
+    const owner = {
+      kind: 'VolumeSnapshot',
+      namespace: spec.owner.namespace,
+      name: run.metadata.name,
+      uid: run.metadata.uid,
+    };
+    const metadata = {
+      name,
+      ownerReferences: [controllerReference(run, 'skein.io/v1', 'BackupRun')],
+    };
+    await client.create(VOLUMES, { metadata, spec: { ...spec, source, owner } } as never);
+  }
+  const [copy] = snapshot?.status?.copies ?? [];
+  const obstacle = snapshot?.metadata.annotations?.[OBSTACLE_ANNOTATION] ?? 'it has no copy';
+  const why = copy ? (copy.problem ?? copy.warning) : obstacle;
+  if (why === undefined) return { kind: 'working' };
+  const remedy =
+    'The live files are read instead; to try no snapshot, set spec.volumes.snapshots to false';
+  return { kind: 'waiting', why: `${why}. ${remedy}` };
+}
+
+/** Why what a claim's step has read may be damaged; undefined if nothing speaks for that. */
+export function whyDoubtful(
+  client: Client,
+  steps: readonly Step[],
+  step: Step,
+): string | undefined {
+  const { status } = volumesOf(client).get({ name: sourceOf(client, step) }) ?? {};
+  if (status && copiesDiffer(status)) {
+    return `its copies differ, and the one that is saved may be damaged; see "skein volume choose ${step.subject}"`;
+  }
+  // A choice does not mend a snapshot that was taken before it.
+  return readsSnapshot(steps, step) ? siblingOf(steps, step, 'Snapshot')?.message : undefined;
+}
+
+/** Deletes the snapshots, and ends the holds, that the current group of `run` does not need. */
+export async function releaseUnneeded(client: Client, run: BackupRun | undefined): Promise<void> {
+  const needed = run ? neededVolumes(client, run) : [];
+  await releaseVolumes(client, 'backup', needed);
+  for (const volume of volumesOf(client).scan()) {
+    const { name, deletionTimestamp } = volume.metadata;
+    const isSpent = controllerOf(volume)?.kind === 'BackupRun' && !needed.includes(name);
+    if (isSpent && !deletionTimestamp) await deleteIfPresent(client, VOLUMES, volume);
+  }
+}
+
+function neededVolumes(client: Client, run: BackupRun): string[] {
+  const steps = run.status?.steps ?? [];
+  const group = nextStep(steps)?.group;
+  return steps
+    .filter((step) => step.group === group && step.action === 'Volume' && step.state === 'Pending')
+    .flatMap((step) => {
+      if (readsSnapshot(steps, step)) return [snapshotName(run, step)];
+      const source = sourceOf(client, step);
+      const isBeingTaken = siblingOf(steps, step, 'Snapshot')?.state === 'Pending';
+      return isBeingTaken ? [source, snapshotName(run, step)] : [source];
+    });
+}
+
+function sourceOf(client: Client, step: Step): string {
+  const volume = client.informer('PersistentVolume').get({ name: step.volume ?? '' });
+  return (volume && volumeRefOf(volume)?.name) ?? '';
+}
+
+function volumesOf(client: Client): Informer<ReplicatedVolume> {
+  return client.informer(VOLUMES) as unknown as Informer<ReplicatedVolume>;
+}

@@ -1,0 +1,145 @@
+/** Takes the volume of one claim a step further. The README has the states. */
+
+import { holdVolume, volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
+import { isNodeReady } from '../../../../../agents/common/host-state.ts';
+import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
+import { isFullyBound, SELECTED_NODE } from '../../../../resources/core/volumes/storage.ts';
+import {
+  AWAITING_NODES,
+  awaitedRestore,
+  awaitsNodes,
+  RESTORING,
+  type RestoredVolume,
+} from '../../kinds/restore.ts';
+import { PATIENCE_MS, type Pass } from './pass.ts';
+import { consumerOf, nodeForClaim } from './place-claim.ts';
+
+export type FillOptions = {
+  /** See `Task`. */
+  readonly source: string;
+  readonly mayRead: boolean;
+  /** False while too many other volumes are being filled. */
+  readonly mayBegin: boolean;
+};
+
+/** The time that controllers get to create a claim's pod, by which the scheduler chooses the node. */
+const CONSUMER_MS = 10_000;
+/** The time that the earlier pod of a StatefulSet gets to become ready, once it has its data. */
+const EARLIER_POD_MS = 300_000;
+
+/** The claim of an entry, while it waits for the pass's Restore. */
+export function blockedClaim(pass: Pass, entry: RestoredVolume): PersistentVolumeClaim | undefined {
+  const key = { namespace: entry.namespace, name: entry.claim };
+  const claim = pass.context.client.informer('PersistentVolumeClaim').get(key);
+  return awaitedRestore(claim) === pass.restore.metadata.name ? claim : undefined;
+}
+
+/** Returns the entry as it is to be stored. Orders and unblocks only by what is stored already. */
+export async function advanceVolume(
+  pass: Pass,
+  entry: RestoredVolume,
+  options: FillOptions,
+): Promise<RestoredVolume> {
+  const claim = blockedClaim(pass, entry);
+  if (entry.state === 'Restored' && claim) await annotate(pass, claim, { [RESTORING]: null });
+  if (entry.state === 'Restored') return entry;
+  if (claim === undefined) {
+    const message = 'its claim was deleted, unblocked, or taken by another Restore';
+    return entry.state === 'Skipped' ? entry : { ...entry, state: 'Skipped', message };
+  }
+  if (entry.state === 'Missing' || entry.state === 'Skipped') return entry;
+  if (isFullyBound(claim)) return fill(pass, entry, { ...options, claim });
+  return { ...entry, state: 'Pending', message: await awaitVolume(pass, claim) };
+}
+
+/** Returns what the claim waits for. */
+async function awaitVolume(pass: Pass, claim: PersistentVolumeClaim): Promise<string> {
+  const { client } = pass.context;
+  const { site, claim: original } = pass.restore.spec;
+  if (awaitsNodes(claim)) {
+    const [ready, wanted] = [client.informer('Node').list().filter(isNodeReady), site?.nodes ?? 1];
+    if (ready.length >= wanted) await annotate(pass, claim, { [AWAITING_NODES]: null });
+    else {
+      const message = `${ready.length} of ${wanted} nodes are Ready; join the others, or lower spec.site.nodes`;
+      pass.faults.push({ reason: 'AwaitingNodes', message });
+    }
+    return 'waits for more nodes';
+  }
+  const consumer = consumerOf(client, claim);
+  if (consumer === 'later') return awaitPod(pass, claim);
+  if (consumer === 'none' && pass.waitedMs(`pod of ${claim.metadata.uid}`) >= CONSUMER_MS) {
+    const node = nodeForClaim(client, claim, original);
+    if (node !== undefined) await annotate(pass, claim, { [SELECTED_NODE]: node });
+  }
+  return wait(pass, claim, 'it has no volume yet');
+}
+
+/** An earlier pod that never becomes ready would hold up the Restore, and a site's backups. */
+function awaitPod(
+  pass: Pass,
+  { metadata: { namespace, name, uid } }: PersistentVolumeClaim,
+): string {
+  const why = 'waits for its StatefulSet to create its pod';
+  const { volumes = [], images = [] } = pass.restore.status ?? {};
+  const isExplained =
+    volumes.some(({ state }) => state === 'Filling' || state === 'Missing') ||
+    images.some(({ isLoaded }) => !isLoaded);
+  if (!isExplained && pass.waitedMs(`turn of ${uid}`) >= EARLIER_POD_MS) {
+    const message = `claim ${namespace}/${name} ${why}; make its earlier pods ready, or scale it to zero until the restore is complete`;
+    pass.faults.push({ reason: 'AwaitingPod', message });
+  }
+  return why;
+}
+
+async function fill(
+  pass: Pass,
+  entry: RestoredVolume,
+  { claim, mayBegin, ...reading }: FillOptions & { readonly claim: PersistentVolumeClaim },
+): Promise<RestoredVolume> {
+  const { client } = pass.context;
+  const pending = (message: string): RestoredVolume => ({ ...entry, state: 'Pending', message });
+  const subject = `claim ${entry.namespace}/${entry.claim}`;
+  const persistent = client.informer('PersistentVolume').get({ name: claim.spec.volumeName ?? '' });
+  const volume = persistent && volumeRefOf(persistent);
+  if (!persistent || volume?.name !== `pvc-${claim.metadata.uid}`) {
+    const why = `Skein did not provision volume ${claim.spec.volumeName} for it`;
+    const message = `${subject}: ${why}; stop its workload, delete the claim, and restore it with another storage class`;
+    pass.faults.push({ reason: 'VolumeUnsupported', message });
+    return pending(why);
+  }
+  if (entry.state === 'Pending' && !mayBegin) return pending('waits for its turn');
+  pass.held.push(volume.name);
+  const hold = await holdVolume(client, persistent, 'restore');
+  if (hold.kind !== 'held') return pending(wait(pass, claim, hold.why));
+  const { attempt, part } = entry;
+  if (entry.state === 'Pending' || attempt?.node !== hold.node || attempt.volume !== volume.name) {
+    const next = { number: (attempt?.number ?? 0) + 1, node: hold.node, volume: volume.name };
+    return { ...entry, state: 'Filling', attempt: next, message: undefined };
+  }
+  const faultsBefore = pass.faults.length;
+  const restoreUid = pass.restore.metadata.uid;
+  const { root, entries } = part ?? {};
+  const task = { ...reading, restoreUid, volume, attempt: attempt.number, root, entries };
+  const done = await pass.order(hold.node, { kind: 'volume', ...task }, subject);
+  const message = pass.faults[faultsBefore]?.reason;
+  return { ...entry, state: done ? 'Restored' : 'Filling', message };
+}
+
+/** Returns `why`, which becomes a fault if it lasts. */
+function wait(pass: Pass, { metadata }: PersistentVolumeClaim, why: string): string {
+  const { namespace, name, uid } = metadata;
+  if (pass.waitedMs(`volume of ${uid}`) >= PATIENCE_MS) {
+    const message = `claim ${namespace}/${name}: ${why}; see skein why -n ${namespace} pvc/${name}`;
+    pass.faults.push({ reason: 'VolumePending', message });
+  }
+  return why;
+}
+
+async function annotate(
+  { context: { client } }: Pass,
+  { metadata: { namespace, name, resourceVersion } }: PersistentVolumeClaim,
+  annotations: object,
+): Promise<void> {
+  const body = { metadata: { resourceVersion, annotations } };
+  await client.patch('PersistentVolumeClaim', { namespace, name }, { type: 'merge', body });
+}

@@ -1,0 +1,49 @@
+/** The agent of backups. Until its first order it has read two directories, and no more. */
+
+import { readdir } from 'node:fs/promises';
+import {
+  type NodeAgent,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../../../../../agents/node/common/node-agent.ts';
+import { ifMissing } from '../../../../lib/missing-files.ts';
+import type { BackupOrder, BackupReport, BackupSource } from '../../protocol/backup-orders.ts';
+import { type BackupPorts, type Bytes, hooksDirectory } from './ports.ts';
+import { removeLeftovers } from './scratch-volume.ts';
+import type { TaskRunner } from './task-runner.ts';
+
+export type BackupsAgent = {
+  readonly agent: NodeAgent;
+  /** As `BackupNodes.send`. */
+  obey(order: BackupOrder, signal: AbortSignal): Promise<BackupReport>;
+  /** A volume or an image of this node as a tar archive. Throws unless it is whole. */
+  archive(source: BackupSource, signal: AbortSignal): Bytes;
+};
+
+/** Creates the agent, and starts nothing. */
+export function createBackupsAgent(deps: NodeAgentDeps, ports: BackupPorts): BackupsAgent {
+  const agent = nodeAgent(deps, { name: 'backups' }, async (context) => {
+    const owed = await readdir(hooksDirectory(ports)).catch(ifMissing([]));
+    context.background(removeLeftovers(ports));
+    let runner: Promise<TaskRunner> | undefined;
+    const load = (): Promise<TaskRunner> => {
+      if (runner !== undefined) return runner;
+      runner = import('./task-runner.ts').then(
+        (module) => new module.TaskRunner(context, ports, owed),
+      );
+      context.background(runner);
+      return runner;
+    };
+    if (owed.length > 0) void load();
+    return load;
+  });
+  return {
+    agent,
+    obey: (order, signal) => agent.ask(async (load) => (await load()).obey(order), signal),
+    async *archive(source, signal) {
+      if ('image' in source) return yield* ports.saveImage(source.image, signal);
+      const { archiveVolume } = await import('./open-volume.ts');
+      yield* archiveVolume(ports, source, signal);
+    },
+  };
+}

@@ -1,0 +1,101 @@
+/** The commands that read and copy the files of a volume. None follows a link that a pod has made. */
+
+import { buffer } from 'node:stream/consumers';
+import { type LiveOptions, readLiveFiles } from '../../../../../agents/node/common/live-files.ts';
+import { type Entry, surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
+import { withoutLinks } from '../../../../lib/linux/without-links.ts';
+import { EXTRACT } from '../common/fill-volume.ts';
+
+type Paths = readonly Entry['path'][];
+export type Copying = { readonly from: string; readonly to: string; readonly signal: AbortSignal };
+
+/** Unchanged files give the same bytes, which restic then does not upload. */
+const CREATE = [
+  ...['tar', '--create', '--file=-', '--numeric-owner', '--xattrs', '--acls'],
+  ...['--sparse', '--sort=name', '--format=posix', '--quoting-style=literal'],
+  '--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime',
+];
+const LOW_PRIORITY = ['nice', '-n10', 'ionice', '-t', '-c2', '-n7'];
+const PATHS_PER_CHUNK = 1000;
+/** The kernel writes a dirty page back after half a minute. */
+const DIRTY_MS_MAX = 600_000;
+const SHRANK = /^tar: (.*): File shrank by /;
+/** The clock of file times lags by up to a tick of the kernel. */
+const TICK_MS = 20;
+
+/** Yields a directory as a tar archive. Throws command-failed if a file cannot be read. */
+export function archiveFiles(directory: string, signal: AbortSignal): AsyncGenerator<Buffer> {
+  const command = [...LOW_PRIORITY, ...withoutLinks(directory, 'ro'), ...CREATE, '.'];
+  return readArchive(directory, command, { signal });
+}
+
+/** True for a file that `flushFiles` has to be given. */
+export const mayBeDirty = ({ type, changedMs }: Entry): boolean =>
+  type === 'f' && Date.now() - changedMs < DIRTY_MS_MAX;
+
+/**
+ * Makes the next write to these files show in their ctime. Through a memory mapping only the first
+ * write to a clean page does.
+ */
+export function flushFiles(directory: string, paths: Paths, signal: AbortSignal): Promise<void> {
+  return forPaths([...withoutLinks(directory, 'ro'), 'xargs', '-0', 'sync', '-d'], paths, signal);
+}
+
+/** Removes entries of the copy, with all below them. */
+export function removeEntries({ to, signal }: Copying, paths: Paths): Promise<void> {
+  return forPaths([...withoutLinks(to, 'rw'), 'xargs', '-0', 'rm', '-rf'], paths, signal);
+}
+
+/** Copies regular files in the kernel, as reflinks if the file system has them. */
+export function cloneFiles({ from, to, signal }: Copying, paths: Paths): Promise<void> {
+  const command = [
+    ...[...withoutLinks(to, 'rw'), 'sh', '-c', 'exec "$@" 4<.', 'sh', ...withoutLinks(from, 'ro')],
+    ...['xargs', '-0', 'cp', '--no-dereference', '--preserve=all', '--reflink=auto', '--parents'],
+    // A pipe or a device that has taken a file's place is then made anew, and not read.
+    '--recursive',
+    '--target-directory=/proc/self/fd/4/',
+  ];
+  return forPaths(command, paths, signal);
+}
+
+/** Copies entries of any type, and folders without what is in them. It keeps hard links. */
+export async function copyEntries({ from, to, signal }: Copying, paths: Paths): Promise<void> {
+  const listed = ['--no-recursion', '--null', '--no-unquote', '--files-from=-'];
+  const create = [...withoutLinks(from, 'ro'), ...CREATE, ...listed];
+  const input = readArchive(from, create, { input: listOf(paths), signal });
+  const extract = [...withoutLinks(to, 'rw'), ...EXTRACT, '--delay-directory-restore'];
+  await buffer(readLiveFiles(extract, { input, signal }));
+}
+
+/** At a bad sector tar says that the file has shrunk, and fills the rest with zeros. */
+async function* readArchive(
+  directory: string,
+  command: string[],
+  options: LiveOptions,
+): AsyncGenerator<Buffer> {
+  const beganMs = Date.now() - TICK_MS;
+  const padded = new Set<string>();
+  const onChange = (line: string): void => {
+    const path = SHRANK.exec(line)?.[1];
+    if (path !== undefined) padded.add(path);
+  };
+  yield* readLiveFiles(command, { ...options, onChange });
+  if (padded.size === 0) return;
+  await surveyFiles(directory, options.signal, ({ path, changedMs }) => {
+    if (!padded.has(path) || changedMs >= beganMs) return;
+    const text = `${Buffer.from(path, 'latin1')} cannot be read to its end; check the node's disk`;
+    throw new SkeinError('command-failed', text);
+  });
+}
+
+async function forPaths(command: string[], paths: Paths, signal: AbortSignal): Promise<void> {
+  if (paths.length === 0) return;
+  await buffer(readLiveFiles(command, { input: listOf(paths), signal }));
+}
+
+function* listOf(paths: Paths): Generator<Buffer> {
+  for (let at = 0; at < paths.length; at += PATHS_PER_CHUNK) {
+    yield Buffer.from(`${paths.slice(at, at + PATHS_PER_CHUNK).join('\0')}\0`, 'latin1');
+  }
+}

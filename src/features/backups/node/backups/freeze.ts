@@ -1,0 +1,45 @@
+/** Freezes containers for a moment. The watchdog of a lease thaws them, also if Skein is dead. */
+
+import { randomBytes } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { FREEZES_DIRECTORY, markFrozen } from '../../../../../agents/node/common/freeze-marks.ts';
+import { createLease, openLeases } from '../../../../faults/lease.ts';
+import type { ContainerProcess } from '../../../../faults/pods/container-cgroups.ts';
+import { freezing, hasStopped, isFrozen } from '../../../../faults/pods/pod-failure.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
+
+const LEASES = `${FREEZES_DIRECTORY}/leases`;
+const POLL_MS = 5;
+
+/** Runs `work` while the containers stand still. Rejects with deadline-exceeded after `limitMs`. */
+export async function whileFrozen<T>(
+  containers: readonly ContainerProcess[],
+  { limitMs, signal }: { readonly limitMs: number; readonly signal: AbortSignal },
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  for (const left of openLeases(LEASES)) if (left.state().kind === 'ended') await left.remove();
+  const ids = containers.map(({ id }) => id);
+  const late = AbortSignal.timeout(limitMs);
+  const limited = AbortSignal.any([signal, late]);
+  markFrozen(ids, limitMs);
+  const id = randomBytes(4).toString('hex');
+  const lease = await createLease({ id, note: 'backup', ttlMs: limitMs, runDirectory: LEASES });
+  try {
+    for (const one of containers) {
+      // What an experiment has frozen is not to be thawed here.
+      if (!(await isFrozen(one))) await lease.change(await freezing(one.id, one));
+    }
+    for (const one of containers) {
+      while (!(await hasStopped(one))) await pause(POLL_MS, undefined, { signal: limited });
+    }
+    return await work(limited);
+  } catch (cause) {
+    if (!late.aborted) throw cause;
+    const text = `a freeze of ${limitMs / 1000} s was too short to copy what had changed`;
+    throw new SkeinError('deadline-exceeded', text, { cause });
+  } finally {
+    // The watchdog repeats a thaw that has failed, for as long as it has its records.
+    if ((await lease.end('Requested')).length === 0) await lease.remove();
+    markFrozen(ids, 0);
+  }
+}

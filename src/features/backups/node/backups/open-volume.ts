@@ -1,0 +1,111 @@
+/** Chooses from where a volume of this node is read, and finds out if that stood still meanwhile. */
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Survey, surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
+import { volumeDirectory } from '../../../../../agents/node/common/volume-directory.ts';
+import { messageOf, SkeinError } from '../../../../lib/errors.ts';
+import type { ClaimUser, VolumeSource } from '../../protocol/backup-orders.ts';
+import { archiveFiles, flushFiles, mayBeDirty } from './file-commands.ts';
+import { copyAtOneInstant } from './instant-copy.ts';
+import type { BackupPorts } from './ports.ts';
+import { createScratchVolume, type Disk, removeLeftovers } from './scratch-volume.ts';
+
+export type OpenVolume = {
+  /** The volume's own, or that of a copy. */
+  readonly directory: string;
+  readonly survey: Survey;
+  /**
+   * Resolves with files-changed if the files differ from the survey; that is retryable if a copy
+   * would help. Rejects if a copy had to make room meanwhile.
+   */
+  findChange(): Promise<SkeinError | undefined>;
+  close(): Promise<void>;
+};
+
+type Ports = Disk & Pick<BackupPorts, 'containersOf'>;
+
+/** A volume that changes within this time is copied at once, which saves a useless upload. */
+const WATCH_MS = 1000;
+/** Below the time for which a writer on another node waits for the first byte. */
+const COPY_MINUTES_MAX = 8;
+
+/** If no copy can be made, the live files serve. Rejects if the volume is missing or unreadable. */
+export async function openVolume(
+  ports: Ports,
+  { volume, instant: { pods, isBusy = false } = {} }: VolumeSource,
+  signal: AbortSignal,
+): Promise<OpenVolume> {
+  const from = await volumeDirectory(ports.volumesDir, volume);
+  // The disk may have been mounted after the agent's start.
+  await removeLeftovers(ports);
+  if (pods === undefined) return openLive(from, signal, changed());
+  if (!isBusy) {
+    const live = await openLive(from, signal, changed({ retryable: true }));
+    if (pods.length > 0) await pause(WATCH_MS, undefined, { signal });
+    if (!(await live.findChange())) return live;
+  }
+  const late = AbortSignal.timeout(COPY_MINUTES_MAX * 60_000);
+  try {
+    return await openCopy(ports, { from, pods }, AbortSignal.any([signal, late]));
+  } catch (error) {
+    const why = late.aborted ? `it takes over ${COPY_MINUTES_MAX} minutes` : messageOf(error);
+    return openLive(from, signal, changed({ why }));
+  }
+}
+
+/** Yields a volume as a tar archive. With `source.instant`, files-changed may follow its last byte. */
+export async function* archiveVolume(
+  ports: Ports,
+  source: VolumeSource,
+  signal: AbortSignal,
+): AsyncGenerator<Buffer> {
+  const { directory, findChange, close } = await openVolume(ports, source, signal);
+  try {
+    yield* archiveFiles(directory, signal);
+    const change = await findChange();
+    if (change && source.instant) throw change;
+  } finally {
+    await close();
+  }
+}
+
+async function openCopy(
+  ports: Ports,
+  { from, pods }: { readonly from: string; readonly pods: readonly ClaimUser[] },
+  limit: AbortSignal,
+): Promise<OpenVolume> {
+  const { directory, shortage, remove } = await createScratchVolume(ports);
+  const signal = AbortSignal.any([limit, shortage]);
+  const writers = () => ports.containersOf(pods, signal);
+  try {
+    const survey = await copyAtOneInstant({ from, to: directory, disk: ports, writers, signal });
+    shortage.throwIfAborted();
+    // An upload can take hours, and the pods need the room now. `close` reports a failure.
+    shortage.addEventListener('abort', () => remove().catch(() => {}));
+    const findChange = async () => void shortage.throwIfAborted();
+    return { directory, survey, findChange, close: remove };
+  } catch (error) {
+    await remove();
+    throw error;
+  }
+}
+
+async function openLive(
+  directory: string,
+  signal: AbortSignal,
+  change: SkeinError,
+): Promise<OpenVolume> {
+  const dirty: string[] = [];
+  const survey = await surveyFiles(directory, signal, (entry) => {
+    if (mayBeDirty(entry)) dirty.push(entry.path);
+  });
+  await flushFiles(directory, dirty, signal);
+  const findChange = async () =>
+    (await surveyFiles(directory, signal)).digest === survey.digest ? undefined : change;
+  return { directory, survey, findChange, close: async () => {} };
+}
+
+function changed({ why = '', retryable = false } = {}): SkeinError {
+  const text = `files changed while they were read${why && `, and no copy of one instant could be made: ${why}`}`;
+  return new SkeinError('files-changed', text, { retryable });
+}

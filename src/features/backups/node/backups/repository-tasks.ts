@@ -1,0 +1,169 @@
+/** The tasks that use the repository. Each can be repeated: a part that its run does not name is pruned. */
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
+import { unreachable } from '../../../../lib/invariant.ts';
+import { exists } from '../../../../lib/missing-files.ts';
+import type { BackupReport, RepositoryTask } from '../../protocol/backup-orders.ts';
+import { ResticError } from '../../restic/failure.ts';
+import { listRuns, PART_FILES, readIndex, runsIn, tagsOf, tagValue } from '../../restic/layout.ts';
+import { readStream } from '../../restic/read-part.ts';
+import { Restic } from '../../restic/restic.ts';
+import type { AbandonedLocks } from './abandoned-locks.ts';
+import type { BackupPorts, Bytes, ClusterState } from './ports.ts';
+import { saveVolume } from './save-volume.ts';
+import { removeLeftovers } from './scratch-volume.ts';
+import { completeRun, pruneRuns, snapshotsOf } from './stored-runs.ts';
+import { trialRestore } from './trial-restore.ts';
+
+type Writer = BackupPorts & {
+  readonly nodeName: string;
+  readonly locks: AbandonedLocks;
+  readonly signal: AbortSignal;
+};
+type Task<A> = RepositoryTask & { readonly action: A };
+
+/** Rejects with config-invalid if another attempt would not help. */
+export async function performInRepository(
+  writer: Writer,
+  task: RepositoryTask,
+): Promise<BackupReport> {
+  const scratchDir = join(writer.directory, 'scratch');
+  // The node's cache would hide from a trial what the repository has lost.
+  const cacheDir = join(task.action === 'Verify' ? scratchDir : writer.directory, 'cache');
+  const ended = new AbortController();
+  await rm(scratchDir, { recursive: true, force: true });
+  const hadCache = await exists(cacheDir);
+  const restic = new Restic(task.access, {
+    scratchDir,
+    cacheDir,
+    uploadKiBps: task.limitKiBps,
+    downloadKiBps: task.limitKiBps,
+    signal: AbortSignal.any([writer.signal, ended.signal]),
+  });
+  try {
+    return await perform(writer, restic, task);
+  } catch (error) {
+    const isDamage = hasCode(error, 'data-damaged');
+    const isUnexplained = error instanceof ResticError && error.reason === 'ResticFailed';
+    // The fault may be in the cache alone, which restic 0.14 does not mend.
+    if (isDamage || isUnexplained) await rm(cacheDir, { recursive: true, force: true });
+    if (!isDamage || !hadCache) throw error;
+    const again = task.action === 'Prune' ? { ...task, isRepeated: true } : task;
+    return await perform(writer, restic, again);
+  } finally {
+    ended.abort();
+    await rm(scratchDir, { recursive: true, force: true });
+  }
+}
+
+async function perform(
+  writer: Writer,
+  restic: Restic,
+  task: RepositoryTask,
+): Promise<BackupReport> {
+  const { state } = writer;
+  const { run, access } = task;
+  if (state === undefined) throw new SkeinError('not-admitted', 'a worker uses no repository');
+  switch (task.action) {
+    case 'Open':
+      await open(writer, restic, task);
+      return { kind: 'done' };
+    case 'State':
+      return saveStream(restic, state.read(access.password), {
+        tags: tagsOf(run, 'state'),
+        file: PART_FILES.state,
+      });
+    case 'Volume':
+      return saveVolume({ ...writer, restic, task });
+    case 'Image':
+      return saveImage(writer, restic, task);
+    case 'Index':
+      await completeRun(restic, { ...run, ...task.parts }, () => stateKeyOf(state, restic, task));
+      return check(writer, restic);
+    case 'Verify':
+      await removeLeftovers(writer);
+      return trialRestore({ ...writer, state, restic, task });
+    case 'Prune':
+      return { kind: 'done', ...(await pruneRuns(restic, task, writer.locks)) };
+    default:
+      return unreachable(task);
+  }
+}
+
+/** A disk that is not mounted looks like a missing or an empty directory. */
+async function open({ locks }: Writer, restic: Restic, task: Task<'Open'>): Promise<void> {
+  const { access, run, mayCreate } = task;
+  const { url, backend } = access;
+  if (backend.kind === 'directory' && !(await exists(url))) {
+    throw new SkeinError('config-invalid', `${url} is missing; mount its disk, or create it there`);
+  }
+  if (mayCreate && (await restic.initIfAbsent())) return;
+  await locks.remove(restic, task).catch((error: unknown) => {
+    if (!(error instanceof ResticError && error.reason === 'NoRepository')) throw error;
+    const remedy = 'mount its disk, or create the BackupSchedule again to begin a new one';
+    throw new SkeinError('config-invalid', `the repository at ${url} is gone; ${remedy}`);
+  });
+  if ((await listRuns(restic)).some((one) => one.site === run.site && one.run === run.run)) {
+    throw new SkeinError('config-invalid', `${url} has a run ${run.run}; take another name`);
+  }
+}
+
+/** restic takes data for saved even if its pack is gone. The run stands, whatever this finds. */
+async function check({ directory, signal }: Writer, restic: Restic): Promise<BackupReport> {
+  try {
+    await restic.check();
+    return { kind: 'done' };
+  } catch (error) {
+    signal.throwIfAborted();
+    const isDamaged = hasCode(error, 'data-damaged');
+    // Damage to the cache alone must not cost every run a trial.
+    if (isDamaged) await rm(join(directory, 'cache'), { recursive: true, force: true });
+    return { kind: 'done', isDamaged, message: messageOf(error) };
+  }
+}
+
+/** It is read back from the repository, since no key may pass through the run's status. */
+async function stateKeyOf(
+  state: ClusterState,
+  restic: Restic,
+  { parts, access }: Task<'Index'>,
+): Promise<string> {
+  const file = readStream(restic, parts.state, 'state');
+  try {
+    return await state.keyOf(file, access.password);
+  } catch (cause) {
+    if (!hasCode(cause, 'config-invalid')) throw cause;
+    throw new SkeinError('config-invalid', 'the password was changed during the run', { cause });
+  } finally {
+    await file.return(undefined);
+  }
+}
+
+/** An image never changes, so the snapshot that the last run has of it serves again. */
+async function saveImage(
+  writer: Writer,
+  restic: Restic,
+  { run, image, from }: Task<'Image'>,
+): Promise<BackupReport> {
+  const snapshots = await snapshotsOf(restic, run);
+  const [last] = runsIn(snapshots);
+  const known = snapshots.find((one) => tagValue(one, 'name') === image);
+  const index = last && known && (await readIndex(restic, last.index).catch(() => undefined));
+  const part = index?.images.find(({ snapshot }) => known?.id.startsWith(snapshot));
+  if (part) return { kind: 'done', saved: { snapshot: part.snapshot, bytes: part.bytes } };
+  return saveStream(restic, writer.archiveFrom(from, { image }, writer.signal), {
+    tags: tagsOf(run, 'image', image),
+    file: PART_FILES.image,
+  });
+}
+
+async function saveStream(
+  restic: Restic,
+  input: Bytes,
+  options: { readonly tags: readonly string[]; readonly file: string },
+): Promise<BackupReport> {
+  const { snapshot, bytes } = await restic.backupStream(input, options);
+  return { kind: 'done', saved: { snapshot, bytes } };
+}

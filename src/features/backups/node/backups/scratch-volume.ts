@@ -1,0 +1,80 @@
+/** Temporary directories on the disk of the volumes, for copies of one instant and trial restores. */
+
+import { randomUUID } from 'node:crypto';
+import { mkdir, readdir, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { SkeinError } from '../../../../lib/errors.ts';
+import { runCommand } from '../../../../lib/linux/command.ts';
+import type { Contents } from '../../restic/restic.ts';
+import type { BackupPorts } from './ports.ts';
+
+export type Disk = Pick<BackupPorts, 'volumesDir' | 'freeBytes'>;
+
+export type ScratchVolume = {
+  /** Empty at first. Only root can reach it, whatever mode it gets. */
+  readonly directory: string;
+  /** Aborts with store-full when the disk runs short. The volume is then to be removed. */
+  readonly shortage: AbortSignal;
+  remove(): Promise<void>;
+};
+
+/** The rest is left to the pods, which go on writing. */
+const FREE_SHARE = 0.8;
+/** The disk is short when only this share is left of the bytes or inodes that were free. */
+const SHORT_SHARE = 0.1;
+const WATCH_MS = 500;
+const ENTRY_BYTES = 4096;
+const REMOVAL_DEADLINE_MS = 3_600_000;
+/** Begins the names of this process's volumes. */
+const OWNER = randomUUID();
+
+const parentOn = ({ volumesDir }: Disk): string => join(volumesDir, '.backups');
+
+/** True if so much more can be written without an eviction. */
+export async function hasRoomFor(
+  disk: Disk,
+  { bytes = 0, entries = 0 }: Contents,
+): Promise<boolean> {
+  return bytes + entries * ENTRY_BYTES <= (await disk.freeBytes()) * FREE_SHARE;
+}
+
+/** The disk is watched until the volume is removed. */
+export async function createScratchVolume(disk: Disk): Promise<ScratchVolume> {
+  const directory = join(parentOn(disk), `${OWNER}.${randomUUID()}`);
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const measure = async () => ({
+    bytes: await disk.freeBytes(),
+    inodes: (await statfs(parentOn(disk))).ffree,
+  });
+  const before = await measure();
+  const short = new AbortController();
+  const removed = new AbortController();
+  const watch = async (): Promise<never> => {
+    for (;;) {
+      await pause(WATCH_MS, undefined, { signal: removed.signal });
+      const { bytes, inodes } = await measure();
+      if (bytes < before.bytes * SHORT_SHARE || inodes < before.inodes * SHORT_SHARE) {
+        throw new SkeinError('store-full', 'its node has run out of room for a copy');
+      }
+    }
+  };
+  watch().catch((error: unknown) => removed.signal.aborted || short.abort(error));
+  const remove = (): Promise<void> => {
+    removed.abort();
+    return removeDirectory(directory);
+  };
+  return { directory, shortage: short.signal, remove };
+}
+
+/** Removes what a crash has left. It never rejects: whoever uses a failed disk reports that. */
+export async function removeLeftovers(disk: Disk): Promise<void> {
+  const names = await readdir(parentOn(disk)).catch(() => []);
+  const left = names.filter((name) => !name.startsWith(OWNER));
+  await Promise.allSettled(left.map((name) => removeDirectory(join(parentOn(disk), name))));
+}
+
+/** Unlike `fs.rm`, the program copes with any depth and any number of files. */
+async function removeDirectory(path: string): Promise<void> {
+  await runCommand('rm', ['-rf', '--one-file-system', path], { deadlineMs: REMOVAL_DEADLINE_MS });
+}

@@ -1,0 +1,112 @@
+/** Replaces the files of a volume that no pod has mounted. */
+
+import { open, readlink, stat } from 'node:fs/promises';
+import { type Survey, surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
+import { hasCode, SkeinError } from '../../../../lib/errors.ts';
+import { runCommand } from '../../../../lib/linux/command.ts';
+import { withoutLinks } from '../../../../lib/linux/without-links.ts';
+import {
+  contentsOf,
+  readVolume,
+  requireContents,
+  type StoredVolume,
+} from '../../restic/read-part.ts';
+import type { Contents, Ownership, Restic } from '../../restic/restic.ts';
+
+export type Content = {
+  /** Default: that of the archive's entry `.`. */
+  readonly root?: Ownership | undefined;
+  /** What the volume must hold afterwards. Default: unknown. */
+  readonly saved?: Contents;
+} & (
+  | { readonly archive: AsyncGenerator<Uint8Array> }
+  | { readonly write: (directory: string) => Promise<void> }
+);
+
+/** Sources notice a stalled link much sooner. */
+const DEADLINE_MS = 14 * 24 * 3_600_000;
+/** With `--ignore-zeros` tar reads to the stream's end, where a failure of its source shows. */
+export const EXTRACT = [
+  'tar',
+  '--extract',
+  '--file=-',
+  '--ignore-zeros',
+  '--numeric-owner',
+  '--same-permissions',
+  '--acls',
+  '--xattrs',
+  '--xattrs-include=*',
+  '--warning=no-timestamp',
+];
+
+/** Fills a volume from the repository. Unlike its archives, restic's own restore keeps hard links. */
+export async function restoreVolume(
+  directory: string,
+  part: StoredVolume,
+  { restic, signal }: { readonly restic: Restic; readonly signal: AbortSignal },
+): Promise<Survey> {
+  const { snapshot, root, entries } = part;
+  const write = (to: string) => restic.restore(snapshot, to);
+  const content = root
+    ? { root, write, saved: await contentsOf(restic, part) }
+    : { archive: readVolume(restic, part), saved: { entries } };
+  return fillVolume(directory, content, signal);
+}
+
+/**
+ * Resolves with what the volume holds, once that is durable. Rejects with data-damaged if it is less
+ * than was saved. An archive that fails at its start changes nothing.
+ */
+export async function fillVolume(
+  directory: string,
+  content: Content,
+  signal: AbortSignal,
+): Promise<Survey> {
+  const run = (command: readonly string[], input: AsyncIterable<Uint8Array> | '' = '') =>
+    runCommand('setpriv', ['--pdeathsig', 'KILL', ...command], {
+      input,
+      signal,
+      deadlineMs: DEADLINE_MS,
+    }).catch((cause: unknown) => {
+      const [, said] = hasCode(cause, 'command-failed')
+        ? cause.message.split(`${command.at(-1)}: `)
+        : [];
+      // The command line would hide the reason, such as a full disk.
+      throw said ? new SkeinError('command-failed', said, { cause }) : cause;
+    });
+  const handle = await open(directory, 'r');
+  try {
+    // It stays on the volume's file system if that is unmounted meanwhile.
+    const pinned = `/proc/${await readlink('/proc/self')}/fd/${handle.fd}/`;
+    const input = 'archive' in content ? await begun(content.archive) : '';
+    await run(['find', pinned, '-xdev', '-mindepth', '1', '-delete']);
+    if ('write' in content) await content.write(directory);
+    else await run([...withoutLinks(directory, 'rw'), ...EXTRACT], input);
+    if (content.root) {
+      await handle.chown(content.root.uid, content.root.gid);
+      await handle.chmod(content.root.mode);
+    }
+    await run(['sync', '--file-system', pinned]);
+    // Older kernels report a journal that has failed only here.
+    await handle.sync();
+    const survey = await surveyFiles(directory, signal);
+    if ((await stat(directory)).dev !== (await handle.stat()).dev) {
+      throw new SkeinError('runtime-failed', 'the volume was mounted anew while it was filled');
+    }
+    requireContents(survey, content.saved ?? {});
+    return survey;
+  } finally {
+    // Not awaited: it queues behind a read that may have stalled.
+    if ('archive' in content) content.archive.return(undefined).catch(() => {});
+    await handle.close();
+  }
+}
+
+/** Waits for the first chunk, which shows that the source allows this fill. */
+async function begun(archive: AsyncGenerator<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
+  const first = await archive.next();
+  return (async function* () {
+    if (!first.done) yield first.value;
+    yield* archive;
+  })();
+}

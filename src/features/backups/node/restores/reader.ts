@@ -1,0 +1,200 @@
+/** The part of restoring that needs the repository's password, and so runs only on replicas. */
+
+import { randomUUID } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { isNotFound } from '../../../../client/errors.ts';
+import type { Client, KindName } from '../../../../client/types.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
+import { isoSeconds } from '../../../../lib/iso-seconds.ts';
+import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
+import { BACKUP_SCHEDULES, type BackupSchedule } from '../../kinds/backup-schedule.ts';
+import {
+  awaitedRestore,
+  RESTORES,
+  type Restore,
+  type RestoreSpec,
+  type RestoreStatus,
+} from '../../kinds/restore.ts';
+import { type Fill, repositoryOf } from '../../protocol/restore-orders.ts';
+import { credentialsIn, parseAccess, type RepositoryAccess } from '../../restic/access.ts';
+import { chooseRun } from '../../restic/choose-run.ts';
+import { type ImagePart, type ListedRun, listRuns, readIndex } from '../../restic/layout.ts';
+import { contentsOf, passphrasesOf, readStream, readVolume } from '../../restic/read-part.ts';
+import { Restic } from '../../restic/restic.ts';
+import { fillVolume, restoreVolume } from '../common/fill-volume.ts';
+import type { Saved } from './decide-objects.ts';
+import { restoreObjects } from './restore-objects.ts';
+
+export type ReaderComponents = {
+  /** An administrator's: a namespace may hold any kind, and grant any role. */
+  readonly client: Client;
+  /** Opens a file of `skein backup`. */
+  readonly readNamespace: (
+    state: AsyncIterable<Uint8Array>,
+    wanted: { readonly passphrases: readonly string[]; readonly namespace: string },
+  ) => Promise<readonly Saved[]>;
+  /** Loads the unnamed image of an archive, names it and pins it. */
+  readonly loadImage: (
+    archive: AsyncIterable<Uint8Array>,
+    names: readonly string[],
+    signal: AbortSignal,
+  ) => Promise<void>;
+};
+
+type Session = {
+  readonly restic: Restic;
+  readonly access: RepositoryAccess;
+  close(): Promise<void>;
+};
+
+/** `restic restore` shows no progress, so only a deadline ends one whose link has stalled. */
+const RESTORE_DEADLINE = { baseMs: 3_600_000, bytesPerMs: 32, maxMs: 14 * 24 * 3_600_000 };
+
+export class Reader {
+  readonly #components: ReaderComponents;
+  readonly #scratchDir: string;
+  /** By node: no worker can make this replica run restic many times at once. */
+  readonly #streams = new KeyedMutex();
+
+  constructor(components: ReaderComponents, scratchDir: string) {
+    this.#components = components;
+    this.#scratchDir = scratchDir;
+  }
+
+  /** The runs in the repository of `spec`, newest first. None with known damage is complete. */
+  async runs(spec: RestoreSpec, signal: AbortSignal): Promise<ListedRun[]> {
+    const runs = await this.#with(spec, signal, ({ restic }) => listRuns(restic));
+    const { items } = await this.#components.client.list(BACKUP_SCHEDULES as KindName);
+    const damaged = (items as readonly BackupSchedule[]).flatMap(
+      ({ status }) => status?.damagedRuns ?? [],
+    );
+    return runs.map((run) => (damaged.includes(run.index) ? { ...run, isComplete: false } : run));
+  }
+
+  async chooseRun(name: string, signal: AbortSignal): Promise<RestoreStatus> {
+    const { spec } = await this.#restore(name);
+    const system = await this.#components.client.get('Namespace', { name: 'kube-system' });
+    const wanted = { ...spec, site: system.metadata.uid };
+    const { run, index, timeMs } = chooseRun(await this.runs(spec, signal), wanted);
+    return { run: { name: run, index, time: isoSeconds(timeMs) } };
+  }
+
+  async restoreObjects(name: string, signal: AbortSignal): Promise<RestoreStatus> {
+    const { client, readNamespace } = this.#components;
+    const restore = await this.#restore(name);
+    const { run, volumes } = restore.status ?? {};
+    if (run === undefined || volumes !== undefined) throw outdated(name);
+    return this.#with(restore.spec, signal, async ({ restic, access }) => {
+      const index = await readIndex(restic, run.index);
+      const read = (namespace: string) =>
+        readNamespace(readStream(restic, index.state, 'state'), {
+          passphrases: passphrasesOf(index, access),
+          namespace,
+        });
+      return restoreObjects({ client, restore, index, read, signal });
+    });
+  }
+
+  async loadImage(name: string, image: ImagePart, signal: AbortSignal): Promise<void> {
+    await this.#with((await this.#restore(name)).spec, signal, ({ restic }) =>
+      this.#components.loadImage(readStream(restic, image, 'image'), image.names, signal),
+    );
+  }
+
+  /** Fills a volume of this node. */
+  async fill(
+    fill: Fill,
+    { node, directory }: { readonly node: string; readonly directory: string },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { spec, part } = await this.#allow(fill, node);
+    const { bytes, entries, root } = part;
+    if (root === undefined) {
+      const archive = this.archive(fill, node, signal);
+      await fillVolume(directory, { archive, saved: { entries } }, signal);
+      return;
+    }
+    const { baseMs, bytesPerMs, maxMs } = RESTORE_DEADLINE;
+    const late = AbortSignal.timeout(Math.min(maxMs, baseMs + Math.ceil(bytes / bytesPerMs)));
+    await this.#with(spec, AbortSignal.any([signal, late]), async ({ restic }) => {
+      const counted = { ...part, ...(await contentsOf(restic, part)) };
+      // Counting may have taken minutes, and the volume is emptied next.
+      await this.#allow(fill, node);
+      await restoreVolume(directory, counted, { restic, signal });
+    }).catch((error: unknown) => {
+      if (!late.aborted) throw error;
+      throw new SkeinError('deadline-exceeded', `the link carries less than ${bytesPerMs} kB/s`);
+    });
+  }
+
+  /** Yields the data that `node` is to fill a volume with, as a tar archive. */
+  async *archive(fill: Fill, node: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const end = await this.#streams.take(node, signal);
+    let session: Session | undefined;
+    try {
+      const { spec, part } = await this.#allow(fill, node);
+      session = await this.#open(spec, signal);
+      let isFirst = true;
+      for await (const chunk of readVolume(session.restic, part)) {
+        // The node empties the volume at the first chunk, which may have taken minutes.
+        if (isFirst) await this.#allow(fill, node);
+        isFirst = false;
+        yield chunk;
+      }
+    } finally {
+      end();
+      await session?.close();
+    }
+  }
+
+  /** Rejects with not-admitted unless `node` is to make this attempt now. */
+  async #allow(fill: Fill, node: string) {
+    const { metadata, spec, status } = await this.#restore(fill.restore);
+    if (metadata.uid !== fill.restoreUid) throw outdated(fill.restore);
+    const entry = status?.volumes?.find(({ attempt }) => attempt?.volume === fill.volume.name);
+    const isCurrent = entry?.attempt?.node === node && entry.attempt.number === fill.attempt;
+    if (!isCurrent || entry.state !== 'Filling' || !entry.part) throw outdated(fill.restore);
+    const key = { namespace: entry.namespace, name: entry.claim };
+    const claim = await this.#components.client.get('PersistentVolumeClaim', key);
+    if (awaitedRestore(claim) !== fill.restore) throw outdated(fill.restore);
+    return { spec, part: entry.part };
+  }
+
+  async #restore(name: string): Promise<Restore> {
+    return (await this.#components.client.get(RESTORES as KindName, { name })) as Restore;
+  }
+
+  async #with<T>(
+    spec: RestoreSpec,
+    signal: AbortSignal,
+    work: (session: Session) => Promise<T>,
+  ): Promise<T> {
+    const session = await this.#open(spec, signal);
+    return work(session).finally(session.close);
+  }
+
+  async #open(spec: RestoreSpec, signal: AbortSignal): Promise<Session> {
+    const { client } = this.#components;
+    const { url, secretRef } = await repositoryOf(client, spec);
+    const secret = await client.get('Secret', secretRef).catch((error: unknown) => {
+      if (!isNotFound(error)) throw error;
+      const text = `there is no Secret ${secretRef.namespace}/${secretRef.name}; create it with the repository's credentials`;
+      throw new SkeinError('config-invalid', text);
+    });
+    const access = parseAccess(url, credentialsIn(secret.data));
+    const scratchDir = `${this.#scratchDir}/${randomUUID()}`;
+    const closed = new AbortController();
+    const options = { scratchDir, cacheDir: `${scratchDir}/cache` };
+    return {
+      restic: new Restic(access, { ...options, signal: AbortSignal.any([signal, closed.signal]) }),
+      access,
+      async close() {
+        closed.abort();
+        await rm(scratchDir, { recursive: true, force: true });
+      },
+    };
+  }
+}
+
+const outdated = (restore: string): SkeinError =>
+  new SkeinError('not-admitted', `Restore ${restore} does not ask this of the node`);

@@ -1,0 +1,103 @@
+/**
+ * Why restic failed, and what to do about it. Before 0.17 nearly every failure has the exit code 1,
+ * so its words have to be read. Pure.
+ */
+
+import { SkeinError } from '../../../lib/errors.ts';
+import type { ProgramEnd } from '../../../lib/linux/program.ts';
+
+/** Fit for the reason of a condition. */
+export type ResticReason =
+  | (typeof CAUSES)[number]['reason']
+  | 'FilesVanished'
+  | 'FilesUnreadable'
+  | 'ResticFailed';
+
+export class ResticError extends SkeinError {
+  readonly reason: ResticReason;
+
+  constructor(reason: ResticReason, message: string) {
+    super(reason === 'BackupDamaged' ? 'data-damaged' : 'command-failed', message);
+    this.reason = reason;
+  }
+}
+
+const CAUSES = [
+  {
+    reason: 'WrongPassword',
+    words: /wrong password or no key found/,
+    remedy: 'RESTIC_PASSWORD does not open it; give its present password',
+  },
+  {
+    reason: 'NoRepository',
+    words: /(open config file:|Stat\(<config\/>\)) .*(does not exist|no such file or directory)/,
+    remedy: 'no repository is there; check the address',
+  },
+  {
+    reason: 'RepositoryLocked',
+    words: /repository is already locked/,
+    remedy: 'another restic has locked it; the lock of one that died expires in 30 minutes',
+  },
+  {
+    reason: 'UnknownHostKey',
+    words: /Host key verification failed/,
+    remedy: "known_hosts lacks the server's key; ssh-keyscan prints it",
+  },
+  {
+    reason: 'UnknownAuthority',
+    words: /certificate signed by unknown authority/,
+    remedy: "the server's certificate is not trusted; give its authority as ca.crt",
+  },
+  {
+    reason: 'AccessDenied',
+    words: /Permission denied \(|Access Denied|access key ID|signature we calculated/i,
+    remedy: 'the server refuses the credentials; check them and their permissions',
+  },
+  {
+    reason: 'BackupDamaged',
+    words:
+      /repository contains errors|ciphertext verification failed|invalid data returned|no matching ID found|not found in (repository|index)|<(data|snapshot)\/\w+>.*(does not exist|no such file)/,
+    remedy: 'it is damaged; "restic check --read-data" shows where',
+  },
+] as const;
+
+/** A backup has saved a snapshot that lacks some files. */
+const EXIT_INCOMPLETE = 3;
+const QUOTE_CHARACTERS_MAX = 500;
+
+/** The error for an end other than exit code 0. */
+export function failureOf(url: string, end: ProgramEnd, stderr: string): ResticError {
+  const words = quote(stderr);
+  if ('signal' in end) {
+    return new ResticError('ResticFailed', `${url}: restic was ended by ${end.signal}`);
+  }
+  if (end.code === EXIT_INCOMPLETE) {
+    if (!stderr.includes('"item":')) {
+      return new ResticError('FilesVanished', 'some files were deleted while the volume was read');
+    }
+    return new ResticError('FilesUnreadable', `some files could not be read (restic: ${words})`);
+  }
+  const cause = CAUSES.find((one) => one.words.test(stderr));
+  return cause
+    ? new ResticError(cause.reason, `${url}: ${cause.remedy} (restic: ${words})`)
+    : new ResticError('ResticFailed', `${url}: restic ended with code ${end.code}: ${words}`);
+}
+
+/** Removes a backup's errors for files that no longer exist, and those of its estimate of the size. */
+export const withoutVanished = (stderr: string): string =>
+  stderr.replace(
+    /^\{.*("during":"scan"|("Err":2|no such file or directory")\},"during").*\n/gm,
+    '',
+  );
+
+/** The end of what restic has said, in one line and without a stack trace. */
+export function quote(stderr: string): string {
+  const words = stderr.replace(/^\S+\n\t\S+:\d+$/gm, '').replace(/\s+/g, ' ');
+  return words.trim().slice(-QUOTE_CHARACTERS_MAX);
+}
+
+/** True if restic cannot open the repository for a lasting reason. Newer versions retry for minutes. */
+export function isHopeless(stderr: string): boolean {
+  const [line = ''] = /^Stat\(<config\/>\) returned error, retrying.*\n/m.exec(stderr) ?? [];
+  return CAUSES.some(({ words }) => words.test(line));
+}

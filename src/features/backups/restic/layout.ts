@@ -1,0 +1,181 @@
+/**
+ * How runs lie in a repository: one snapshot for each part, and one for the index that names them.
+ * The index is written last and forgotten first, so a run exists exactly while its index does.
+ */
+
+import { SkeinError } from '../../../lib/errors.ts';
+import { isAmount, isText, listOf, optional, withFields } from '../../../lib/shapes.ts';
+import type { Ownership, Restic, Snapshot } from './restic.ts';
+
+export type RunName = {
+  /** The uid of the namespace kube-system: unlike the cluster's id it survives a restore. */
+  readonly site: string;
+  readonly schedule: string;
+  /** Unique within the site. */
+  readonly run: string;
+};
+
+export type Part = {
+  readonly snapshot: string;
+  readonly bytes: number;
+  /** The files, folders and links of a volume. Absent if the run has not counted them. */
+  readonly entries?: number;
+  /** The files of a volume changed while they were read, or its copies differed. Default false. */
+  readonly isTorn?: boolean;
+};
+
+export type VolumePart = Part & { readonly namespace: string; readonly claim: string } & (
+    | { readonly format: 'files'; readonly root: Ownership }
+    /** The archive has the entry `.`. */
+    | { readonly format: 'tar' }
+  );
+
+/** An archive of `docker save`, which lacks the names. */
+export type ImagePart = Part & { readonly names: readonly string[] };
+
+export type RunIndex = RunName & {
+  /** A file of `skein backup`, whose passphrase is the password that the repository had then. */
+  readonly state: Part;
+  /** Another passphrase of that file, which outlasts a new password. Release 0.4.0 wrote none. */
+  readonly stateKey?: string;
+  readonly volumes: readonly VolumePart[];
+  readonly images: readonly ImagePart[];
+  /** What the run should have saved and did not, such as `volume shop/data`. */
+  readonly failed: readonly { readonly part: string; readonly message: string }[];
+};
+
+/** What the tags of an index say. */
+export type ListedRun = RunName & {
+  /** The snapshot of the index. */
+  readonly index: string;
+  readonly timeMs: number;
+  /** No part has failed, and none of those that the run has written is missing. */
+  readonly isComplete: boolean;
+  /** A damaged snapshot, which may be the index of a run. Only `index` is known of it. */
+  readonly isUnreadable?: true;
+};
+
+/** The one file in the snapshot of a part that was saved as a stream. */
+export const PART_FILES = {
+  state: 'state.backup',
+  volume: 'volume.tar',
+  image: 'image.tar',
+  index: 'index.json',
+} as const;
+
+/** Rises only when a release that knows the former one would restore wrongly. */
+const LAYOUT_VERSION = 1;
+
+const PART = { snapshot: isText, bytes: isAmount, entries: optional(isAmount) };
+const isOwnership = withFields({ uid: isAmount, gid: isAmount, mode: isAmount });
+const isIndex = withFields({
+  state: withFields(PART),
+  stateKey: optional(isText),
+  volumes: listOf(
+    withFields({ ...PART, namespace: isText, claim: isText, root: optional(isOwnership) }),
+  ),
+  images: listOf(withFields({ ...PART, names: listOf(isText) })),
+  failed: listOf(withFields({ part: isText, message: isText })),
+});
+
+/** The tags of a part's snapshot. `name` is a volume's `<namespace>/<claim>`, or an image's. */
+export function tagsOf(
+  { site, schedule, run }: RunName,
+  part: keyof typeof PART_FILES,
+  name?: string,
+): string[] {
+  const tags = ['skein', `site=${site}`, `schedule=${schedule}`, `run=${run}`, `part=${part}`];
+  return name === undefined ? tags : [...tags, `name=${name}`];
+}
+
+/** The value of a snapshot's tag `<key>=<value>`; empty without one. */
+export function tagValue(
+  { tags = [] }: Snapshot,
+  key: keyof RunName | 'part' | 'name' | 'sequence' | 'parts',
+): string {
+  return tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1) ?? '';
+}
+
+/** Orders the indexes. By its time, one of a clock that was ahead would stay the newest for years. */
+const sequenceOf = (index: Snapshot): number => Number(tagValue(index, 'sequence')) || 0;
+
+/** The parts that a run names, some of which an earlier run may have written. */
+export const partsIn = ({ state, volumes, images }: RunIndex): Part[] => [
+  state,
+  ...volumes,
+  ...images,
+];
+
+const runOf = (snapshot: Snapshot): string =>
+  `${tagValue(snapshot, 'site')}/${tagValue(snapshot, 'run')}`;
+
+/** `restic repair` replaces a damaged snapshot by what is left of it, which no index names. */
+const isIntactPart = (snapshot: Snapshot): boolean =>
+  tagValue(snapshot, 'part') !== 'index' && snapshot.original === undefined;
+
+/** Completes a run. Resolves with the snapshot of its index. `known` is a fresh inventory. */
+export async function writeIndex(
+  restic: Restic,
+  index: RunIndex,
+  known?: readonly Snapshot[],
+): Promise<string> {
+  const text = `${JSON.stringify({ version: LAYOUT_VERSION, ...index }, null, 2)}\n`;
+  const earlier = known ?? (await restic.inventory()).snapshots;
+  const sequence = 1 + earlier.reduce((highest, one) => Math.max(highest, sequenceOf(one)), 0);
+  const own = earlier.filter((one) => runOf(one) === `${index.site}/${index.run}`);
+  const written = partsIn(index).filter(({ snapshot }) =>
+    own.some(({ id }) => id.startsWith(snapshot)),
+  );
+  const tags = [
+    ...tagsOf(index, 'index'),
+    `sequence=${sequence}`,
+    `parts=${written.length}`,
+    index.failed.length === 0 ? 'complete' : 'partial',
+  ];
+  const saved = await restic.backupStream([Buffer.from(text)], { tags, file: PART_FILES.index });
+  return saved.snapshot;
+}
+
+/** The runs among `snapshots`, newest first. Of an index that was written twice the later counts. */
+export function runsIn(snapshots: readonly Snapshot[]): ListedRun[] {
+  const parts = Map.groupBy(snapshots.filter(isIntactPart), runOf);
+  const hasParts = (index: Snapshot): boolean =>
+    (parts.get(runOf(index))?.length ?? 0) >= Number(tagValue(index, 'parts'));
+  const runs = snapshots
+    .filter((snapshot) => tagValue(snapshot, 'part') === 'index')
+    .sort((a, b) => sequenceOf(b) - sequenceOf(a) || Date.parse(b.time) - Date.parse(a.time))
+    .map((snapshot) => ({
+      site: tagValue(snapshot, 'site'),
+      schedule: tagValue(snapshot, 'schedule'),
+      run: tagValue(snapshot, 'run'),
+      index: snapshot.id,
+      timeMs: Date.parse(snapshot.time),
+      isComplete: (snapshot.tags?.includes('complete') ?? false) && hasParts(snapshot),
+    }));
+  const byName = Map.groupBy(runs, ({ site, run }) => `${site}/${run}`);
+  return [...byName.values()].flatMap((same) => same.slice(0, 1));
+}
+
+/** The runs of all sites in the repository, newest first, and then what cannot be read. */
+export async function listRuns(restic: Restic): Promise<ListedRun[]> {
+  const { snapshots, unreadable } = await restic.inventory();
+  const unknown = { site: '', schedule: '', run: '', timeMs: 0, isComplete: false };
+  return [
+    ...runsIn(snapshots.filter(({ tags }) => tags?.includes('skein'))),
+    ...unreadable.map((index): ListedRun => ({ ...unknown, index, isUnreadable: true })),
+  ];
+}
+
+/** Rejects with version-unsupported or data-damaged if the snapshot is no index of this release. */
+export async function readIndex(restic: Restic, snapshot: string): Promise<RunIndex> {
+  const text = await restic.read(snapshot, PART_FILES.index);
+  const { version, ...index } = JSON.parse(text) as RunIndex & { readonly version: number };
+  if (version > LAYOUT_VERSION) {
+    throw new SkeinError(
+      'version-unsupported',
+      `run ${index.run} has layout ${version}, and this Skein reads up to ${LAYOUT_VERSION}: install a newer one`,
+    );
+  }
+  if (isIndex(index)) return index;
+  throw new SkeinError('data-damaged', `snapshot ${snapshot} is no run's index; take another run`);
+}

@@ -1,0 +1,57 @@
+/**
+ * Reads the parts of a run, and compares them with what the run has recorded. `restic dump` ends
+ * its archive at a folder that it cannot read, and exits with 0.
+ */
+
+import { SkeinError } from '../../../lib/errors.ts';
+import type { RepositoryAccess } from './access.ts';
+import { PART_FILES, type Part, type RunIndex } from './layout.ts';
+import type { Contents, Ownership, Restic } from './restic.ts';
+import { TarCounter, wholeArchive } from './tar-counter.ts';
+
+/** With `root` the snapshot has files, and without it an archive. */
+export type StoredVolume = Part & { readonly root?: Ownership | undefined };
+
+/** Yields a part that was saved as a stream. Throws data-damaged unless all of it has come. */
+export async function* readStream(
+  restic: Restic,
+  part: Part,
+  kind: keyof typeof PART_FILES,
+): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of restic.dump(part.snapshot, PART_FILES[kind])) {
+    bytes += chunk.length;
+    yield chunk;
+  }
+  requireContents({ bytes }, { bytes: part.bytes });
+}
+
+/** Yields a volume as a tar archive. Throws data-damaged unless all of it has come. */
+export async function* readVolume(restic: Restic, part: StoredVolume): AsyncGenerator<Uint8Array> {
+  if (part.root === undefined) return yield* wholeArchive(readStream(restic, part, 'volume'));
+  const saved = await contentsOf(restic, part);
+  const counter = new TarCounter();
+  yield* wholeArchive(restic.dump(part.snapshot), counter);
+  requireContents(counter, saved);
+}
+
+/** What a snapshot of files holds. If the run has not counted them, restic has to list them all. */
+export async function contentsOf(
+  restic: Restic,
+  part: Part,
+): Promise<Record<keyof Contents, number>> {
+  return { bytes: part.bytes, entries: part.entries ?? (await restic.countEntries(part.snapshot)) };
+}
+
+/** Throws data-damaged if less was found than was saved. restic's archives may add pipes as files. */
+export function requireContents(found: Contents, saved: Contents): void {
+  for (const unit of ['entries', 'bytes'] as const) {
+    const [has, needs] = [found[unit] ?? 0, saved[unit] ?? 0];
+    if (has < needs) throw new SkeinError('data-damaged', `it has ${has} of ${needs} ${unit}`);
+  }
+}
+
+/** All that may open the keys in a run's state, in the order in which to try it. */
+export function passphrasesOf({ stateKey }: RunIndex, access: RepositoryAccess): string[] {
+  return stateKey ? [stateKey] : [access.password, ...(access.formerPasswords ?? [])];
+}

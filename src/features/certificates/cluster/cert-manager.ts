@@ -1,0 +1,69 @@
+/** Tells which Secrets are cert-manager's to fill. Two controllers would replace each other's certificates. */
+
+import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
+import { formatKey, keyOf } from '../../../client/keys.ts';
+import type { ReconcilerWatch } from '../../../client/reconciler.ts';
+import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import { TLS_ACME_ANNOTATION } from '../kinds/kinds.ts';
+
+const THEIR_CERTIFICATES = 'certificates.cert-manager.io' as KindName;
+const ANNOTATIONS = ['cert-manager.io/issuer', 'cert-manager.io/cluster-issuer'];
+/** Without it cert-manager has no issuer for `kubernetes.io/tls-acme`. */
+const FLAG = '--default-issuer-name';
+const INDEX = 'tls-certificates/cert-manager';
+
+/** Registers the indexes of `whyCertManager`. The watches enqueue keys of Secrets, or `all` of them. */
+export function watchCertManager(client: Client, all: () => string[]): ReconcilerWatch[] {
+  client.informer('Deployment').addIndex(INDEX, flagsOf, ['args']);
+  client.informer(THEIR_CERTIFICATES).addIndex(INDEX, secretKeysOf);
+  return [
+    { kind: 'Deployment', prefilter: ['args'], keys: (one) => flagsOf(one).flatMap(all) },
+    { kind: THEIR_CERTIFICATES, keys: secretKeysOf } as ReconcilerWatch,
+  ];
+}
+
+/** Why the request is left to cert-manager; undefined if it is not. */
+export function whyCertManager(
+  client: Client,
+  { object, secret }: SecretRequest,
+): string | undefined {
+  const { name, annotations = {} } = object.metadata;
+  const annotation = ANNOTATIONS.find((key) => annotations[key]);
+  if (annotation) return `${object.kind} ${name} has the annotation ${annotation}`;
+  const [theirs] = client
+    .informer(THEIR_CERTIFICATES)
+    .byIndex(INDEX, formatKey(secret)) as readonly KubeObject[];
+  if (theirs) return `its Certificate ${theirs.metadata.name} names the Secret`;
+  if (annotations[TLS_ACME_ANNOTATION] !== 'true') return undefined;
+  const installed = client
+    .informer('Deployment')
+    .byIndex(INDEX, FLAG)
+    .find((one) => hasClusterRole(client, one));
+  return installed && `Deployment ${keyOf(installed)} has ${FLAG}`;
+}
+
+/** Any tenant can create a Deployment with the flag, but not bind its account across the cluster. */
+function hasClusterRole(client: Client, { metadata, spec }: KindMap['Deployment']): boolean {
+  const account = spec.template.spec?.serviceAccountName;
+  return client
+    .informer('ClusterRoleBinding')
+    .scan()
+    .some(
+      ({ roleRef, subjects = [] }) =>
+        roleRef.name.endsWith('ingress-shim') &&
+        subjects.some(
+          ({ namespace, name }) => namespace === metadata.namespace && name === account,
+        ),
+    );
+}
+
+function flagsOf({ spec }: KindMap['Deployment']): string[] {
+  const args = spec.template.spec?.containers.flatMap(({ args = [] }) => args) ?? [];
+  return args.some((arg) => arg.startsWith(FLAG)) ? [FLAG] : [];
+}
+
+function secretKeysOf(certificate: object): string[] {
+  const { metadata, spec } = certificate as KubeObject & { spec?: { secretName?: string } };
+  return [`${metadata.namespace}/${spec?.secretName}`];
+}

@@ -1,0 +1,134 @@
+/** Decides the hosts of a certificate, whether it is due, and its conditions. Pure. */
+
+import { isWithin } from '../../../../agents/cluster/common/rfc2136/names.ts';
+import { wildcardOf } from '../../../../agents/common/routing/ingress/server-names.ts';
+import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
+import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import {
+  type CertificateIssuer,
+  type CertificateStatus,
+  HOSTS_MAX,
+  issuerAskedBy,
+  type TlsCertificate,
+} from '../kinds/kinds.ts';
+import type { Note } from './common/faults.ts';
+import { type IssuerSetup, zoneOf } from './common/issuer-setup.ts';
+import type { Stored } from './common/tls-secret.ts';
+import { type Verdict, verdictOf } from './common/tracked.ts';
+
+type HostInputs = {
+  readonly issuerName: string;
+  readonly issuer: CertificateIssuer | undefined;
+  readonly setup: IssuerSetup | undefined;
+  /** The hosts that the certificate has had so far. */
+  readonly granted: readonly string[];
+};
+
+/** About half a minute of backoff. */
+const QUIET_ERRORS_MAX = 4;
+/** While this share of a certificate's lifetime is left, an uplink that is down is nobody's problem. */
+const AMPLE_SHARE = 0.25;
+const PASSING_REASONS = ['Ordering', 'WaitingForProxies', 'ServerUnreachable'];
+
+/** The sorted hosts, and why the first of the others is left out. One bad host does not stop the rest. */
+export function decideHosts(
+  requests: readonly SecretRequest[],
+  inputs: HostInputs,
+): { readonly hosts: string[]; readonly refusal: Note | undefined } {
+  const hosts = new Set<string>();
+  let refusal: Note | undefined;
+  for (const request of requests) {
+    for (const host of request.hosts) {
+      if (hosts.has(host.name)) continue;
+      const why =
+        hosts.size < HOSTS_MAX
+          ? whyRefused(request, host, inputs)
+          : `a certificate has at most ${HOSTS_MAX} hosts; use another Secret`;
+      if (why === undefined) hosts.add(host.name);
+      else
+        refusal ??= { reason: 'HostRefused', message: `${host.name} gets no certificate: ${why}` };
+    }
+  }
+  return { hosts: [...hosts].sort(), refusal };
+}
+
+function whyRefused(
+  { object, secret }: SecretRequest,
+  { name, objection }: SecretRequest['hosts'][number],
+  { issuerName, issuer, setup, granted }: HostInputs,
+): string | undefined {
+  if (issuerAskedBy(object) !== issuerName)
+    return `an older object has the Secret filled by the issuer ${issuerName}; use another Secret`;
+  if (objection && (objection.isBinding || !granted.includes(name))) return objection.message;
+  const { namespaces, domains } = issuer?.spec ?? {};
+  const title = `CertificateIssuer ${issuerName}`;
+  if (namespaces?.includes(secret.namespace) === false)
+    return `${title} is for other namespaces; add this one to its spec.namespaces`;
+  if (domains?.some((domain) => isWithin(name, domain)) === false)
+    return `${title} is for other domains; add this one to its spec.domains`;
+  if (setup?.kind === 'acme' && name.startsWith('*') && !zoneOf(setup, name))
+    return `a wildcard needs DNS-01; set spec.acme.dns01 of ${title}, with its zone`;
+  return undefined;
+}
+
+/** The names to order. Let's Encrypt refuses a name beside the wildcard that covers it. */
+export const namesToOrder = (hosts: readonly string[]): string[] =>
+  hosts.filter((host) => host.startsWith('*') || !hosts.includes(wildcardOf(host)));
+
+/** True if there is a certificate, and it is valid for all these hosts. */
+export const covers = (stored: Stored | undefined, hosts: readonly string[]): stored is Stored =>
+  stored !== undefined &&
+  hosts.every((host) => stored.names.includes(host) || stored.names.includes(wildcardOf(host)));
+
+/** The time until a certificate has to be issued; 0 if that is now. */
+export function dueInMs(
+  stored: Stored | undefined,
+  {
+    hosts,
+    setup,
+    nowMs,
+  }: {
+    readonly hosts: readonly string[];
+    readonly setup: Pick<IssuerSetup, 'kind' | 'identity'>;
+    readonly nowMs: number;
+  },
+): number {
+  if (!covers(stored, hosts) || stored.issuedBy !== setup.identity) return 0;
+  // Either this clock is wrong, or the one with which the cluster's CA signed. A server's is right.
+  if (setup.kind === 'ca' && nowMs < stored.notBeforeMs) return 0;
+  return Math.max(0, stored.renewAtMs - nowMs);
+}
+
+/** The condition Ready: clients of these hosts get a valid certificate. */
+export function decideReady(
+  stored: Stored | undefined,
+  { hosts }: TlsCertificate['spec'],
+  nowMs: number,
+): Verdict {
+  if (hosts.length === 0 || !covers(stored, hosts))
+    return {
+      holds: false,
+      reason: 'NotIssued',
+      message: 'Skein has issued no certificate for these hosts',
+    };
+  const end = isoSeconds(stored.notAfterMs);
+  return nowMs < stored.notAfterMs
+    ? { holds: true, reason: 'Issued', message: `The certificate is valid until ${end}` }
+    : { holds: false, reason: 'Expired', message: `The certificate expired at ${end}` };
+}
+
+/** The condition Healthy during a pause. `serving` is the certificate that is valid meanwhile. */
+export function decideProgress(
+  { pause, errors = 0, lastFailure }: CertificateStatus,
+  serving: Stored | undefined,
+  nowMs: number,
+): Verdict | undefined {
+  if (pause === undefined) return undefined;
+  if (!PASSING_REASONS.includes(pause.reason)) return verdictOf(false, pause);
+  // Otherwise the problem would end and begin again with each attempt.
+  if (lastFailure) return verdictOf(false, lastFailure);
+  const isAmple =
+    serving !== undefined &&
+    serving.notAfterMs - nowMs > AMPLE_SHARE * (serving.notAfterMs - serving.notBeforeMs);
+  return verdictOf(isAmple || errors <= QUIET_ERRORS_MAX, pause);
+}

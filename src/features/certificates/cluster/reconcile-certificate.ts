@@ -1,0 +1,159 @@
+/** Keeps the TLSCertificate of one Secret, and decides whether that Secret is ours to fill. */
+
+import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
+import { deleteIfPresent, sameStatus } from '../../../../agents/common/writes.ts';
+import type { KindMap, KindName, ObjectKey, ReconcileResult } from '../../../client/types.ts';
+import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import { isClockSet } from '../../../lib/unset-clock.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { issuerAskedBy, type TlsCertificate } from '../kinds/kinds.ts';
+import { whyCertManager } from './cert-manager.ts';
+import { Fault, faultOf } from './common/faults.ts';
+import { readSetup } from './common/issuer-setup.ts';
+import { isOurs, storedIn } from './common/tls-secret.ts';
+import {
+  CERTIFICATES,
+  RECHECK_MS,
+  Tracked,
+  trackIssuer,
+  type Verdict,
+  verdictOf,
+} from './common/tracked.ts';
+import { decideHosts, decideProgress, decideReady } from './decide-certificate.ts';
+import { type Demand, dropOrder, keepFilled, type Work } from './fill-secret.ts';
+
+/** Bounds the renewals and retries of a namespace, which no budget counts. */
+const CERTIFICATES_PER_NAMESPACE_MAX = 100;
+/** A machine without a clock battery learns the time soon after each start. */
+const UNSET_CLOCK_RECHECK_MS = 10_000;
+
+/** `key` is that of the Secret and of its TLSCertificate. */
+export async function reconcileCertificate(
+  context: ControllerContext,
+  key: ObjectKey,
+  demand: Demand,
+): Promise<ReconcileResult> {
+  const { client, clock, events } = context;
+  const present = client.informer(CERTIFICATES).get(key) as TlsCertificate | undefined;
+  const asker = demand.requests[0]?.object;
+  const issuerName = (asker && issuerAskedBy(asker)) ?? present?.spec.issuer ?? '';
+  const issuer = trackIssuer(context, issuerName)?.object;
+  const read = issuer && readSetup(issuer, client.informer('Secret'));
+  const setup = read instanceof Fault ? undefined : read;
+  if (asker === undefined) {
+    // The Secret stays, so an application that is installed anew needs no new certificate.
+    if (present) await dropOrder({ ...context, setup, certificate: new Tracked(context, present) });
+    if (present) await deleteIfPresent(client, CERTIFICATES, present);
+    return { kind: 'done' };
+  }
+  const { hosts, refusal } = decideHosts(demand.requests, {
+    issuerName,
+    issuer,
+    setup,
+    granted: present?.spec.hosts ?? [],
+  });
+  const spec = { issuer: issuerName, hosts };
+  const object = await writeSpec(
+    context,
+    { metadata: key, ...present, spec } as TlsCertificate,
+    present,
+  ).catch(faultOf);
+  if (object instanceof Fault) {
+    events.event(asker, 'Warning', object.reason, object.message);
+    return { kind: 'again', afterMs: RECHECK_MS };
+  }
+  const certificate = new Tracked(context, object);
+  const secrets = client.informer('Secret');
+  const work = { ...context, ...demand, certificate, issuer, setup, secret: secrets.get(key) };
+  const aside = whyAside(work);
+  const obstacle = aside ?? whyIssuerUnready(work);
+  let afterMs = obstacle?.reason === 'ClockNotSet' ? UNSET_CLOCK_RECHECK_MS : RECHECK_MS;
+  if (aside || hosts.length === 0 || issuer === undefined) {
+    await dropOrder(work);
+    await certificate.save({ http01: undefined, isCounted: undefined });
+  } else if (setup && !obstacle) afterMs = Math.min(afterMs, await keepFilled({ ...work, setup }));
+
+  const stored = storedIn(secrets.get(key));
+  await certificate.save({
+    notAfter: stored && isoSeconds(stored.notAfterMs),
+    renewAt: stored && isoSeconds(stored.renewAtMs),
+  });
+  const ready = decideReady(stored, spec, clock.nowMs());
+  const progress = decideProgress(
+    certificate.status,
+    ready.holds ? stored : undefined,
+    clock.nowMs(),
+  );
+  await certificate.report({
+    Ready: ready,
+    Healthy: obstacle ?? (refusal && verdictOf(false, refusal)) ?? progress ?? ready,
+  });
+  return { kind: 'again', afterMs };
+}
+
+async function writeSpec(
+  { client }: ControllerContext,
+  wanted: TlsCertificate,
+  present: TlsCertificate | undefined,
+): Promise<TlsCertificate> {
+  if (present && sameStatus(present.spec, wanted.spec)) return present;
+  const object = {
+    ...wanted,
+    apiVersion: 'skein.io/v1',
+    kind: 'TLSCertificate',
+  } as KindMap[KindName];
+  if (present) return (await client.update(CERTIFICATES, object)) as TlsCertificate;
+  if (
+    [...client.informer(CERTIFICATES).keys(wanted.metadata.namespace)].length >=
+    CERTIFICATES_PER_NAMESPACE_MAX
+  )
+    throw new Fault(
+      'TooManyCertificates',
+      `A namespace gets ${CERTIFICATES_PER_NAMESPACE_MAX} certificates; put several hosts into one Secret`,
+    );
+  return (await client.create(CERTIFICATES, object)) as TlsCertificate;
+}
+
+/** Why the Secret is somebody else's to fill. */
+function whyAside({ client, requests, secret, issuer }: Work): Verdict | undefined {
+  const why = requests
+    .values()
+    .map((one) => whyCertManager(client, one))
+    .find(Boolean);
+  if (why)
+    return {
+      holds: true,
+      reason: 'LeftToCertManager',
+      message: `The Secret is left to cert-manager: ${why}`,
+    };
+  if (secret === undefined || isOurs(secret)) return undefined;
+  const remedy = 'delete it to have one issued, or remove the annotation that asks for one';
+  const message = `Skein has not made the contents of Secret ${secret.metadata.name}, and will not renew them; ${remedy}`;
+  // Charts set the annotation unasked. Without an issuer nobody expects a renewal.
+  return { holds: issuer === undefined, reason: 'ForeignSecret', message };
+}
+
+function whyIssuerUnready({ certificate, clock, issuer, setup }: Work): Verdict | undefined {
+  const title = `CertificateIssuer ${certificate.object.spec.issuer}`;
+  if (issuer === undefined)
+    return {
+      holds: false,
+      reason: 'NoIssuer',
+      message: `${title} does not exist; create it, with an ACME server or the cluster's CA`,
+    };
+  if (!isClockSet(clock.nowMs()))
+    return {
+      holds: false,
+      reason: 'ClockNotSet',
+      message: "The leader's clock is not set; give the nodes a time server",
+    };
+  if (setup?.kind === 'ca' || setup?.account) return undefined;
+  const health = findCondition(issuer, 'Healthy');
+  return health?.status === 'False'
+    ? {
+        holds: false,
+        reason: 'IssuerNotReady',
+        message: `${title} is not ready: ${health.message}`,
+      }
+    : { holds: true, reason: 'WaitingForIssuer', message: `${title} is being set up` };
+}

@@ -1,0 +1,20 @@
+/** `skein chaos`: the commands around chaos experiments. */
+
+import type { Command } from 'commander';
+import { localCommand, oneOf } from '../../../cli/arguments.ts';
+import { withKubeconfig } from '../../../cli/cluster-access.ts';
+import { addGameDayCommands } from './game-day/commands.ts';
+
+/** Adds the commands to `program`. */
+export function addChaosCommands(program: Command): void {
+  const chaos = program.command('chaos').description('run game days, and end experiments');
+  addGameDayCommands(chaos);
+  const stop = localCommand(
+    chaos,
+    'stop',
+    'end all faults, also without a quorum, and pause all experiments; exits with 1 if some may go on',
+  )
+    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .action(async (_flags, command: Command) => (await import('./chaos-stop.ts')).runStop(command));
+  withKubeconfig(stop);
+}

@@ -1,0 +1,46 @@
+/** Takes those faults out of a plan that the API would refuse to this user. */
+
+import { SkeinError } from '../../../../lib/errors.ts';
+import type { GameDayFault } from '../../kinds/game-day.ts';
+import type { Plan } from './application/plan.ts';
+import { type Api, isRefusal, type Refusal } from './kubectl-api.ts';
+import { dryRun } from './run.ts';
+
+/** What precedes the reason: the GameDay's name, and the field. */
+const PREAMBLE =
+  /^.*? is (?:forbidden|invalid):\s*(?:\* )?(?:spec\.faults\[0\]\S*: (?:Forbidden: )?)?/s;
+
+/** Asks by dry runs, so the rules are the server's alone. Rejects if no fault is left. */
+export async function admitPlan(api: Api, plan: Plan): Promise<Plan> {
+  const { gameDay } = plan;
+  const withFaults = (faults: readonly GameDayFault[]) => ({
+    ...gameDay,
+    spec: { ...gameDay.spec, faults },
+  });
+  const refusalOf = (faults: readonly GameDayFault[]): Promise<Refusal | undefined> =>
+    dryRun(api, withFaults(faults)).then(
+      () => undefined,
+      (error: unknown) =>
+        isRefusal(error, 'Forbidden', 'Invalid') ? error : Promise.reject(error),
+    );
+  if (gameDay.spec.faults.length === 0) {
+    throw new SkeinError('config-invalid', '--skip leaves no fault to try');
+  }
+  if ((await refusalOf(gameDay.spec.faults)) === undefined) return plan;
+  const allowed: GameDayFault[] = [];
+  const leftOut = [];
+  let telling: Refusal | undefined;
+  for (const fault of gameDay.spec.faults) {
+    const refusal = await refusalOf([fault]);
+    if (refusal === undefined) allowed.push(fault);
+    else
+      leftOut.push({
+        fault: fault.name,
+        reason: refusal.message.replace(PREAMBLE, '').replaceAll('\n', ' '),
+      });
+    // Most users may not break nodes; why they may not kill a pod is what they need to know.
+    if (telling === undefined || fault.kind === 'PodChaos') telling = refusal;
+  }
+  if (allowed.length === 0) throw telling;
+  return { gameDay: withFaults(allowed), leftOut: [...leftOut, ...plan.leftOut] };
+}

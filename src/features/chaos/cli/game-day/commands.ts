@@ -1,0 +1,113 @@
+/** `skein chaos run` and `skein chaos try`: their flags and help. */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import { percent, seconds, wholeNumber } from '../../../../cli/arguments.ts';
+import { withKubeconfig } from '../../../../cli/cluster-access.ts';
+import { EXIT_CODES, type RunFlags, type TryFlags } from './flags.ts';
+
+const CODES = `
+Exit codes: 0 passed, 1 not passed, 2 bad input or no verdict, 130 interrupted.`;
+
+const RUN_EXAMPLES = `
+Examples:
+  skein chaos run game-day.yaml
+  skein chaos run game-day.yaml --seed 7 --report-dir artifacts    the faults of an earlier run
+${CODES}`;
+
+const TRY_EXAMPLES = `
+Examples:
+  skein chaos try deployment/shop -n shop
+  skein chaos try deployment/shop --skip node,leader         only faults of its own pods
+  skein chaos try deployment/shop --print > game-day.yaml    to edit, and for skein chaos run
+${CODES}`;
+
+/** Adds the commands to `skein chaos`. */
+export function addGameDayCommands(chaos: Command): void {
+  gameDayCommand(chaos, 'run', 'run a GameDay, and write its report; exits with 1 unless it passes')
+    .argument('<file>', 'YAML or JSON with one GameDay; - for standard input')
+    .addHelpText('after', RUN_EXAMPLES)
+    .action((file: string, flags: RunFlags) =>
+      withExitCode((actions) => actions.runFile(file, flags)),
+    );
+  gameDayCommand(
+    chaos,
+    'try',
+    "cut off a workload's node, kill a pod and the leader, cut and delay its dependencies; say what would mend it",
+  )
+    .argument('<workload>', 'deployment/<name>, statefulset/<name> or daemonset/<name>')
+    .argument('[name]', 'its name, if the first word is only the kind')
+    .option('--print', 'print the GameDay instead of running it')
+    .option(
+      '--skip <faults>',
+      'leave out node, pod, leader, dependencies or a fault by its name; separated by commas',
+      collectWords,
+    )
+    .option('--dependency <service>', 'a further Service that it calls; may be repeated', collect)
+    .option(
+      '--path <path>',
+      'the HTTP path to request (default: that of its readiness probe, or /)',
+    )
+    .option(
+      '--duration <time>',
+      'how long each fault lasts, in seconds or such as 2m',
+      duration,
+      20,
+    )
+    .option(
+      '--max-errors <percent>',
+      'the share of requests that may fail during a fault',
+      percent,
+      10,
+    )
+    .addHelpText('after', TRY_EXAMPLES)
+    .action((word: string, name: string | undefined, flags: TryFlags) =>
+      withExitCode((actions) =>
+        actions.tryWorkload(name === undefined ? [word] : [word, name], flags),
+      ),
+    );
+}
+
+function gameDayCommand(chaos: Command, name: string, about: string): Command {
+  return (
+    withKubeconfig(chaos.command(name).description(about))
+      .option(
+        '-n, --namespace <name>',
+        "the namespace (default: that of the kubeconfig's context, or default)",
+      )
+      .option(
+        '--seed <number>',
+        'the same seed gives the same faults and targets (default: random)',
+        wholeNumber,
+      )
+      .option(
+        '--report-dir <path>',
+        'where to write <name>.json, .xml (JUnit) and .html',
+        'chaos-report',
+      )
+      .option('--keep', 'do not delete the finished GameDay')
+      // Commander's own code for a wrong flag is 1, which here is a verdict.
+      .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.noVerdict))
+  );
+}
+
+async function withExitCode(
+  action: (actions: typeof import('./actions.ts')) => Promise<number>,
+): Promise<void> {
+  // It stays if the action throws.
+  process.exitCode = EXIT_CODES.noVerdict;
+  process.exitCode = await action(await import('./actions.ts'));
+}
+
+function collectWords(text: string, previous: readonly string[] = []): string[] {
+  return [...previous, ...text.split(',').map((word) => word.trim())];
+}
+
+function collect(text: string, previous: readonly string[] = []): string[] {
+  return [...previous, text];
+}
+
+function duration(text: string): number {
+  const value = seconds(text);
+  if (value > 0) return value;
+  throw new InvalidArgumentError('Expected at least 1s.');
+}

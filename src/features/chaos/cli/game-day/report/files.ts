@@ -1,0 +1,47 @@
+/** The three files of a report. */
+
+import { access, constants, mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { toJson } from '../../../../../cli/describe-why.ts';
+import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
+import { toHtml } from './html.ts';
+import { toJunit } from './junit.ts';
+import type { Report } from './report.ts';
+
+const FORMATS: Readonly<Record<string, (report: Report) => string>> = {
+  json: (report) => `${toJson(report)}\n`,
+  xml: toJunit,
+  html: toHtml,
+};
+
+/**
+ * Finds an unwritable directory before the first fault, and removes the files of an earlier run, which
+ * CI would take for this one's. Rejects with config-invalid.
+ */
+export async function prepareReport(directory: string, name: string): Promise<void> {
+  await inDirectory(directory, async () => {
+    await mkdir(directory, { recursive: true });
+    await access(directory, constants.W_OK);
+    for (const extension of Object.keys(FORMATS)) {
+      await rm(join(directory, `${name}.${extension}`), { force: true });
+    }
+  });
+}
+
+/** Returns the files' paths. Rejects with config-invalid. */
+export function writeReport(directory: string, report: Report): Promise<string[]> {
+  const write = async ([extension, format]: [string, (report: Report) => string]) => {
+    const path = join(directory, `${report.name}.${extension}`);
+    const text = format(report);
+    await inDirectory(directory, () => writeFile(path, text));
+    return path;
+  };
+  return Promise.all(Object.entries(FORMATS).map(write));
+}
+
+async function inDirectory(directory: string, work: () => Promise<void>): Promise<void> {
+  await work().catch((cause: unknown) => {
+    const problem = `--report-dir: cannot write to ${directory} (${messageOf(cause)})`;
+    throw new SkeinError('config-invalid', `${problem}; choose another directory`, { cause });
+  });
+}

@@ -1,0 +1,40 @@
+/** HTML and XML from templates in which every value is text, unless it is itself markup. Pure. */
+
+import { escapeControls } from '../../../../../cli/describe-why.ts';
+import type { Shape } from '../../../plots/shape.ts';
+
+export class Markup {
+  readonly source: string;
+
+  constructor(source: string) {
+    this.source = source;
+  }
+}
+
+/** `undefined` and `false` are left out. */
+type Value = Markup | string | number | undefined | false | readonly Value[];
+
+/** A tag for templates. Attributes must stand in quotes. */
+export function markup(parts: TemplateStringsArray, ...values: readonly Value[]): Markup {
+  return new Markup(parts.map((part, index) => part + sourceOf(values[index])).join(''));
+}
+
+/** The markup of a plot, or of a part of one. */
+export function markupOf({ tag, attributes, children }: Shape): Markup {
+  const pairs = Object.entries(attributes).map(([name, value]) => markup` ${name}="${value}"`);
+  const content = children.map((child) => (typeof child === 'string' ? child : markupOf(child)));
+  return markup`<${tag}${pairs}>${content}</${tag}>`;
+}
+
+function sourceOf(value: Value): string {
+  if (value === undefined || value === false) return '';
+  if (value instanceof Markup) return value.source;
+  return typeof value === 'object' ? value.map(sourceOf).join('') : escapeText(String(value));
+}
+
+/** XML has no way to write most control characters, lone surrogates, U+FFFE and U+FFFF. */
+function escapeText(text: string): string {
+  return escapeControls(text.toWellFormed())
+    .replace(/[\ufffe\uffff]/g, '\ufffd')
+    .replace(/[&<>"']/g, (one) => `&#${one.charCodeAt(0)};`);
+}

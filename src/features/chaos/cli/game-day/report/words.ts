@@ -1,0 +1,62 @@
+/** The phrases that the terminal and the report's files share. Pure. */
+
+import type { Cause, ProbeResult, StepStatus } from '../../../kinds/game-day.ts';
+import { formatOffset } from '../../../plots/game-day.ts';
+import type { Report } from './report.ts';
+
+const NAMES_MAX = 3;
+
+export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+
+/** `a, b, c and 2 more`. */
+export function namesOf(names: readonly string[]): string {
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
+  return `${names.slice(0, NAMES_MAX).join(', ')}${more}` || 'nothing';
+}
+
+/** `NetworkChaos delay`. */
+export const faultOf = ({ kind, action }: StepStatus): string => `${kind} ${action ?? ''}`.trim();
+
+/** `packetsDropped 12, packetsSeen 40`. */
+export function countersOf({ counters = {} }: StepStatus): string {
+  return Object.entries(counters)
+    .map(([name, count]) => `${name} ${count}`)
+    .join(', ');
+}
+
+export function headlineOf({ outcome }: Report): string {
+  return outcome === 'NoVerdict' ? 'No verdict' : outcome;
+}
+
+/** The end of a step in one line. */
+export function outcomeOf({ phase, message, recoveryMs }: StepStatus): string {
+  if (phase !== 'Passed') return `${phase.toLowerCase()}${message ? `: ${message}` : ''}`;
+  return `passed${recoveryMs ? `; steady again after ${formatSeconds(recoveryMs)}` : ''}`;
+}
+
+/** `3 of 120 samples failed, 2 were slow`. */
+export function tallyOf({ samples, errors, slow }: ProbeResult): string {
+  return `${errors} of ${samples} samples failed${slow > 0 ? `, ${slow} too slow` : ''}`;
+}
+
+/** What broke first, or what kept the run from its start; undefined if nothing did. */
+export function firstBreakOf(
+  report: Report,
+): { readonly text: string; readonly why?: Cause } | undefined {
+  const { firstFailure, gameDay } = report;
+  const { verdict, steps = [], baseline } = gameDay.status ?? {};
+  const finding = firstFailure ?? (verdict?.reason === 'NotSteady' ? verdict : undefined);
+  if (finding === undefined) return undefined;
+  const { probe, atMs, why, message } = finding;
+  const results = steps.find(({ phase }) => phase === 'Failed')?.probes ?? baseline;
+  const error = results?.find(({ name }) => name === probe)?.firstError?.message;
+  const when = firstFailure ? `during ${firstFailure.fault}` : 'without any fault';
+  const time = atMs === undefined ? '' : ` at ${formatOffset(atMs)}`;
+  const text = probe ? `The probe ${probe}${time}, ${when}${error ? `: ${error}` : '.'}` : message;
+  return { text, ...(why && { why }) };
+}
+
+/** What `skein why` said at the first break. */
+export function causeOf(why: Cause | undefined): string {
+  return why ? `skein why: ${why.cause}` : 'skein why gave no cause at that time.';
+}

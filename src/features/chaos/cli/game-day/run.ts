@@ -1,0 +1,135 @@
+/** One run of a GameDay: created under a name of its own, followed to its verdict, and deleted. */
+
+import { randomBytes } from 'node:crypto';
+import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
+import { parseDurationMs } from '../../kinds/duration.ts';
+import { ABORT_ANNOTATION, GAME_DAY_KIND, type GameDay } from '../../kinds/game-day.ts';
+import { type Api, isRefusal } from './kubectl-api.ts';
+import { progressLines } from './progress.ts';
+
+export type RunComponents = {
+  readonly api: Api;
+  /** Fires when the user wants the run to end. */
+  readonly interruption: AbortSignal;
+  monotonicMs(): number;
+  sleep(delayMs: number): Promise<void>;
+  progress(line: string): void;
+};
+
+export type RunEnd = {
+  /** As it was last seen. */
+  readonly gameDay: GameDay;
+  /** Why there is no verdict. */
+  readonly problem?: string;
+};
+
+/** The console finds the other kept runs of a file or workload by it. */
+const RUN_OF_LABEL = 'skein.io/run-of';
+const POLL_MS = 1000;
+/** For the controller's first status, and for its verdict after an abort. */
+const CONTROLLER_MS = 60_000;
+/** How long the cluster may be silent beyond the longest fault, which may be the cause. */
+const SILENCE_MS = 120_000;
+/** Leaves room for the suffixes of the run and of its experiments. */
+const NAME_LENGTH_MAX = 40;
+
+/** Rejects with a Refusal if the API would not create the GameDay. */
+export async function dryRun(api: Api, gameDay: GameDay): Promise<void> {
+  const path = `${collectionOf(gameDay)}?dryRun=All&fieldValidation=Strict`;
+  await api.create(path, withOwnName(gameDay)).catch((error: unknown) => {
+    if (!isRefusal(error, 'NotFound') || error.message.startsWith('namespaces ')) throw error;
+    const problem = 'the cluster has no kind GameDay; it comes with feature level 4 (skein status)';
+    throw new SkeinError('version-unsupported', problem, { cause: error });
+  });
+}
+
+/** Creates the GameDay and follows it. Rejects only with the API's refusal to create it. */
+export async function runGameDay(components: RunComponents, manifest: GameDay): Promise<RunEnd> {
+  const gameDay = withOwnName(manifest);
+  const { namespace, name } = gameDay.metadata;
+  try {
+    await components.api.create(`${collectionOf(gameDay)}?fieldValidation=Strict`, gameDay);
+  } catch (error) {
+    // After a lost answer it may exist: the first read tells.
+    if (!isRefusal(error, 'AlreadyExists') && !hasCode(error, 'peer-unreachable')) throw error;
+  }
+  components.progress(`Started GameDay ${namespace}/${name}. Ctrl-C ends it and its faults.`);
+  return follow(components, gameDay);
+}
+
+/** Deletes the GameDay, which ends its fault if one is left. Says how to do that if it fails. */
+export async function removeGameDay(
+  { api, progress }: Pick<RunComponents, 'api' | 'progress'>,
+  gameDay: GameDay,
+): Promise<void> {
+  const { namespace, name } = gameDay.metadata;
+  await api.delete(pathOf(gameDay)).catch((error: unknown) => {
+    if (isRefusal(error, 'NotFound')) return;
+    progress(`The GameDay was not deleted: ${messageOf(error)}`);
+    progress(`Delete it with: kubectl -n ${namespace} delete gameday ${name}`);
+  });
+}
+
+async function follow(components: RunComponents, created: GameDay): Promise<RunEnd> {
+  const { api, interruption, monotonicMs, sleep, progress } = components;
+  const startedAtMs = monotonicMs();
+  let gameDay = created;
+  let silentSinceMs: number | undefined;
+  let abortedAtMs: number | undefined;
+  for (; ; await sleep(POLL_MS)) {
+    try {
+      if (interruption.aborted && abortedAtMs === undefined) {
+        await abort(api, gameDay);
+        abortedAtMs = monotonicMs();
+      }
+      const seen = await api.get<GameDay>(pathOf(gameDay));
+      for (const line of progressLines(gameDay.status, seen.status)) progress(line);
+      gameDay = seen;
+      silentSinceMs = undefined;
+    } catch (error) {
+      if (isRefusal(error, 'NotFound')) {
+        const orLost = gameDay === created ? ', or never created' : '';
+        return { gameDay, problem: `the GameDay was deleted${orLost}` };
+      }
+      if (!hasCode(error, 'peer-unreachable')) return { gameDay, problem: messageOf(error) };
+      if (silentSinceMs === undefined) progress(`Waiting, since ${error.message}`);
+      silentSinceMs ??= monotonicMs();
+      if (monotonicMs() - silentSinceMs < longestFaultMs(gameDay) + SILENCE_MS) continue;
+      return { gameDay, problem: error.message };
+    }
+    if (gameDay.status?.phase === 'Finished') return { gameDay };
+    const waitsSinceMs = abortedAtMs ?? (gameDay.status ? Infinity : startedAtMs);
+    if (monotonicMs() - waitsSinceMs > CONTROLLER_MS) {
+      const silence = `the chaos controller has not answered for ${CONTROLLER_MS / 1000} s`;
+      return { gameDay, problem: `${silence}; see skein why` };
+    }
+  }
+}
+
+/** The annotation keeps the status for the report. Who may not set it may still delete. */
+async function abort(api: Api, gameDay: GameDay): Promise<void> {
+  const { namespace = '', name } = gameDay.metadata;
+  const annotation = `${ABORT_ANNOTATION}=skein chaos was interrupted`;
+  await api.annotate(namespace, `${GAME_DAY_KIND}/${name}`, annotation).catch((error: unknown) => {
+    if (!isRefusal(error, 'Forbidden')) throw error;
+    return api.delete(pathOf(gameDay));
+  });
+}
+
+/** The name is chosen here, not by `generateName`, so that a repeated request starts no second run. */
+function withOwnName(gameDay: GameDay): GameDay {
+  const prefix = gameDay.metadata.name.slice(0, NAME_LENGTH_MAX).replace(/[-.]+$/, '');
+  const name = `${prefix}-${randomBytes(3).toString('hex')}`;
+  const labels = { [RUN_OF_LABEL]: prefix, ...gameDay.metadata.labels };
+  return { ...gameDay, metadata: { ...gameDay.metadata, name, labels } };
+}
+
+function longestFaultMs({ spec }: GameDay): number {
+  return Math.max(...spec.faults.map(({ spec }) => parseDurationMs(`${spec['duration']}`) ?? 0));
+}
+
+function collectionOf({ metadata }: GameDay): string {
+  return `/apis/skein.io/v1/namespaces/${encodeURIComponent(metadata.namespace ?? '')}/gamedays`;
+}
+
+const pathOf = (gameDay: GameDay): string => `${collectionOf(gameDay)}/${gameDay.metadata.name}`;

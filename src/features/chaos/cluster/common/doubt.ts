@@ -1,0 +1,28 @@
+/** Whether an experiment has done what its GameDay, Workflow or Schedule asked for. Pure. */
+
+import { findCondition } from '../../../../resources/common/conditions.ts';
+import type { Finding } from '../../kinds/game-day.ts';
+import type { ChaosStatus } from '../../kinds/status.ts';
+
+/** Why the experiment proves less than it claims so far; undefined if it hit its targets with effect. */
+export function doubtOf(
+  status: ChaosStatus | undefined,
+  hasHit = status?.effect === 'Proven' || !!status?.targets?.selected,
+): Finding | undefined {
+  if (status === undefined) return blocked('It has not started.');
+  const selected = findCondition({ status }, 'Selected');
+  const isHeldBack = !!selected?.reason && selected.reason !== 'NoTargets';
+  // A deadline of a Workflow can end a fault that has not reached all its targets.
+  const isPartial = status.phase === 'Injecting' || (status.targets?.failed ?? 0) > 0;
+  if (!hasHit || isHeldBack || isPartial) {
+    return blocked(status.message ?? '');
+  }
+  if (status.effect === 'Proven') return undefined;
+  const message = `The effect of the fault is not proven. ${status.message ?? ''}`.trim();
+  return { reason: 'NoEffect', message };
+}
+
+/** The finding for a fault that was held back or has failed. `detail` is whole sentences. */
+export function blocked(detail: string): Finding {
+  return { reason: 'FaultBlocked', message: `The fault was not carried out as written. ${detail}` };
+}

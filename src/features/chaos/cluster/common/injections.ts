@@ -1,0 +1,110 @@
+/** Finds and writes the Injections and ExperimentRecords of experiments. */
+
+import { createHash } from 'node:crypto';
+import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { formatKey } from '../../../../client/keys.ts';
+import type { ReconcilerWatch } from '../../../../client/reconciler.ts';
+import type { Client, Informer, KindMap, KindName } from '../../../../client/types.ts';
+import type { ExperimentRecord, ExperimentRecordSpec } from '../../kinds/experiment-record.ts';
+import type { Injection, InjectionSpec } from '../../kinds/injection.ts';
+import { CHAOS_KINDS } from '../../kinds/kinds.ts';
+
+type OfExperiment = { readonly spec: Pick<InjectionSpec, 'experiment'> };
+
+const INJECTIONS = CHAOS_KINDS.Injection as KindName;
+const RECORDS = CHAOS_KINDS.ExperimentRecord as KindName;
+const API_VERSION = 'skein.io/v1';
+/** By the experiment's kind, and by its kind and key. */
+const INDEX = 'chaos/experiment';
+
+const injections = (client: Client) =>
+  client.informer(INJECTIONS) as unknown as Informer<Injection>;
+const records = (client: Client) =>
+  client.informer(RECORDS) as unknown as Informer<ExperimentRecord>;
+
+/** Registers the indexes that this module reads, and waits until they are complete. */
+export async function addExperimentIndexes(client: Client, signal: AbortSignal): Promise<void> {
+  injections(client).addIndex(INDEX, experimentIndex);
+  records(client).addIndex(INDEX, experimentIndex);
+  await injections(client).whenIndexed(signal);
+  await records(client).whenIndexed(signal);
+}
+
+function experimentIndex({ spec: { experiment } }: OfExperiment): readonly string[] {
+  return [experiment.kind, `${experiment.kind} ${formatKey(experiment)}`];
+}
+
+/** The Injections of the experiment with a reconciler's key, and of deleted ones of that name. */
+export const injectionsOf = (client: Client, kind: string, key: string): readonly Injection[] =>
+  injections(client).byIndex(INDEX, `${kind} ${key}`);
+
+/** Likewise the records. */
+export const recordsOf = (client: Client, kind: string, key: string): readonly ExperimentRecord[] =>
+  records(client).byIndex(INDEX, `${kind} ${key}`);
+
+/** The Injections of all experiments of a kind, parsed lazily. */
+export const injectionsOfKind = (client: Client, kind: string): IteratorObject<Injection> =>
+  injections(client).scanIndex(INDEX, kind);
+
+/** Likewise the records. */
+export const recordsOfKind = (client: Client, kind: string): IteratorObject<ExperimentRecord> =>
+  records(client).scanIndex(INDEX, kind);
+
+/** The watch by which an Injection enqueues its experiment, if that is of the kind. */
+export const injectionWatch = (kind: string): ReconcilerWatch => watchOf(INJECTIONS, kind);
+
+/** Likewise for records. */
+export const recordWatch = (kind: string): ReconcilerWatch => watchOf(RECORDS, kind);
+
+function watchOf(watched: KindName, kind: string): ReconcilerWatch {
+  const keys = (object: unknown) => {
+    const { experiment } = (object as OfExperiment).spec;
+    return experiment.kind === kind ? [formatKey(experiment)] : [];
+  };
+  return { kind: watched, keys, prefilter: [kind] } as ReconcilerWatch;
+}
+
+/**
+ * Creates an Injection. Its name follows from the experiment, the node and `part` (for several on
+ * one node), so an attempt that is repeated rejects with AlreadyExists.
+ */
+export async function createInjection(
+  client: Client,
+  spec: InjectionSpec,
+  part = '',
+): Promise<Injection> {
+  const hash = createHash('sha256').update(`${spec.nodeName} ${part}`).digest('hex');
+  const metadata = { name: `${spec.experiment.uid}-${hash.slice(0, 12)}` };
+  const injection: unknown = { apiVersion: API_VERSION, kind: 'Injection', metadata, spec };
+  const created: unknown = await client.create(INJECTIONS, injection as KindMap[KindName]);
+  return created as Injection;
+}
+
+/** Changes the spec of exactly this Injection. */
+export async function patchInjection(
+  client: Client,
+  { metadata: { name, uid } }: Injection,
+  spec: Partial<InjectionSpec>,
+): Promise<void> {
+  await client.patch(INJECTIONS, { name }, { type: 'merge', body: { metadata: { uid }, spec } });
+}
+
+/** Deletes exactly this Injection. Its node undoes the fault. */
+export const deleteInjection = (client: Client, injection: Injection): Promise<boolean> =>
+  deleteIfPresent(client, INJECTIONS, injection);
+
+export const deleteRecord = (client: Client, record: ExperimentRecord): Promise<boolean> =>
+  deleteIfPresent(client, RECORDS, record);
+
+/** Creates a record, or replaces `stored`. Rejects if that is not the present version. */
+export async function writeRecord(
+  client: Client,
+  stored: ExperimentRecord | undefined,
+  spec: ExperimentRecordSpec,
+): Promise<ExperimentRecord> {
+  const metadata = stored?.metadata ?? { name: spec.experiment.uid };
+  const record: unknown = { apiVersion: API_VERSION, kind: 'ExperimentRecord', metadata, spec };
+  const verb = stored === undefined ? 'create' : 'update';
+  const written: unknown = await client[verb](RECORDS, record as KindMap[KindName]);
+  return written as ExperimentRecord;
+}

@@ -1,0 +1,103 @@
+/** The reconciler of one kind of experiment: its watches, and what is left of deleted ones. */
+
+import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
+import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import { isConflict, isNotFound, isTransient } from '../../../../client/errors.ts';
+import { parseKey } from '../../../../client/keys.ts';
+import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
+import type { Client, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { sameJson } from '../../../../resources/common/equality.ts';
+import { CHAOS_KINDS, isAdmitted } from '../../kinds/kinds.ts';
+import type { Experiment } from '../../kinds/status.ts';
+import {
+  deleteInjection,
+  deleteRecord,
+  injectionsOf,
+  injectionWatch,
+  recordsOf,
+  recordWatch,
+} from '../common/injections.ts';
+import type { Targeting } from '../common/targeting.ts';
+import { type Run, reconcileExperiment } from './reconcile-experiment.ts';
+import { RunTimers } from './run-timers.ts';
+
+/** Carries out the experiments of `targeting.kind` until the context's signal fires. */
+export async function runExperiments(
+  context: ControllerContext,
+  targeting: Targeting,
+): Promise<void> {
+  const { client, clock } = context;
+  const { kind } = targeting;
+  const definition = CHAOS_KINDS[kind] as KindName;
+  /** The experiments that have not finished, by key. */
+  const runs = new Map<string, Run>();
+
+  const reconcile = async (key: string): Promise<ReconcileResult> => {
+    const found = client.informer(definition).get(parseKey(key)) as Experiment<unknown> | undefined;
+    const isWanted = found && found.metadata.deletionTimestamp === undefined && isAdmitted(found);
+    const uid = isWanted ? found.metadata.uid : undefined;
+    if (runs.get(key)?.experiment.metadata.uid !== uid) runs.delete(key);
+    await deleteLeftovers(client, { kind, key, uid });
+    if (!isWanted) return { kind: 'done' };
+    const last = runs.get(key);
+    const timers = last?.timers ?? new RunTimers(clock);
+    if (!sameJson(last?.experiment.metadata.annotations, found.metadata.annotations)) {
+      timers.invalidateChoice('first');
+    }
+    const run = { context, targeting, experiment: found, timers };
+    runs.set(key, run);
+    const { isFinished } = await reconcileExperiment(run).catch((error: unknown) => {
+      timers.invalidateChoice('first');
+      if (!isConflict(error) && !isNotFound(error) && !isTransient(error)) {
+        context.events.event(found, 'Warning', 'FailedSync', messageOf(error));
+      }
+      throw error;
+    });
+    if (isFinished) runs.delete(key);
+    const afterMs = timers.againAfterMs;
+    return afterMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs };
+  };
+
+  const reconciler = runReconciler({
+    ...context,
+    name: kind.toLowerCase(),
+    ...(targeting.isExclusive && { concurrency: 1 }),
+    // An abandoned call could overlap the next, and order what that one has counted as done.
+    timeoutMs: 'none',
+    watches: [
+      { kind: definition, keys: OWN_KEY } as ReconcilerWatch,
+      injectionWatch(kind),
+      recordWatch(kind),
+    ],
+    reconcile,
+  });
+  const stopWatching = targeting.watch(context, (isConcerned) => {
+    for (const [key, { experiment, timers }] of runs) {
+      if (!isConcerned(experiment)) continue;
+      timers.invalidateChoice('soon');
+      reconciler.add(key);
+    }
+  });
+  await reconciler.stopped.finally(stopWatching);
+}
+
+/**
+ * Deletes what belongs to the key but not to the experiment with `uid`. No finalizer is needed: a
+ * node that does not learn of the deletion cannot renew its lease either.
+ */
+async function deleteLeftovers(
+  client: Client,
+  {
+    kind,
+    key,
+    uid,
+  }: { readonly kind: string; readonly key: string; readonly uid?: string | undefined },
+): Promise<void> {
+  const injections = injectionsOf(client, kind, key).filter(
+    ({ spec }) => spec.experiment.uid !== uid,
+  );
+  await inBatches(injections, (injection) => deleteInjection(client, injection));
+  const records = recordsOf(client, kind, key).filter(({ spec }) => spec.experiment.uid !== uid);
+  await inBatches(records, (record) => deleteRecord(client, record));
+}

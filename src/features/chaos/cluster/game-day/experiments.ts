@@ -1,0 +1,69 @@
+/** The experiments that GameDays create for their steps. */
+
+import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { keyOf } from '../../../../client/keys.ts';
+import type { ReconcilerWatch } from '../../../../client/reconciler.ts';
+import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import type { GameDay, GameDayFault } from '../../kinds/game-day.ts';
+import type { PlannedStep } from '../../kinds/game-day-plan.ts';
+import { CHAOS_KINDS, isCarriedOut, POD_FAULT_KINDS, SEED_ANNOTATION } from '../../kinds/kinds.ts';
+import type { Experiment } from '../../kinds/status.ts';
+import { childOf, createChild } from '../common/children.ts';
+
+type Kind = GameDayFault['kind'];
+export type Child = Experiment<unknown>;
+
+/** The key of its GameDay. A NodeChaos has no namespace, and cannot have an owner that has one. */
+const GAME_DAY_ANNOTATION = 'skein.io/game-day';
+
+const KINDS: readonly Kind[] = [...POD_FAULT_KINDS, 'NodeChaos'];
+const INDEX = 'chaos/game-day';
+
+const definitionOf = (kind: Kind) => CHAOS_KINDS[kind] as KindName;
+const informerOf = (client: Client, kind: Kind) =>
+  client.informer(definitionOf(kind)) as unknown as Informer<Child>;
+
+/** An annotation does not reach into another namespace. */
+function parentKeys({ metadata: { namespace, annotations } }: Child): readonly string[] {
+  const key = annotations?.[GAME_DAY_ANNOTATION];
+  return key && (!namespace || key.startsWith(`${namespace}/`)) ? [key] : [];
+}
+
+/** Registers the index of experiments, and returns the watches by which they enqueue their GameDay. */
+export function watchExperiments(client: Client): ReconcilerWatch[] {
+  const prefilter = [GAME_DAY_ANNOTATION];
+  return KINDS.map((kind) => {
+    informerOf(client, kind).addIndex(INDEX, parentKeys, prefilter);
+    return { kind: definitionOf(kind), keys: parentKeys, prefilter } as unknown as ReconcilerWatch;
+  });
+}
+
+/** The experiments of the GameDay with this key, and of deleted ones of that name. */
+export function experimentsOf(client: Client, key: string): readonly Child[] {
+  return KINDS.flatMap((kind) => informerOf(client, kind).byIndex(INDEX, key));
+}
+
+/** Its nodes undo the fault. */
+export async function deleteExperiment(client: Client, experiment: Child): Promise<void> {
+  await deleteIfPresent(client, definitionOf(experiment.kind as Kind), experiment);
+}
+
+/** Creates the experiment of a step. Returns the reason if that is refused. */
+export async function createExperiment(
+  client: Client,
+  gameDay: GameDay,
+  { name, step }: { readonly name: string; readonly step: PlannedStep },
+): Promise<string | undefined> {
+  const { kind, spec, seed } = step;
+  if (!isCarriedOut(kind, (definition) => client.definitionOutlines().get({ name: definition }))) {
+    return `Skein does not carry out ${kind} in this cluster, where Chaos Mesh's definitions are installed.`;
+  }
+  const child = childOf(gameDay, { kind, name, labels: {}, spec });
+  const annotations = {
+    ...child.metadata.annotations,
+    [GAME_DAY_ANNOTATION]: keyOf(gameDay),
+    [SEED_ANNOTATION]: String(seed),
+  };
+  const metadata = { ...(kind === 'NodeChaos' ? { name } : child.metadata), annotations };
+  return createChild(client, definitionOf(kind), { ...child, metadata });
+}

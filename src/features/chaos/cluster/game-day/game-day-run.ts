@@ -1,0 +1,107 @@
+/** One GameDay under one leader: gathers what the state machine needs to see. */
+
+import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import { keyOf } from '../../../../client/keys.ts';
+import type { ObjectRef } from '../../../../contracts/diagnostics.ts';
+import { ABORT_ANNOTATION, type GameDay, type GameDayStatus } from '../../kinds/game-day.ts';
+import { planGameDay } from '../../kinds/game-day-plan.ts';
+import { isPaused } from '../../kinds/kinds.ts';
+import { namePart } from '../common/children.ts';
+import { type OwnerClock, ownerClock } from '../probes/owner-clock.ts';
+import { referenceTo } from '../probes/owners.ts';
+import { currentIndex, type Game, type Seen } from './decide-game-day.ts';
+import { type Child, createExperiment, experimentsOf } from './experiments.ts';
+import { gatherTimeline } from './gather-timeline.ts';
+import { WatchedProbe, type Watcher } from './watch-probe.ts';
+
+/** The kinds of its namespace of which a GameDay's status may tell. The role `view` reads them all. */
+const TOLD_KINDS: ReadonlySet<string> = new Set([
+  ...['Pod', 'Service', 'Endpoints', 'EndpointSlice', 'Event', 'PersistentVolumeClaim'],
+  ...['Deployment', 'ReplicaSet', 'StatefulSet', 'DaemonSet', 'Job'],
+  ...['HorizontalPodAutoscaler', 'PodDisruptionBudget', 'NetworkPolicy', 'ResourceQuota'],
+]);
+const ABORT_LENGTH_MAX = 400;
+
+export function gameOf({ metadata: { name, uid = '' }, spec }: GameDay, seed: number): Game {
+  return { ...planGameDay(spec, seed), prefix: `${namePart(name, 40)}-${uid.slice(0, 8)}` };
+}
+
+/** The experiment of the step whose fault is under way. */
+export function wantedExperiment(status: GameDayStatus, all: readonly Child[]): Child | undefined {
+  const step = status.steps.find(({ phase }) => phase === 'Injecting');
+  return all.find(
+    ({ kind, metadata }) => kind === step?.kind && metadata.name === step?.experiment,
+  );
+}
+
+export class GameDayRun {
+  readonly game: Game;
+  readonly time: OwnerClock;
+  readonly #watcher: Watcher;
+  readonly #probes: readonly WatchedProbe[];
+
+  constructor(
+    { context, ports }: Pick<Watcher, 'ports'> & { readonly context: ControllerContext },
+    gameDay: GameDay,
+    status: GameDayStatus,
+  ) {
+    const { client, clock } = context;
+    const reference = referenceTo('GameDay', gameDay);
+    this.game = gameOf(gameDay, status.seed);
+    this.time = ownerClock(clock, status.startTime, status.countedUntilMs);
+    // Only a cluster administrator can have written a NodeChaos.
+    const tellsOfNodes = gameDay.spec.faults.some(({ kind }) => kind === 'NodeChaos');
+    const mayRead = ({ kind, namespace }: ObjectRef) =>
+      kind === 'Node' ? tellsOfNodes : namespace === reference.namespace && TOLD_KINDS.has(kind);
+    this.#watcher = { context, ports, client, reference, time: this.time, mayRead };
+    this.#probes = this.game.probes.map((probe) => new WatchedProbe(this.#watcher, probe));
+  }
+
+  get uid(): string {
+    return this.#watcher.reference.uid;
+  }
+
+  /** Keeps the probes and the fault that `status` asks for, unless the GameDay is to stop. */
+  async observe(gameDay: GameDay, status: GameDayStatus): Promise<Seen> {
+    const { client } = this.#watcher;
+    const find = () => wantedExperiment(status, experimentsOf(client, keyOf(gameDay)));
+    const stop = { isPaused: isPaused(gameDay), abort: abortOf(gameDay, find()) };
+    if (stop.isPaused || stop.abort !== undefined || status.phase === 'Paused') {
+      return { ...stop, nowMs: this.time.nowMs(), untilMs: 0, seconds: [], entries: [] };
+    }
+    const refusal = find() ? undefined : await this.#startFault(gameDay, status);
+    const observed = await Promise.all(this.#probes.map((probe) => probe.observe()));
+    const untilMs = Math.min(...observed.map((one) => one.untilMs));
+    // Only counting ends a GameDay in its course, so the last status has the whole timeline.
+    const entries = untilMs > status.countedUntilMs ? await gatherTimeline(this.#watcher) : [];
+    const stoppedOn = this.#probes.find(({ run }) => run.stoppedOn)?.run.stoppedOn;
+    return {
+      isPaused: false,
+      abort: stoppedOn && `skein chaos stop was run on node ${stoppedOn}.`,
+      nowMs: this.time.nowMs(),
+      untilMs,
+      seconds: observed.map(({ seconds }) => seconds),
+      entries,
+      experiment: find(),
+      refusal,
+    };
+  }
+
+  /** The step is in the status before its experiment exists, so a new leader starts no second one. */
+  async #startFault(gameDay: GameDay, status: GameDayStatus): Promise<string | undefined> {
+    const index = currentIndex(status);
+    const { phase, experiment: name, experimentUid } = status.steps[index] ?? {};
+    const step = this.game.steps[index];
+    if (phase !== 'Injecting' || !name || !step || experimentUid !== undefined) return undefined;
+    return createExperiment(this.#watcher.client, gameDay, { name, step });
+  }
+}
+
+function abortOf({ metadata }: GameDay, experiment: Child | undefined): string | undefined {
+  const reason = metadata.annotations?.[ABORT_ANNOTATION]?.slice(0, ABORT_LENGTH_MAX);
+  if (reason !== undefined) {
+    return reason === '' || reason === 'true' ? 'It was aborted.' : `It was aborted: ${reason}`;
+  }
+  if (experiment === undefined || !isPaused(experiment)) return undefined;
+  return `${experiment.kind} ${experiment.metadata.name} was stopped.`;
+}

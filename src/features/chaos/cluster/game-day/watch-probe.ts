@@ -1,0 +1,139 @@
+/** One probe of a running GameDay: its samples, and what `skein why` said at their time. */
+
+import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import { isPodReady } from '../../../../../agents/cluster/common/pods.ts';
+import type { ObjectRef } from '../../../../contracts/diagnostics.ts';
+import { withDeadline } from '../../../../lib/async.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import type { Cause, MetricProbe } from '../../kinds/game-day.ts';
+import type { PlannedProbe } from '../../kinds/game-day-plan.ts';
+import { destinationOf, secondOf, serviceNamedBy } from '../../kinds/probes.ts';
+import { type ProbeOwner, ProbeRun } from '../probes/probe-run.ts';
+import { podsWith } from '../probes/probers.ts';
+import type { ExplainedSecond } from './evaluate.ts';
+import { checkMetric, checkReady, queryOf } from './leader-probes.ts';
+import type { GameDayPorts } from './ports.ts';
+
+export type Watcher = ProbeOwner & {
+  readonly context: ControllerContext;
+  readonly ports: GameDayPorts;
+  /** Whether the status may tell of the object. */
+  readonly mayRead: (object: ObjectRef) => boolean;
+};
+
+/** The answers that explain no error. Others do, also if `why` sees no problem: pods are starting. */
+const HEALTHY = ['Serving', 'HasEndpoints', 'NotProbed', 'Ready'];
+const CAUSES_MAX = 60;
+const REMEDIES_MAX = 3;
+const CAUSE_LENGTH_MAX = 400;
+
+export class WatchedProbe {
+  readonly run: ProbeRun;
+  readonly #watcher: Watcher;
+  readonly #probe: PlannedProbe;
+  /** By second. The samples of that time arrive later, when the cause may be gone. */
+  readonly #causes = new Map<number, Cause | undefined>();
+  #sampledInterval = -1;
+  #isAsking = false;
+
+  constructor(watcher: Watcher, probe: PlannedProbe) {
+    const { podLabels: labels, source } = probe;
+    const { namespace } = watcher.reference;
+    const container = source.exec && { container: source.exec.container ?? '' };
+    const pods = labels && { pods: { namespace, labels, ...container } };
+    this.#watcher = watcher;
+    this.#probe = probe;
+    this.run = new ProbeRun(watcher, { ...probe, ...pods });
+  }
+
+  /** To be called every second. Returns the samples that are complete, and until when. */
+  async observe(): Promise<{ untilMs: number; seconds: readonly ExplainedSecond[] }> {
+    await this.#sample();
+    await this.#explain();
+    const { untilMs, seconds } = await this.run.observe();
+    const explained = seconds.map((second) => {
+      const why = this.#causes.get(second.atMs) ?? this.#causes.get(second.atMs + 1000);
+      return why ? { ...second, why } : second;
+    });
+    return { untilMs, seconds: explained };
+  }
+
+  async #sample(): Promise<void> {
+    const { client, reference, time, context } = this.#watcher;
+    const { ready, metric } = this.#probe.source;
+    const interval = Math.floor(time.nowMs() / this.#probe.intervalMs);
+    if (interval === this.#sampledInterval || this.#isAsking) return;
+    this.#sampledInterval = interval;
+    if (metric) void this.#askMetric(metric);
+    if (ready === undefined) return;
+    await client.informer(ready.kind).whenSynced(context.signal);
+    this.run.record(checkReady(client, reference.namespace, ready));
+  }
+
+  /** Never rejects. The sample counts at the time of the answer. */
+  async #askMetric(metric: MetricProbe): Promise<void> {
+    const { context, ports, reference } = this.#watcher;
+    const { clock, signal, user } = context;
+    const { customMetrics } = ports;
+    if (customMetrics === undefined) return this.run.record('this cluster serves no metrics');
+    const query = queryOf(metric, reference.namespace);
+    const deadline = { deadlineMs: this.#probe.timeoutMs, clock, signal, what: 'the query' };
+    this.#isAsking = true;
+    const failure = await withDeadline((inner) => customMetrics(user, query, inner), deadline).then(
+      (values) => checkMetric(metric, values, this.#expectedPods(metric)),
+      (error: unknown) => `${metric.name} cannot be read: ${messageOf(error)}`,
+    );
+    this.#isAsking = false;
+    this.run.record(failure);
+  }
+
+  /** A steady state needs the value of every ready pod. During a fault a new pod has none yet. */
+  #expectedPods({ pods }: MetricProbe): string[] {
+    if (pods === undefined || this.#probe.isContinuous) return [];
+    const { client, reference } = this.#watcher;
+    return podsWith(client, { namespace: reference.namespace, labels: pods.labelSelectors })
+      .filter(isPodReady)
+      .map(({ metadata }) => metadata.name);
+  }
+
+  async #explain(): Promise<void> {
+    const { ports, time, mayRead } = this.#watcher;
+    const atMs = secondOf(time.nowMs());
+    if (this.#causes.has(atMs)) return;
+    this.#causes.set(atMs, undefined);
+    const [oldest] = this.#causes.keys();
+    if (oldest !== undefined && this.#causes.size > CAUSES_MAX) this.#causes.delete(oldest);
+    const object = this.#subject();
+    const answer = object && (await ports.explain?.(object, mayRead));
+    if (answer === undefined || HEALTHY.includes(answer.reason)) return;
+    const { apiVersion: _apiVersion, ...subject } = answer.subject;
+    const remedies = answer.remedies
+      .slice(0, REMEDIES_MAX)
+      .map(({ text, command }) => ({ text, ...(command !== undefined && { command }) }));
+    const cause = answer.cause.slice(0, CAUSE_LENGTH_MAX);
+    this.#causes.set(atMs, { subject, reason: answer.reason, cause, remedies });
+  }
+
+  /** The probe's workload, its Service, or one of its pods that is not ready. */
+  #subject(): ObjectRef | undefined {
+    const { client, reference } = this.#watcher;
+    const { namespace } = reference;
+    const { check, source } = this.#probe;
+    if (source.ready) {
+      const { kind, name } = source.ready;
+      return { apiVersion: kind === 'Pod' ? 'v1' : 'apps/v1', kind, namespace, name };
+    }
+    const service = serviceNamedBy((check && destinationOf(check)?.host) ?? '', namespace);
+    if (service) {
+      return {
+        apiVersion: 'v1',
+        kind: 'Service',
+        namespace: service.namespace,
+        name: service.name,
+      };
+    }
+    const labels = (source.exec ?? source.metric?.pods)?.labelSelectors;
+    const pod = labels && podsWith(client, { namespace, labels }).find((one) => !isPodReady(one));
+    return pod && { apiVersion: 'v1', kind: 'Pod', namespace, name: pod.metadata.name };
+  }
+}

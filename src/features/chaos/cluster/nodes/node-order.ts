@@ -1,0 +1,54 @@
+/** What a node needs for a NodeChaos besides the spec: whom to cut off, and how to keep its lease. */
+
+import { isAlreadyExists } from '../../../../client/errors.ts';
+import type { Client } from '../../../../client/types.ts';
+import type { ExperimentRecordSpec } from '../../kinds/experiment-record.ts';
+import type { NodeOrder } from '../../kinds/injection.ts';
+import { durationMsOf, type NodeChaosSpec } from '../../kinds/node-chaos.ts';
+import type { NodeChaosPorts } from './ports.ts';
+
+export type OrderSources = { readonly client: Client; readonly ports: NodeChaosPorts };
+
+/** Its role lets it get an Injection by name, and nothing else. */
+const STAND_IN_ACCOUNT = { namespace: 'kube-system', name: 'chaos-stand-in' };
+/** Beyond the duration: for a late start, a reboot, and clocks that differ. */
+const TOKEN_MARGIN_SECONDS = 900;
+
+export async function nodeOrderOf(
+  { client, ports }: OrderSources,
+  spec: NodeChaosSpec,
+  record: ExperimentRecordSpec,
+): Promise<Omit<NodeOrder, 'outlastsSilence'>> {
+  const expirationSeconds = Math.ceil((durationMsOf(spec) ?? 0) / 1000) + TOKEN_MARGIN_SECONDS;
+  const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: STAND_IN_ACCOUNT } as const;
+  await client.create('ServiceAccount', account).catch((error: unknown) => {
+    if (!isAlreadyExists(error)) throw error;
+  });
+  const { token } = await client.requestToken(STAND_IN_ACCOUNT, {
+    audiences: [],
+    expirationSeconds,
+  });
+  const targets = new Set(record.targets.map(({ id }) => id));
+  return {
+    servers: ports.apiServers(),
+    authorityPem: ports.authorityPem(),
+    token,
+    ...(spec.action === 'partition' && { peers: peersOf({ client, ports }, targets) }),
+  };
+}
+
+/** The addresses and pod ranges of all other nodes and witnesses. */
+function peersOf({ client, ports }: OrderSources, targets: ReadonlySet<string>): string[] {
+  const nodes = client.informer('Node').list();
+  const everyone = [
+    ...ports.members(),
+    ...nodes.map(({ metadata: { name }, spec, status }) => {
+      const ips = (status?.addresses ?? []).filter(({ type }) => type.endsWith('IP'));
+      return { name, addresses: [...ips.map(({ address }) => address), ...(spec?.podCIDRs ?? [])] };
+    }),
+  ];
+  const addressesOf = (isTarget: boolean) =>
+    new Set(everyone.flatMap((one) => (targets.has(one.name) === isTarget ? one.addresses : [])));
+  // Machines behind different routers may have the same private address.
+  return [...addressesOf(false).difference(addressesOf(true))].sort();
+}

@@ -1,0 +1,41 @@
+/** Bounds the probes of a namespace: they cost nodes processes and time outside its quota. */
+
+import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import type { Injection } from '../../kinds/injection.ts';
+import { CHAOS_KINDS } from '../../kinds/kinds.ts';
+import type { ProbeOrder } from '../../kinds/probes.ts';
+
+/** Two GameDays with all their probes. Those that start in the same moment can exceed it. */
+const PROBES_MAX = 20;
+/** Of all probes together. Each writes its results once a second. */
+export const PROBERS_MAX = 60;
+const INDEX = 'chaos/probes-of-namespace';
+
+const injections = (client: Client) =>
+  client.informer(CHAOS_KINDS.Injection as KindName) as unknown as Informer<Injection>;
+
+/** Registers the index that `lackOfRoom` reads, and waits until it is complete. Idempotent. */
+export async function addProbeIndex(client: Client, signal: AbortSignal): Promise<void> {
+  injections(client).addIndex(INDEX, probeIndex);
+  await injections(client).whenIndexed(signal);
+}
+
+function probeIndex({ spec: { faultKind, experiment } }: Injection): readonly string[] {
+  return faultKind === 'Probe' ? [experiment.namespace ?? ''] : [];
+}
+
+/** Why the namespace cannot start a further probe; undefined if it can. */
+export function lackOfRoom(client: Client, namespace: string): string | undefined {
+  const probes = new Set(
+    injections(client)
+      .byIndex(INDEX, namespace)
+      .map(({ spec }) => `${spec.experiment.uid} ${(spec.fault as ProbeOrder).name}`),
+  );
+  if (probes.size < PROBES_MAX) return undefined;
+  return `namespace ${namespace} runs ${PROBES_MAX} probes already: end a StatusCheck or GameDay`;
+}
+
+/** False if the namespace has PROBERS_MAX probers. */
+export function hasRoomForProber(client: Client, namespace: string): boolean {
+  return injections(client).byIndex(INDEX, namespace).length < PROBERS_MAX;
+}

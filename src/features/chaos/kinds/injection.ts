@@ -1,0 +1,102 @@
+/**
+ * Injections: the leader's order to one node to carry out one experiment's fault, and that node's
+ * report. Only Skein writes them.
+ */
+
+import type { KubeObject } from '../../../resources/types.ts';
+
+/** The name of the definition, by which the client knows the kind. It has no namespace. */
+export const INJECTION_KIND = 'injections.skein.io';
+
+/** The kinds of experiment that nodes carry out. A `Probe` measures instead of disturbing. */
+export type FaultKind =
+  | 'PodChaos'
+  | 'NetworkChaos'
+  | 'StressChaos'
+  | 'DNSChaos'
+  | 'HTTPChaos'
+  | 'IOChaos'
+  | 'TimeChaos'
+  | 'NodeChaos'
+  | 'Probe';
+
+export type ExperimentReference = {
+  readonly kind: string;
+  readonly namespace?: string;
+  readonly name: string;
+  readonly uid: string;
+};
+
+/** A pod of the Injection's node, or that node itself. */
+export type Target = {
+  /** As in Chaos Mesh's records: `namespace/pod`, `namespace/pod/container`, or a node's name. */
+  readonly id: string;
+  /** The selector that chose it: `.`, or `.Target` for the `target` of a NetworkChaos. */
+  readonly selectorKey: string;
+  readonly pod?: { readonly namespace: string; readonly name: string; readonly uid: string };
+  readonly container?: string;
+};
+
+/** For a NodeChaos, whose node may be unable to renew its lease: a companion asks the replicas. */
+export type NodeOrder = {
+  /** `host:port` of each replica's API. */
+  readonly servers: readonly string[];
+  readonly authorityPem: string;
+  /** May only get Injections by name, and expires soon after the fault. */
+  readonly token: string;
+  /** The fault may cost the quorum, so it goes on while no API answers. */
+  readonly outlastsSilence: boolean;
+  /** The addresses and ranges that a partition cuts off. */
+  readonly peers?: readonly string[];
+};
+
+export type InjectionSpec = {
+  readonly nodeName: string;
+  readonly experiment: ExperimentReference;
+  readonly faultKind: FaultKind;
+  /** The experiment's validated `spec`. It never changes. */
+  readonly fault: unknown;
+  /** Changes as pods come and go. */
+  readonly targets: readonly Target[];
+  /** The addresses of the chosen pods or nodes in the whole cluster, by `selectorKey`. */
+  readonly addresses?: Readonly<Record<string, readonly string[]>>;
+  readonly nodeOrder?: NodeOrder;
+  /**
+   * What was left of the duration when the Injection was created; absent if there is none. The node
+   * counts it on its monotonic clock, since the clocks of nodes may differ.
+   */
+  readonly remainingMs?: number;
+  /** Asks the node to undo the fault and to report its last counters. It is never taken back. */
+  readonly stop?: boolean;
+};
+
+/** What a fault has done so far, such as `packetsDropped`. Counters never fall. */
+export type Counters = Readonly<Record<string, number>>;
+
+export type TargetStatus = Pick<Target, 'id' | 'selectorKey'> & {
+  readonly phase: 'Injected' | 'Recovered' | 'Failed';
+  /** For `Failed`: the cause and its remedy. */
+  readonly message?: string;
+};
+
+/** Why a fault has ended on a node: `Stopped` is `skein chaos stop`. */
+export type EndReason = 'Requested' | 'DurationOver' | 'LeaseExpired' | 'Stopped';
+
+export type InjectionStatus = {
+  readonly observedGeneration?: number;
+  /** Written before the first change, so that a node that has rebooted does not begin again. */
+  readonly started?: boolean;
+  /** Written with `started`. Only another one proves that the node has rebooted. */
+  readonly bootId?: string;
+  readonly targets?: readonly TargetStatus[];
+  readonly counters?: Counters;
+  /** The measurements of a `Probe`. */
+  readonly results?: unknown;
+  /** Set when everything is undone. An Injection that has ended never starts again. */
+  readonly ended?: EndReason;
+};
+
+export type Injection = Pick<KubeObject, 'apiVersion' | 'kind' | 'metadata'> & {
+  readonly spec: InjectionSpec;
+  readonly status?: InjectionStatus;
+};

@@ -1,0 +1,156 @@
+/** NodeChaos: faults of whole nodes, and of Skein and Docker on them. */
+
+import { isRecord } from '../../../lib/is-record.ts';
+import { forbidden, invalid, required } from '../../../resources/common/field-errors.ts';
+import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
+import type { LabelSelector } from '../../../resources/generated/kinds.ts';
+import type { FieldError, KubeObject } from '../../../resources/types.ts';
+import { parseDurationMs, validateDuration } from './duration.ts';
+import { DRAIN_ANNOTATION, IGNORE_BUDGETS_ANNOTATION } from './kinds.ts';
+import type { SpecRules } from './rules.ts';
+import { type Mode, validateMode } from './selector.ts';
+import type { Experiment } from './status.ts';
+
+export const NODE_ACTIONS = [
+  'kill',
+  'pause',
+  'restart',
+  'partition',
+  'slow-disk',
+  'fill-disk',
+  'clock-shift',
+  'drain',
+  'reboot',
+  'power-cut',
+] as const;
+
+export type NodeAction = (typeof NODE_ACTIONS)[number];
+
+/** It has exactly one field. */
+export type NodeTarget = {
+  /** `minority`: as many voters as the quorum can spare, the leader last. */
+  readonly role?: 'leader' | 'minority';
+  readonly zone?: string;
+  readonly nodes?: readonly string[];
+  readonly selector?: LabelSelector;
+};
+
+/** The default mode is `all`. */
+export type NodeChaosSpec = Partial<Mode> & {
+  readonly action: NodeAction;
+  readonly target: NodeTarget;
+  /** Without it, `kill` starts the process again at once. */
+  readonly duration?: string;
+  /** Default `skein`. */
+  readonly process?: 'skein' | 'docker';
+  /** `to` drops what the targets send to other nodes, `from` what they receive. Default `both`. */
+  readonly direction?: 'both' | 'to' | 'from';
+  /** Writes per second. */
+  readonly iops?: number;
+  /** Of the file system of the data directory. Default 100. */
+  readonly percent?: number;
+  readonly timeOffset?: string;
+  readonly allowQuorumLoss?: boolean;
+  readonly ignoreDisruptionBudgets?: boolean;
+};
+
+/** The value of a Node's DRAIN_ANNOTATION, as JSON. */
+export type DrainNote = {
+  /** Its uid. */
+  readonly experiment: string;
+  readonly wasCordoned: boolean;
+  readonly podsEvicted: number;
+};
+
+const ONE_SHOT_ACTIONS: readonly NodeAction[] = ['restart', 'reboot', 'power-cut'];
+
+/** The fields that only some actions have, with those actions. */
+const ACTIONS_OF_FIELD: readonly (readonly [keyof NodeChaosSpec, readonly NodeAction[]])[] = [
+  ['process', ['kill', 'pause', 'restart']],
+  ['direction', ['partition']],
+  ['iops', ['slow-disk']],
+  ['percent', ['fill-disk']],
+  ['timeOffset', ['clock-shift']],
+];
+
+const DAY_MS = 86_400_000;
+
+export const nodeChaosRules: SpecRules<NodeChaosSpec> = {
+  validate: (spec, field) => [
+    ...validateTarget(spec.target, `${field}.target`),
+    ...validateMode({ mode: 'all', ...spec }, field),
+    ...validateLength(spec, `${field}.duration`),
+    ...validateParameters(spec, field),
+  ],
+};
+
+/** Undefined for an action that happens once. */
+export function durationMsOf({ duration }: NodeChaosSpec): number | undefined {
+  return duration === undefined ? undefined : parseDurationMs(duration);
+}
+
+/** True if the node's pods stop serving. The leader cannot tell whether Docker has `live-restore`. */
+export function takesPods({ action, process }: NodeChaosSpec): boolean {
+  if (process === 'docker') return action !== 'pause';
+  return action === 'partition' || action === 'reboot' || action === 'power-cut';
+}
+
+/** True with the field, or with the annotation that all kinds of experiment obey. */
+export function ignoresBudgets({ metadata, spec }: Experiment<NodeChaosSpec>): boolean {
+  const isAnnotated = metadata.annotations?.[IGNORE_BUDGETS_ANNOTATION] === 'true';
+  return spec.ignoreDisruptionBudgets === true || isAnnotated;
+}
+
+/** Undefined without the annotation, and for one that is no JSON object. */
+export function drainNoteOf({ metadata }: Pick<KubeObject, 'metadata'>): DrainNote | undefined {
+  try {
+    const note: unknown = JSON.parse(metadata.annotations?.[DRAIN_ANNOTATION] ?? 'null');
+    return isRecord(note) ? (note as DrainNote) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function validateTarget(target: NodeTarget, field: string): FieldError[] {
+  const detail = 'must have exactly one of role, zone, nodes and selector';
+  const given = Object.keys(target).length;
+  if (given !== 1) return [given === 0 ? required(field, detail) : forbidden(field, detail)];
+  if (target.zone === '') return [required(`${field}.zone`, 'must name a zone')];
+  if (target.nodes?.length === 0) return [required(`${field}.nodes`, 'must name a node')];
+  return validateLabelSelector(target.selector, `${field}.selector`);
+}
+
+function validateLength({ action, duration }: NodeChaosSpec, field: string): FieldError[] {
+  if (duration === undefined) {
+    if (action === 'kill' || ONE_SHOT_ACTIONS.includes(action)) return [];
+    return [required(field, `action ${action} needs a duration, such as 30s`)];
+  }
+  if (ONE_SHOT_ACTIONS.includes(action)) {
+    return [forbidden(field, `action ${action} happens once, and is over when the node is back`)];
+  }
+  if ((parseDurationMs(duration) ?? 0) <= DAY_MS) return validateDuration(duration, field);
+  return [invalid(field, duration, 'must be at most 24h')];
+}
+
+function validateParameters(spec: NodeChaosSpec, field: string): FieldError[] {
+  const errors = ACTIONS_OF_FIELD.filter(
+    ([name, actions]) => spec[name] !== undefined && !actions.includes(spec.action),
+  ).map(([name, actions]) => forbidden(`${field}.${name}`, `is only for ${actions.join(', ')}`));
+  if (spec.ignoreDisruptionBudgets !== undefined && spec.action !== 'drain' && !takesPods(spec)) {
+    const detail = 'is only for drain, partition, reboot, power-cut, and kill or restart of docker';
+    errors.push(forbidden(`${field}.ignoreDisruptionBudgets`, detail));
+  }
+  if (spec.value !== undefined && ['one', 'all'].includes(spec.mode ?? 'all')) {
+    const detail = 'is only for the modes fixed, fixed-percent and random-max-percent';
+    errors.push(forbidden(`${field}.value`, detail));
+  }
+  if (spec.action === 'slow-disk' && spec.iops === undefined) {
+    errors.push(required(`${field}.iops`, 'slow-disk needs the writes per second, such as 5'));
+  }
+  const offsetMs = Math.abs(parseDurationMs(spec.timeOffset ?? '') ?? 0);
+  if (spec.action === 'clock-shift' && (offsetMs < 1000 || offsetMs > DAY_MS)) {
+    const [at, detail] = [`${field}.timeOffset`, 'must be 1s to 24h either way, such as -10m'];
+    errors.push(spec.timeOffset ? invalid(at, spec.timeOffset, detail) : required(at, detail));
+  }
+  return errors;
+}

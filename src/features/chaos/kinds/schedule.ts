@@ -1,0 +1,77 @@
+/** Schedule: creates an experiment, a Workflow or a GameDay at the times of a cron schedule. */
+
+import {
+  isZone,
+  parseSchedule,
+  type Schedule as Times,
+} from '../../../resources/batch/schedule.ts';
+import { invalid, notSupported } from '../../../resources/common/field-errors.ts';
+import type { ObjectReference } from '../../../resources/generated/kinds.ts';
+import { type Embedding, embeddedIn, validateEmbedding } from './embedding.ts';
+import { POD_FAULT_KINDS } from './kinds.ts';
+import type { SpecRules } from './rules.ts';
+import type { Experiment, RunVerdict } from './status.ts';
+
+/** Marks a run whose pause is the Schedule's, and ends with the Schedule's. */
+export const PAUSED_WITH_SCHEDULE = 'chaos.skein.io/paused-with-schedule';
+
+/** The `status.waiting` of a Schedule for a day such as February 30. */
+export const NEVER_DUE = 'spec.schedule is never due: correct its day or month';
+
+export const SCHEDULED_KINDS = [...POD_FAULT_KINDS, 'Workflow', 'GameDay'] as const;
+
+export type ScheduledKind = (typeof SCHEDULED_KINDS)[number];
+
+export type ScheduleSpec = Embedding<ScheduledKind> & {
+  readonly schedule: string;
+  readonly type: ScheduledKind;
+  readonly concurrencyPolicy: 'Forbid' | 'Allow';
+  /** How many runs are kept. Unfinished ones always are. Default 1, and 10 for GameDays. */
+  readonly historyLimit?: number;
+  /** A run that could not start within this time is left out. Default: it starts late. */
+  readonly startingDeadlineSeconds?: number | null;
+};
+
+export type ScheduleStatus = {
+  /** The unfinished runs. */
+  readonly active?: readonly ObjectReference[];
+  /** The last scheduled time that was dealt with. */
+  readonly time?: string;
+  /** Why the run of that time was left out. */
+  readonly skipped?: string;
+  /** Why no run starts for now. */
+  readonly waiting?: string;
+  /** The name of a run that was stopped, and so holds the Schedule. */
+  readonly stopped?: string;
+  /** On the newest run that has finished or was refused, which may be deleted by now. */
+  readonly verdict?: RunVerdict & { readonly run: string };
+  /** Why the last inconclusive run was so. Later runs do not clear it: a Workflow reads it at its end. */
+  readonly inconclusive?: string;
+};
+
+export type Schedule = Experiment<ScheduleSpec, ScheduleStatus>;
+
+export const scheduleRules: SpecRules<ScheduleSpec> = {
+  validate(spec, field) {
+    const { schedule, type } = spec;
+    const times = timesOf(schedule);
+    return [
+      ...(typeof times === 'string' ? [invalid(`${field}.schedule`, schedule, times)] : []),
+      ...(SCHEDULED_KINDS.includes(type)
+        ? validateEmbedding(spec, { type, kinds: SCHEDULED_KINDS }, field)
+        : [notSupported(`${field}.type`, type, SCHEDULED_KINDS)]),
+    ];
+  },
+  embedded: (spec, field) =>
+    SCHEDULED_KINDS.includes(spec.type) ? embeddedIn(spec, spec.type, field) : [],
+};
+
+/**
+ * Parses a schedule as a CronJob's, which may also begin with a time zone (`CRON_TZ=Asia/Tokyo`) and
+ * have a field for seconds. Returns an error message for malformed text.
+ */
+export function timesOf(schedule: string): Times | string {
+  const [, timeZone = 'UTC', text = schedule] = /^(?:CRON_)?TZ=(\S+) (.*)$/.exec(schedule) ?? [];
+  if (timeZone !== 'UTC' && !isZone(timeZone)) return `unknown time zone ${timeZone}`;
+  return parseSchedule(text, timeZone, { allowsSeconds: true });
+}

@@ -1,0 +1,116 @@
+/** How an experiment chooses its pods: a selector, and a mode that takes some of the matches. */
+
+import { invalid, notSupported, required } from '../../../resources/common/field-errors.ts';
+import { validateLabels } from '../../../resources/common/metadata-validation.ts';
+import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
+import { validateDnsLabel } from '../../../resources/common/values-validation.ts';
+import type { LabelSelector, Pod } from '../../../resources/generated/kinds.ts';
+import type { FieldError } from '../../../resources/types.ts';
+import type { PodFaultKind } from './kinds.ts';
+
+type Strings = Readonly<Record<string, string>>;
+
+export const SELECTOR_MODES = [
+  'one',
+  'all',
+  'fixed',
+  'fixed-percent',
+  'random-max-percent',
+] as const;
+
+export type SelectorMode = (typeof SELECTOR_MODES)[number];
+
+export type PodSelectorSpec = {
+  /** Admission sets the experiment's own namespace if there is none. */
+  readonly namespaces?: readonly string[];
+  readonly fieldSelectors?: Strings;
+  readonly labelSelectors?: Strings;
+  readonly expressionSelectors?: LabelSelector['matchExpressions'];
+  readonly annotationSelectors?: Strings;
+  readonly nodes?: readonly string[];
+  /** Names of pods by namespace. With any of them, all other fields are ignored, as in Chaos Mesh. */
+  readonly pods?: Readonly<Record<string, readonly string[]>>;
+  readonly nodeSelectors?: Strings;
+  readonly podPhaseSelectors?: readonly string[];
+};
+
+/** `value` is the number or percentage that the mode takes. */
+export type Mode = { readonly mode: SelectorMode; readonly value?: string };
+
+export type PodSelector = Mode & { readonly selector: PodSelectorSpec };
+
+export type ContainerSelector = PodSelector & { readonly containerNames?: readonly string[] };
+
+const PHASES = ['Pending', 'Running', 'Succeeded', 'Failed', 'Unknown'];
+const POD_FIELDS = [
+  ...['metadata.name', 'metadata.namespace', 'spec.hostNetwork', 'spec.nodeName'],
+  ...['spec.restartPolicy', 'spec.schedulerName', 'spec.serviceAccountName'],
+  ...['status.nominatedNodeName', 'status.phase', 'status.podIP'],
+];
+
+/** For each kind, the namespace of the node that its fault would reach through a pod that shares it. */
+const SHARED_WITH_NODE: Readonly<Record<PodFaultKind, 'hostNetwork' | 'hostPID' | undefined>> = {
+  PodChaos: undefined,
+  NetworkChaos: 'hostNetwork',
+  DNSChaos: 'hostNetwork',
+  HTTPChaos: 'hostNetwork',
+  StressChaos: 'hostPID',
+  IOChaos: 'hostPID',
+  TimeChaos: 'hostPID',
+};
+
+/** The namespaces whose pods the selector can match. */
+export function namespacesOf({ pods = {}, namespaces = [] }: PodSelectorSpec): readonly string[] {
+  const named = Object.keys(pods);
+  return named.length > 0 ? named : namespaces;
+}
+
+/** Why a fault of this kind must not hit the pod, whoever asks; undefined if it may. */
+export function hostRefusal(kind: PodFaultKind, { spec }: Pick<Pod, 'spec'>): string | undefined {
+  const field = SHARED_WITH_NODE[kind];
+  if (field === undefined || spec[field] !== true) return undefined;
+  return `the pod has ${field}, so a ${kind} would hit its node: use a NodeChaos for that`;
+}
+
+/** Validates `selector`, `mode` and `value` below `field`. */
+export function validatePodSelector(spec: PodSelector, field: string): FieldError[] {
+  return [
+    ...validateSelectorSpec(spec.selector, `${field}.selector`),
+    ...validateMode(spec, field),
+  ];
+}
+
+/** Validates the `value` below `field` that the mode needs. */
+export function validateMode({ mode, value }: Mode, field: string): FieldError[] {
+  if (mode === 'one' || mode === 'all') return [];
+  const max = mode === 'fixed' ? Number.MAX_SAFE_INTEGER : 100;
+  const what = mode === 'fixed' ? 'a number from 1, such as "2"' : 'a percentage from "1" to "100"';
+  const detail = `mode ${mode} needs ${what}`;
+  if (value === undefined) return [required(`${field}.value`, detail)];
+  const isFit = /^\d+$/.test(value) && Number(value) >= 1 && Number(value) <= max;
+  return isFit ? [] : [invalid(`${field}.value`, value, detail)];
+}
+
+function validateSelectorSpec(selector: PodSelectorSpec, field: string): FieldError[] {
+  const { namespaces = [], pods = {}, podPhaseSelectors = [], expressionSelectors = [] } = selector;
+  const expressions = validateLabelSelector({ matchExpressions: expressionSelectors }, field);
+  return [
+    ...namespaces.flatMap((name, at) => validateDnsLabel(name, `${field}.namespaces[${at}]`)),
+    ...Object.keys(pods).flatMap((name) => validateDnsLabel(name, `${field}.pods`)),
+    ...Object.keys(selector.fieldSelectors ?? {})
+      .filter((name) => !POD_FIELDS.includes(name))
+      .map((name) => notSupported(`${field}.fieldSelectors`, name, POD_FIELDS)),
+    ...validateLabels(selector.labelSelectors, `${field}.labelSelectors`),
+    ...validateLabels(selector.nodeSelectors, `${field}.nodeSelectors`),
+    ...expressions.map((error) => ({
+      ...error,
+      field: error.field.replace('.matchExpressions', '.expressionSelectors'),
+    })),
+    // Chaos Mesh negates a phase with `!`.
+    ...podPhaseSelectors.flatMap((phase, at) =>
+      PHASES.includes(phase.replace(/^!/, ''))
+        ? []
+        : [notSupported(`${field}.podPhaseSelectors[${at}]`, phase, PHASES)],
+    ),
+  ];
+}

@@ -1,0 +1,39 @@
+/** The chaos agent. Until the node has an Injection or a lease it is one subscription, and no more. */
+
+import { readdir } from 'node:fs/promises';
+import {
+  type NodeAgent,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../../../../agents/node/common/node-agent.ts';
+import { LEASE_DIRECTORY } from '../../../faults/types.ts';
+import { ifMissing } from '../../../lib/missing-files.ts';
+import type { Injection } from '../kinds/injection.ts';
+import { type ChaosPorts, INJECTIONS } from './ports.ts';
+
+export type ChaosAgentDeps = NodeAgentDeps & {
+  /** Called at first use. */
+  readonly openPorts: () => Promise<ChaosPorts>;
+};
+
+/** `runDirectory` has the leases; default /run/skein-faults. */
+export function createChaosAgent(deps: ChaosAgentDeps, runDirectory = LEASE_DIRECTORY): NodeAgent {
+  return nodeAgent(deps, { name: 'chaos' }, async (agent) => {
+    const run = async () => {
+      const { runInjections } = await import('./injections.ts');
+      runInjections(agent, await deps.openPorts(), runDirectory);
+    };
+    // Awaited, so that the pod agent starts with the pods that a lease holds down.
+    if ((await readdir(runDirectory).catch(ifMissing([]))).length > 0) return run();
+    let isRunning = false;
+    const unsubscribe = agent.client.informer(INJECTIONS).subscribe(
+      (event) => {
+        if (isRunning || (event.object as Injection).spec.nodeName !== agent.nodeName) return;
+        isRunning = true;
+        agent.background(run());
+      },
+      [agent.nodeName],
+    );
+    agent.defer(unsubscribe);
+  });
+}

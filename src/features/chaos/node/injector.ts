@@ -1,0 +1,51 @@
+/** The interface between the chaos agent and the injector of one kind of fault. */
+
+import type { Members } from '../../../../agents/node/common/members.ts';
+import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
+import type {
+  RunningContainer,
+  RunningPod,
+  RunningPods,
+} from '../../../../agents/node/common/running-pods.ts';
+import type { FaultLease } from '../../../faults/types.ts';
+import type { Counters, InjectionSpec, Target, TargetStatus } from '../kinds/injection.ts';
+
+export type { RunningContainer, RunningPod };
+
+/** `running` is absent for a node. Targets whose pod does not run here are left out. */
+export type LocalTarget = Target & { readonly running?: RunningPod };
+
+export type InjectorContext = Pick<NodeAgentContext, 'client' | 'clock' | 'log' | 'nodeName'> & {
+  readonly injection: { readonly name: string; readonly uid: string };
+  readonly spec: InjectionSpec;
+  readonly targets: readonly LocalTarget[];
+  readonly lease: FaultLease;
+  /** One for all calls of an Injection. It fires when the fault ends or the agent stops. */
+  readonly signal: AbortSignal;
+  readonly exec: RunningPods['exec'];
+  readonly dataDirectory: string;
+  readonly members: Pick<Members, 'addresses' | 'peerPorts' | 'links' | 'answeringLinks'>;
+};
+
+export type Measured = { readonly counters: Counters; readonly results?: unknown };
+
+/**
+ * Keeps nothing in memory: the next call may come from a new process. It has no method to recover,
+ * since the end of the lease undoes everything.
+ */
+export interface Injector {
+  /**
+   * Makes the fault hold for exactly these targets, and returns the state of each. It is called
+   * again whenever the spec, a sandbox or a container changes, and after a restart of the agent.
+   */
+  inject(context: InjectorContext): Promise<readonly TargetStatus[]>;
+  /**
+   * Reads the counters: every second, and before a planned end. The agent keeps them from falling.
+   * If it rejects, `inject` is called again.
+   */
+  measure(context: InjectorContext): Promise<Measured>;
+  /** Extends the fault's timeouts in the kernel, after each renewal of the lease. */
+  renew?(context: InjectorContext): Promise<void>;
+  /** The last counters of an injected fault after the machine's restart, if that was its purpose. */
+  afterReboot?(spec: InjectionSpec): Counters | undefined;
+}

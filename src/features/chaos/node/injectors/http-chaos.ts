@@ -1,0 +1,14 @@
+/** Injects HTTPChaos. */
+
+import type { HttpCounter } from '../../../../faults/http/http-fault.ts';
+import { httpPlan } from '../../../../faults/http/http-plan.ts';
+import { parseDurationMs } from '../../kinds/duration.ts';
+import type { HttpChaosSpec } from '../../kinds/http-chaos.ts';
+import { withProxies } from './with-proxies.ts';
+
+const COUNTERS: readonly HttpCounter[] = ['requestsAborted', 'requestsDelayed', 'requestsChanged'];
+
+export const httpChaos = withProxies(COUNTERS, ({ lease, spec }, pod) => {
+  const { delay = '0', ...fault } = spec.fault as HttpChaosSpec;
+  return httpPlan(lease, pod, { ...fault, delayMs: parseDurationMs(delay) ?? 0 });
+});

@@ -1,0 +1,111 @@
+/** PodChaos on a node: pod-failure and container-kill. The leader carries out pod-kill itself. */
+
+import { hash } from 'node:crypto';
+import { join } from 'node:path';
+import { sandboxPidOf } from '../../../../../agents/node/common/running-pods.ts';
+import { readText, replaceText } from '../../../../faults/lease-files.ts';
+import { heldDown, setHeldDown } from '../../../../faults/pods/held-down.ts';
+import { freezing, hasStopped, isFrozen, refusing } from '../../../../faults/pods/pod-failure.ts';
+import { addToTally, tallyOf } from '../../../../faults/pods/tally.ts';
+import { identify, isAlive, type ProcessId, waitGone } from '../../../../faults/signals.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
+import type { Injector, InjectorContext, RunningPod } from '../injector.ts';
+import { containerOf, injectEach } from './per-target.ts';
+
+/** A process ends only when it has left the kernel, and with cgroup v1 only when it is not frozen. */
+const EXIT_DEADLINE_MS = 15_000;
+
+export const podChaos: Injector = {
+  inject: (context) => injectorFor(context).inject(context),
+  measure: (context) => injectorFor(context).measure(context),
+};
+
+const injectorFor = ({ spec }: InjectorContext): Injector =>
+  (spec.fault as { readonly action: string }).action === 'container-kill'
+    ? containerKill
+    : podFailure;
+
+/** A kill is on record before it is made, so that a later call only checks its effect. */
+const containerKill: Injector = {
+  async inject({ targets, lease }) {
+    const killed = new Set(await lease.names());
+    return injectEach(targets, async (target) => {
+      const victimFile = join(lease.directory, `victim-${hash('sha256', target.id)}`);
+      if (!killed.has(target.id)) {
+        const pid = containerOf(target)?.pid;
+        const found = pid === undefined ? undefined : await identify(pid);
+        if (found === undefined) return false;
+        replaceText(victimFile, JSON.stringify(found));
+        await lease.change({
+          name: target.id,
+          apply: ['busybox', 'kill', '-KILL', String(pid)],
+          undo: ['busybox', 'true'],
+          process: found.pid,
+        });
+        await waitGone(found, EXIT_DEADLINE_MS);
+      }
+      const victim = JSON.parse(readText(victimFile) || 'null') as ProcessId | null;
+      // Release 0.4.0 kept no such file.
+      if (victim === null) return true;
+      if (await isAlive(victim)) {
+        const text = `its process ${victim.pid} has outlived SIGKILL: it is frozen or waits for a device`;
+        throw new SkeinError('command-failed', text);
+      }
+      addToTally(lease, 'containersKilled', String(victim.pid), 1);
+      return true;
+    });
+  },
+  measure: async ({ lease }) => ({
+    counters: { containersKilled: tallyOf(lease, 'containersKilled') },
+  }),
+};
+
+const podFailure: Injector = {
+  async inject({ targets, lease }) {
+    const wanted = targets.filter(({ running }) => isToFail(running));
+    const pods = wanted.flatMap(({ running }) => running ?? []);
+    const ids = new Set(
+      pods.flatMap((pod) => [pod.sandboxId, ...pod.containers.map(({ id }) => id)]),
+    );
+    for (const name of (await lease.names()).toReversed()) {
+      if (!ids.has(name)) await lease.revert(name);
+    }
+    for (const id of heldDown(lease)) setHeldDown(lease, id, ids.has(id));
+    return injectEach(wanted, async ({ running }) => {
+      if (running === undefined) return false;
+      const { sandboxId, hostNetwork, containers } = running;
+      const changes = await Promise.all(containers.map((one) => freezing(one.id, one)));
+      // First, so that no liveness probe fails.
+      setHeldDown(lease, sandboxId, true);
+      for (const change of changes) await lease.change(change);
+      if (!hostNetwork) await lease.change(refusing(sandboxId, lease.id, sandboxPidOf(running)));
+      return true;
+    });
+  },
+
+  async measure({ targets, lease }) {
+    const onRecord = new Set(await lease.names());
+    const containers = targets.flatMap(({ running }) => running?.containers ?? []);
+    for (const container of containers.filter(({ id }) => onRecord.has(id))) {
+      if (await isFrozen(container).catch(() => true)) continue;
+      throw new SkeinError('command-failed', `the container ${container.name} was thawed`);
+    }
+    for (const { running, pod } of targets) {
+      if (running === undefined || !isToFail(running)) continue;
+      const stopped = await Promise.all(
+        running.containers.map((one) => onRecord.has(one.id) && hasStopped(one).catch(() => false)),
+      );
+      addToTally(
+        lease,
+        'podsFailed',
+        pod?.uid ?? running.sandboxId,
+        Number(stopped.every(Boolean)),
+      );
+    }
+    return { counters: { podsFailed: tallyOf(lease, 'podsFailed') } };
+  },
+};
+
+/** A frozen pod could not handle the SIGTERM of its deletion. */
+const isToFail = (pod: RunningPod | undefined): boolean =>
+  pod !== undefined && !pod.isTerminating && pod.containers.length > 0;

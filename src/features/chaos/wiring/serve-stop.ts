@@ -1,0 +1,61 @@
+/** The ways to `skein chaos stop`: mesh, control socket and API. Its code is loaded at the first call. */
+
+import type { DiagnosticRoutes } from '../../../api/server/diagnostic-routes.ts';
+import { messageOf, SkeinError } from '../../../lib/errors.ts';
+import type { Mesh } from '../../../mesh/types.ts';
+import { CHAOS_STOP_METHOD } from '../../../workers/protocol.ts';
+import type { Gateway } from '../../../workers/replica/gateway.ts';
+import type { ChaosStopReport, EndedFault } from '../protocol/chaos-stop.ts';
+import type { StopComponents } from './stop-chaos.ts';
+
+export type StopChaos = () => Promise<ChaosStopReport>;
+
+/** Answered with the `EndedFault`s of one node. Not open to workers. */
+const END_FAULTS_METHOD = 'node.end-faults';
+/** An inverse may take 10 s. */
+const END_DEADLINE_MS = 15_000;
+
+/** Lets replicas end the faults of this node. */
+export function serveOwnStop(mesh: Pick<Mesh, 'serve'>): void {
+  mesh.serve(END_FAULTS_METHOD, endOwnFaults);
+}
+
+/** Serves other replicas and trusted workers, and returns the function that stops all chaos. */
+export function serveStop(
+  components: Omit<StopComponents, 'endFaultsOf'> & { readonly mesh: Mesh },
+  gateway: Pick<Gateway, 'workerOf'>,
+): StopChaos {
+  const { mesh } = components;
+  const endFaultsOf = async (peer: string) => {
+    if (peer === mesh.self) return endOwnFaults();
+    return mesh.request(peer, END_FAULTS_METHOD, null, { deadlineMs: END_DEADLINE_MS });
+  };
+  const stop = async () =>
+    (await import('./stop-chaos.ts')).stopChaos({ ...components, endFaultsOf });
+  serveOwnStop(mesh);
+  mesh.serve(CHAOS_STOP_METHOD, async (_, from) => {
+    if (gateway.workerOf(from).trusted) return stop();
+    throw new SkeinError('not-admitted', 'an untrusted worker can end only its own faults');
+  });
+  return stop;
+}
+
+/** Adds `POST /skein/v1/chaos/stop`. */
+export function withStopRoute(routes: DiagnosticRoutes, stop: StopChaos): DiagnosticRoutes {
+  return {
+    ...routes,
+    async servePath(server, exchange) {
+      if (exchange.path !== '/skein/v1/chaos/stop') return routes.servePath(server, exchange);
+      return (await import('./stop-route.ts')).serveStopRoute(server, exchange, stop);
+    },
+  };
+}
+
+/** Never rejects with remote-failed, which is the answer of a node that cannot have faults. */
+async function endOwnFaults(): Promise<EndedFault[]> {
+  try {
+    return await (await import('../../../host/end-faults.ts')).stopFaults();
+  } catch (cause) {
+    throw new SkeinError('command-failed', messageOf(cause), { cause });
+  }
+}

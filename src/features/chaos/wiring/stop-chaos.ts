@@ -1,0 +1,138 @@
+/** Stops all chaos in the cluster: ends the faults of every node that answers, and pauses their causes. */
+
+import { identityOf } from '../../../../agents/common/identity.ts';
+import { isNotFound } from '../../../client/errors.ts';
+import type { Client, KindName } from '../../../client/types.ts';
+import { withDeadline } from '../../../lib/async.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { hasCode, messageOf } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { isText, listOf, optional, shaped } from '../../../lib/shapes.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import { ABORT_ANNOTATION } from '../kinds/game-day.ts';
+import {
+  CHAOS_ACCOUNT,
+  CHAOS_KINDS,
+  isCarriedOut,
+  isPaused,
+  PAUSE_ANNOTATION,
+  POD_FAULT_KINDS,
+} from '../kinds/kinds.ts';
+import type { ChaosStopReport, EndedFault, StoppedObject } from '../protocol/chaos-stop.ts';
+
+export type StopComponents = {
+  readonly nodes: () => readonly { readonly node: string; readonly peer: string }[];
+  /** Resolves with that node's answer, unchecked. */
+  readonly endFaultsOf: (peer: string) => Promise<unknown>;
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly log: Logger;
+};
+
+/** Those that create others come first. */
+export const PAUSED_KINDS = [
+  'Schedule',
+  'Workflow',
+  'GameDay',
+  'NodeChaos',
+  ...POD_FAULT_KINDS,
+] as const;
+
+type Sweep = Pick<ChaosStopReport, 'ended' | 'unreached'>;
+type Ending = KubeObject & {
+  readonly status?: { readonly phase?: string; readonly endTime?: string };
+};
+
+const PAUSE = { [PAUSE_ANNOTATION]: 'true' };
+/** `skein chaos run` would wait for a paused GameDay without end. */
+const ABORT = { [ABORT_ANNOTATION]: 'skein chaos stop was run' };
+const NODES_AT_ONCE = 128;
+/** Long enough for an election, after a fault that had cost the quorum. */
+const WRITE_DEADLINE_MS = 8000;
+const EXPERIMENT = shaped({ kind: isText, namespace: optional(isText), name: isText });
+const ANSWER = listOf(shaped({ node: isText, experiment: EXPERIMENT, failures: listOf(isText) }));
+
+/** Never rejects: the report says what was not done. */
+export async function stopChaos(components: StopComponents): Promise<ChaosStopReport> {
+  const [first, pausing] = await Promise.all([sweep(components), pauseAll(components)]);
+  // A fault may have begun meanwhile, and one that has ended may have hidden nodes or the quorum.
+  const isRetried = pausing.notPaused !== undefined && first.ended.length > 0;
+  const last = isRetried ? await pauseAll(components) : { ...pausing, paused: [] };
+  const second = await sweep(components);
+  const latest = new Map([...first.ended, ...second.ended].map((one) => [keyOf(one), one]));
+  const report = {
+    ...last,
+    ended: [...latest.values()],
+    unreached: second.unreached,
+    paused: [...pausing.paused, ...last.paused],
+  };
+  const { ended, unreached, paused, notPaused } = report;
+  const counts = { ended: ended.length, unreached: unreached.length, paused: paused.length };
+  components.log.info({ ...counts, notPaused }, 'all chaos was told to stop');
+  return report;
+}
+
+const keyOf = ({ node, experiment }: EndedFault): string => JSON.stringify([node, experiment]);
+
+async function sweep({ nodes, endFaultsOf }: StopComponents): Promise<Sweep> {
+  const ended: EndedFault[] = [];
+  const unreached: Sweep['unreached'][number][] = [];
+  const waiting = nodes().values();
+  const work = async () => {
+    for (const { node, peer } of waiting) {
+      try {
+        const answer = await endFaultsOf(peer);
+        if (ANSWER(answer))
+          ended.push(...(answer as EndedFault[]).map((one) => ({ ...one, node })));
+        else unreached.push({ node, why: 'its answer is malformed' });
+      } catch (error) {
+        // A node of an older release, or a hollow one, does not serve the request and has no faults.
+        if (!hasCode(error, 'remote-failed')) unreached.push({ node, why: messageOf(error) });
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: NODES_AT_ONCE }, work));
+  return { ended, unreached: unreached.sort((a, b) => a.node.localeCompare(b.node)) };
+}
+
+async function pauseAll({ client: unrestricted, clock }: StopComponents) {
+  const { user, groups } = identityOf(CHAOS_ACCOUNT);
+  const client = unrestricted.as(user, groups).named('skein-chaos-stop');
+  const limited = <T>(call: () => Promise<T>) =>
+    withDeadline(call, { deadlineMs: WRITE_DEADLINE_MS, clock, what: 'the wait for a quorum' });
+  const definitionNamed = (name: string) => client.definitionOutlines().get({ name });
+  const paused: StoppedObject[] = [];
+  let notPaused: string | undefined;
+  try {
+    for (const kind of PAUSED_KINDS.filter((one) => isCarriedOut(one, definitionNamed))) {
+      const definition = CHAOS_KINDS[kind] as KindName;
+      const body = { metadata: { annotations: kind === 'GameDay' ? ABORT : PAUSE } };
+      const { items } = await limited(() => client.list(definition));
+      const pause = async ({ metadata: { namespace, name = '' } }: Ending) => {
+        const key = { ...(namespace !== undefined && { namespace }), name };
+        try {
+          await limited(() => client.patch(definition, key, { type: 'merge', body }));
+          paused.push({ kind, ...key });
+        } catch (error) {
+          // A webhook that refuses one must not keep the others running.
+          if (!isNotFound(error)) notPaused ??= `${kind} ${name}: ${messageOf(error)}`;
+        }
+      };
+      await Promise.all((items as readonly Ending[]).filter(isRunning).map(pause));
+    }
+  } catch (error) {
+    notPaused = messageOf(error);
+  }
+  return { paused, ...(notPaused !== undefined && { notPaused }) };
+}
+
+const isRunning = (object: Ending): boolean =>
+  !isStopped(object) && object.status?.phase !== 'Finished' && !isEndedWorkflow(object);
+
+const isStopped = (object: Ending): boolean =>
+  object.kind === 'GameDay'
+    ? object.metadata.annotations?.[ABORT_ANNOTATION] !== undefined
+    : isPaused(object);
+
+const isEndedWorkflow = ({ kind, status }: Ending): boolean =>
+  kind === 'Workflow' && status?.endTime !== undefined;

@@ -1,0 +1,29 @@
+/** `POST /skein/v1/chaos/stop`, for whoever may pause every experiment of the cluster. */
+
+import { refusal } from '../../../api/auth/authorizer.ts';
+import { wrongMethod } from '../../../api/http/errors.ts';
+import type { Exchange } from '../../../api/http/exchange.ts';
+import { send } from '../../../api/http/respond.ts';
+import type { ServerParts } from '../../../api/server/diagnostic-routes.ts';
+import { CHAOS_KINDS } from '../kinds/kinds.ts';
+import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
+import { PAUSED_KINDS } from './stop-chaos.ts';
+
+/** Rejects with ApiError. */
+export async function serveStopRoute(
+  { authorizer }: Pick<ServerParts, 'authorizer'>,
+  exchange: Exchange,
+  stop: () => Promise<ChaosStopReport>,
+): Promise<void> {
+  const { user, request, response } = exchange;
+  for (const kind of PAUSED_KINDS) {
+    const [resource = '', ...group] = CHAOS_KINDS[kind].split('.');
+    const everywhere = { subresource: '', namespace: '', name: '' };
+    const asked = { user, verb: 'patch', group: group.join('.'), resource, ...everywhere };
+    const decision = authorizer.authorize(asked);
+    exchange.annotate?.('authorization.k8s.io/decision', decision.allowed ? 'allow' : 'forbid');
+    if (!decision.allowed) throw refusal(asked, decision);
+  }
+  if (request.method !== 'POST') throw wrongMethod();
+  await send(response, 200, 'application/json', [Buffer.from(`${JSON.stringify(await stop())}\n`)]);
+}

@@ -1,0 +1,89 @@
+/** The ServiceAccount as which helm acts for one chart. The README says why it is kept apart. */
+
+import { createUnlessPresent } from '../../../../agents/cluster/common/preinstall.ts';
+import type { Writer } from '../../../../agents/common/manifests/object-api.ts';
+import { deleteIfPresent } from '../../../../agents/common/writes.ts';
+import { isNamespaceTerminating } from '../../../client/errors.ts';
+import type { Client } from '../../../client/types.ts';
+import { ACCOUNTS_NAMESPACE, type HelmChart } from '../kinds/helm-chart.ts';
+
+/** Its charts have all rights. */
+export const TRUSTED_NAMESPACE = 'kube-system';
+
+const GROUPS = [
+  'system:serviceaccounts',
+  `system:serviceaccounts:${ACCOUNTS_NAMESPACE}`,
+  'system:authenticated',
+];
+const TOKEN_SECONDS_MIN = 600;
+
+/** Is cluster-admin for a chart in kube-system, and otherwise admin of the chart's namespace. */
+export class ChartAccount {
+  readonly user: Writer['user'];
+  /** Has the account's rights. */
+  readonly client: Client;
+  /** How to get more rights; undefined if it has all. */
+  readonly remedy: string | undefined;
+  readonly #granter: Client;
+  readonly #key;
+  readonly #binding;
+
+  constructor(granter: Client, { namespace, name }: HelmChart['metadata']) {
+    // No namespace has a dot, so two charts never share a name.
+    const account = `${namespace}.${name}`;
+    const metadata = { name: `${ACCOUNTS_NAMESPACE}:${account}` };
+    const isTrusted = namespace === TRUSTED_NAMESPACE;
+    this.#granter = granter;
+    this.#key = { namespace: ACCOUNTS_NAMESPACE, name: account };
+    this.#binding = isTrusted
+      ? ({ kind: 'ClusterRoleBinding', role: 'cluster-admin', metadata } as const)
+      : ({ kind: 'RoleBinding', role: 'admin', metadata: { ...metadata, namespace } } as const);
+    this.user = { name: `system:serviceaccount:${ACCOUNTS_NAMESPACE}:${account}`, groups: GROUPS };
+    this.client = granter.as(this.user.name, GROUPS);
+    this.remedy = isTrusted
+      ? undefined
+      : `this HelmChart is only admin of ${namespace}, so move it to ${TRUSTED_NAMESPACE} and set targetNamespace, or run: kubectl create clusterrolebinding helm-${account} --clusterrole=cluster-admin --serviceaccount=${ACCOUNTS_NAMESPACE}:${account}`;
+  }
+
+  /** Binds its role, unless the namespace is being deleted. */
+  async grant(): Promise<void> {
+    const { kind, role, metadata } = this.#binding;
+    if (this.#granter.informer(kind).get(metadata) !== undefined) return;
+    const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: role };
+    const subjects = [{ kind: 'ServiceAccount', ...this.#key }];
+    try {
+      await createUnlessPresent(this.#granter, kind, { metadata, roleRef, subjects });
+    } catch (error) {
+      if (!isNamespaceTerminating(error)) throw error;
+    }
+  }
+
+  /** Runs `work` with a token that ends with it, or else after `deadlineMs`. */
+  async withToken<T>(deadlineMs: number, work: (token: string) => Promise<T>): Promise<T> {
+    await createUnlessPresent(this.#granter, 'Namespace', {
+      metadata: { name: ACCOUNTS_NAMESPACE },
+    });
+    await this.#granter.create('ServiceAccount', { metadata: this.#key });
+    try {
+      const expirationSeconds = Math.max(TOKEN_SECONDS_MIN, Math.ceil(deadlineMs / 1000));
+      const { token } = await this.#granter.requestToken(this.#key, {
+        audiences: [],
+        expirationSeconds,
+      });
+      return await work(token);
+    } finally {
+      await this.revokeTokens();
+    }
+  }
+
+  /** Includes those that an earlier leader gave to its helm. */
+  async revokeTokens(): Promise<void> {
+    await deleteIfPresent(this.#granter, 'ServiceAccount', { metadata: this.#key });
+  }
+
+  /** Removes the account and its binding. */
+  async remove(): Promise<void> {
+    await this.revokeTokens();
+    await deleteIfPresent(this.#granter, this.#binding.kind, this.#binding);
+  }
+}

@@ -1,0 +1,91 @@
+/** The writes of one reconcile to its HelmChart. */
+
+import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
+import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
+import { sameStatus } from '../../../../agents/common/writes.ts';
+import { isNotFound } from '../../../client/errors.ts';
+import type { KindName } from '../../../client/types.ts';
+import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import {
+  CHART_KINDS,
+  type HelmChart,
+  type HelmChartStatus,
+  UNINSTALL_FINALIZER,
+} from '../kinds/helm-chart.ts';
+import { type Health, withConditions } from './status.ts';
+
+export const CHARTS = CHART_KINDS.HelmChart as KindName;
+
+/** Writes only what has changed, and nothing to a successor of the same name. */
+export class ChartWriter {
+  readonly #context: ControllerContext;
+  readonly #chart: HelmChart;
+  #status: HelmChartStatus;
+
+  constructor(context: ControllerContext, chart: HelmChart) {
+    this.#context = context;
+    this.#chart = chart;
+    this.#status = chart.status ?? {};
+  }
+
+  /** True if the chart had the finalizer when it was read: only then is the release its own. */
+  get ownsRelease(): boolean {
+    return this.#chart.metadata.finalizers?.includes(UNINSTALL_FINALIZER) ?? false;
+  }
+
+  /** Rejects with a conflict if the chart has been written since it was read. */
+  async setFinalizer(isWanted: boolean): Promise<void> {
+    if (this.ownsRelease === isWanted) return;
+    const { metadata } = this.#chart;
+    const others = metadata.finalizers?.filter((one) => one !== UNINSTALL_FINALIZER) ?? [];
+    const finalizers = isWanted ? [...others, UNINSTALL_FINALIZER] : others;
+    const body = { metadata: { resourceVersion: metadata.resourceVersion, finalizers } };
+    await this.#context.client.patch(CHARTS, metadata, { type: 'merge', body });
+  }
+
+  /** Writes `changes` and the conditions. A new message is also an event. */
+  async report(health: Health, changes: HelmChartStatus = {}): Promise<void> {
+    const before = this.#status;
+    const status = withConditions(
+      { ...before, ...changes },
+      health,
+      Number(this.#chart.metadata.generation),
+    );
+    await this.#write(withTransitionTimes(status, before, isoSeconds(this.#context.clock.nowMs())));
+    if (findCondition({ status: before }, 'Healthy')?.message === health.message) return;
+    const type = health.status === 'False' ? 'Warning' : 'Normal';
+    this.#context.events.event(this.#chart, type, health.reason, health.message);
+  }
+
+  /** Removes a status of ours, which nobody would keep current, but for what later repairs need. */
+  async clearStatus(): Promise<void> {
+    if (findCondition(this.#chart, 'Healthy') === undefined) return;
+    const { manifestDigest, unrepaired } = this.#status;
+    await this.#write({ manifestDigest, unrepaired }).catch((error: unknown) => {
+      if (!isNotFound(error)) throw error;
+    });
+  }
+
+  /** Records a warning event. */
+  warn(reason: string, message: string): void {
+    this.#context.events.event(this.#chart, 'Warning', reason, message);
+  }
+
+  /** Without a resourceVersion: a change of the spec while helm ran must not lose its verdict. */
+  async #write(status: HelmChartStatus): Promise<void> {
+    if (sameStatus(status, this.#status)) return;
+    const { metadata } = this.#chart;
+    const body = [
+      { op: 'test', path: '/metadata/uid', value: metadata.uid },
+      { op: 'add', path: '/status', value: JSON.parse(JSON.stringify(status)) },
+    ];
+    await this.#context.client.patch(
+      CHARTS,
+      metadata,
+      { type: 'json', body },
+      { subresource: 'status' },
+    );
+    this.#status = status;
+  }
+}

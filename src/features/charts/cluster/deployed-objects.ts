@@ -1,0 +1,299 @@
+/** The objects of one revision of a release in the cluster: their repair and their health. */
+
+import {
+  findTrouble,
+  type Trouble,
+  whyUnready,
+} from '../../../../agents/cluster/common/releases/health.ts';
+import { Applier, type ApplierComponents } from '../../../../agents/common/manifests/applier.ts';
+import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
+import { holdersOfData, isDataKind, objectAt } from '../../../../agents/common/manifests/kept.ts';
+import type { ObjectName } from '../../../../agents/common/manifests/object-api.ts';
+import { ApiError, isConflict, isForbidden, isTransient } from '../../../client/errors.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import type { Job, Pod, StatefulSet } from '../../../resources/generated/kinds.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import { RELEASE_NAME, RELEASE_NAMESPACE } from '../kinds/helm-chart.ts';
+import type { Fights } from './fights.ts';
+import { documentsOf, nameOf } from './record-documents.ts';
+import { dropCededFields, isEditedByHand, isStoppedWithClaims } from './repair-body.ts';
+
+export type Repair = {
+  /** Kind and name of each repaired object. */
+  readonly changed: readonly string[];
+  /** Why an object that was deleted or edited stays so. It may quote the manifest. */
+  readonly failure?: string | undefined;
+  /** Kind and name of the objects whose manifests cannot be applied. */
+  readonly unfit: readonly string[];
+  /** What is left of `RepairLimits.unrepaired`: kind and name by key. */
+  readonly unrepaired: ReadonlyMap<string, string>;
+  readonly needsRetry: boolean;
+};
+
+type RepairLimits = {
+  /** True to write only in the namespace of the release. */
+  readonly isConfined: boolean;
+  /** The keys of objects that are left alone until they match their manifests. */
+  readonly unrepaired: readonly string[];
+  readonly fights: Fights;
+};
+
+type Revision = { readonly name: string; readonly namespace: string; readonly revision: number };
+type Member = ObjectName & {
+  readonly runsOnce: boolean;
+  readonly isOutline: boolean;
+  readonly replicas: number | undefined;
+};
+
+/** Its `objectApi` has the rights of the chart. Calls must not overlap. */
+export class DeployedObjects {
+  readonly #components: ApplierComponents;
+  readonly #release: Revision;
+  readonly #members: readonly Member[];
+  readonly #applier: Applier;
+  readonly #watched = new Set<string>();
+
+  /** Rejects if the names in a document cannot be read. */
+  static async read(
+    components: ApplierComponents,
+    release: Revision,
+    manifest: string,
+  ): Promise<DeployedObjects> {
+    const { objectApi, timeBudget } = components;
+    const members: Member[] = [];
+    const repairable: ManifestObject[] = [];
+    for await (const { object, isOutline } of documentsOf(manifest, objectApi)) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      const id = nameOf(object, release.namespace);
+      if (id.name === '') continue;
+      const replicas = (object as Partial<StatefulSet>).spec?.replicas;
+      members.push({ ...id, isOutline, replicas, runsOnce: runsOnce(object) });
+      // A new claim would hide the loss of its data, and a Job may be one that empties a database.
+      if (!isOutline && !isDataKind(id.kind) && !runsOnce(object))
+        repairable.push({ ...id, json: JSON.stringify(object) });
+    }
+    return new DeployedObjects(components, release, { members, repairable });
+  }
+
+  private constructor(
+    components: ApplierComponents,
+    release: Revision,
+    { members, repairable }: { members: Member[]; repairable: ManifestObject[] },
+  ) {
+    this.#components = components;
+    this.#release = release;
+    this.#members = members;
+    const owner = {
+      noun: 'chart',
+      annotation: RELEASE_NAME,
+      name: release.name,
+      conflict: () => undefined,
+      isClaimedByOther: () => false,
+      select: (key: string, body: KubeObject) => this.#select(key, body),
+    };
+    this.#applier = new Applier(components, owner, repairable);
+  }
+
+  get count(): number {
+    return this.#members.length;
+  }
+
+  /** True if a change of this object may be drift, or change the health. */
+  concerns(key: string): boolean {
+    return this.#applier.has(key) || this.#watched.has(key);
+  }
+
+  /** The keys of the objects that can be repaired. */
+  async keys(): Promise<string[]> {
+    return [...(await this.#applier.byKey()).keys()];
+  }
+
+  /** Applies the objects that have changed since the last call. */
+  async repair(signal: AbortSignal, limits: RepairLimits): Promise<Repair> {
+    const { isConfined, fights } = limits;
+    const objects = await this.#applier.byKey();
+    const { unrepaired, isUnsure } = await this.#stillDiffering(objects, limits.unrepaired, signal);
+    const spared = await holdersOfData(this.#components, [...objects.keys()]);
+    const paused = new Set(fights.paused.map(({ title }) => title));
+    const missing = new Set<string>();
+    for (const [key, object] of objects) {
+      const isOutside = isConfined && key.split('/')[3] !== this.#release.namespace;
+      if (isOutside || unrepaired.has(key) || paused.has(titleOf(object))) spared.add(key);
+      if (!this.#components.objectApi.stored(key)) missing.add(titleOf(object));
+    }
+    const { changed, errors, refusals } = await this.#applier.apply(signal, spared);
+    signal.throwIfAborted();
+    for (const title of new Set(changed))
+      fights.noteRepair(title, { wasMissing: missing.has(title) });
+    // The write that has caused a conflict also causes the next call.
+    const lasting = refusals.filter(({ error }) => !isConflict(error));
+    const failed = lasting.find(({ object, error }) => {
+      const target = this.#components.objectApi.find(object);
+      if (!target?.allows('get')) return false;
+      const live = objectAt(this.#components, target.key);
+      return live === undefined || (isEditedByHand(live) && isRefusedChange(error));
+    });
+    const outlines = this.#members.filter(({ isOutline }) => isOutline);
+    return {
+      changed,
+      failure: failed && `${titleOf(failed.object)} cannot be repaired: ${messageOf(failed.error)}`,
+      unfit: [...outlines, ...lasting.map(({ object }) => object)].map(titleOf),
+      unrepaired,
+      needsRetry: isUnsure || errors.length > refusals.length,
+    };
+  }
+
+  /** `wereUnfinished` is `unfinished` of the last call: only by that does a deleted Job count. */
+  async observe(
+    wereUnfinished: readonly string[],
+    counts: (member: ObjectName) => boolean = () => true,
+  ): Promise<{ trouble: Trouble | undefined; unfinished: string[]; missing: string[] }> {
+    const { objectApi, timeBudget, watch } = this.#components;
+    const present: string[] = [];
+    const unfinished: string[] = [];
+    const missing: string[] = [];
+    let unseen: Trouble | undefined;
+    for (const member of this.#members) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      await objectApi.pending;
+      if (!counts(member)) continue;
+      const target = objectApi.find(member);
+      if (!target?.allows('get')) {
+        unseen ??= target ? forbidden(member) : this.#withoutKind(member);
+        continue;
+      }
+      const { key } = target;
+      this.#watched.add(key);
+      watch(key);
+      if (member.runsOnce) {
+        const run = objectAt(this.#components, key);
+        const isGone = run === undefined || run.metadata.deletionTimestamp !== undefined;
+        if (isGone ? wereUnfinished.includes(key) : isUnfinished(objectApi.prefixOf(key), run))
+          unfinished.push(key);
+        else if (isGone) continue;
+      }
+      if (member.replicas && isStoppedWithClaims(objectAt(this.#components, key)))
+        unseen ??= stopped(member);
+      if (objectApi.stored(key)) present.push(key);
+      else {
+        missing.push(key);
+        unseen ??= this.#missing(member);
+      }
+    }
+    const trouble = unseen ?? (await findTrouble(this.#components, present));
+    return { trouble, unfinished, missing };
+  }
+
+  async #stillDiffering(
+    objects: ReadonlyMap<string, ManifestObject>,
+    keys: readonly string[],
+    signal: AbortSignal,
+  ) {
+    const { objectApi, timeBudget } = this.#components;
+    const unrepaired = new Map<string, string>();
+    let isUnsure = false;
+    const failed = (error: unknown): boolean => {
+      isUnsure ||= isTransient(error) || isConflict(error);
+      return false;
+    };
+    for (const key of keys) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      const object = objects.get(key);
+      if (
+        !object ||
+        !objectApi.stored(key) ||
+        !(await this.#applier.matches(object, signal).catch(failed))
+      )
+        unrepaired.set(key, object ? titleOf(object) : key);
+    }
+    return { unrepaired, isUnsure };
+  }
+
+  #select(key: string, body: KubeObject): object | undefined {
+    const { name, namespace } = this.#release;
+    const stored = this.#components.objectApi.stored(key);
+    const { metadata } = body;
+    if (stored !== undefined) {
+      const live = stored.object as KubeObject;
+      const { annotations = {}, deletionTimestamp } = live.metadata;
+      const isOwn =
+        (annotations[RELEASE_NAME] ?? name) === name &&
+        (annotations[RELEASE_NAMESPACE] ?? namespace) === namespace;
+      if (!isOwn || deletionTimestamp) return undefined;
+      if ([live, body].some(losesClaimsWhenScaled)) return undefined;
+      // Its controller would replace a deleted claim by an empty one, and start a pod on that.
+      if (isStoppedWithClaims(live)) return undefined;
+      dropCededFields(body, live);
+      // A program may take over a further field before the apply.
+      metadata.resourceVersion = String(stored.revision);
+    }
+    // Helm adds these to the manifest, and refuses to upgrade an object that lacks them.
+    metadata.labels = { ...metadata.labels, 'app.kubernetes.io/managed-by': 'Helm' };
+    metadata.annotations = { ...metadata.annotations, [RELEASE_NAMESPACE]: namespace };
+    return body;
+  }
+
+  /** The objects of an aggregated API server are not in the store. */
+  #withoutKind(member: Member): Trouble | undefined {
+    const service = member.apiVersion.split('/').reverse().join('.');
+    const stored = this.#components.objectApi.stored(
+      `/apiregistration.k8s.io/apiservices//${service}`,
+    );
+    if ((stored?.object as { spec?: { service?: object } } | undefined)?.spec?.service)
+      return undefined;
+    const message = `${titleOf(member)}: ${member.apiVersion} has no such kind`;
+    return { reason: 'ObjectMissing', message, remedy: 'add its CustomResourceDefinition' };
+  }
+
+  #missing(member: Member): Trouble {
+    const { name, namespace, revision } = this.#release;
+    const what = member.runsOnce ? 'it was deleted, and has not succeeded' : 'it is missing';
+    const undelete =
+      member.kind === 'PersistentVolumeClaim'
+        ? `run skein volume undelete ${member.namespace}/${member.name}, `
+        : '';
+    const how = isDataKind(member.kind)
+      ? `${undelete}restore it, or create it empty`
+      : 'create it again';
+    return {
+      reason: member.runsOnce ? 'ObjectFailed' : 'ObjectMissing',
+      isFinal: member.runsOnce,
+      message: `${titleOf(member)}: ${what}`,
+      remedy: `${how} with: helm rollback -n ${namespace} ${name} ${revision}`,
+    };
+  }
+}
+
+const titleOf = ({ kind, name }: ObjectName): string => `${kind} ${name}`;
+
+const stopped = (member: Member): Trouble => ({
+  reason: 'ScaledToZero',
+  message: `${titleOf(member)}: it was scaled to zero by hand, and stays so since it has claims`,
+  remedy: `once they have their data, run: kubectl scale -n ${member.namespace} statefulset/${member.name} --replicas=${member.replicas}`,
+});
+
+const forbidden = (member: Member): Trouble => ({
+  reason: 'Forbidden',
+  message: `${titleOf(member)}: the chart may not read it`,
+  remedy: 'grant the HelmChart the rights with which it was installed',
+});
+
+/** Other errors are those of a manifest that only client-side apply takes, as with an unknown field. */
+const isRefusedChange = (error: unknown): boolean =>
+  isForbidden(error) || (error instanceof ApiError && error.reason === 'Invalid');
+
+const losesClaimsWhenScaled = (object: KubeObject): boolean =>
+  (object as Partial<StatefulSet>).spec?.persistentVolumeClaimRetentionPolicy?.whenScaled ===
+  'Delete';
+
+function runsOnce(object: Partial<KubeObject>): boolean {
+  const policy = (object as Partial<Pod>).spec?.restartPolicy ?? 'Always';
+  return object.kind === 'Job' || (object.kind === 'Pod' && policy !== 'Always');
+}
+
+/** A Job with a time to live may succeed and vanish between two looks. */
+function isUnfinished(prefix: string, run: KubeObject): boolean {
+  const unready = whyUnready(prefix, run);
+  const expires = (run as Partial<Job>).spec?.ttlSecondsAfterFinished !== undefined;
+  return unready !== undefined && (unready.isFinal === true || !expires);
+}

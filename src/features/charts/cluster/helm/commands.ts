@@ -1,0 +1,173 @@
+/**
+ * The command lines and files of helm's runs. A user's text follows `--flag=` or `--`, so that it is
+ * never an option, and what came from a Secret is in a file. Pure.
+ */
+
+import { SkeinError } from '../../../../lib/errors.ts';
+import type { ChartSource, Desired } from '../desired.ts';
+import { DIGEST_LABEL } from '../history.ts';
+import type { SandboxRun } from './sandbox.ts';
+
+export type Deployment = {
+  readonly kind: 'install' | 'upgrade';
+  readonly archive: Buffer;
+  readonly createNamespace: boolean;
+  /** Only prints the record of the revision. Default false. */
+  readonly isDryRun?: boolean;
+  /** Default false. */
+  readonly skipsHooks?: boolean;
+  /** True if the caller waits for an upgrade to become ready. Default false. */
+  readonly skipsWait?: boolean;
+};
+
+export type Operation = (
+  | Deployment
+  | { readonly kind: 'rollback'; readonly revision: number }
+  | { readonly kind: 'uninstall' }
+) & {
+  /** What Helm 4 makes of `--server-side=auto` in this run. Default false. */
+  readonly isAutoServerSide?: boolean;
+};
+
+const DOWNLOAD_DEADLINE_MS = 600_000;
+/** Each takes up to a megabyte of every replica's memory. */
+const REVISIONS_MAX = 5;
+const PULL = 'mkdir out && /helm pull --destination=out "$@" >&2 && base64 -w0 out/*';
+const UPDATE_AND_PULL = `/helm repo update >&2 && ${PULL}`;
+
+/** The run that prints the chart's archive in base64. Throws config-invalid for a bad Docker config. */
+export function downloadRun(
+  { spec, access }: Desired,
+  source: Extract<ChartSource, { url: string }>,
+): SandboxRun {
+  const { authorityPem, auth, dockerConfig } = access;
+  const caFile = authorityPem && '/work/ca.crt';
+  const [certFile, keyFile] = auth['tls.crt'] ? ['/work/tls.crt', '/work/tls.key'] : [];
+  const repository = {
+    name: 'repo',
+    url: source.url,
+    username: auth['username'],
+    password: auth['password']?.replace(/\r?\n$/, ''),
+    caFile,
+    certFile,
+    keyFile,
+    insecure_skip_tls_verify: spec.insecureSkipTLSVerify,
+    pass_credentials_all: spec.authPassCredentials,
+  };
+  const options = flags({
+    version: source.kind !== 'archive' && spec.version,
+    'ca-file': caFile,
+    'cert-file': certFile,
+    'key-file': keyFile,
+    'insecure-skip-tls-verify': spec.insecureSkipTLSVerify,
+    'plain-http': spec.plainHTTP,
+  });
+  const isRepository = source.kind === 'repository';
+  const [script, chart] = isRepository
+    ? [UPDATE_AND_PULL, `repo/${source.name}`]
+    : [PULL, source.url];
+  return {
+    command: ['sh', '-c', script, 'sh', ...options, '--', chart],
+    files: {
+      'repositories.json': JSON.stringify({ repositories: isRepository ? [repository] : [] }),
+      'registries.json': withoutHelpers(dockerConfig ?? '{}'),
+      'ca.crt': authorityPem,
+      'tls.crt': auth['tls.crt'] ?? '',
+      'tls.key': auth['tls.key'] ?? '',
+    },
+    env: {
+      HELM_REPOSITORY_CONFIG: '/work/repositories.json',
+      HELM_REGISTRY_CONFIG: '/work/registries.json',
+    },
+    deadlineMs: DOWNLOAD_DEADLINE_MS,
+  };
+}
+
+/** The run that changes the release, for helm of the version `major`. */
+export function releaseRun(
+  desired: Desired,
+  operation: Operation,
+  { major, kubeconfig }: { readonly major: number; readonly kubeconfig: string },
+): SandboxRun {
+  const { name, namespace, spec, timeoutMs, deadlineMs } = desired;
+  const { kind } = operation;
+  const files: Record<string, string | Buffer> = { kubeconfig };
+  const operands = [name];
+  const options = flags({
+    namespace,
+    timeout: `${timeoutMs}ms`,
+    wait:
+      kind === 'uninstall' ||
+      (kind === 'upgrade' && spec.failurePolicy !== 'abort' && !operation.skipsWait),
+    'history-max': (kind === 'upgrade' || kind === 'rollback') && String(REVISIONS_MAX),
+    // Unlike an upgrade, this runs the install hooks of a release whose installation failed.
+    replace: kind === 'install',
+    // Or the removal of the last value would keep them all.
+    'reset-values': kind === 'upgrade',
+  });
+  if (major >= 4 && kind !== 'uninstall') options.push(...applyFlags(desired, operation));
+  if (kind === 'rollback') operands.push(String(operation.revision));
+  if (kind === 'install' || kind === 'upgrade') {
+    operands.push('/work/chart.tgz');
+    files['chart.tgz'] = operation.archive;
+    for (const [index, { text }] of desired.values.entries()) {
+      files[`values-${index + 1}.yaml`] = text;
+      options.push(`--values=values-${index + 1}.yaml`);
+    }
+    options.push(
+      ...setFlags(desired),
+      ...flags({
+        labels: `${DIGEST_LABEL}=${desired.digest}`,
+        'create-namespace': operation.createNamespace,
+        'take-ownership': spec.takeOwnership,
+        'no-hooks': operation.skipsHooks,
+        'dry-run': operation.isDryRun && 'server',
+        output: 'json',
+      }),
+    );
+  }
+  const env = { KUBECONFIG: '/work/kubeconfig', HELM_DRIVER: spec.driver };
+  return { command: ['/helm', kind, ...options, '--', ...operands], files, env, deadlineMs };
+}
+
+/**
+ * Conflicts are forced by default, or one `kubectl scale` would fail every later upgrade and its
+ * rollback. Helm refuses to force them without server-side apply, where there are none.
+ */
+function applyFlags({ spec }: Desired, { isAutoServerSide }: Operation): string[] {
+  if (spec.serverSide === 'false') return ['--server-side=false'];
+  const isServerSide = spec.serverSide === 'true' || spec.forceConflicts || isAutoServerSide;
+  if (!isServerSide) return [];
+  return flags({ 'server-side': 'true', 'force-conflicts': spec.forceConflicts ?? true });
+}
+
+/** As in k3s, a quoted number stays text, a quoted boolean does not, and a comma separates nothing. */
+function setFlags({ spec: { set = {} } }: Desired): string[] {
+  return Object.keys(set)
+    .sort()
+    .map((key) => {
+      const value = set[key];
+      if (typeof value !== 'string' || /^(true|false|null)$/i.test(value))
+        return `--set=${key}=${value}`;
+      return `--set-string=${key}=${value.replace(/\\.|,/gs, (found) => (found === ',' ? '\\,' : found))}`;
+    });
+}
+
+/** `credsStore` and `credHelpers` name programs, which helm would run. */
+function withoutHelpers(dockerConfig: string): string {
+  try {
+    return JSON.stringify({ auths: JSON.parse(dockerConfig).auths ?? {} });
+  } catch {
+    throw new SkeinError(
+      'config-invalid',
+      '.dockerconfigjson of dockerRegistrySecret is no JSON object',
+    );
+  }
+}
+
+/** Leaves out those that are false, empty or undefined. */
+function flags(values: Readonly<Record<string, string | boolean | undefined>>): string[] {
+  return Object.entries(values)
+    .filter(([, value]) => value)
+    .map(([flag, value]) => (value === true ? `--${flag}` : `--${flag}=${value}`));
+}

@@ -1,0 +1,107 @@
+/** The program helm of this node. */
+
+import { readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
+import { findProgram } from '../../../../lib/linux/find-program.ts';
+import type { ChartFault } from '../../kinds/helm-chart.ts';
+import type { Desired } from '../desired.ts';
+import type { ReleaseRecord } from '../history.ts';
+import { type Deployment, downloadRun, type Operation, releaseRun } from './commands.ts';
+import { runInSandbox } from './sandbox.ts';
+
+export type HelmHost = {
+  readonly nodeName: string;
+  /** Holds the archives that k3s would serve under /static/charts/. */
+  readonly chartsDir: string;
+  /** The text of a kubeconfig for this node's API. */
+  readonly kubeconfig: (token: string) => string;
+  /** A name or an absolute path. Default `helm`. */
+  readonly program?: string;
+};
+
+/** Its methods reject with command-failed, config-invalid or aborted. */
+export type Helm = {
+  readonly major: number;
+  /** Returns the chart's archive. */
+  fetch(desired: Desired): Promise<Buffer>;
+  /** Returns the revision that a run would make. */
+  preview(desired: Desired, deployment: Deployment, token: string): Promise<ReleaseRecord>;
+  /** Returns the revision that an installation or upgrade has made. */
+  run(desired: Desired, operation: Operation, token: string): Promise<ReleaseRecord | undefined>;
+};
+
+/** The first of Helm 3 with labels on releases. */
+const MINOR_MIN = 13;
+const VERSION_RUN = { command: ['/helm', 'version', '--short'], deadlineMs: 120_000 };
+const ARCHIVE_MIB_MAX = 12;
+/** No part begins with a dot, so it stays within the folder. */
+const ARCHIVE_PATH = /^(\w[\w.+-]*\/)*\w[\w.+-]*$/;
+const PROXY_VARIABLE = /^(https?|no)_proxy$/i;
+
+/** Returns the program, or why it cannot be used. `signal` ends all its runs. */
+export async function findHelm(host: HelmHost, signal: AbortSignal): Promise<Helm | ChartFault> {
+  const fault = (reason: string, what: string): ChartFault => ({
+    reason,
+    problem: `helm on the leader, ${host.nodeName}, ${what}`,
+    remedy: `put the binary of Helm 3.${MINOR_MIN} or later at /usr/local/bin/helm on every node that is not a worker`,
+  });
+  let program: string;
+  let version: string;
+  try {
+    program = findProgram({ program: host.program ?? 'helm' });
+    version = await runInSandbox(program, VERSION_RUN, signal);
+  } catch (error) {
+    if (hasCode(error, 'prerequisite-missing')) return fault('HelmMissing', 'is not installed');
+    if (!hasCode(error, 'command-failed')) throw error;
+    return fault('HelmUnusable', `does not run: ${error.message.split('\n')[0]}`);
+  }
+  const [major = 0, minor = 0] = version.match(/\d+/g)?.map(Number) ?? [];
+  if (major < 3 || (major === 3 && minor < MINOR_MIN))
+    return fault('HelmUnusable', `has the version ${major}.${minor}`);
+  return {
+    major,
+    async fetch(desired) {
+      const { source } = desired;
+      if (source.kind === 'content') return Buffer.from(source.base64, 'base64');
+      if (source.kind === 'file') return readArchive(host, source.path);
+      const run = downloadRun(desired, source);
+      const proxies = Object.entries(process.env).filter(([name]) => PROXY_VARIABLE.test(name));
+      const env = { ...Object.fromEntries(proxies), ...run.env };
+      return Buffer.from(await runInSandbox(program, { ...run, env }, signal), 'base64');
+    },
+    async preview(desired, deployment, token) {
+      const kubeconfig = host.kubeconfig(token);
+      const run = releaseRun(desired, { ...deployment, isDryRun: true }, { major, kubeconfig });
+      const record = parseRecord(await runInSandbox(program, run, signal));
+      if (record !== undefined) return record;
+      throw new SkeinError('command-failed', 'its dry run has printed no release');
+    },
+    async run(desired, operation, token) {
+      const kubeconfig = host.kubeconfig(token);
+      const run = releaseRun(desired, operation, { major, kubeconfig });
+      return parseRecord(await runInSandbox(program, run, signal));
+    },
+  };
+}
+
+/** The parser's own error would quote the output, which has the chart's Secrets. */
+function parseRecord(output: string): ReleaseRecord | undefined {
+  try {
+    const record: ReleaseRecord = JSON.parse(output);
+    if (record.info !== undefined) return record;
+  } catch {}
+  return undefined;
+}
+
+async function readArchive({ chartsDir, nodeName }: HelmHost, name: string): Promise<Buffer> {
+  try {
+    if (!ARCHIVE_PATH.test(name)) throw new Error(`${name} is no name of a file in ${chartsDir}`);
+    const path = join(chartsDir, name);
+    const file = await stat(path);
+    if (file.isFile() && file.size <= ARCHIVE_MIB_MAX * 2 ** 20) return await readFile(path);
+    throw new Error(`${path} is no archive of at most ${ARCHIVE_MIB_MAX} MiB`);
+  } catch (error) {
+    throw new SkeinError('config-invalid', `on the leader, ${nodeName}: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,141 @@
+/** Helm's records of a release: one Secret or ConfigMap for each revision. */
+
+import { hash } from 'node:crypto';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import { isForbidden } from '../../../client/errors.ts';
+import type { Client } from '../../../client/types.ts';
+import { parseJson } from '../../../lib/exact-json.ts';
+import type { Desired } from './desired.ts';
+
+export type ReleaseRevision = {
+  readonly revision: number;
+  /** Helm's: deployed, superseded, failed, pending-upgrade and so on. */
+  readonly status: string;
+  /** Of its record. */
+  readonly resourceVersion?: string | undefined;
+  /** Absent if no HelmChart has made it. */
+  readonly digest?: string | undefined;
+};
+
+/** Helm carries it over to a rollback's revision. */
+export const DIGEST_LABEL = 'skein.io/chart-digest';
+
+export type ReleaseHook = {
+  readonly manifest?: string;
+  readonly events?: readonly string[];
+  /** The phase is empty until helm, having deleted the old object, begins to create it. */
+  readonly last_run?: { readonly phase?: string };
+  readonly delete_policies?: readonly string[];
+};
+
+/** As helm stores a revision, and as a dry run prints one. */
+export type ReleaseRecord = {
+  readonly info?: object;
+  /** `ssa` if Helm 4 has used server-side apply. */
+  readonly apply_method?: string;
+  readonly chart?: {
+    readonly files?: readonly { readonly name: string }[] | null;
+    readonly metadata?: { readonly dependencies?: readonly { readonly name: string }[] };
+  };
+  readonly manifest?: string;
+  readonly hooks?: readonly ReleaseHook[] | null;
+};
+
+const RECORD_BYTES_MAX = 32 * 1024 * 1024;
+
+/** It is stored, so keep the formula. */
+export const digestOfManifest = ({ manifest = '' }: ReleaseRecord): string =>
+  hash('sha256', manifest);
+
+/** The records of one release. Every method rejects as its client does. */
+export class History {
+  readonly #client: Client;
+  readonly #release: Desired;
+  readonly #kind: 'Secret' | 'ConfigMap';
+
+  constructor(client: Client, release: Desired) {
+    this.#client = client;
+    this.#release = release;
+    this.#kind = release.spec.driver === 'configmap' ? 'ConfigMap' : 'Secret';
+  }
+
+  /** Returns the revisions, the oldest first. */
+  async read(): Promise<ReleaseRevision[]> {
+    const { namespace, name } = this.#release;
+    const labelSelector = `owner=helm,name=${name}`;
+    const { items } = await this.#client.list(this.#kind, { namespace, labelSelector });
+    return items
+      .map(({ metadata: { labels = {}, resourceVersion } }) => ({
+        resourceVersion,
+        revision: Number(labels['version']),
+        status: labels['status'] ?? 'unknown',
+        digest: labels[DIGEST_LABEL],
+      }))
+      .filter(({ revision }) => Number.isInteger(revision))
+      .sort((one, other) => one.revision - other.revision);
+  }
+
+  /** As `read`, but undefined if the client lacks the right. */
+  readIfAllowed(): Promise<ReleaseRevision[] | undefined> {
+    return this.read().catch((error: unknown) => {
+      if (isForbidden(error)) return undefined;
+      throw error;
+    });
+  }
+
+  /** Helm takes a pending revision for a lock, and has no command to break it. */
+  async markFailed(revision: number, description: 'Interrupted' | 'NotReady'): Promise<void> {
+    const key = this.#keyOf(revision);
+    const { metadata, data } = await this.#client.get(this.#kind, key);
+    if (description === 'Interrupted' && metadata.labels?.['status'] === 'deployed') return;
+    const release = await this.#edited(data?.['release'], ({ info }) => ({
+      info: { ...info, status: 'failed', description },
+    }));
+    const { resourceVersion } = metadata;
+    const body = { metadata: { resourceVersion, labels: { status: 'failed' } }, data: { release } };
+    await this.#client.patch(this.#kind, key, { type: 'merge', body });
+  }
+
+  async record(revision: number): Promise<ReleaseRecord> {
+    const { data } = await this.#client.get(this.#kind, this.#keyOf(revision));
+    return this.#decode(data?.['release']);
+  }
+
+  /** Changes which objects helm takes for those of the revision. */
+  async edit(revision: number, changes: ReleaseRecord): Promise<void> {
+    const key = this.#keyOf(revision);
+    const { metadata, data } = await this.#client.get(this.#kind, key);
+    const release = await this.#edited(data?.['release'], () => changes);
+    const body = { metadata: { resourceVersion: metadata.resourceVersion }, data: { release } };
+    await this.#client.patch(this.#kind, key, { type: 'merge', body });
+  }
+
+  /** Deletes the record, and none of the objects that it lists. */
+  forget(revision: number): Promise<void> {
+    return this.#client.delete(this.#kind, this.#keyOf(revision));
+  }
+
+  #keyOf(revision: number) {
+    const { namespace, name } = this.#release;
+    return { namespace, name: `sh.helm.release.v1.${name}.v${revision}` };
+  }
+
+  /** A record is JSON, gzipped, in base64; a Secret encodes that once more. */
+  async #decode(text = ''): Promise<ReleaseRecord> {
+    const isSecret = this.#kind === 'Secret';
+    const json = await promisify(gunzip)(Buffer.from(isSecret ? atob(text) : text, 'base64'), {
+      maxOutputLength: RECORD_BYTES_MAX,
+    });
+    return parseJson(json.toString()) as ReleaseRecord;
+  }
+
+  async #edited(
+    stored: string | undefined,
+    changesOf: (record: ReleaseRecord) => ReleaseRecord,
+  ): Promise<string> {
+    const record = await this.#decode(stored);
+    const packed = await promisify(gzip)(JSON.stringify({ ...record, ...changesOf(record) }));
+    return this.#kind === 'Secret' ? btoa(packed.toString('base64')) : packed.toString('base64');
+  }
+}

@@ -1,0 +1,153 @@
+/** Makes helm obey the pruner. Helm does the deleting, so each run is prepared by what helm reads. */
+
+import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
+import {
+  HELM_POLICY,
+  holdersOfData,
+  objectAt,
+  type Reader,
+} from '../../../../agents/common/manifests/kept.ts';
+import { planRemoval, type RemovalPlan } from '../../../../agents/common/manifests/pruner.ts';
+import type { History, ReleaseHook, ReleaseRecord, ReleaseRevision } from './history.ts';
+import { documentsOf, nameOf } from './record-documents.ts';
+
+export type GuardComponents = Reader & { readonly history: History; readonly signal: AbortSignal };
+
+/** `key` is undefined for what helm cannot delete, so that a chart learns nothing beyond its rights. */
+type Entry = ManifestObject & { readonly key: string | undefined; readonly text: string };
+
+/** Of one release. Its `objectApi` has the rights of the chart, and methods reject as that does. */
+export class ReleaseGuard {
+  readonly #components: GuardComponents;
+  readonly #namespace: string;
+
+  constructor(components: GuardComponents, namespace: string) {
+    this.#components = components;
+    this.#namespace = namespace;
+  }
+
+  /** What an upgrade to `next` would do. Helm compares with the deployed revision, or else the newest. */
+  async planUpgrade(
+    revisions: readonly ReleaseRevision[],
+    next: ReleaseRecord,
+  ): Promise<RemovalPlan> {
+    const base = revisions.findLast(({ status }) => status === 'deployed') ?? revisions.at(-1);
+    const before = base ? keysOf(await this.#entriesAt(base.revision)) : [];
+    const entries = await this.#entriesOf(next);
+    const after = new Map(entries.flatMap((one) => (one.key ? [[one.key, one] as const] : [])));
+    return planRemoval(this.#components, { before, after });
+  }
+
+  /** An upgrade reads the policy from the object. An explicit uninstall does not, and stays complete. */
+  async beforeUpgrade({ kept }: RemovalPlan): Promise<void> {
+    const { objectApi, signal } = this.#components;
+    for (const key of kept) await objectApi.findByKey(key)?.annotate(HELM_POLICY, 'keep', signal);
+  }
+
+  /**
+   * A rollback deletes what only the newest record has. It fails on an object that exists and that
+   * only the target has, such as a claim that the upgrade has spared.
+   */
+  async beforeRollback(newest: number, target: number): Promise<undefined> {
+    const [current, wanted] = [await this.#entriesAt(newest), await this.#entriesAt(target)];
+    const [had, wants] = [new Set(keysOf(current)), new Set(keysOf(wanted))];
+    const { kept } = await planRemoval(this.#components, { before: [...had.difference(wants)] });
+    const spared = wanted.filter(({ key }) => key && !had.has(key) && this.exists(key));
+    if (kept.length + spared.length > 0) await this.#rewrite(newest, [...current, ...spared], kept);
+    await this.#dropDataHooks(target, 'rollback');
+  }
+
+  /** An uninstall reads only the newest record. Returns the keys of what it will leave. */
+  async beforeUninstall(newest: number): Promise<readonly string[]> {
+    const entries = await this.#entriesAt(newest);
+    const { kept } = await planRemoval(this.#components, { before: keysOf(entries) });
+    if (kept.length > 0) await this.#rewrite(newest, entries, kept);
+    await this.#dropDataHooks(newest, 'delete');
+    return kept;
+  }
+
+  /**
+   * The hooks of an event, each with the keys of the data that it would destroy. Helm deletes a hook's
+   * object before it creates it, whatever its resource policy.
+   */
+  async hooksOf({ hooks }: ReleaseRecord, event: string): Promise<Map<ReleaseHook, string[]>> {
+    const found = new Map<ReleaseHook, string[]>();
+    for (const hook of hooks ?? []) {
+      if (!hook.events?.some((one) => one.endsWith(event))) continue;
+      // What ends with its run is scratch space.
+      const isScratch = hook.delete_policies?.includes('hook-succeeded');
+      const keys = isScratch ? [] : keysOf(await this.#entriesOf(hook));
+      found.set(hook, [...(await holdersOfData(this.#components, keys))]);
+    }
+    return found;
+  }
+
+  /**
+   * The objects that the hooks of a failed installation have made, if it got no further. No
+   * application has used them, so the next try may replace them.
+   */
+  async unusedHookObjects(latest: ReleaseRevision | undefined): Promise<string[]> {
+    if (latest?.status !== 'failed') return [];
+    const record = await this.#components.history.record(latest.revision);
+    const begun = record.hooks?.filter((hook) => hook.last_run?.phase) ?? [];
+    const hasGoneOn =
+      begun.some(({ events }) => !events?.includes('pre-install')) ||
+      keysOf(await this.#entriesOf(record)).some((key) => this.exists(key));
+    if (hasGoneOn) return [];
+    const manifest = begun.map((hook) => hook.manifest).join('\n---\n');
+    return keysOf(await this.#entriesOf({ manifest }));
+  }
+
+  /** True if an earlier installation may have left data that is, or belongs to, a hook. */
+  mayMeetHookData(): boolean {
+    const { objectApi } = this.#components;
+    const marks = {
+      [`/core/persistentvolumeclaims/${this.#namespace}/`]: /"(helm\.sh\/hook|ownerReferences)"/,
+      '/core/persistentvolumes/': /"helm\.sh\/hook"/,
+      '/core/namespaces/': /"helm\.sh\/hook"/,
+    };
+    return Object.entries(marks).some(([prefix, mark]) =>
+      Iterator.from(objectApi.storedBelow(prefix)).some(({ bytes }) => mark.test(String(bytes))),
+    );
+  }
+
+  /** False also for an object that is being deleted. */
+  exists(key: string): boolean {
+    const object = objectAt(this.#components, key);
+    return object !== undefined && object.metadata.deletionTimestamp === undefined;
+  }
+
+  async #dropDataHooks(revision: number, event: string): Promise<void> {
+    const { history } = this.#components;
+    const record = await history.record(revision);
+    const found = await this.hooksOf(record, event);
+    const hooks = record.hooks?.filter((hook) => !found.get(hook)?.length) ?? [];
+    if (hooks.length < (record.hooks?.length ?? 0)) await history.edit(revision, { hooks });
+  }
+
+  #rewrite(revision: number, entries: readonly Entry[], kept: readonly string[]): Promise<void> {
+    const listed = entries.filter(({ key = '' }) => !kept.includes(key));
+    const manifest = listed.map(({ text }) => `---\n${text.replace(/^---/, '')}\n`).join('');
+    return this.#components.history.edit(revision, { manifest });
+  }
+
+  async #entriesAt(revision: number): Promise<Entry[]> {
+    return this.#entriesOf(await this.#components.history.record(revision));
+  }
+
+  async #entriesOf({ manifest = '' }: { readonly manifest?: string }): Promise<Entry[]> {
+    const { objectApi, timeBudget } = this.#components;
+    const entries: Entry[] = [];
+    for await (const { object, text } of documentsOf(manifest, objectApi)) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      await objectApi.pending;
+      const id = nameOf(object, this.#namespace);
+      const target = id.name === '' ? undefined : objectApi.find(id);
+      const key = target?.allows('delete') ? target.key : undefined;
+      entries.push({ ...id, key, text, json: JSON.stringify(object) });
+    }
+    return entries;
+  }
+}
+
+const keysOf = (entries: readonly Entry[]): string[] => entries.flatMap(({ key }) => key ?? []);

@@ -1,0 +1,246 @@
+/** Keeps the objects of a deployed release as helm has made them, and says whether they work. */
+
+import { DriftList } from '../../../../agents/cluster/common/releases/drift-list.ts';
+import {
+  DEGRADED_AFTER_MS,
+  type Trouble,
+} from '../../../../agents/cluster/common/releases/health.ts';
+import { Stopwatch } from '../../../../agents/cluster/common/releases/stopwatch.ts';
+import type { ApplierComponents } from '../../../../agents/common/manifests/applier.ts';
+import { objectAt } from '../../../../agents/common/manifests/kept.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { ANY_PLACEHOLDER } from '../../fleet/kinds/bundle-content.ts';
+import { type HelmChartStatus, UNMANAGED_ANNOTATION } from '../kinds/helm-chart.ts';
+import type { ChartWriter } from './chart-writer.ts';
+import type { ChartFacts } from './decide-chart.ts';
+import { DeployedObjects, type Repair } from './deployed-objects.ts';
+import { Fights } from './fights.ts';
+import { errorText } from './helm/error-text.ts';
+import {
+  digestOfManifest,
+  type History,
+  type ReleaseRecord,
+  type ReleaseRevision,
+} from './history.ts';
+import { isEditedByHand } from './repair-body.ts';
+import { changedByHand, deployedHealth, type Health, unhealthy } from './status.ts';
+
+/** One chart during one reconcile. Its `objectApi` has the rights of the chart. */
+export type KeeperPass = ChartFacts &
+  ApplierComponents & {
+    readonly writer: ChartWriter;
+    readonly history: History;
+    /** The HelmChart as kubectl names it. */
+    readonly reference: string;
+    readonly isOfBundle: boolean;
+    readonly signal: AbortSignal;
+  };
+
+/** What is kept of one record. */
+type Loaded = {
+  readonly resourceVersion: string | undefined;
+  readonly digest: string;
+  readonly objects: DeployedObjects;
+  readonly fights: Fights;
+  readonly hasHooks: boolean;
+  readonly isEmpty: boolean;
+  readonly placeholder: string | undefined;
+  readonly unready: Stopwatch;
+  wasReady: boolean;
+};
+
+/** For a remedy that no watch tells of, such as a right or a StorageClass. */
+const RECHECK_MS = 30_000;
+/** Ends a `manifestDigest` that is not from helm's output, but from a record. */
+const OF_RECORD = ':record';
+const NAMES_MAX = 5;
+const EMPTY: Health = {
+  status: 'Unknown',
+  reason: 'Empty',
+  message: 'with these values the chart has no objects',
+};
+
+/** What the leader remembers of one release. Calls must not overlap. */
+export class ReleaseKeeper {
+  readonly #clock: Clock;
+  readonly #wakeAfter: (delayMs: number) => void;
+  readonly #drift: DriftList;
+  #loaded: Loaded | undefined;
+
+  constructor(clock: Clock, wakeAfter: (delayMs: number) => void) {
+    this.#clock = clock;
+    this.#wakeAfter = wakeAfter;
+    this.#drift = new DriftList(clock);
+  }
+
+  /** True if a change of this object may be drift, or change the health. */
+  concerns(key: string): boolean {
+    return this.#loaded?.objects.concerns(key) ?? false;
+  }
+
+  /** Repairs and observes the newest revision. Rejects if its record cannot be read. */
+  async keep(pass: KeeperPass): Promise<{ health: Health; changes?: HelmChartStatus }> {
+    const { desired, status, revisions, isOfBundle } = pass;
+    const latest = revisions.at(-1);
+    if (latest?.status !== 'deployed') return { health: changedByHand(pass) };
+    const loaded = await this.#load(pass, latest);
+    const found = `${desired.digest}:${loaded.digest}`;
+    const manifestDigest =
+      latest.digest === desired.digest ? digestToTrust(pass, found) : status.manifestDigest;
+    const isByHand = !manifestDigest?.startsWith(found);
+    if (isByHand && isOfBundle) return { health: changedByHand(pass) };
+    const repair = isByHand ? undefined : await this.#repair(pass, loaded, manifestDigest);
+    // Helm creates a missing Job again in each revision, where it may succeed and expire unseen.
+    const wereUnfinished = status.revision === latest.revision ? status.unfinished : undefined;
+    const { trouble, unfinished, missing } = await loaded.objects.observe(wereUnfinished ?? []);
+    const notes = repair
+      ? notesOf(repair, loaded)
+      : ['it was made by hand, so drift is not repaired'];
+    const first =
+      placeholderTrouble(pass, loaded) ??
+      repairTrouble(pass, repair?.failure) ??
+      fightTrouble(loaded) ??
+      trouble;
+    const health =
+      this.#assess(pass, loaded, first) ?? (loaded.isEmpty ? EMPTY : deployedHealth(pass, notes));
+    if (this.#drift.leftMs > 0) this.#wakeAfter(this.#drift.leftMs);
+    const drift = unlessEmpty(this.#drift.names);
+    const unrepaired = repair ? unlessEmpty([...repair.unrepaired.keys()]) : status.unrepaired;
+    return {
+      health,
+      changes: {
+        manifestDigest,
+        drift,
+        unrepaired,
+        unfinished: unlessEmpty(unfinished),
+        missing: unlessEmpty(missing),
+      },
+    };
+  }
+
+  async #load(pass: KeeperPass, { revision, resourceVersion }: ReleaseRevision): Promise<Loaded> {
+    if (this.#loaded && this.#loaded.resourceVersion === resourceVersion) return this.#loaded;
+    const { objectApi, timeBudget, watch, desired, status } = pass;
+    if (this.#loaded === undefined) this.#drift.add(status.drift ?? []);
+    const record = await pass.history.record(revision);
+    const { manifest = '' } = record;
+    const release = { name: desired.name, namespace: desired.namespace, revision };
+    const objects = await DeployedObjects.read({ objectApi, timeBudget, watch }, release, manifest);
+    // One that the values have was escaped, and is meant as a text.
+    const escaped = new Set(
+      desired.values.flatMap(({ text }) => text.match(ANY_PLACEHOLDER) ?? []),
+    );
+    this.#loaded = {
+      resourceVersion,
+      digest: digestOfManifest(record),
+      objects,
+      fights: new Fights(this.#clock),
+      hasHooks: hasHooks(record),
+      isEmpty: objects.count === 0 && !hasHooks(record) && !hasDefinitions(record),
+      placeholder: manifest
+        .replace(/(^| )#.*/gm, '')
+        .match(ANY_PLACEHOLDER)
+        ?.find((one) => !escaped.has(one)),
+      unready: new Stopwatch(this.#clock),
+      wasReady: status.revision === revision && findCondition(pass, 'Healthy')?.status === 'True',
+    };
+    return this.#loaded;
+  }
+
+  async #repair(pass: KeeperPass, loaded: Loaded, manifestDigest = ''): Promise<Repair> {
+    const { writer, status, signal, reference } = pass;
+    const { objects, fights } = loaded;
+    let { unrepaired = [] } = status;
+    // Nobody has asked to undo what differs from a record when that is first read.
+    if (manifestDigest !== status.manifestDigest) unrepaired = await objects.keys();
+    // Hooks use kubectl too, as to put a generated certificate in place of the manifest's.
+    else if (status.attempt?.phase === 'Running' && loaded.hasHooks)
+      unrepaired = (await objects.keys()).filter((key) => isEditedByHand(objectAt(pass, key)));
+    const isConfined = manifestDigest.endsWith(OF_RECORD);
+    const repair = await objects.repair(signal, { isConfined, unrepaired, fights });
+    for (const { leftMs } of fights.paused) this.#wakeAfter(leftMs);
+    this.#drift.add(repair.changed);
+    if (repair.changed.length > 0)
+      writer.warn(
+        'DriftRepaired',
+        `changed or deleted, and applied again: ${some(repair.changed)}; to pause repairs, run: kubectl annotate ${reference} ${UNMANAGED_ANNOTATION}=`,
+      );
+    if (repair.needsRetry) this.#wakeAfter(RECHECK_MS);
+    return repair;
+  }
+
+  /** A trouble is a fault once it has lasted. A new leader continues the fault of the former. */
+  #assess(pass: KeeperPass, loaded: Loaded, trouble: Trouble | undefined): Health | undefined {
+    const unreadyMs = loaded.unready.elapsedMs(trouble !== undefined);
+    loaded.wasReady ||= trouble === undefined;
+    if (trouble === undefined) return undefined;
+    const { message, remedy, isFinal } = trouble;
+    const reason = isFinal && trouble.reason === 'NotReady' ? 'ObjectFailed' : trouble.reason;
+    const leftMs = (loaded.wasReady ? DEGRADED_AFTER_MS : pass.desired.timeoutMs) - unreadyMs;
+    const wasFault = !pass.status.attempt && findCondition(pass, 'Healthy')?.status === 'False';
+    this.#wakeAfter(leftMs > 0 ? Math.min(leftMs, RECHECK_MS) : RECHECK_MS);
+    return isFinal || wasFault || leftMs <= 0
+      ? unhealthy({ reason, problem: message, remedy })
+      : { status: 'Unknown', reason, message };
+  }
+}
+
+/** `found` is that of the record. While the chart was unmanaged, a restore may have replaced it. */
+function digestToTrust({ desired, status }: ChartFacts, found: string): string {
+  const { manifestDigest = '', digest, attempt } = status;
+  const wasUnmanaged = digest === undefined && attempt === undefined;
+  const isNoted = manifestDigest.startsWith(wasUnmanaged ? found : `${desired.digest}:`);
+  return isNoted ? manifestDigest : found + OF_RECORD;
+}
+
+function placeholderTrouble(
+  { isOfBundle }: KeeperPass,
+  { placeholder }: Loaded,
+): Trouble | undefined {
+  if (!isOfBundle || placeholder === undefined) return undefined;
+  return {
+    reason: 'PlaceholderUnfilled',
+    message: `nothing fills ${placeholder} in the files of a chart`,
+    remedy: 'move it into the values of the Bundle, and read it from .Values',
+    isFinal: true,
+  };
+}
+
+function repairTrouble({ desired }: KeeperPass, failure: string | undefined): Trouble | undefined {
+  if (failure === undefined) return undefined;
+  const remedy = 'undo the change of that object, or remove what refuses the repair';
+  return { reason: 'RepairFailed', message: errorText(failure, desired), remedy };
+}
+
+function fightTrouble({ fights }: Loaded): Trouble | undefined {
+  const deleted = fights.paused.find(({ wasMissing }) => wasMissing);
+  if (deleted === undefined) return undefined;
+  return {
+    reason: 'RepairFailed',
+    message: `${deleted.title} is deleted again after each repair`,
+    remedy: 'stop the program that deletes it, or leave it out of the chart',
+  };
+}
+
+function notesOf({ unfit, unrepaired }: Repair, { fights }: Loaded): string[] {
+  return Object.entries({
+    'drift cannot be repaired in': unfit,
+    'left as found until the next upgrade:': [...unrepaired.values()],
+    'changed again after each repair:': fights.paused.map(({ title }) => title),
+  }).flatMap(([note, titles]) => (titles.length > 0 ? `${note} ${some(titles)}` : []));
+}
+
+const hasHooks = ({ hooks }: ReleaseRecord): boolean =>
+  (hooks ?? []).some(({ events }) => events?.some((one) => /install|upgrade/.test(one)));
+
+/** They are not in the manifest. Of a subchart the record has only the name. */
+function hasDefinitions({ chart }: ReleaseRecord): boolean {
+  const parts = [...(chart?.files ?? []), ...(chart?.metadata?.dependencies ?? [])];
+  return parts.some(({ name }) => /\bcrds?\b/.test(name));
+}
+
+const some = (names: readonly string[]): string =>
+  names.slice(0, NAMES_MAX).join(', ') + (names.length > NAMES_MAX ? ' and others' : '');
+
+const unlessEmpty = (list: readonly string[]) => (list.length > 0 ? list : undefined);

@@ -1,0 +1,329 @@
+/** The reconciler of HelmCharts: whether a chart is ours, its facts, and when its step is due. */
+
+import {
+  CLUSTER_FENCE,
+  type ControllerContext,
+} from '../../../../agents/cluster/common/controller.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../../../agents/common/manifests/drift-watch.ts';
+import type { ObjectApi, Writer } from '../../../../agents/common/manifests/object-api.ts';
+import { isConflict, isNotFound, isTransient } from '../../../client/errors.ts';
+import { formatKey, keyOf, parseKey } from '../../../client/keys.ts';
+import {
+  OWN_KEY,
+  type Reconciler,
+  type ReconcilerWatch,
+  runReconciler,
+} from '../../../client/reconciler.ts';
+import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../client/types.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
+import { PREINSTALLED_LABEL } from '../../../resources/apiextensions/preinstalled.ts';
+import { confirmationsOf } from '../../../resources/common/removal.ts';
+import { BUNDLE_ANNOTATION } from '../../fleet/kinds/site-bundle.ts';
+import {
+  CHART_KINDS,
+  type ChartFault,
+  type HelmChart,
+  type HelmChartConfig,
+  PRUNED_ANNOTATION,
+  targetNamespaceOf,
+  UNMANAGED_ANNOTATION,
+} from '../kinds/helm-chart.ts';
+import { ChartAccount } from './account.ts';
+import { CHARTS, ChartWriter } from './chart-writer.ts';
+import { type ChartStep, decideChart } from './decide-chart.ts';
+import { type Desired, desiredOf } from './desired.ts';
+import { findHelm, type HelmHost } from './helm/helm.ts';
+import { History } from './history.ts';
+import { ReleaseGuard } from './release-guard.ts';
+import { ReleaseKeeper } from './release-keeper.ts';
+import { HELM_MANAGER } from './repair-body.ts';
+import { findRival } from './rivals.ts';
+import { attemptHealth, unhealthy } from './status.ts';
+import { type ChartWork, letGo, perform } from './steps.ts';
+
+export type ChartPorts = HelmHost & { objectApiAs(writer: Writer): ObjectApi };
+
+/** What the leader remembers of one chart. */
+type Memory = {
+  /** The Secrets and ConfigMaps whose changes concern it, by `readKey`. */
+  reads: ReadonlySet<string>;
+  readonly keeper: ReleaseKeeper;
+  wait?: { readonly what: string; readonly sinceMs: number } | undefined;
+};
+
+type Pass = ControllerContext & {
+  readonly host: ChartPorts;
+  readonly memory: Memory;
+  readonly driftWatch: DriftWatch;
+  /** The charts whose step runs helm, or waits in its place. */
+  readonly running: Set<Memory>;
+};
+
+const CONFIGS = CHART_KINDS.HelmChartConfig as KindName;
+const MANAGED_BY = 'helmcharts.cattle.io/managed-by';
+const HELM_RUNS_MAX = 3;
+const HELM_STEPS: readonly ChartStep['kind'][] = [
+  'install',
+  'upgrade',
+  'await',
+  'rollback',
+  'uninstall',
+];
+const TURN_WAIT_MS = 2_000;
+/** For what has no event, such as the installation of helm. */
+const RECHECK_MS = 10_000;
+const CONFIG_WAIT_MS = 5_000;
+const NO_CONFIGS: ChartFault = {
+  reason: 'DefinitionMissing',
+  problem: `the definition ${CONFIGS} is absent or being deleted, so the values may be incomplete`,
+  remedy: 'apply the HelmChartConfigs again as soon as it is back',
+};
+const DONE: ReconcileResult = { kind: 'done' };
+
+/** Reconciles until the context's signal fires. */
+export async function runCharts(context: ControllerContext, host: ChartPorts): Promise<void> {
+  const { client, signal } = context;
+  const outlines = client.definitionOutlines();
+  const read = [client.informer('Secret'), client.informer('ConfigMap')];
+  for (const informer of [outlines, ...read, client.informer('Namespace')])
+    await informer.whenIndexed(signal);
+  const memories = new Map<string, Memory>();
+  const running = new Set<Memory>();
+  const driftWatch = new DriftWatch(signal, (keys) => {
+    for (const [key, { keeper }] of memories)
+      if (keys.some((one) => keeper.concerns(one))) reconciler.addAfter(key, DRIFT_DELAY_MS);
+  });
+  const reconciler: Reconciler = runReconciler({
+    ...context,
+    name: 'charts',
+    // Runs of helm take minutes, for which the health of the other charts must not stand still.
+    concurrency: HELM_RUNS_MAX + 1,
+    timeoutMs: 'none',
+    watches: [CHARTS, CONFIGS].map((kind) => ({ kind, keys: OWN_KEY }) as ReconcilerWatch),
+    async reconcile(key, signal) {
+      const memory = memories.get(key) ?? {
+        reads: new Set(),
+        keeper: new ReleaseKeeper(context.clock, (ms) => reconciler.addAfter(key, ms)),
+      };
+      memories.set(key, memory);
+      const pass = { ...context, signal, host, memory, driftWatch, running };
+      const chart = await getChart(client, parseKey(key));
+      if (chart !== undefined) return reconcileChart(pass, chart);
+      const result = await reconcileAbsent(pass, parseKey(key));
+      if (result.kind === 'done') memories.delete(key);
+      return result;
+    },
+  });
+  const queue = (isConcerned: (memory: Memory) => boolean): void => {
+    for (const [key, memory] of memories) if (isConcerned(memory)) reconciler.add(key);
+  };
+  const stops = [
+    outlines.subscribe(({ key }) => queue(() => key.name === CHARTS)),
+    ...read.map((informer) =>
+      informer.subscribe(({ key }) => queue(({ reads }) => reads.has(readKey(key))), undefined, {
+        changesOnly: true,
+      }),
+    ),
+  ];
+  await reconciler.stopped.finally(() => {
+    for (const stop of stops) stop();
+  });
+}
+
+/** Not from the informer: a status that lags behind would repeat a step. */
+async function getChart(client: Client, key: ObjectKey): Promise<HelmChart | undefined> {
+  if (client.informer(CHARTS).get(key) === undefined) return undefined;
+  try {
+    return (await client.get(CHARTS, key)) as HelmChart;
+  } catch (error) {
+    if (isNotFound(error)) return undefined;
+    throw error;
+  }
+}
+
+async function reconcileAbsent(
+  pass: Pass,
+  { namespace = '', name }: ObjectKey,
+): Promise<ReconcileResult> {
+  await new ChartAccount(pass.client, { namespace, name }).remove();
+  const config = pass.client.informer(CONFIGS).get({ namespace, name }) as
+    | HelmChartConfig
+    | undefined;
+  if (config === undefined) return DONE;
+  // The HelmChart may be the next object of the same file.
+  const afterMs = remainingMs(pass, 'its HelmChart', RECHECK_MS);
+  if (afterMs > 0) return { kind: 'again', afterMs };
+  const message = `without effect: there is no HelmChart ${keyOf(config)}, and Skein brings none of k3s' own, such as traefik`;
+  pass.events.event(config, 'Warning', 'HelmChartMissing', message);
+  return DONE;
+}
+
+async function reconcileChart(pass: Pass, chart: HelmChart): Promise<ReconcileResult> {
+  const writer = new ChartWriter(pass, chart);
+  const account = new ChartAccount(pass.client, chart.metadata);
+  const whyNot = whyNotOurs(pass.client, chart);
+  if (whyNot !== undefined) {
+    await letGo({ writer, account });
+    await writer.clearStatus();
+    pass.events.event(chart, 'Normal', 'LeftAlone', `Skein leaves this release alone: ${whyNot}`);
+    return DONE;
+  }
+  try {
+    return await reconcileRelease(pass, chart, { writer, account });
+  } catch (error) {
+    if (pass.signal.aborted || isConflict(error) || isTransient(error)) throw error;
+    const remedy = 'check admission policies and quotas, and the release with helm history';
+    await writer.report(
+      unhealthy({ reason: 'ReconcileFailed', problem: messageOf(error), remedy }),
+    );
+    throw error;
+  }
+}
+
+/** k3s' helm-controller replaces the definitions when it starts, and annotates the charts it takes. */
+function whyNotOurs(
+  client: Client,
+  { metadata: { annotations = {} } }: HelmChart,
+): string | undefined {
+  const annotation = [UNMANAGED_ANNOTATION, MANAGED_BY].find((name) => name in annotations);
+  if (annotation !== undefined) return `the HelmChart has the annotation ${annotation}`;
+  const definition = definitionOf(client, CHARTS);
+  if (definition === undefined) return 'the definition of HelmChart is being deleted';
+  if (definition.labels?.[PREINSTALLED_LABEL] !== undefined) return undefined;
+  return `the definition ${CHARTS} is another controller's; if none runs, delete the definition and apply the HelmCharts again`;
+}
+
+/** The metadata of the kind's definition, unless that is absent or being deleted. */
+function definitionOf(client: Client, name: KindName) {
+  const metadata = client.definitionOutlines().get({ name })?.metadata;
+  return metadata?.deletionTimestamp ? undefined : metadata;
+}
+
+/**
+ * The config of a new chart may be in the next file. Without it helm would delete the claims that it
+ * enables, or create some whose size and class no upgrade can change.
+ */
+function configWaitMs(pass: Pass, { metadata, status }: HelmChart): number {
+  if (status !== undefined || pass.client.informer(CONFIGS).get(metadata) !== undefined) return 0;
+  return remainingMs(pass, 'its HelmChartConfig', CONFIG_WAIT_MS);
+}
+
+async function reconcileRelease(
+  pass: Pass,
+  chart: HelmChart,
+  parts: Pick<ChartWork, 'writer' | 'account'>,
+): Promise<ReconcileResult> {
+  const { client, host, signal } = pass;
+  const { writer, account } = parts;
+  const namespaces = client.informer('Namespace');
+  const isDeleted = chart.metadata.deletionTimestamp !== undefined;
+  if (!isDeleted) {
+    if (definitionOf(client, CONFIGS) === undefined) return blocked(writer, NO_CONFIGS);
+    const afterMs = configWaitMs(pass, chart);
+    if (afterMs > 0) return { kind: 'again', afterMs };
+  }
+  const desired = observeDesired(pass, chart);
+  const rival = await findRival(client, chart, desired);
+  if (isDeleted && (rival || !writer.ownsRelease)) return letGo(parts).then(() => DONE);
+  if (rival) return blocked(writer, rival);
+
+  await account.revokeTokens();
+  await account.grant();
+  const history = new History(account.client, desired);
+  const revisions = await history.readIfAllowed();
+  if (revisions === undefined) {
+    // A namespace that is being deleted loses its bindings, and must not wait for them.
+    const isEnding = namespaces.get({ name: chart.metadata.namespace })?.metadata.deletionTimestamp;
+    if (isEnding) return letGo(parts).then(() => DONE);
+    const problem = `helm may not read releases in the namespace ${desired.namespace}`;
+    return blocked(writer, {
+      reason: 'Forbidden',
+      problem,
+      remedy: account.remedy ?? 'check the ClusterRole cluster-admin',
+    });
+  }
+  const confirmations = confirmationsOf(chart.metadata);
+  const facts = { desired, revisions, isDeleted, confirmations, status: chart.status ?? {} };
+  const hasNamespace = namespaces.get({ name: desired.namespace }) !== undefined;
+  const fence = { name: CLUSTER_FENCE, term: pass.term };
+  const objectApi = host.objectApiAs({ user: account.user, fence, manager: HELM_MANAGER });
+  const timeBudget = TimeBudget.shared(pass.clock, 'reconcilers');
+  const { name, namespace, annotations = {} } = chart.metadata;
+  const work = {
+    ...facts,
+    ...parts,
+    history,
+    hasNamespace,
+    ...{ objectApi, timeBudget, signal },
+    watch: (key: string) => pass.driftWatch.add(objectApi, key),
+    clock: pass.clock,
+    keeper: pass.memory.keeper,
+    isOfBundle: BUNDLE_ANNOTATION in annotations,
+    guard: new ReleaseGuard({ objectApi, timeBudget, history, signal }, desired.namespace),
+    reference: `helmchart/${name} -n ${namespace}`,
+    keepsData: PRUNED_ANNOTATION in annotations || BUNDLE_ANNOTATION in annotations,
+    findHelm: () => findHelm(host, signal),
+  };
+  return performIfDue(pass, work, decideChart(facts));
+}
+
+async function performIfDue(
+  pass: Pass,
+  work: ChartWork,
+  step: ChartStep,
+): Promise<ReconcileResult> {
+  const { writer, status } = work;
+  const afterMs = remainingMs(pass, JSON.stringify(step), step.afterMs ?? 0);
+  if (afterMs <= 0) {
+    const { running, memory } = pass;
+    if (HELM_STEPS.includes(step.kind)) {
+      if (running.size >= HELM_RUNS_MAX) return { kind: 'again', afterMs: TURN_WAIT_MS };
+      running.add(memory);
+    }
+    const obstacle = await perform(work, step).finally(() => running.delete(memory));
+    return obstacle === undefined ? DONE : blocked(writer, obstacle);
+  }
+  const message = 'another run of helm is changing the release';
+  await writer.report(
+    status.attempt
+      ? attemptHealth(status.attempt)
+      : { status: 'Unknown', reason: 'Pending', message },
+  );
+  return { kind: 'again', afterMs };
+}
+
+function observeDesired({ client, memory }: Pass, chart: HelmChart): Desired {
+  const { namespace, name } = chart.metadata;
+  const config = client.informer(CONFIGS).get({ namespace, name }) as HelmChartConfig | undefined;
+  const reads = new Set([`${targetNamespaceOf(chart)}/sh.helm.release.v1.${name}`]);
+  memory.reads = reads;
+  return desiredOf(chart, config?.spec ?? {}, (kind, name) => {
+    reads.add(readKey({ namespace, name }));
+    const found = client.informer(kind).get({ namespace, name });
+    const decode = (value: string) =>
+      kind === 'Secret' ? Buffer.from(value, 'base64').toString() : value;
+    return (
+      found &&
+      Object.fromEntries(
+        Object.entries(found.data ?? {}).map(([key, value]) => [key, decode(value)]),
+      )
+    );
+  });
+}
+
+/** The same for all revisions of a release. */
+function readKey(key: ObjectKey): string {
+  return formatKey(key).replace(/\.v\d+$/, '');
+}
+
+/** What is left of `waitMs`, counted from the first of the calls in a row that name `what`. */
+function remainingMs({ memory, clock }: Pass, what: string, waitMs: number): number {
+  if (memory.wait?.what !== what) memory.wait = { what, sinceMs: clock.monotonicMs() };
+  return memory.wait.sinceMs + waitMs - clock.monotonicMs();
+}
+
+async function blocked(writer: ChartWriter, fault: ChartFault): Promise<ReconcileResult> {
+  await writer.report(unhealthy(fault));
+  return { kind: 'again', afterMs: RECHECK_MS };
+}

@@ -1,0 +1,75 @@
+/** What a chart's conditions say. Pure. */
+
+import type { ChartAttempt, ChartFault, HelmChartStatus } from '../kinds/helm-chart.ts';
+import type { ChartFacts } from './decide-chart.ts';
+
+/** The condition Healthy. It is Unknown while a change is under way that has not failed. */
+export type Health = {
+  readonly status: 'True' | 'False' | 'Unknown';
+  readonly reason: string;
+  readonly message: string;
+};
+
+/** The remedy comes last, where `skein why` looks for it. */
+export function unhealthy({ reason, problem, remedy }: ChartFault, ...notes: string[]): Health {
+  return { status: 'False', reason, message: [problem, ...notes, remedy].join('; ') };
+}
+
+/** Of a chart whose objects are all ready. */
+export function deployedHealth(facts: ChartFacts, notes: readonly string[]): Health {
+  const { ignored } = facts.desired;
+  const unused = ignored.length === 0 ? [] : [`without effect: ${ignored.join(', ')}`];
+  return {
+    status: 'True',
+    reason: 'Deployed',
+    message: [stateOf(facts), ...notes, ...unused].join('; '),
+  };
+}
+
+/** Of a release that a person's helm has left in a state that is not wanted. */
+export function changedByHand(facts: ChartFacts): Health {
+  const { name, namespace } = facts.desired;
+  return unhealthy({
+    reason: 'ChangedByHand',
+    problem: `${stateOf(facts)} after a change by hand`,
+    remedy: `run helm rollback -n ${namespace} ${name}, or change the values of the HelmChart`,
+  });
+}
+
+function stateOf({ desired: { name, namespace }, revisions }: ChartFacts): string {
+  const latest = revisions.at(-1);
+  return `revision ${latest?.revision} of the release ${namespace}/${name} is ${latest?.status}`;
+}
+
+/** A fault stays while it is tried again, so that it is one alert. */
+export function attemptHealth(attempt: ChartAttempt, isGivenUp = false): Health {
+  const { fault, phase, rollbackTo, rollbackError } = attempt;
+  if (fault === undefined)
+    return { status: 'Unknown', reason: 'Progressing', message: 'helm is running' };
+  if (attempt.held !== undefined) return unhealthy(fault);
+  const next = isGivenUp
+    ? 'failurePolicy or backOffLimit allows no further try until the spec changes'
+    : 'it will be tried again';
+  const notes = {
+    Running: 'it is being tried again',
+    RollingBack: `the rollback to revision ${rollbackTo} ${rollbackError ? `failed too: ${rollbackError}` : 'is under way'}`,
+    RolledBack: `the release was rolled back to revision ${rollbackTo}, and ${next}`,
+    Failed: next,
+  };
+  return unhealthy(fault, notes[phase]);
+}
+
+/** The status with Healthy, and with k3s' two conditions for the scripts that wait for them. */
+export function withConditions(
+  status: HelmChartStatus,
+  health: Health,
+  observedGeneration: number,
+): HelmChartStatus {
+  const hasRun = status.attempt !== undefined || status.digest !== undefined;
+  const conditions = [
+    { type: 'Healthy', ...health },
+    { type: 'Failed', status: health.status === 'False' ? 'True' : 'False', reason: health.reason },
+    { type: 'JobCreated', status: hasRun ? 'True' : 'False', reason: 'HelmRunsWithoutJob' },
+  ];
+  return { ...status, conditions: conditions.map((one) => ({ ...one, observedGeneration })) };
+}

@@ -1,0 +1,42 @@
+/** `skein fleet access`: what the users of the hub may do at this site. */
+
+import type { Command } from 'commander';
+import { localCommand } from '../../../cli/arguments.ts';
+import { askKubectl, kubectlFlagsOf, withKubeconfig } from '../../../cli/cluster-access.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { HUB_USERS, HUB_USERS_BINDING, hubUsersBinding } from '../kinds/access.ts';
+import { HUB_NAME, HUBS } from '../kinds/hub.ts';
+
+export function addAccessCommand(fleet: Command): void {
+  const summary = "at a site: let the hub's users in with a ClusterRole, or shut them out";
+  withKubeconfig(localCommand(fleet, 'access', summary))
+    .argument('<role>', 'a ClusterRole such as view, edit or cluster-admin; or none')
+    .action((role: string, _flags, command: Command) => setAccess(role, command));
+}
+
+async function setAccess(role: string, command: Command): Promise<void> {
+  const flags = await kubectlFlagsOf(command);
+  const kubectl = (...args: string[]) => askKubectl(flags, ...args);
+  const setEnabled = (enabled: boolean) => {
+    const patch = JSON.stringify({ spec: { access: { enabled } } });
+    return kubectl('patch', HUBS, HUB_NAME, '--type=merge', `--patch=${patch}`);
+  };
+  if ((await kubectl('auth', 'whoami', '-o=json')).includes(`"${HUB_USERS}"`)) {
+    const problem = 'a user of the hub would be shut out halfway';
+    throw new SkeinError('config-invalid', `${problem}; run this at the site`);
+  }
+  if ((await kubectl('get', HUBS, '-o=name')).trim() === '') {
+    const remedy = 'run this at a site, or use skein fleet join --access';
+    throw new SkeinError('config-invalid', `this cluster has joined no hub; ${remedy}`);
+  }
+  if (role !== 'none') await kubectl('get', 'clusterrole', '--', role);
+  // First, so that sessions under the former role end, and an interruption leaves access off.
+  await setEnabled(false);
+  await kubectl('delete', 'clusterrolebinding', HUB_USERS_BINDING, '--ignore-not-found');
+  if (role === 'none') return void process.stdout.write("The hub's users have no access here.\n");
+  await askKubectl({ ...flags, input: JSON.stringify(hubUsersBinding(role)) }, 'create', '-f', '-');
+  await setEnabled(true);
+  process.stdout.write(
+    `The hub's users have the role ${role} here, as far as the hub's service account has it.\n`,
+  );
+}

@@ -1,0 +1,109 @@
+/** `skein fleet apply`: makes a Bundle of a folder, its settings file and the flags. */
+
+import { basename, resolve } from 'node:path';
+import type { Command } from 'commander';
+import { escapeControls } from '../../../cli/describe-why.ts';
+import { sayAside } from '../../../cli/output.ts';
+import { dnsLabelProblems } from '../../../resources/common/names-validation.ts';
+import { mergeValues, type RevisionSettings } from '../kinds/bundle.ts';
+import { packFile } from '../kinds/bundle-content.ts';
+import type { Site } from '../kinds/site.ts';
+import { BundleApi, invalid } from './bundle-api.ts';
+import { parseFields, parseValue, rivalKeysOf } from './bundle-settings.ts';
+import { carryImages } from './carry-images.ts';
+import type { ImageFlags } from './image-flags.ts';
+import { readFolder, readUserFile } from './read-folder.ts';
+import { submitBundle } from './submit-bundle.ts';
+import { type ValueUse, valueUseOf } from './value-use.ts';
+
+type ApplyFlags = ImageFlags & {
+  readonly name?: string;
+  readonly namespace?: string;
+  readonly releaseName?: string;
+  readonly values?: readonly string[];
+  readonly set?: readonly string[];
+};
+
+/** Rejects with config-invalid, before anything is written, if the input is unfit. */
+export async function applyFolder(command: Command, path: string): Promise<void> {
+  const flags = command.opts<ApplyFlags>();
+  if (flags.namespace !== undefined && dnsLabelProblems(flags.namespace).length > 0)
+    throw invalid(
+      `--namespace ${JSON.stringify(flags.namespace)}: give up to 63 lower-case letters, digits and inner hyphens, such as my-shop`,
+    );
+  const folder = await readFolder(path, flags.values ?? []);
+  const { manifests, chart, settings, withheld = [], misnamed = [] } = folder;
+  for (const file of misnamed)
+    sayAside(
+      `warning: ${escapeControls(file)} is left out; to apply it, end its name in .yaml, .yml or .json`,
+    );
+  for (const file of withheld)
+    sayAside(
+      `warning: ${file} is neither used nor sent to the sites, since it may hold the values of all; settings are read only from the fleet.yaml of a folder`,
+    );
+  const { name = nameOf(path), namespace, releaseName } = { ...settings, ...flags };
+  if (releaseName !== undefined && !chart)
+    throw invalid(`${path} is no chart; leave out --release-name, and releaseName in fleet.yaml`);
+  const use = await valueUseOf(folder);
+  const sites = flags.set?.some(rivalKeysOf)
+    ? await (await BundleApi.open(command, name)).sites()
+    : [];
+  const values = await valuesOf(settings, flags, (written) => hasSelector(written, sites, use));
+  for (const warning of use.warnings(values)) sayAside(`warning: ${escapeControls(warning)}`);
+  const files = await Promise.all(manifests.entries().map((entry) => packFile(...entry)));
+  const content = {
+    ...(namespace !== undefined && { namespace }),
+    ...(releaseName !== undefined && { releaseName }),
+    ...(chart ? { chart: chart.toString('base64') } : { files }),
+    ...(await carryImages([...manifests.values()], flags)),
+  };
+  await submitBundle(command, name, { ...settings, ...values, content });
+}
+
+/** Without an archive's version, so that the next one replaces it. */
+function nameOf(path: string): string {
+  const stem = basename(resolve(path))
+    .toLowerCase()
+    .replace(/(-v?\d+\.\d+\.\d+.*)?\.(tgz|tar\.gz)$|\.(ya?ml|json)$/, '');
+  return stem.replace(/[ _.]+/g, '-');
+}
+
+/** Reads `--set a=b:c=d` by the sites' labels, or else by which value the files use. Warns in doubt. */
+function hasSelector(written: string, sites: readonly Site[], { mentions }: ValueUse): boolean {
+  const keys = rivalKeysOf(written);
+  if (keys === undefined) return false;
+  const [first, second] = keys;
+  const isLabel = sites.some(({ metadata }) => Object.hasOwn(metadata.labels ?? {}, first));
+  if (isLabel) {
+    if (mentions(first) && !mentions(second))
+      sayAside(
+        `warning: --set ${first}=... selects sites by their label ${first}; for a value with a colon, write all:${first}=...`,
+      );
+    return true;
+  }
+  if (mentions(first) !== mentions(second)) return mentions(second);
+  sayAside(
+    `warning: --set ${first}=... is one value, since no site has the label ${first}; for a selector, write "${first} in (...):${second}=..."`,
+  );
+  return false;
+}
+
+async function valuesOf(
+  settings: RevisionSettings,
+  flags: ApplyFlags,
+  selects: (written: string) => boolean,
+): Promise<RevisionSettings> {
+  const layers = settings.values ? [settings.values] : [];
+  const valuesByLabel = [...(settings.valuesByLabel ?? [])];
+  for (const path of flags.values ?? [])
+    layers.push(await readUserFile(path, (bytes) => parseFields(bytes, 'values by name')));
+  for (const written of flags.set ?? []) {
+    const { selector, values } = parseValue(written, selects(written));
+    if (selector) valuesByLabel.push({ selector, values });
+    else layers.push(values);
+  }
+  return {
+    ...(layers.length > 0 && { values: layers.reduce(mergeValues) }),
+    ...(valuesByLabel.length > 0 && { valuesByLabel }),
+  };
+}

@@ -1,0 +1,136 @@
+/** A hub's Bundles, through kubectl. */
+
+import type { Command } from 'commander';
+import { askKubectl, type KubeconfigFlags, kubectlFlagsOf } from '../../../cli/cluster-access.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { parseJson } from '../../../lib/exact-json.ts';
+import { CONFIRM_REMOVAL, confirmationsOf } from '../../../resources/common/removal.ts';
+import type { Bundle, BundleSpec } from '../kinds/bundle.ts';
+import { isForSites } from '../kinds/bundle-confirmations.ts';
+import { canonicalText } from '../kinds/bundle-content.ts';
+import { BUNDLE_NAME_PATTERN, BUNDLE_NAME_RULE } from '../kinds/bundle-definition.ts';
+import type { BundleRevision } from '../kinds/bundle-revision.ts';
+import type { Site } from '../kinds/site.ts';
+
+type WriteOptions = {
+  /** Default: false. */
+  readonly dryRun?: boolean;
+  /** They replace the words that earlier commands have confirmed. Default: those stay. */
+  readonly confirmations?: readonly string[] | undefined;
+};
+
+const GROUP = '/apis/skein.io/v1';
+/** A write conflicts with those of the status. */
+const WRITES_MAX = 8;
+const PAGE_SITES = 200;
+
+export const invalid = (text: string): SkeinError => new SkeinError('config-invalid', text);
+
+/** Each method rejects as `askKubectl` does. */
+export class BundleApi {
+  readonly name: string;
+  readonly #flags: KubeconfigFlags;
+
+  private constructor(flags: KubeconfigFlags, name: string) {
+    this.#flags = flags;
+    this.name = name;
+  }
+
+  /** For the Bundle of this name, in the cluster that the command's flags name. */
+  static async open(command: Command, name: string): Promise<BundleApi> {
+    if (!new RegExp(BUNDLE_NAME_PATTERN).test(name))
+      throw invalid(`Bundle ${JSON.stringify(name)}: ${BUNDLE_NAME_RULE}`);
+    return new BundleApi(await kubectlFlagsOf(command), name);
+  }
+
+  async find(): Promise<Bundle | undefined> {
+    const path = `bundles?fieldSelector=metadata.name=${this.name}`;
+    return (await this.#call<{ items: Bundle[] }>('get', path)).items[0];
+  }
+
+  /** All Bundles of the hub. */
+  async list(): Promise<Bundle[]> {
+    return (await this.#call<{ items: Bundle[] }>('get', 'bundles')).items;
+  }
+
+  async get(): Promise<Bundle> {
+    const bundle = await this.find();
+    if (bundle === undefined)
+      throw invalid(`there is no Bundle ${this.name}; "kubectl get bundles" at the hub lists them`);
+    return bundle;
+  }
+
+  revision(name: string): Promise<BundleRevision> {
+    return this.#call('get', `bundlerevisions/${name}`);
+  }
+
+  async sites(): Promise<Site[]> {
+    const sites: Site[] = [];
+    let next = '';
+    do {
+      const path = `sites?limit=${PAGE_SITES}&continue=${encodeURIComponent(next)}`;
+      const page = await this.#call<{ items: Site[]; metadata: { continue?: string } }>(
+        'get',
+        path,
+      );
+      sites.push(...page.items);
+      next = page.metadata.continue ?? '';
+    } while (next !== '');
+    return sites;
+  }
+
+  /** Returns `old` if nothing changes. Rejects if somebody has changed the spec since `old` was read. */
+  async write(
+    old: Bundle | undefined,
+    spec: BundleSpec,
+    { dryRun = false, confirmations }: WriteOptions = {},
+  ): Promise<Bundle> {
+    const { name } = this;
+    const query = dryRun ? '?dryRun=All' : '';
+    if (old === undefined)
+      return this.#call('create', `bundles${query}`, {
+        apiVersion: 'skein.io/v1',
+        kind: 'Bundle',
+        metadata: withConfirmations({ name }, confirmations),
+        spec,
+      });
+    if (old.metadata.deletionTimestamp)
+      throw invalid(`Bundle ${name} is being deleted; run this again once it is gone`);
+    for (let [current, writes] = [old, 1]; ; writes++) {
+      const next = {
+        ...current,
+        metadata: withConfirmations(current.metadata, confirmations),
+        spec,
+      };
+      if (canonicalText(current) === canonicalText(next)) return current;
+      const { generation, resourceVersion } = current.metadata;
+      if (generation !== old.metadata.generation)
+        throw invalid(`somebody has just changed Bundle ${name}; run this again to override that`);
+      try {
+        return await this.#call('replace', `bundles/${name}${query}`, next);
+      } catch (error) {
+        current = await this.get();
+        if (current.metadata.resourceVersion === resourceVersion || writes === WRITES_MAX)
+          throw error;
+      }
+    }
+  }
+
+  async #call<T>(verb: string, path: string, body?: object): Promise<T> {
+    const call = { ...this.#flags, input: body ? JSON.stringify(body) : '' };
+    const file = body ? ['--validate=false', '--filename=-'] : [];
+    return parseJson(await askKubectl(call, verb, ...file, '--raw', `${GROUP}/${path}`)) as T;
+  }
+}
+
+function withConfirmations(
+  metadata: Bundle['metadata'],
+  given: readonly string[] | undefined,
+): Bundle['metadata'] {
+  const before = confirmationsOf(metadata);
+  const words = given ? [...new Set([...before.filter(isForSites), ...given])] : before;
+  if (words.toSorted().join() === before.toSorted().join()) return metadata;
+  const { [CONFIRM_REMOVAL]: _, ...annotations } = metadata.annotations ?? {};
+  if (words.length > 0) annotations[CONFIRM_REMOVAL] = words.join();
+  return { ...metadata, annotations };
+}

@@ -1,0 +1,144 @@
+/** What a new spec takes away from sites. No wave stops that, since what is gone is not unhealthy. */
+
+import { matchesLabelSelector } from '../../../resources/common/labels.ts';
+import { confirmationsOf, isMost, REMOVAL_HELD } from '../../../resources/common/removal.ts';
+import { canonicalName } from '../../../resources/core/pod/image-name.ts';
+import type { CarriedImage } from '../kinds/artifacts.ts';
+import type { Bundle, BundleSpec } from '../kinds/bundle.ts';
+import { advanceToken } from '../kinds/bundle-confirmations.ts';
+import { type BundleContent, canonicalText } from '../kinds/bundle-content.ts';
+import type { BundleReport } from '../kinds/bundle-sections.ts';
+import { labelChangesOf } from '../kinds/label-changes.ts';
+import type { Site } from '../kinds/site.ts';
+import { objectNamesOf } from '../wiring/bundle-preview.ts';
+import { chartNameOf } from './pack-chart.ts';
+
+export type Loss = {
+  readonly text: string;
+  readonly needsConsent: boolean;
+  /** It takes most of the objects. Default: false. */
+  readonly isLarge?: boolean;
+};
+
+type Change = {
+  readonly spec: BundleSpec;
+  readonly revision: string;
+  /** The sites that the user was told would lose the Bundle. */
+  readonly dropped: readonly Site[];
+  readonly hasConsent: boolean;
+};
+
+const NAMES_SHOWN_MAX = 5;
+
+/** The sites that have the Bundle, or are to have it. */
+export function sitesWith(name: string, old: Bundle | undefined, sites: readonly Site[]): Site[] {
+  // After a restore, the selector and the labels may be older than what sites were given.
+  const mayBeOutdated = old === undefined || Boolean(old.status?.sites?.ahead);
+  const reportsIt = ({ status }: Site<{ bundles: readonly BundleReport[] }>) =>
+    status?.bundles?.some((one) => one.name === name && one.state !== 'Removed');
+  return sites.filter(
+    (site) =>
+      (old && matchesLabelSelector(old.spec.selector, site.metadata.labels)) ||
+      (mayBeOutdated && reportsIt(site)),
+  );
+}
+
+/** True if a later revision is held, and all sites that run the Bundle still run `revision`. */
+export function undoesHeldChange(
+  name: string,
+  revision: string,
+  sites: readonly Site<{ bundles: readonly BundleReport[] }>[],
+): boolean {
+  const reports = sites
+    .flatMap(({ status }) => status?.bundles ?? [])
+    .filter((one) => one.name === name && one.applied !== undefined);
+  return (
+    reports.some(({ reason }) => reason === REMOVAL_HELD) &&
+    reports.every(({ applied }) => applied === revision)
+  );
+}
+
+/** To lose all objects or all values is the mark of a wrong folder or a forgotten flag. */
+export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec): Promise<Loss[]> {
+  // Content that cannot be read has reached no site, and must be replaceable.
+  const before = await partsOf(old.content).catch(() => new Set<string>());
+  const gone = [...before.difference(await partsOf(next.content))];
+  const losses: Loss[] = [];
+  if (gone.length > 0) {
+    const needsConsent = gone.length === before.size;
+    const text = needsConsent
+      ? `This drops all that the Bundle has: ${listSome(gone)}. For a second Bundle, give --name.`
+      : `This drops ${listSome(gone)}.`;
+    losses.push({ text, needsConsent, isLarge: isMost(gone.length, before.size) });
+  }
+  const [from, to] = [old, next].map(
+    ({ content }) => content.chart && (content.releaseName ?? name),
+  );
+  if (from && to && from !== to)
+    losses.push({
+      text: `This uninstalls the release ${from}, and installs ${to} without its data.`,
+      needsConsent: true,
+    });
+  const hasValues = ({ values, valuesByLabel }: BundleSpec) =>
+    Object.keys({ ...values, ...valuesByLabel }).length > 0;
+  // Manifests fail without a value, but a chart falls back on its defaults.
+  if (next.content.chart && hasValues(old) && !hasValues(next))
+    losses.push({
+      text: "This drops all of the chart's values. To keep them, give --values or --set again.",
+      needsConsent: true,
+    });
+  const carried = next.content.images?.map(repositoryOf) ?? [];
+  for (const image of old.content.images ?? [])
+    if (image.keepName && !carried.includes(repositoryOf(image)))
+      losses.push({
+        text: `This deletes the image ${image.name} at the sites. To keep it, give --image again.`,
+        needsConsent: true,
+      });
+  return losses;
+}
+
+/** The words by which hub and sites learn of the user's consent; undefined if the old ones stay. */
+export function confirmationsFor(
+  old: Bundle | undefined,
+  { spec, revision, dropped, hasConsent }: Change,
+): string[] | undefined {
+  const isSame = canonicalText(old?.spec) === canonicalText(spec);
+  if (old && isSame) {
+    // Sites that are away or wait for their window have yet to hold anything.
+    const { conditions, sites } = old.status ?? {};
+    const mayHold =
+      sites?.ready !== sites?.selected || conditions?.some((one) => one.reason === REMOVAL_HELD);
+    return hasConsent && mayHold ? [...confirmationsOf(old.metadata), revision] : undefined;
+  }
+  // A site that is late may yet have to prune for a revision that was confirmed earlier.
+  if (!hasConsent) return old?.status?.request?.revision === revision ? undefined : [];
+  const generation = Number(old?.metadata.generation ?? 0) + 1;
+  const tokens = dropped.map((site) =>
+    advanceToken(
+      { name: site.metadata.name, labelChanges: labelChangesOf(site).count },
+      generation,
+    ),
+  );
+  return [revision, ...tokens];
+}
+
+/** Such as `chart default/shop`; undefined without a chart. Rejects if that cannot be read. */
+export async function chartOf(content: BundleContent): Promise<string | undefined> {
+  const { chart, namespace = 'default' } = content;
+  return chart && `chart ${namespace}/${await chartNameOf(Buffer.from(chart, 'base64'))}`;
+}
+
+/** The first few, with commas. */
+export const listSome = (names: readonly string[]): string =>
+  `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${names.length > NAMES_SHOWN_MAX ? ', ...' : ''}`;
+
+const repositoryOf = ({ name }: CarriedImage): string => canonicalName(name).replace(/:[^/]*$/, '');
+
+async function partsOf(content: BundleContent): Promise<Set<string>> {
+  // A Namespace is never deleted, and each Upgrade has a name of its own.
+  const parts = (await objectNamesOf(content))
+    .filter(({ kind }) => kind !== 'Namespace' && kind !== 'Upgrade')
+    .map((one) => `${one.kind} ${one.namespace}/${one.name}`);
+  const chart = await chartOf(content);
+  return new Set(chart ? [...parts, chart] : parts);
+}

@@ -1,0 +1,186 @@
+/** Makes the fields of a Bundle's spec from a folder's `fleet.yaml`, and from flags. Pure. */
+
+import { parseJson } from '../../../lib/exact-json.ts';
+import { isRecord } from '../../../lib/is-record.ts';
+import { didYouMean } from '../../../lib/near-miss.ts';
+import { readYaml } from '../../../lib/read-yaml.ts';
+import { object, type Schema, text } from '../../../resources/apiextensions/schema-builders.ts';
+import { fieldErrorText } from '../../../resources/common/field-errors.ts';
+import { type LabelOperator, parseLabelSelector } from '../../../resources/common/labels.ts';
+import { applyDefaults } from '../../../resources/custom/defaults.ts';
+import { compileSchema } from '../../../resources/custom/schema.ts';
+import { validateValue } from '../../../resources/custom/validate.ts';
+import type { LabelSelector } from '../../../resources/generated/kinds.ts';
+import type { BundleSpec, RolloutPolicy, Settings, Values, Wave } from '../kinds/bundle.ts';
+import { BUNDLE_SPEC_SCHEMA, SELECTOR, SETTINGS_FIELDS } from '../kinds/bundle-definition.ts';
+import { checkSettings } from '../kinds/bundle-request.ts';
+import { invalid } from './bundle-api.ts';
+import type { RolloutFlags } from './rollout-flags.ts';
+
+export type SettingsFile = Settings & {
+  readonly name?: string;
+  readonly namespace?: string;
+  readonly releaseName?: string;
+};
+
+const FILE_SCHEMA = object({
+  name: text(1, 253),
+  namespace: text(1, 63),
+  releaseName: text(1, 53),
+  selector: SELECTOR,
+  ...SETTINGS_FIELDS,
+});
+const VALUE = /^([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
+const VALUE_FOR_SOME = /^([^:]+):([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
+const OPERATORS: Partial<Record<LabelOperator, string>> = {
+  '=': 'In',
+  in: 'In',
+  '!=': 'NotIn',
+  notin: 'NotIn',
+  exists: 'Exists',
+  '!': 'DoesNotExist',
+};
+
+/** Throws with the line or the field. */
+export function parseSettings(bytes: Uint8Array): SettingsFile {
+  const value = parseFields(bytes, 'fields such as selector and values');
+  const settings = normalize(value, FILE_SCHEMA, '') as SettingsFile;
+  validate(settings, FILE_SCHEMA);
+  checkSettings(settings);
+  return settings;
+}
+
+/** Throws with the line, or with what is `expected` if the file is no map. */
+export function parseFields(bytes: Uint8Array, expected: string): Values {
+  // A failed export leaves such a file, and the sites would lose their values.
+  if (bytes.length === 0) throw invalid('the file is empty; remove it, or leave a comment in it');
+  const value = readYaml(bytes) ?? {};
+  if (!isRecord(value)) throw invalid(`expected ${expected}`);
+  return value;
+}
+
+/** The spec as the API would store it. Throws with the field. */
+export function completeSpec(fields: object): BundleSpec {
+  const spec = parseJson(JSON.stringify(fields)) as BundleSpec;
+  applyDefaults(spec, compileSchema(BUNDLE_SPEC_SCHEMA));
+  validate(spec, BUNDLE_SPEC_SCHEMA);
+  return spec;
+}
+
+/** Only what the flags set. */
+export function policyOf({
+  wave,
+  soak,
+  deadline,
+  tolerate,
+  onFailure,
+}: RolloutFlags): Partial<RolloutPolicy> {
+  return {
+    ...(wave && { waves: wave.map(waveOf) }),
+    ...(soak !== undefined && { soakSeconds: soak }),
+    ...(deadline !== undefined && { deadlineSeconds: deadline }),
+    ...(tolerate !== undefined && { toleratedFailures: tolerate }),
+    ...(onFailure && { onFailure: onFailure === 'stop' ? 'Stop' : 'Undo' }),
+  };
+}
+
+/** Of kubectl's text form, or `all`. An empty text, as from an unset variable, is refused. */
+export function selectorOf(written: string, field: string): LabelSelector {
+  if (written === 'all') return {};
+  const refusal = (why: string) =>
+    invalid(`${field}: ${why}; expected labels such as region=north, or "all"`);
+  const parsed = parseLabelSelector(written);
+  if (parsed.kind === 'invalid') throw refusal(parsed.message);
+  if (parsed.selector.length === 0) throw refusal('it is empty');
+  const labels = new Map<string, string>();
+  const matchExpressions = [];
+  for (const { key, operator: sign, values } of parsed.selector) {
+    const operator = OPERATORS[sign];
+    if (operator === undefined) throw refusal('it cannot compare numbers');
+    if (sign !== '=')
+      matchExpressions.push({ key, operator, ...(values.length > 0 && { values: [...values] }) });
+    else if (labels.has(key))
+      throw invalid(
+        `${field}: no site has two values of ${key}; write "${key} in (${labels.get(key)},${values[0]})"`,
+      );
+    else labels.set(key, values[0] ?? '');
+  }
+  return {
+    ...(labels.size > 0 && { matchLabels: Object.fromEntries(labels) }),
+    ...(matchExpressions.length > 0 && { matchExpressions }),
+  };
+}
+
+/** For `dsn=mysql:host=db`, which is one value or a value for some sites: `dsn` and `host`. */
+export function rivalKeysOf(written: string): readonly [string, string] | undefined {
+  const [, label] = VALUE.exec(written) ?? [];
+  const [, labels = '', path] = VALUE_FOR_SOME.exec(written) ?? [];
+  const isBoth = label && path && parseLabelSelector(labels).kind !== 'invalid';
+  return isBoth ? [label, path] : undefined;
+}
+
+/**
+ * Of `[selector:]a.b=value`. As in Helm, whole numbers, true and false are typed, and so `1.10`
+ * stays a text. `hasSelector` decides for a text that has both forms.
+ */
+export function parseValue(
+  written: string,
+  hasSelector: boolean,
+): {
+  readonly selector?: LabelSelector;
+  readonly values: Values;
+} {
+  const plain = hasSelector ? null : VALUE.exec(written);
+  const [labels, path, value = ''] = plain
+    ? [undefined, ...plain.slice(1)]
+    : (VALUE_FOR_SOME.exec(written)?.slice(1) ?? []);
+  if (path === undefined)
+    throw invalid(
+      '--set: expected key=value or region=north:key=value; put other forms into fleet.yaml',
+    );
+  // Helm would read these as several values, or as a list.
+  if (/,[\w.-]+=|^\{.*\}$/.test(value))
+    throw invalid(`--set ${path}: give each value its own --set; put other forms into fleet.yaml`);
+  const leaf: unknown = /^(true|false|0|-?[1-9]\d{0,14})$/.test(value) ? JSON.parse(value) : value;
+  const values = path.split('.').reduceRight((inner, key) => ({ [key]: inner }), leaf) as Values;
+  return { values, ...(labels && { selector: selectorOf(labels, '--set') }) };
+}
+
+function waveOf(written: string): Wave {
+  const [, labels, count, percent] = /^(?:(.+):)?(-?[\d.]+)(%?)$/.exec(written) ?? [];
+  if (count === undefined) return { selector: selectorOf(written, '--wave') };
+  if (!/^[1-9]\d*$/.test(count) || (percent && Number(count) > 100))
+    throw invalid(`--wave ${written}: give 1 or more sites, or a whole percentage from 1% to 100%`);
+  return {
+    sites: percent ? `${count}%` : Number(count),
+    ...(labels && { selector: selectorOf(labels, '--wave') }),
+  };
+}
+
+/** Expands selectors in text form, drops fields without a value, and refuses unknown ones. */
+function normalize(value: unknown, schema: Schema, path: string): unknown {
+  if (typeof value === 'string' && schema.properties === SELECTOR.properties)
+    return selectorOf(value, path);
+  if (Array.isArray(value) && schema.items)
+    return value.map((item, index) => normalize(item, schema.items as Schema, `${path}[${index}]`));
+  const { properties } = schema;
+  if (!isRecord(value) || properties === undefined) return value;
+  const known = Object.keys(properties);
+  const entries = Object.entries(value).flatMap(([key, inner]) => {
+    const field = path ? `${path}.${key}` : key;
+    if (!known.includes(key))
+      throw invalid(
+        `${field}: unknown field${didYouMean(key, known) || `; expected ${known.join(', ')}`}`,
+      );
+    // An empty matchLabels would select every site.
+    if (inner === null && properties === SELECTOR.properties)
+      throw invalid(`${field}: it is empty; to select every site, write "selector: all"`);
+    return inner === null ? [] : [[key, normalize(inner, properties[key] ?? {}, field)]];
+  });
+  return Object.fromEntries(entries);
+}
+
+function validate(value: object, schema: Schema): void {
+  const [error] = validateValue(value, compileSchema(schema), '');
+  if (error) throw invalid(fieldErrorText(error));
+}

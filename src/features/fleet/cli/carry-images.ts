@@ -1,0 +1,90 @@
+/** Chooses the images that a Bundle carries, and pins them by id. */
+
+import { mayUseSocket } from '../../../cli/cluster-access.ts';
+import type { ImagesReport } from '../../../cli/describe-images.ts';
+import { listImages } from '../../../cli/image-commands.ts';
+import { say } from '../../../cli/output.ts';
+import { parseYamlDocument, splitDocuments } from '../../../lib/yaml-documents.ts';
+import { canonicalName, defaultPullPolicy } from '../../../resources/core/pod/image-name.ts';
+import type { Artifacts, CarriedImage } from '../kinds/artifacts.ts';
+import { imageFieldsOf } from '../kinds/image-fields.ts';
+import { invalid } from './bundle-api.ts';
+import type { ImageFlags } from './image-flags.ts';
+
+type Choice = { readonly images: readonly CarriedImage[]; readonly lines: readonly string[] };
+
+const AT_THE_HUB = 'run this as root on a replica of the hub, without a kubeconfig';
+
+/** Asks this machine's node for the hub's images, and prints the choice. */
+export async function carryImages(
+  manifests: readonly string[],
+  flags: ImageFlags,
+): Promise<Artifacts> {
+  const { dataDir, image: given = [] } = flags;
+  const used = flags.images ? manifests.flatMap(imagesIn) : [];
+  if (used.length + given.length === 0) return {};
+  // With a kubeconfig, this machine's node may belong to another cluster.
+  if (flags.kubeconfig !== undefined || flags.context !== undefined || !mayUseSocket(dataDir)) {
+    if (given.length > 0) throw invalid(`for --image, ${AT_THE_HUB}`);
+    say(
+      `Each site pulls the images itself. To carry those that are loaded at the hub, ${AT_THE_HUB}.`,
+    );
+    return {};
+  }
+  const { images, lines } = chooseImages(await listImages(dataDir), { used, given });
+  for (const line of lines) say(line);
+  return images.length > 0 ? { images } : {};
+}
+
+/** Of the `used` names those that were loaded, and all `given` ones. Throws config-invalid. Pure. */
+export function chooseImages(
+  { nodes }: ImagesReport,
+  { used, given }: { readonly used: readonly string[]; readonly given: readonly string[] },
+): Choice {
+  const all = nodes.flatMap((one) => ('images' in one ? one.images : []));
+  const silent = nodes.flatMap((one) => ('error' in one ? one.node : []));
+  const doubt = silent.length > 0 ? ` (no answer from ${silent.join(', ')})` : '';
+  const images: CarriedImage[] = [];
+  const lines: string[] = [];
+  for (const [canonical, name] of new Map(
+    [...used, ...given].map((one) => [canonicalName(one), one]),
+  )) {
+    const isGiven = given.includes(name);
+    const named = all.filter(({ tags, digests }) =>
+      [...tags, ...digests].map(canonicalName).includes(canonical),
+    );
+    const loaded = named.filter(({ pinned }) => pinned);
+    const [id, other] = new Set(
+      (loaded.length === 0 && isGiven ? named : loaded).map((one) => one.id),
+    );
+    if (other !== undefined) {
+      throw invalid(
+        `the hub's nodes have different images named ${name}; load the right one with "skein image load --all-nodes"`,
+      );
+    }
+    if (id === undefined) {
+      if (isGiven)
+        throw invalid(`the hub has no image ${name}${doubt}; load it with "skein image load"`);
+      lines.push(`image ${name}: each site pulls it, since it is not loaded at the hub${doubt}`);
+      continue;
+    }
+    const keepName = !used.map(canonicalName).includes(canonical);
+    if (keepName && name.includes('@'))
+      throw invalid(`--image needs a name with a tag, not ${name}`);
+    images.push({ name, id, ...(keepName && { keepName }) });
+    lines.push(`image ${name}: the hub carries ${id.slice(7, 19)} to the sites`);
+    if (keepName && defaultPullPolicy(name) === 'Always')
+      lines.push(
+        `warning: pods pull ${name} from its registry unless they set imagePullPolicy: IfNotPresent`,
+      );
+  }
+  return { images, lines };
+}
+
+function imagesIn(manifest: string): string[] {
+  return [...splitDocuments(manifest)].flatMap(({ text }) => {
+    const value = parseYamlDocument(text).document.toJS() as { items?: unknown } | null;
+    const objects: unknown[] = Array.isArray(value?.items) ? value.items : [value];
+    return objects.flatMap(imageFieldsOf).map(({ name }) => name);
+  });
+}

@@ -1,0 +1,221 @@
+/** `skein fleet status` for a terminal. All of it may quote a site, so all of it is escaped. */
+
+import { escapeControls } from '../../../cli/describe-why.ts';
+import { formatTable } from '../../../cli/output.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { ageOf } from '../../../resources/common/human-duration.ts';
+import { matchesSelector, parseLabelSelector } from '../../../resources/common/labels.ts';
+import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
+import type { Bundle } from '../kinds/bundle.ts';
+import type { BundleReport } from '../kinds/bundle-sections.ts';
+import { roundOf } from '../kinds/bundle-sequence.ts';
+import type { Hub } from '../kinds/hub.ts';
+import { CONNECTED } from '../kinds/site.ts';
+import type { SiteBundle } from '../kinds/site-bundle.ts';
+import { factsOf, type ReportedSite } from '../kinds/site-facts.ts';
+import type { SiteSummary } from '../kinds/summary.ts';
+
+/** Its content and values may be secret. */
+export type BundleOutline = Pick<Bundle, 'metadata' | 'status'>;
+
+/** A cluster may be a hub, a site, or both. */
+export type FleetStatus = {
+  readonly sites: readonly ReportedSite[];
+  readonly bundles: readonly BundleOutline[];
+  readonly hub?: Hub;
+  readonly siteBundles?: readonly SiteBundle[];
+};
+
+type Cell = string | number | undefined;
+type Lines = readonly string[];
+
+const REPORT_HEADER = ['STATE', 'APPLIED', 'DRIFT', 'MESSAGE'];
+const OLD_MARK = '*';
+
+export function describeFleet(
+  { sites, bundles, hub, siteBundles = [] }: FleetStatus,
+  nowMs: number,
+): string {
+  const facts = sites.map(factsOf);
+  const offline = facts.filter(({ isConnected }) => !isConnected).length;
+  const unhealthy = facts.filter(({ isUnhealthy }) => isUnhealthy).length;
+  const totals = `Sites: ${sites.length}, of which ${offline} offline and ${unhealthy} unhealthy.`;
+  const isOnlySite = hub !== undefined && sites.length + bundles.length === 0;
+  // What sums up comes last, where a long table cannot push it off the screen.
+  return print([
+    ...(hub ? ownBlocks(hub, siteBundles) : []),
+    siteTable(sites, nowMs),
+    isOnlySite ? [] : [totals, ...readmissionLines(sites)],
+    bundleTable(bundles),
+    bundles.flatMap(faultOf),
+  ]);
+}
+
+export function describeSite(site: ReportedSite, nowMs: number): string {
+  const { summary, bundles = [] } = site.status ?? {};
+  const labels = Object.entries(site.metadata.labels ?? {}).map((pair) => pair.join('='));
+  return print([
+    siteTable([site], nowMs),
+    [`Labels: ${labels.join(',') || 'none'}`, ...conditionLines(site)],
+    summary ? problemLines(summary) : ['It has sent no summary yet.'],
+    table(
+      ['BUNDLE', ...REPORT_HEADER],
+      bundles.map((report) => [report.name, ...reportCells(report)]),
+    ),
+  ]);
+}
+
+/** `sites` are those that it selects, or that still have it. */
+export function describeBundle(bundle: BundleOutline, sites: readonly ReportedSite[]): string {
+  const rows = sites.map((site) => {
+    const report = site.status?.bundles?.find(({ name }) => name === bundle.metadata.name);
+    return [markedName(site), ...rolloutCells(bundle, site, report)];
+  });
+  return print([
+    [...table(['SITE', ...REPORT_HEADER], rows), ...footnote(sites)],
+    bundleTable([bundle]),
+    [
+      ...conditionLines(bundle),
+      ...(bundle.status?.failures ?? []).map(
+        ({ site, message }) => `Failed at ${site}: ${message}`,
+      ),
+    ],
+  ]);
+}
+
+function ownBlocks(hub: Hub, bundles: readonly SiteBundle[]): Lines[] {
+  const { site, addresses } = hub.spec;
+  const state = findCondition(hub, CONNECTED)?.status === 'True' ? 'connected' : 'offline';
+  return [
+    [
+      `This is the site ${site} of the hub at ${addresses.join(', ')}. It is ${state}.`,
+      ...faultOf(hub),
+    ],
+    table(
+      ['BUNDLE', 'HOLD', ...REPORT_HEADER],
+      bundles.map(({ metadata, spec, status }) => [
+        metadata.name,
+        spec.hold ? 'yes' : 'no',
+        ...reportCells(status?.report),
+      ]),
+    ),
+  ];
+}
+
+function siteTable(sites: readonly ReportedSite[], nowMs: number): Lines {
+  const ago = (time: string | undefined) => (time ? `${ageOf(time, nowMs)} ago` : 'never');
+  const rows = sites.map((site) => {
+    const { summary, bundles = [], version, lastContactTime } = site.status ?? {};
+    const { isConnected, isUnhealthy, driftCount, bundleCounts } = factsOf(site);
+    return [
+      markedName(site),
+      isUnhealthy ? findCondition(site, 'Healthy')?.reason : 'ok',
+      summary?.versions || version,
+      summary?.nodes,
+      summary?.problemCount,
+      `${bundleCounts.Ready ?? 0}/${bundles.length}`,
+      driftCount,
+      summary && ago(summary.lastBackupTime),
+      isConnected ? 'now' : ago(lastContactTime),
+    ];
+  });
+  const header = ['SITE', 'HEALTH', 'VERSION', 'NODES', 'PROBLEMS', 'BUNDLES', 'DRIFT'];
+  return [...table([...header, 'LAST BACKUP', 'LAST CONTACT'], rows), ...footnote(sites)];
+}
+
+/** What to do about the first site that a restored hub refuses. */
+function readmissionLines(sites: readonly ReportedSite[]): Lines {
+  const first = sites.find(
+    ({ status }) => status?.readmission === 'Pending' || status?.laterLabels,
+  );
+  return first ? faultOf(first) : [];
+}
+
+function bundleTable(bundles: readonly BundleOutline[]): Lines {
+  const rows = bundles.map(({ metadata, status = {} }) => {
+    const { phase, revision, waveProgress, progress, sites } = status;
+    const counts = [progress, sites?.updating, sites?.pending, sites?.failed];
+    return [metadata.name, phase, revision, waveProgress, ...counts];
+  });
+  return table(
+    ['BUNDLE', 'PHASE', 'REVISION', 'WAVE', 'READY', 'UPDATING', 'PENDING', 'FAILED'],
+    rows,
+  );
+}
+
+function problemLines({ problems, problemCount }: SiteSummary): Lines {
+  if (problemCount === 0) return ['It has reported no problem.'];
+  return [
+    "Problems, in the site's own words. Their commands are for the site, not for the hub:",
+    ...problems.flatMap(({ severity, cause, remedies }) => [
+      `  ${severity}: ${cause}`,
+      ...remedies.map(({ text, command }) => `    ${text}${command ? `: ${command}` : ''}`),
+    ]),
+    ...(problemCount > problems.length ? [`  and ${problemCount - problems.length} more`] : []),
+    'A problem stays listed for a minute or more after it has ended.',
+  ];
+}
+
+const driftOf = (report?: BundleReport): Cell => report?.drift?.join(',') || undefined;
+
+function reportCells(report: BundleReport | undefined): Cell[] {
+  return [report?.state ?? 'Pending', report?.applied, driftOf(report), report?.message];
+}
+
+/** A site's state may be that of another revision than the hub's, and Ready would read as done. */
+function rolloutCells(
+  { status }: BundleOutline,
+  { metadata }: ReportedSite,
+  report: BundleReport | undefined,
+): Cell[] {
+  const facts = [report?.applied, driftOf(report)];
+  // Without the hub's own count, a round that began after the Bundle was read would seem so.
+  if (report && status?.sites?.ahead && roundOf(report.sequence) > (status.round ?? 0))
+    return ['Ahead', ...facts, `${report.state}, from a later state of the hub`];
+  const parsed = parseLabelSelector(status?.request?.selector ?? '');
+  const isSelected =
+    parsed.kind !== 'ok' || matchesSelector(parsed.selector, metadata.labels ?? {});
+  if (report?.revision && !isSelected) {
+    const { confirmed = [], admitted = [] } = status?.withdrawal ?? {};
+    return confirmed.includes(metadata.name) || admitted.includes(metadata.name)
+      ? ['Removing', ...facts, 'no longer selected; it removes the Bundle in its wave']
+      : [REMOVAL_HELD, ...facts, 'no longer selected; it keeps the Bundle until that is confirmed'];
+  }
+  if (report?.state === 'Ready' && report.revision !== status?.revision)
+    return ['Pending', ...facts, 'Ready with another revision'];
+  return reportCells(report);
+}
+
+function conditionLines({ status }: ReportedSite | BundleOutline): Lines {
+  return (status?.conditions ?? []).map(
+    (one) => `${one.type}: ${one.status}${one.message ? `: ${one.message}` : ''}`,
+  );
+}
+
+function faultOf(object: Hub | ReportedSite | BundleOutline): Lines {
+  const healthy = findCondition(object, 'Healthy');
+  const faults = healthy?.status === 'False' ? [healthy, findCondition(object, REMOVAL_HELD)] : [];
+  return faults.flatMap((one) => (one ? `${object.metadata.name}: ${one.message}` : []));
+}
+
+function markedName(site: ReportedSite): string {
+  return factsOf(site).isConnected ? site.metadata.name : `${site.metadata.name}${OLD_MARK}`;
+}
+
+function footnote(sites: readonly ReportedSite[]): Lines {
+  if (sites.every((site) => factsOf(site).isConnected)) return [];
+  return [`${OLD_MARK} is offline: what it has reported is as old as its last contact.`];
+}
+
+/** Empty without rows. Cells are escaped first, as that changes their width. */
+function table(header: readonly string[], rows: readonly (readonly Cell[])[]): Lines {
+  const escaped = rows.map((row) => row.map((cell) => escapeControls(String(cell ?? '-'))));
+  return rows.length === 0 ? [] : formatTable(header, escaped).split('\n');
+}
+
+function print(blocks: readonly Lines[]): string {
+  return blocks
+    .filter((lines) => lines.length > 0)
+    .map((lines) => lines.map(escapeControls).join('\n'))
+    .join('\n\n');
+}

@@ -1,0 +1,98 @@
+/** `skein fleet kubeconfig`: a context for each site, which reaches it through the hub. */
+
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import type { Command } from 'commander';
+import {
+  askKubectl,
+  type KubeconfigFlags,
+  siteName,
+  withKubeconfig,
+} from '../../../cli/cluster-access.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { isSiteServer, SITES_DOMAIN, sitePath } from '../kinds/access.ts';
+import { SITES } from '../kinds/site.ts';
+
+type Flags = KubeconfigFlags & { readonly selector?: string; readonly prefix?: string };
+
+/** What `kubectl config view --minify` prints. */
+type View = {
+  readonly clusters: readonly [{ readonly cluster: { readonly server: string } }];
+  readonly contexts: readonly [{ readonly context: { readonly user: string } }];
+};
+
+const EXAMPLES = `
+Examples:
+  skein fleet kubeconfig                    all sites of the current context's hub
+  skein fleet kubeconfig -l region=north
+  kubectl --context shop-7 get pods`;
+
+export function addKubeconfigCommand(fleet: Command): void {
+  withKubeconfig(fleet.command('kubeconfig'))
+    .description("add a context for each site to your kubeconfig, with the hub context's user")
+    .argument('[site...]', 'default: all sites')
+    .option('-l, --selector <labels>', 'only the sites with these labels')
+    .option('--prefix <text>', "put this before each context's name")
+    .addHelpText('after', EXAMPLES)
+    .action(addSiteContexts);
+}
+
+async function addSiteContexts(named: readonly string[], flags: Flags): Promise<void> {
+  const view = await askKubectl(flags, 'config', 'view', '--minify', '--flatten', '-o=json');
+  const { clusters, contexts } = JSON.parse(view) as View;
+  const hub = clusters[0].cluster;
+  if (isSiteServer(hub.server)) {
+    throw new SkeinError(
+      'config-invalid',
+      "this context is a site's; name the hub's with --context",
+    );
+  }
+  const entries = (await chooseSites(named, flags)).map((site) => ({
+    name: (flags.prefix ?? '') + site,
+    user: contexts[0].context.user,
+    cluster: {
+      ...hub,
+      server: hub.server.replace(/\/$/, '') + sitePath(site),
+      'tls-server-name': `${site}.${SITES_DOMAIN}`,
+    },
+  }));
+  const { changeKubeconfig } = await import('../../../host/kubeconfig/kubeconfig-file.ts');
+  const { putSiteContexts, takenSiteName } = await import('../../../host/kubeconfig/contexts.ts');
+  const [path = join(homedir(), '.kube', 'config'), ...others] = namedKubeconfigs(flags);
+  // The first file's entries win when kubectl merges them, and a site may have chosen its own name.
+  for (const other of others.filter(existsSync)) {
+    refuseTaken(other, takenSiteName(await readFile(other, 'utf8'), entries));
+  }
+  const { taken } = await changeKubeconfig(path, (present) => putSiteContexts(present, entries));
+  refuseTaken(path, taken);
+  const count = entries.length === 1 ? '1 context' : `${entries.length} contexts`;
+  const example = `kubectl --context ${entries[0]?.name} get pods -A`;
+  process.stdout.write(`Wrote ${count} to ${path}. Try: ${example}\n`);
+}
+
+/** Named sites are not looked up: their user may have no other permission at the hub. */
+async function chooseSites(named: readonly string[], flags: Flags): Promise<readonly string[]> {
+  const { selector = '' } = flags;
+  if (named.length > 0) {
+    if (selector === '') return named.map(siteName);
+    throw new SkeinError('config-invalid', 'give either names of sites or --selector');
+  }
+  const listed = await askKubectl(flags, 'get', SITES, `--selector=${selector}`, '-o=name');
+  const sites = listed.match(/(?<=\/).+/g);
+  if (sites !== null) return sites;
+  throw new SkeinError('config-invalid', `the hub has no site${selector && ` with ${selector}`}`);
+}
+
+function namedKubeconfigs({ kubeconfig }: Flags): readonly string[] {
+  if (kubeconfig !== undefined) return [kubeconfig];
+  return process.env['KUBECONFIG']?.split(delimiter).filter(Boolean) ?? [];
+}
+
+function refuseTaken(path: string, name: string | undefined): void {
+  if (name === undefined) return;
+  const problem = `${path} has another context or cluster named ${name}`;
+  const remedy = 'choose other names with --prefix, or delete that entry';
+  throw new SkeinError('config-invalid', `${problem}; ${remedy}`);
+}

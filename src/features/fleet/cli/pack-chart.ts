@@ -1,0 +1,93 @@
+/** Packs a chart's folder. Unlike `helm package` it gives the same bytes for the same files. */
+
+import { basename, matchesGlob } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { extract, type Header, pack } from 'tar-stream';
+import { decodeText } from '../../../lib/decode-text.ts';
+import { isRecord } from '../../../lib/is-record.ts';
+import { readYaml } from '../../../lib/read-yaml.ts';
+
+export type ArchiveEntry = {
+  readonly header: Partial<Header> & Pick<Header, 'name'>;
+  readonly bytes: Buffer;
+};
+
+/** Helm's own limit. */
+const ARCHIVE_BYTES_MAX = 100 * 1024 * 1024;
+
+/** `files` by their paths within the chart. */
+export function packChart(files: ReadonlyMap<string, Buffer>): Promise<Buffer> {
+  const mtime = new Date(1000);
+  return packEntries(
+    files.entries().map(([name, bytes]) => ({ header: { name: `chart/${name}`, mtime }, bytes })),
+  );
+}
+
+/** True for the name of a gzipped tar archive. */
+export const isArchive = (path: string): boolean => /\.(tgz|tar\.gz)$/i.test(path);
+
+/** Returns a gzipped tar archive. */
+export async function packEntries(entries: Iterable<ArchiveEntry>): Promise<Buffer> {
+  const tar = pack();
+  for (const { header, bytes } of entries) tar.entry(header, bytes);
+  tar.finalize();
+  return gzipSync(await buffer(tar as AsyncIterable<Uint8Array>));
+}
+
+/** Rejects unless it is a whole gzipped tar archive. */
+export async function unpackEntries(archive: Buffer): Promise<ArchiveEntry[]> {
+  const tar = extract();
+  tar.end(gunzipSync(archive, { maxOutputLength: ARCHIVE_BYTES_MAX }));
+  const entries: ArchiveEntry[] = [];
+  for await (const entry of tar)
+    entries.push({ header: entry.header, bytes: await buffer(entry as AsyncIterable<Uint8Array>) });
+  return entries;
+}
+
+/** Rejects, with the remedy, unless it is a whole archive with a chart. */
+export async function chartNameOf(archive: Buffer): Promise<string> {
+  const remedy = 'give the output of "helm package" or "helm pull"';
+  let chart: unknown;
+  try {
+    for (const { header, bytes } of await unpackEntries(archive))
+      if (/^[^/]+\/Chart\.yaml$/.test(header.name)) chart = readYaml(bytes);
+  } catch (cause) {
+    throw new Error(`it cannot be unpacked; ${remedy}`, { cause });
+  }
+  if (!isRecord(chart)) throw new Error(`it holds no chart; ${remedy}`);
+  return String(chart['name']);
+}
+
+/** Throws, with the field, unless this Chart.yaml and files of these names make a chart. */
+export function checkChart(bytes: Buffer, names: readonly string[]): void {
+  const parsed = readYaml(bytes);
+  const chart = isRecord(parsed) ? parsed : {};
+  for (const field of ['name', 'version'])
+    if (!chart[field]) throw new Error(`${field}: a chart needs one`);
+  for (const { name } of [chart['dependencies']].flat().filter(isRecord))
+    if (!names.some((path) => path.startsWith(`charts/${name}`)))
+      throw new Error(`dependencies: ${name} is not in charts/; run "helm dependency build"`);
+  // Helm would take it, and delete all objects of the release.
+  if (!names.some((path) => /^(templates|charts|crds)\//.test(path)))
+    throw new Error('the chart has no templates; to remove a Bundle, use "kubectl delete bundle"');
+}
+
+/** The test of a `.helmignore`: a pattern without a slash is for names at any depth. */
+export function ignoredBy(bytes: Buffer): (path: string, isFolder: boolean) => boolean {
+  const lines = decodeText(bytes)
+    .split('\n')
+    .map((line) => line.trim());
+  const negated = lines.findIndex((line) => line.startsWith('!'));
+  if (negated >= 0)
+    throw new Error(
+      `line ${negated + 1}: "!" is not supported; apply the output of "helm package"`,
+    );
+  const rules = lines.filter((line) => line !== '' && !line.startsWith('#'));
+  return (path, isFolder) =>
+    rules.some((rule) => {
+      if (rule.endsWith('/') && !isFolder) return false;
+      const pattern = rule.replace(/\/$/, '');
+      return matchesGlob(pattern.includes('/') ? path : basename(path), pattern.replace(/^\//, ''));
+    });
+}

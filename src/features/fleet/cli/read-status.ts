@@ -1,0 +1,155 @@
+/** `skein fleet status`: reads the objects that a question needs, with the user's rights. */
+
+import { askKubectl, type KubeconfigFlags } from '../../../cli/cluster-access.ts';
+import { escapeControls, toJson } from '../../../cli/describe-why.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { matchesLabelSelector } from '../../../resources/common/labels.ts';
+import type { Bundle } from '../kinds/bundle.ts';
+import type { Hub } from '../kinds/hub.ts';
+import type { SiteBundle } from '../kinds/site-bundle.ts';
+import { factsOf, type ReportedSite } from '../kinds/site-facts.ts';
+import {
+  type BundleOutline,
+  describeBundle,
+  describeFleet,
+  describeSite,
+  type FleetStatus,
+} from './describe-status.ts';
+
+export type StatusQuestion = {
+  /** `<site>`, `site/<name>` or `bundle/<name>`. Default: everything. */
+  readonly what?: string | undefined;
+  readonly selector?: string;
+  readonly unhealthy?: boolean;
+  /** Default text. */
+  readonly output?: 'text' | 'json';
+};
+
+type Warn = (line: string) => void;
+type Page<T> = { readonly items: T[]; readonly metadata: { readonly continue?: string } };
+
+const TARGET = /^(?:(site|bundle)s?\/)?([a-z0-9][-a-z0-9.]{0,252})$/;
+/** A page of the largest objects must fit into the output of one kubectl. */
+const PAGE_LENGTHS = { sites: 100, bundles: 8, hubs: 1, sitebundles: 16 } as const;
+const LIST_ALL = '"skein fleet status" alone shows what there is, also at a site';
+const NO_FLEET =
+  'This cluster has no sites and no hub. Run `skein fleet token` at a hub, and `skein fleet join` at a site.';
+
+/** Returns the text to print. Rejects with config-invalid for a bad question, and as `askKubectl`. */
+export async function readStatus(
+  flags: KubeconfigFlags,
+  question: StatusQuestion,
+  warn: Warn,
+): Promise<string> {
+  const { what, selector, unhealthy, output } = question;
+  const isJson = output === 'json';
+  const isFiltered = selector !== undefined || unhealthy === true;
+  if (what === undefined) {
+    const status = await readFleet(flags, question, warn);
+    if (isJson) return toJson(status);
+    const isEmpty = status.sites.length + status.bundles.length === 0 && !status.hub;
+    return isEmpty && !isFiltered ? NO_FLEET : describeFleet(status, Date.now());
+  }
+  const [, kind, name] = TARGET.exec(what) ?? [];
+  if (!name) {
+    throw new SkeinError(
+      'config-invalid',
+      `expected the name of a site or bundle/<name>, got ${JSON.stringify(what)}`,
+    );
+  }
+  if (kind === 'bundle') {
+    const whole = await find<Bundle>(flags, 'bundles', name);
+    if (!whole) throw absent(`Bundle ${name}; ${LIST_ALL}`);
+    const sites = (await readSites(flags, question)).filter((site) => concerns(whole, site));
+    const bundle = outlineOf(whole);
+    return isJson ? toJson({ bundle, sites }) : describeBundle(bundle, sites);
+  }
+  if (isFiltered) {
+    throw new SkeinError(
+      'config-invalid',
+      '--selector and --unhealthy choose among sites; leave them out, or the name',
+    );
+  }
+  const site = await find<ReportedSite>(flags, 'sites', name);
+  if (!site)
+    throw absent(`Site ${name}; ${LIST_ALL}. For a Bundle: skein fleet status bundle/${name}`);
+  return isJson ? toJson({ site }) : describeSite(site, Date.now());
+}
+
+/** Who may list Sites need not be trusted with Bundles, so a refusal of the others only warns. */
+async function readFleet(
+  flags: KubeconfigFlags,
+  question: StatusQuestion,
+  warn: Warn,
+): Promise<FleetStatus> {
+  const leaveOut = (error: unknown): never[] => {
+    if (!(error instanceof SkeinError) || error.code !== 'remote-failed') throw error;
+    warn(`left out: ${escapeControls(error.message.trim())}`);
+    return [];
+  };
+  const sites = await readSites(flags, question);
+  const bundles = (await list<Bundle>(flags, 'bundles').catch(leaveOut)).map(outlineOf);
+  const [hub] = await list<Hub>(flags, 'hubs').catch(leaveOut);
+  if (!hub) return { sites, bundles };
+  return {
+    sites,
+    bundles,
+    hub,
+    siteBundles: await list<SiteBundle>(flags, 'sitebundles').catch(leaveOut),
+  };
+}
+
+async function readSites(
+  flags: KubeconfigFlags,
+  { selector, unhealthy }: StatusQuestion,
+): Promise<ReportedSite[]> {
+  const sites = await list<ReportedSite>(flags, 'sites', selector);
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  return sites
+    .filter((site) => !unhealthy || factsOf(site).isUnhealthy)
+    .sort((a, b) => compare(a.metadata.name, b.metadata.name));
+}
+
+function concerns({ metadata, spec }: Bundle, site: ReportedSite): boolean {
+  const hasIt = site.status?.bundles?.some(({ name }) => name === metadata.name);
+  return hasIt || matchesLabelSelector(spec.selector, site.metadata.labels ?? {});
+}
+
+/** Without annotations too: kubectl keeps a copy of the spec there. */
+function outlineOf({ metadata: { name, labels = {} }, status = {} }: Bundle): BundleOutline {
+  return { metadata: { name, labels }, status };
+}
+
+async function list<T>(
+  flags: KubeconfigFlags,
+  plural: keyof typeof PAGE_LENGTHS,
+  labelSelector = '',
+): Promise<T[]> {
+  const items: T[] = [];
+  const query = new URLSearchParams({ limit: String(PAGE_LENGTHS[plural]), labelSelector });
+  for (;;) {
+    const path = `/apis/skein.io/v1/${plural}?${query}`;
+    const page = JSON.parse(await askKubectl(flags, 'get', '--raw', path)) as Page<T>;
+    items.push(...page.items);
+    if (!page.metadata.continue) return items;
+    query.set('continue', page.metadata.continue);
+  }
+}
+
+async function find<T>(
+  flags: KubeconfigFlags,
+  plural: string,
+  name: string,
+): Promise<T | undefined> {
+  const text = await askKubectl(
+    flags,
+    'get',
+    `${plural}.skein.io/${name}`,
+    '--ignore-not-found',
+    '-o=json',
+  );
+  return text.trim() === '' ? undefined : (JSON.parse(text) as T);
+}
+
+const absent = (what: string): SkeinError =>
+  new SkeinError('config-invalid', `this cluster has no ${what}`);

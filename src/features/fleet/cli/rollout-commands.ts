@@ -1,0 +1,43 @@
+/** `skein fleet apply`, `pause`, `resume` and `undo`. Their code is loaded when one runs. */
+
+import type { Command } from 'commander';
+import { localCommand } from '../../../cli/arguments.ts';
+import { withKubeconfig } from '../../../cli/cluster-access.ts';
+import { addImageFlags } from './image-flags.ts';
+import { addRolloutFlags, addWaitFlags, repeated } from './rollout-flags.ts';
+
+const HELP = `
+A file fleet.yaml in the folder may hold the selector, the values and the waves; flags override it.
+The selector, the namespace and the settings of the roll-out stay as they are unless you give them.`;
+
+/** Adds the commands to `fleet`. */
+export function addRolloutCommands(fleet: Command): void {
+  const apply = localCommand(
+    fleet,
+    'apply <path>',
+    'at a hub: roll out manifests, a kustomization or a chart to sites',
+  )
+    .option('--name <name>', "of the Bundle (default: the folder's)")
+    .option('-n, --namespace <name>', 'of the chart, and of objects that name none')
+    .option('--release-name <name>', 'of the chart; keeps the release when a Bundle is renamed')
+    .option('--values <file>', 'values for all sites; may be repeated', repeated)
+    .option(
+      '--set <key=value>',
+      'one value, or with region=north:key=value for some sites; may be repeated',
+      repeated,
+    );
+  addImageFlags(addRolloutFlags(apply))
+    .addHelpText('after', HELP)
+    .action(async (path: string) => (await import('./apply-folder.ts')).applyFolder(apply, path));
+
+  const load = () => import('./steer-rollout.ts');
+  const steering = (verb: string, about: string) =>
+    withKubeconfig(localCommand(fleet, `${verb} <bundle>`, `at a hub: ${about}`));
+  const pause = steering('pause', 'let a roll-out reach no further site');
+  pause.action(async (name: string) => (await load()).setPaused(pause, name, true));
+  const resume = addWaitFlags(steering('resume', 'go on with a paused roll-out'));
+  resume.action(async (name: string) => (await load()).setPaused(resume, name, false));
+  const undo = addWaitFlags(steering('undo', 'return all sites to the previous good revision'));
+  undo.option('--yes', 'do not ask if sites are ahead of the hub');
+  undo.action(async (name: string) => (await load()).undoRollout(undo, name));
+}

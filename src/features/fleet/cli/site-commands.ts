@@ -1,0 +1,46 @@
+/** `skein fleet revoke`, `accept` and `announce`, by which a hub manages its sites. */
+
+import type { Command } from 'commander';
+import { localCommand } from '../../../cli/arguments.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { addLabels, callMembership, type SiteFlags, sayOutcome } from './call-membership.ts';
+
+type AcceptFlags = SiteFlags & { readonly key?: string; readonly all?: boolean };
+
+export function addSiteCommands(fleet: Command): void {
+  localCommand(
+    fleet,
+    'revoke <site>',
+    'cut a site off and delete its Site; its workloads stay',
+  ).action(async (site: string, flags: SiteFlags) =>
+    sayOutcome(await callMembership(flags, 'revoke', { site })),
+  );
+  localCommand(
+    fleet,
+    'accept [site]',
+    'admit a site that is refused since it or the hub was restored',
+  )
+    .option('--all', 'after a restore of the hub: all sites that wait')
+    .option(
+      '--key <public key>',
+      'admit a cluster that has no Site, or a replaced key; the events of the hub name its key',
+    )
+    .option('--label <key=value>', 'with --key: a label of the site; repeatable', addLabels)
+    .action(accept);
+  localCommand(
+    fleet,
+    'announce <address...>',
+    'tell all sites further addresses of this hub',
+  ).action(async (addresses: string[], flags: SiteFlags) =>
+    sayOutcome(await callMembership(flags, 'announce', { addresses })),
+  );
+}
+
+async function accept(site: string | undefined, flags: AcceptFlags): Promise<void> {
+  const { all, key, label: labels } = flags;
+  if (site !== undefined && !all)
+    return sayOutcome(await callMembership(flags, 'accept', { site, key, labels }));
+  if (!all || (site ?? key ?? labels) !== undefined)
+    throw new SkeinError('config-invalid', 'give the name of a site, or --all alone');
+  sayOutcome(await callMembership(flags, 'readmit', {}));
+}

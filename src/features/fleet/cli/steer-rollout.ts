@@ -1,0 +1,55 @@
+/** `skein fleet pause`, `resume` and `undo`. Each only changes the Bundle's spec. */
+
+import type { Command } from 'commander';
+import { askToGoOn } from '../../../cli/confirm.ts';
+import { say } from '../../../cli/output.ts';
+import { parseJson } from '../../../lib/exact-json.ts';
+import { type RevisionSettings, sourceOf } from '../kinds/bundle.ts';
+import { revisionName } from '../kinds/bundle-revision.ts';
+import { awaitRollout } from './await-rollout.ts';
+import { BundleApi, invalid } from './bundle-api.ts';
+import type { WaitFlags } from './rollout-flags.ts';
+
+export async function setPaused(command: Command, name: string, paused: boolean): Promise<void> {
+  const flags = command.opts<WaitFlags>();
+  const api = await BundleApi.open(command, name);
+  const old = await api.get();
+  const written = await api.write(old, { ...old.spec, paused });
+  const isOver = paused && old.status?.wave === undefined;
+  say(
+    `bundle/${name} ${paused ? 'paused' : 'resumed'}${isOver ? '; no wave is open, so this holds back its next revision' : ''}`,
+  );
+  if (flags.wait) await awaitRollout(api, written, flags);
+}
+
+/** Gives the spec the content and values of the newest good revision that it does not have. */
+export async function undoRollout(command: Command, name: string): Promise<void> {
+  const flags = command.opts<WaitFlags & { readonly yes?: boolean }>();
+  const api = await BundleApi.open(command, name);
+  const old = await api.get();
+  const current = revisionName(sourceOf(name, old.spec));
+  const target = old.status?.goodRevisions?.find((one) => one !== current);
+  if (target === undefined)
+    throw invalid(
+      `${name} has no earlier good revision; apply a corrected one, or use "kubectl delete bundle ${name}"`,
+    );
+  // No refusal: any one site can claim to be ahead.
+  const ahead = old.status?.sites?.ahead;
+  if (ahead && !flags.yes)
+    await askToGoOn([
+      `${ahead} of the sites have a later ${name} than this hub knows, as after a restore, so ${target} may be several revisions back.`,
+    ]);
+  const { content, settings } = (await api.revision(target)).spec;
+  const { selector, rollout, attempt = 0 } = old.spec;
+  const spec = {
+    ...(parseJson(settings) as RevisionSettings),
+    content,
+    selector,
+    rollout,
+    attempt,
+  };
+  // To drop what the later revision has added is what an undo asks for.
+  const written = await api.write(old, spec, { confirmations: [target] });
+  say(`bundle/${name} returns to ${target}`);
+  if (flags.wait) await awaitRollout(api, written, flags);
+}

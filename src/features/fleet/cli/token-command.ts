@@ -1,0 +1,69 @@
+/** `skein fleet token`, with `list` and `withdraw`. */
+
+import { type Command, Option } from 'commander';
+import { localCommand, seconds, wholeNumber } from '../../../cli/arguments.ts';
+import { formatTable, printSecret, say, sayAside } from '../../../cli/output.ts';
+import {
+  addLabels,
+  addValues,
+  callMembership,
+  type SiteFlags,
+  sayOutcome,
+} from './call-membership.ts';
+
+type TokenFlags = SiteFlags & { readonly ttl: number; readonly uses: number };
+
+export function addTokenCommand(fleet: Command): void {
+  const about = 'make this cluster a hub, and print a token with which a site joins it';
+  const token = localCommand(fleet, 'token', about)
+    .addOption(
+      new Option('--ttl <duration>', 'how long it is valid')
+        .argParser(seconds)
+        .default(86_400, '24h'),
+    )
+    .option('--uses <count>', 'how many sites it admits', wholeNumber, 1)
+    .option(
+      '--address <host[:port]>',
+      "where sites reach the hub; repeatable (default: the announced addresses, or the replicas')",
+      addValues,
+    )
+    .option('--name <site>', 'admit only a site of this name')
+    .option(
+      '--label <key=value>',
+      'give the site these labels, and no others; repeatable',
+      addLabels,
+    )
+    .action(printToken);
+  token.hook('preSubcommand', () => {
+    const given = token.options.find(
+      (one) => token.getOptionValueSource(one.attributeName()) === 'cli',
+    );
+    if (given) token.error(`error: ${given.long} has no effect before a subcommand`);
+  });
+  localCommand(token, 'list', 'list the tokens, without their secrets').action(listTokens);
+  localCommand(token, 'withdraw <id>', 'let a token admit no more sites').action(
+    async (id: string, flags: SiteFlags) =>
+      sayOutcome(await callMembership(flags, 'withdraw', { id })),
+  );
+}
+
+async function printToken(flags: TokenFlags): Promise<void> {
+  const { ttl: ttlSeconds, uses, address: addresses, name: site, label: labels } = flags;
+  const order = { ttlSeconds, uses, addresses, site, labels };
+  const { token, lines } = await callMembership(flags, 'token', order);
+  printSecret(`${token}\n`);
+  sayAside(lines.join('\n'));
+}
+
+async function listTokens(flags: SiteFlags): Promise<void> {
+  const { formatLabels } = await import('../../../resources/common/labels.ts');
+  const { tokens } = await callMembership(flags, 'tokens', {});
+  const rows = tokens.map(({ id, expires, uses, site, labels }) => [
+    id,
+    expires,
+    uses,
+    site,
+    labels && formatLabels(labels),
+  ]);
+  say(formatTable(['ID', 'EXPIRES', 'USES', 'NAME', 'LABELS'], rows));
+}

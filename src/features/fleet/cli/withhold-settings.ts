@@ -1,0 +1,70 @@
+/**
+ * Keeps `fleet.yaml` out of a chart: it has the values of all sites, and every site gets the chart.
+ * Copies hide in an editor's backups, in a repository's history, and in archives such as the one
+ * that `helm package .` leaves in the folder.
+ */
+
+import { basename, dirname } from 'node:path';
+import { decodeText } from '../../../lib/decode-text.ts';
+import { isRecord } from '../../../lib/is-record.ts';
+import { readYaml } from '../../../lib/read-yaml.ts';
+import { type ArchiveEntry, isArchive, packEntries, unpackEntries } from './pack-chart.ts';
+
+export type CleanChart = {
+  readonly chart: Buffer;
+  /** The paths that were left out, without the archive's top folder. */
+  readonly withheld: readonly string[];
+};
+
+/** Also `fleet.yaml~`, `#fleet.yaml#`, `.fleet.yaml.swp` and `fleet.yaml.orig`. */
+const SETTINGS_OR_BACKUP = /^[.#]*fleet\.ya?ml/i;
+const HISTORY = /^(.*\/)?\.(git|hg|svn)(?=\/)/;
+/** The field whose values are meant for some sites only. */
+const FIELD = 'valuesByLabel';
+const FIELD_AT_TOP = new RegExp(`^${FIELD}\\s*:`, 'm');
+/** Each `helm package .` packs the archives before it. */
+const NESTING_MAX = 16;
+
+/** Returns the same bytes if nothing is to be left out, or if they are no archive. */
+export async function withholdSettings(chart: Buffer, depth = 0): Promise<CleanChart> {
+  if (depth > NESTING_MAX)
+    throw new Error(`it has archives within ${NESTING_MAX} others; delete old .tgz files`);
+  const entries = await unpackEntries(chart).catch((): ArchiveEntry[] => []);
+  const paths = entries.map(({ header }) => header.name);
+  const roots = new Set(paths.filter((path) => basename(path) === 'Chart.yaml').map(dirname));
+  const kept: ArchiveEntry[] = [];
+  const withheld = new Set<string>();
+  for (const entry of entries) {
+    const path = entry.header.name.replace(/^[^/]*\//, '');
+    const history = HISTORY.exec(path)?.[0];
+    if (history !== undefined || isSettings(entry, roots)) {
+      withheld.add(history ?? path);
+    } else if (isArchive(path)) {
+      const inner = await withholdSettings(entry.bytes, depth + 1);
+      kept.push({ ...entry, bytes: inner.chart });
+      for (const name of inner.withheld) withheld.add(`${name} in ${path}`);
+    } else kept.push(entry);
+  }
+  return { chart: withheld.size > 0 ? await packEntries(kept) : chart, withheld: [...withheld] };
+}
+
+/** The name counts only beside a Chart.yaml: `templates/fleet.yaml` is a template like any other. */
+function isSettings(
+  { header: { name }, bytes }: ArchiveEntry,
+  roots: ReadonlySet<string>,
+): boolean {
+  if (roots.has(dirname(name))) {
+    if (SETTINGS_OR_BACKUP.test(basename(name))) return true;
+    if (basename(name) === 'values.yaml') return false;
+  }
+  try {
+    const text = decodeText(bytes);
+    if (!text.includes(FIELD)) return false;
+    // A copy that was saved in the middle of an edit may be no valid YAML.
+    if (FIELD_AT_TOP.test(text)) return true;
+    const value = readYaml(text);
+    return isRecord(value) && FIELD in value;
+  } catch {
+    return false;
+  }
+}

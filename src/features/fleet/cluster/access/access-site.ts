@@ -1,0 +1,74 @@
+/** The site's end: decides who a user of the hub is here, and ends their streams with the grant. */
+
+import { once } from 'node:events';
+import type { Client } from '../../../../client/types.ts';
+import type { MeshStream } from '../../../../contracts/channels.ts';
+import type { AccessPorts, HubUser, Vouched } from '../../../../contracts/site-access.ts';
+import { decode } from '../../../../lib/codec.ts';
+import { isText, listOf, withFields } from '../../../../lib/shapes.ts';
+import { CEILING_EXTRA, HUB_USERS } from '../../kinds/access.ts';
+import type { SiteContext } from '../common/context.ts';
+import { HUB_KIND, hubOf } from '../common/site-objects.ts';
+import { API_PROTOCOL, firstFrame, OPEN_MS, onClosed } from './protocol.ts';
+
+/** The user name of the service account that limits the hub's users, or why they are refused. */
+type Grant =
+  | { readonly account: string; readonly refusal?: never }
+  | { readonly refusal: string; readonly account?: never };
+
+/** Before every name of the hub, so that none is `system:masters`, a node or a service account here. */
+const PREFIX = 'hub:';
+const GROUPS_MAX = 1000;
+const isUser = withFields({ name: isText, groups: listOf(isText, GROUPS_MAX) });
+
+export async function runAccessSite(context: SiteContext, ports: AccessPorts): Promise<void> {
+  const { client, channels, clock, signal, site } = context;
+  const informers = [client.informer(HUB_KIND), client.informer('ServiceAccount')];
+  /** The streams that were granted, with their account. */
+  const granted = new Map<MeshStream, string>();
+
+  channels.handle(API_PROTOCOL, async (stream) => {
+    const user = decode(await firstFrame(stream, { clock, deadlineMs: OPEN_MS, signal }));
+    if (!isUser(user)) return stream.abort();
+    await Promise.all(informers.map((informer) => informer.whenSynced(signal)));
+    await stream.send(new Uint8Array());
+    // No wait from here on, or the stream would miss a withdrawal.
+    signal.throwIfAborted();
+    const grant = observeGrant(client, site);
+    if (grant.account !== undefined) granted.set(stream, grant.account);
+    onClosed(stream, () => granted.delete(stream));
+    ports.serve(stream, vouch(user as HubUser, grant));
+  });
+
+  const endWithdrawn = () => {
+    if (granted.size === 0) return;
+    const { account } = observeGrant(client, site);
+    for (const [stream, its] of granted) if (its !== account) stream.abort();
+  };
+  const subscriptions = informers.map((informer) => informer.subscribe(endWithdrawn));
+  if (!signal.aborted) await once(signal, 'abort');
+  for (const unsubscribe of subscriptions) unsubscribe();
+  for (const stream of granted.keys()) stream.abort();
+}
+
+function observeGrant(client: Client, site: string): Grant {
+  const spec = hubOf(client)?.spec;
+  const refusal = `the site ${site} does not allow access through its hub`;
+  if (spec?.access?.enabled !== true) {
+    return { refusal: `${refusal}; its administrator can run: skein fleet access view` };
+  }
+  const { namespace, name } = spec.serviceAccount;
+  if (client.informer('ServiceAccount').get({ namespace, name }) === undefined) {
+    return { refusal: `${refusal}: the hub's service account ${namespace}/${name} does not exist` };
+  }
+  return { account: `system:serviceaccount:${namespace}:${name}` };
+}
+
+function vouch({ name, groups }: HubUser, grant: Grant): Vouched {
+  const user = {
+    name: PREFIX + name,
+    groups: [...groups.map((group) => PREFIX + group), HUB_USERS, 'system:authenticated'],
+  };
+  if (grant.account === undefined) return { user, refusal: grant.refusal };
+  return { user: { ...user, extra: { [CEILING_EXTRA]: [grant.account] } } };
+}

@@ -1,0 +1,72 @@
+/** Which nodes should get or lose carried images. Pure. */
+
+import { canonicalName } from '../../../../resources/core/pod/image-name.ts';
+import type { Artifacts, CarriedImage } from '../../kinds/artifacts.ts';
+import { carriedTag, prefixOfTag, type TagPrefix } from '../../kinds/carried-tags.ts';
+import type { NodeImages } from './ports.ts';
+
+type Release = { readonly node: string; readonly name: string };
+
+/** So many replicas hold each image and package. Other nodes copy it when they need it. */
+export const COPIES = 3;
+
+/** The id of the image that has this name on the node. */
+export function idOf({ images = [] }: NodeImages, name: string): string | undefined {
+  const wanted = canonicalName(name);
+  return images.find(({ tags }) => tags.some((tag) => canonicalName(tag) === wanted))?.id;
+}
+
+export function nodesWith(nodes: readonly NodeImages[], id: string): string[] {
+  return nodes.flatMap(({ node, images }) => (images?.some((one) => one.id === id) ? node : []));
+}
+
+/** Those of `others` that should copy a tag which the leader has. */
+export function decideCopies(others: readonly NodeImages[], tag: string): string[] {
+  const answering = others.filter(({ images }) => images !== undefined);
+  const lacking = answering.filter((node) => idOf(node, tag) === undefined);
+  const copies = 1 + answering.length - lacking.length;
+  return lacking.slice(0, Math.max(0, COPIES - copies)).map(({ node }) => node);
+}
+
+/** The images that keep their names, except those whose name another one claims. */
+export function keptNames(revisions: readonly Artifacts[]): CarriedImage[] {
+  const kept = revisions.flatMap(({ images = [] }) => images).filter(({ keepName }) => keepName);
+  return kept.filter((image) =>
+    kept.every(
+      ({ name, id }) => id === image.id || canonicalName(name) !== canonicalName(image.name),
+    ),
+  );
+}
+
+/** The nodes with another image under a kept name, and the replicas that have the image without it. */
+export function decideRenames(
+  nodes: readonly NodeImages[],
+  { name, id }: CarriedImage,
+  replicas: readonly string[],
+): string[] {
+  const holders = nodesWith(nodes, id).filter((node) => replicas.includes(node));
+  return nodes.flatMap((one) => {
+    const named = idOf(one, name);
+    return (named === undefined ? holders.includes(one.node) : named !== id) ? one.node : [];
+  });
+}
+
+/** The names that no stored revision needs. A kept name comes before the tag that records it. */
+export function decideReleases(
+  nodes: readonly NodeImages[],
+  stored: readonly CarriedImage[],
+  prefix: TagPrefix,
+): Release[] {
+  const needed = new Set(stored.map((image) => canonicalName(carriedTag(image, prefix))));
+  const isUnneeded = (tag: string) =>
+    prefixOfTag(tag) === prefix && !needed.has(canonicalName(tag));
+  return nodes.flatMap(({ node, images = [] }) =>
+    images.flatMap(({ id, tags }) => {
+      const unneeded = tags.filter(isUnneeded);
+      const kept = tags.filter((name) =>
+        unneeded.includes(carriedTag({ name, id, keepName: true }, 'fleet')),
+      );
+      return [...kept, ...unneeded].map((name) => ({ node, name }));
+    }),
+  );
+}

@@ -1,0 +1,169 @@
+/** At the hub: lets each site read the images and packages of the revisions assigned to it. */
+
+import type { BlobRequest, BlobSource, OpenBlob } from '../../../../contracts/blobs.ts';
+import { SkeinError, toOperational } from '../../../../lib/errors.ts';
+import type { Artifacts } from '../../kinds/artifacts.ts';
+import type { HubContext } from '../common/context.ts';
+import { ImageKeeper } from './image-keeper.ts';
+import { type PackageCopies, spreadPackage } from './package-copies.ts';
+import type { ArtifactPorts } from './ports.ts';
+
+type Revisions = {
+  assignedTo(site: string): readonly Artifacts[];
+  stored(): readonly Artifacts[];
+};
+
+type Transfer = { readonly site: string; readonly sinceMs: number };
+
+/** Further sites are refused, and ask again. */
+export const TRANSFERS_MAX = 64;
+/** After this time a transfer gives way to a site that waits, or slow ones would take all places. */
+const TURN_MS = 2 * 60_000;
+/** A site reads one blob at a time, but the hub may not have seen the end of the last one yet. */
+const SITE_TRANSFERS_MAX = 2;
+/** However many sites ask, the hub's nodes are searched at most once in this time. */
+const SEARCH_MS = 10_000;
+
+export class HubArtifacts {
+  readonly #context: HubContext;
+  readonly #ports: ArtifactPorts;
+  readonly #revisions: Revisions;
+  readonly #keeper: ImageKeeper;
+  readonly #transfers = new Set<Transfer>();
+  /** By digest: the last search for each package of a stored revision, if there was one. */
+  #searches = new Map<
+    string,
+    { readonly untilMs: number; readonly copies: Promise<PackageCopies> } | undefined
+  >();
+  #isRunning = false;
+  #absent: ReadonlySet<string> = new Set();
+  #silent: readonly string[] = [];
+
+  constructor(context: HubContext, ports: ArtifactPorts, revisions: Revisions) {
+    this.#context = context;
+    this.#ports = ports;
+    this.#revisions = revisions;
+    this.#keeper = new ImageKeeper(context, ports, {
+      prefix: 'hub',
+      stored: () => revisions.stored(),
+      afterRound: async (absent, nodes) => {
+        this.#absent = absent;
+        this.#silent = ports
+          .replicas()
+          .filter((name) => !nodes.some(({ node, images }) => node === name && images));
+      },
+    });
+    ports.serveBlobs(context.channels, (site) => ({
+      open: (request, signal) => this.#open(site, request, signal),
+    }));
+  }
+
+  /** Call it once `stored` is complete. Resolves when the context's signal has fired. */
+  run(): Promise<void> {
+    this.#isRunning = true;
+    // Old packages are not copied again: a node has room for few, and they would displace new ones.
+    this.#searches = new Map(this.#storedPackages().map((digest) => [digest, undefined]));
+    return this.#keeper.run();
+  }
+
+  /** A revision has come or gone. */
+  changed(): void {
+    if (!this.#isRunning) return;
+    this.#keeper.changed();
+    const stored = this.#storedPackages();
+    for (const digest of this.#searches.keys())
+      if (!stored.includes(digest)) this.#searches.delete(digest);
+    for (const digest of stored) if (!this.#searches.has(digest)) void this.#search(digest);
+  }
+
+  /** `signal` fires when the transfer is over. */
+  async #open(site: string, request: BlobRequest, signal: AbortSignal): Promise<OpenBlob> {
+    const isPackage = request.image === '';
+    const isAssigned = ({ images = [], packages = [] }: Artifacts) =>
+      isPackage
+        ? packages.some(({ digest }) => digest === request.digest)
+        : images.some(({ id }) => id === request.image);
+    if (!this.#isRunning || !this.#revisions.assignedTo(site).some(isAssigned)) throw notAssigned();
+    const transfer = this.#admit(site, signal);
+    const source = await (isPackage
+      ? this.#packageSource(request)
+      : this.#imageSource(request, signal));
+    const { sizeBytes, chunks } = await source.open(request, signal).catch((error: unknown) => {
+      // A site would take a full disk or an error of Docker for its own.
+      const { code, message, retryable } = toOperational(error, 'reading it');
+      throw new SkeinError(code, `at the hub: ${message}`, { retryable });
+    });
+    return { sizeBytes, chunks: this.#whileAdmitted(transfer, chunks) };
+  }
+
+  async *#whileAdmitted(transfer: Transfer, chunks: OpenBlob['chunks']): OpenBlob['chunks'] {
+    for await (const chunk of chunks) {
+      if (!this.#transfers.has(transfer)) throw busy();
+      yield chunk;
+    }
+  }
+
+  #admit(site: string, signal: AbortSignal): Transfer {
+    signal.throwIfAborted();
+    const nowMs = this.#context.clock.monotonicMs();
+    const own = [...this.#transfers].filter((other) => other.site === site);
+    if (own.length >= SITE_TRANSFERS_MAX) throw busy();
+    const [oldest] = this.#transfers;
+    if (oldest !== undefined && this.#transfers.size >= TRANSFERS_MAX) {
+      if (nowMs - oldest.sinceMs < TURN_MS) throw busy();
+      this.#transfers.delete(oldest);
+    }
+    const transfer = { site, sinceMs: nowMs };
+    this.#transfers.add(transfer);
+    signal.addEventListener('abort', () => this.#transfers.delete(transfer), { once: true });
+    return transfer;
+  }
+
+  async #imageSource({ image, digest }: BlobRequest, signal: AbortSignal): Promise<BlobSource> {
+    const { images, nodeName } = this.#ports;
+    const digests = await images.digestsOf(image, signal);
+    // The source hands out any blob that it has at hand, whatever the image.
+    if (digests?.includes(digest)) return images.blobsOf(nodeName);
+    if (digests !== undefined) throw notAssigned();
+    this.#keeper.lookAgain(SEARCH_MS);
+    if (this.#absent.has(image))
+      throw missing(this.#silent, 'load it there with "skein image load"');
+    throw later(`the hub's leader is copying it; if that lasts, see the log of ${nodeName}`);
+  }
+
+  async #packageSource({ digest }: BlobRequest): Promise<BlobSource> {
+    const { packages, nodeName } = this.#ports;
+    const { holders, silent } = await this.#search(digest);
+    const holder = holders.includes(nodeName) ? nodeName : holders[0];
+    if (holder === undefined) throw missing(silent, 'run "skein fleet upgrade" with it again');
+    return packages.blobsOf(holder);
+  }
+
+  #search(digest: string): Promise<PackageCopies> {
+    const { clock, signal } = this.#context;
+    const last = this.#searches.get(digest);
+    if (last !== undefined && clock.monotonicMs() < last.untilMs) return last.copies;
+    const copies = spreadPackage(this.#ports, digest, signal);
+    this.#searches.set(digest, { untilMs: clock.monotonicMs() + SEARCH_MS, copies });
+    return copies;
+  }
+
+  #storedPackages(): string[] {
+    return this.#revisions
+      .stored()
+      .flatMap(({ packages = [] }) => packages.map(({ digest }) => digest));
+  }
+}
+
+const later = (text: string): SkeinError => new SkeinError('overloaded', text, { retryable: true });
+const busy = (): SkeinError => later('the hub is busy with other transfers');
+
+/** Retryable, since a new leader may not have made its assignments yet. */
+const notAssigned = (): SkeinError =>
+  new SkeinError('not-admitted', 'the hub has not assigned it to this site', { retryable: true });
+
+function missing(silent: readonly string[], remedy: string): SkeinError {
+  if (silent.length > 0)
+    return later(`at the hub it may be on ${silent.join(', ')}, which does not answer`);
+  return new SkeinError('prerequisite-missing', `no replica of the hub has it; ${remedy}`);
+}

@@ -1,0 +1,62 @@
+/** What carrying images and packages needs of the leader's node. */
+
+import type { BlobSource } from '../../../../contracts/blobs.ts';
+import type { Channels } from '../../../../contracts/channels.ts';
+import type { Installers } from '../../../maintenance/protocol/installer.ts';
+
+export type NodeImages = {
+  readonly node: string;
+  /** Undefined if the node has not answered. */
+  readonly images?: readonly { readonly id: string; readonly tags: readonly string[] }[];
+};
+
+export type Receipt = {
+  readonly source: BlobSource;
+  readonly signal: AbortSignal;
+  /** Called for every chunk. */
+  readonly tell: (progress: string) => void;
+};
+
+export type WantedImage = {
+  readonly id: string;
+  readonly tag: string;
+  /** An image for none of these is refused before its layers are read. Default: any is taken. */
+  readonly architectures?: readonly string[];
+};
+
+export type ImagePorts = {
+  /** Of all nodes. Rejects if those of this node are unknown. */
+  list(): Promise<readonly NodeImages[]>;
+  /** The digests of the configuration and the layers, if this node has the image. */
+  digestsOf(id: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
+  /** Of a replica, which may be this node. */
+  blobsOf(node: string): BlobSource;
+  /**
+   * Reads the blobs that this node lacks, and loads the image. Rejects at the source's first error;
+   * the next call goes on from there. Rejects with data-damaged for wrong bytes.
+   */
+  receive(image: WantedImage, receipt: Receipt): Promise<void>;
+  /** Names an image of this node, and pins it. */
+  tag(id: string, name: string, signal: AbortSignal): Promise<void>;
+  /** Makes a node copy and pin an image. */
+  spread(name: string, node: string): Promise<void>;
+  /** Unpins a name on a node, and removes it unless a container uses the image. */
+  remove(name: string, node: string): Promise<void>;
+};
+
+export type PackagePorts = {
+  readonly installers: Installers;
+  /** Of a replica, which may be this node. */
+  blobsOf(node: string): BlobSource;
+  /** As `ImagePorts.receive`; the package goes where an Upgrade finds it. */
+  receive(digest: string, receipt: Receipt): Promise<void>;
+};
+
+export type ArtifactPorts = {
+  readonly nodeName: string;
+  replicas(): readonly string[];
+  readonly images: ImagePorts;
+  readonly packages: PackagePorts;
+  serveBlobs(channels: Channels, sourceFor: (site: string) => BlobSource): void;
+  blobsOfHub(channels: Channels): BlobSource;
+};

@@ -1,0 +1,228 @@
+/** At a site: gets the images and packages of a revision before it is applied. */
+
+import { hash } from 'node:crypto';
+import { SkeinError } from '../../../../lib/errors.ts';
+import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
+import { parseImageName } from '../../../../resources/core/pod/image-name.ts';
+import type { Artifacts, CarriedImage, CarriedPackage } from '../../kinds/artifacts.ts';
+import { carriedTag } from '../../kinds/carried-tags.ts';
+import type { SiteContext } from '../common/context.ts';
+import { decideRenames, keptNames } from './decide-images.ts';
+import { type ArtifactsState, type Attempt, FetchJob } from './fetch-job.ts';
+import { ImageKeeper } from './image-keeper.ts';
+import { spreadPackage } from './package-copies.ts';
+import type { ArtifactPorts, Receipt } from './ports.ts';
+
+type Right = { readonly verb: string; readonly group: string; readonly resource: string };
+
+type Revisions = {
+  /** All that the site may yet apply, or return to. */
+  stored(): readonly Artifacts[];
+  /** False while the content of one of them is on its way, or damaged. */
+  readonly isComplete: () => boolean;
+  /** One for each bundle. */
+  applied(): readonly Artifacts[];
+  /** True if the site grants the hub this right in all namespaces. */
+  mayI(right: Right): Promise<boolean>;
+  /** `obtain` may have another answer now. */
+  onChange(): void;
+};
+
+/** Whoever has it can change the image of every container anyway. */
+const PATCH_PODS: Right = { verb: 'patch', group: '', resource: 'pods' };
+const CREATE_UPGRADES: Right = { verb: 'create', group: 'skein.io', resource: 'upgrades' };
+const COPY_RETRY_MS = 5_000;
+
+export class SiteArtifacts {
+  readonly #context: SiteContext;
+  readonly #ports: ArtifactPorts;
+  readonly #revisions: Revisions;
+  readonly #keeper: ImageKeeper;
+  readonly #jobs = new Map<string, FetchJob>();
+  readonly #mutex = new KeyedMutex();
+  #appliedNames = '[]';
+
+  constructor(context: SiteContext, ports: ArtifactPorts, revisions: Revisions) {
+    this.#context = context;
+    this.#ports = ports;
+    this.#revisions = revisions;
+    this.#keeper = new ImageKeeper(context, ports, {
+      prefix: 'fleet',
+      stored: () => revisions.stored(),
+      isComplete: revisions.isComplete,
+      afterRound: (absent) => this.#repair(absent),
+    });
+    context.onConnection(() => {
+      if (context.isConnected()) for (const job of this.#jobs.values()) job.resume();
+    });
+  }
+
+  /** Call it once `stored` is complete. Resolves when the context's signal has fired. */
+  run(): Promise<void> {
+    return this.#keeper.run();
+  }
+
+  /** The stored or applied revisions may have changed. */
+  changed(): void {
+    this.#keeper.changed();
+    const names = JSON.stringify(keptNames(this.#revisions.applied()));
+    if (names !== this.#appliedNames) this.#keeper.lookAgain(0);
+    this.#appliedNames = names;
+    const stored = new Set(this.#revisions.stored().map(keyOf));
+    for (const [key, job] of this.#jobs) {
+      if (stored.has(key)) continue;
+      job.cancel();
+      this.#jobs.delete(key);
+    }
+  }
+
+  /** Starts to fetch what a stored revision carries, unless that has begun. Returns how it stands. */
+  obtain(revision: Artifacts): ArtifactsState {
+    if (!revision.images?.length && !revision.packages?.length) return { state: 'Ready' };
+    const key = keyOf(revision);
+    const job =
+      this.#jobs.get(key) ??
+      new FetchJob(
+        this.#context,
+        (attempt) => this.#fetch(revision, attempt),
+        () => this.#revisions.onChange(),
+      );
+    this.#jobs.set(key, job);
+    return job.state;
+  }
+
+  /**
+   * Moves the kept names to the images of a revision that is Ready and about to be applied. Rejects
+   * if its package is gone, as after the end of another Upgrade with it; `obtain` then begins anew.
+   */
+  async activate(revision: Artifacts): Promise<void> {
+    for (const one of revision.packages ?? []) {
+      if (!(await this.#lacks(one, this.#context.signal))) continue;
+      this.#jobs.get(keyOf(revision))?.cancel();
+      this.#jobs.delete(keyOf(revision));
+      throw new SkeinError('prerequisite-missing', 'no replica has the package any more');
+    }
+    await this.#giveNames(() => keptNames([revision]));
+  }
+
+  async #architectures(): Promise<string[]> {
+    const { items } = await this.#context.client.list('Node');
+    return [...new Set(items.flatMap(({ status }) => status?.nodeInfo?.architecture || []))];
+  }
+
+  /** True if a node needs the package, and no replica has it. */
+  async #lacks({ architecture, digest }: CarriedPackage, signal: AbortSignal): Promise<boolean> {
+    if (!(await this.#architectures()).includes(architecture)) return false;
+    return (await spreadPackage(this.#ports, digest, signal)).holders.length === 0;
+  }
+
+  async #fetch({ images = [], packages = [] }: Artifacts, attempt: Attempt): Promise<void> {
+    const architectures = await this.#architectures();
+    for (const image of images) {
+      attempt.begin(`image ${image.name}`);
+      await this.#checkName(image);
+      await this.#fetchImage(image, architectures, attempt);
+    }
+    for (const { architecture, digest } of packages) {
+      if (!(await this.#lacks({ architecture, digest }, attempt.signal))) continue;
+      attempt.begin(`the package for ${architecture}`);
+      await this.#require(
+        CREATE_UPGRADES,
+        'to install it; grant that at the site, or run "skein upgrade" there',
+      );
+      await this.#fromHub(attempt, (receipt) => this.#ports.packages.receive(digest, receipt));
+      await spreadPackage(this.#ports, digest, attempt.signal);
+    }
+  }
+
+  async #fetchImage(
+    image: CarriedImage,
+    architectures: readonly string[],
+    attempt: Attempt,
+  ): Promise<void> {
+    const { images } = this.#ports;
+    const nodes = await images.list();
+    if (!(await this.#keeper.hold(image, nodes, attempt.signal))) {
+      const wanted = { id: image.id, tag: carriedTag(image, 'fleet'), architectures };
+      await this.#fromHub(attempt, (receipt) => images.receive(wanted, receipt));
+      await images.tag(wanted.id, wanted.tag, attempt.signal);
+    }
+    // One replica's full disk does not hold the revision up.
+    const failures = await this.#keeper.copy(image, nodes);
+    if (failures.length > 0) this.#keeper.lookAgain(COPY_RETRY_MS);
+  }
+
+  /** One at a time: the link is the limit, and the next image may share layers with this one. */
+  async #fromHub(
+    { signal, tell }: Attempt,
+    receive: (receipt: Receipt) => Promise<void>,
+  ): Promise<void> {
+    const release = await this.#mutex.take('link', signal);
+    const source = this.#ports.blobsOfHub(this.#context.channels);
+    await receive({ source, signal, tell }).finally(release);
+  }
+
+  /** Fetches again what the site has lost, and corrects the names on nodes that were away. */
+  async #repair(absent: ReadonlySet<string>): Promise<void> {
+    const revisions = this.#revisions;
+    const lacksAny = ({ images = [] }: Artifacts) => images.some(({ id }) => absent.has(id));
+    for (const key of revisions.stored().filter(lacksAny).map(keyOf)) {
+      if (this.#jobs.get(key)?.state.state !== 'Ready') continue;
+      this.#jobs.delete(key);
+      revisions.onChange();
+    }
+    for (const revision of revisions.applied().filter(lacksAny)) this.obtain(revision);
+    await this.#giveNames(() => keptNames(revisions.applied()).filter(({ id }) => !absent.has(id)));
+  }
+
+  /** `wanted` is read in turn, or a repair could take back what an activation has just done. */
+  async #giveNames(wanted: () => readonly CarriedImage[]): Promise<void> {
+    if (wanted().length === 0) return;
+    const release = await this.#mutex.take('names', this.#context.signal);
+    try {
+      for (const image of wanted()) await this.#giveName(image);
+    } finally {
+      release();
+    }
+  }
+
+  async #giveName(image: CarriedImage): Promise<void> {
+    const { images, nodeName } = this.#ports;
+    const { name, id } = image;
+    const misnamed = async () => decideRenames(await images.list(), image, this.#ports.replicas());
+    const nodes = await misnamed();
+    if (nodes.length === 0) return;
+    await this.#checkName(image);
+    await images.tag(id, name, this.#context.signal);
+    for (const node of nodes) if (node !== nodeName) await images.spread(name, node);
+    // A node that gets no offer in time keeps the image that it has.
+    const left = await misnamed();
+    if (left.length === 0) return;
+    throw new SkeinError('runtime-failed', `image ${name} has not reached ${left.join(', ')}`, {
+      retryable: true,
+    });
+  }
+
+  async #checkName({ name, keepName }: CarriedImage): Promise<void> {
+    const parsed = parseImageName(name);
+    if (parsed === undefined || (keepName && parsed.digest !== undefined)) {
+      throw new SkeinError('config-invalid', 'it cannot have this name; write repository:tag');
+    }
+    const remedy = `to keep the image's name; grant that at the site, or do without --image`;
+    if (keepName) await this.#require(PATCH_PODS, remedy);
+  }
+
+  async #require(right: Right, remedy: string): Promise<void> {
+    if (await this.#revisions.mayI(right)) return;
+    const text = `the hub may not ${right.verb} ${right.resource} in the whole cluster, which it needs ${remedy}`;
+    throw new SkeinError('not-admitted', text);
+  }
+}
+
+/** Revisions with the same images share a job. Not so with packages: each Upgrade deletes its own. */
+function keyOf(revision: Artifacts): string {
+  return hash(
+    'sha256',
+    JSON.stringify(revision.packages?.length ? revision : (revision.images ?? [])),
+  );
+}

@@ -1,0 +1,70 @@
+/** Stores the hub's word on one Bundle in its SiteBundle, unless the site has had a later one. */
+
+import { deleteIfPresent, sameStatus } from '../../../../../agents/common/writes.ts';
+import type { KindMap, KindName } from '../../../../client/types.ts';
+import { canonicalText, digestOfText } from '../../kinds/bundle-content.ts';
+import { assignmentId, type BundleAssignment } from '../../kinds/bundle-sections.ts';
+import type { SiteBundle, StoredAssignment } from '../../kinds/site-bundle.ts';
+import type { SiteContext } from '../common/context.ts';
+import { hubOf } from '../common/site-objects.ts';
+import { type BundleStore, SITE_BUNDLE_KIND, SITE_BUNDLE_TYPE } from './bundle-store.ts';
+import type { SiteInputs } from './render.ts';
+
+/** SiteBundles that stay only to refuse older assignments. */
+const REMOVED_MAX = 64;
+
+/** Writes nothing if it is stored already. Calls for one Bundle must not overlap. */
+export async function storeAssignment(
+  context: SiteContext,
+  store: BundleStore,
+  assignment: BundleAssignment,
+): Promise<void> {
+  const { name, sequence } = assignment;
+  const hubUid = hubOf(context.client)?.metadata.uid;
+  const known = store.bundles.get({ name });
+  if (hubUid === undefined || (known === undefined && 'removed' in assignment)) return;
+  const bundle = known ?? (await create(context, store, name));
+  const before = bundle.spec.assignment;
+  if (before?.hubUid === hubUid && sequence < before.sequence) {
+    const message =
+      'the hub assigns something older than the site has, as after a restore; apply the Bundle there again';
+    context.events.event(bundle, 'Warning', 'StaleAssignment', message);
+    return;
+  }
+  const write = async (fields: Partial<StoredAssignment>): Promise<void> => {
+    const stored = { id: assignmentId(assignment), hubUid, sequence, ...fields };
+    if (!sameStatus(stored, before)) await store.write(bundle, '/spec/assignment', stored);
+  };
+  if ('removed' in assignment) return write({});
+  const { revision, deadlineSeconds, labels = {}, values = {}, replicas = [] } = assignment;
+  const inputs = canonicalText({
+    site: { name: context.site, labels },
+    values,
+  } satisfies SiteInputs);
+  const release = {
+    ...{ sequence, revision, replicas, deadlineSeconds },
+    contentDigest: assignment.digest,
+    inputsDigest: digestOfText(inputs),
+    keepFailed: assignment.keepFailed ?? false,
+  };
+  const { isUndo = false, staged = false, confirmations } = assignment;
+  await store.put(bundle, inputs, () =>
+    write({ release, isUndo, staged, ...(confirmations && { confirmations }) }),
+  );
+}
+
+async function create(
+  { client }: SiteContext,
+  store: BundleStore,
+  name: string,
+): Promise<SiteBundle> {
+  const sequenceOf = ({ spec }: SiteBundle): number => spec.assignment?.sequence ?? 0;
+  const removed = store.bundles
+    .list()
+    .filter(({ spec, status }) => status?.report?.state === 'Removed' && !spec.assignment?.release)
+    .sort((one, other) => sequenceOf(other) - sequenceOf(one));
+  for (const old of removed.slice(REMOVED_MAX))
+    await deleteIfPresent(client, SITE_BUNDLE_KIND, old);
+  const object = { ...SITE_BUNDLE_TYPE, metadata: { name }, spec: {} } as KindMap[KindName];
+  return (await client.create(SITE_BUNDLE_KIND, object)) as SiteBundle;
+}

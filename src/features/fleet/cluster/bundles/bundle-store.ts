@@ -1,0 +1,130 @@
+/** The SiteBundles, and the Secrets with their contents and inputs. */
+
+import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import { parseJson } from '../../../../lib/exact-json.ts';
+import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
+import { type BundleContent, digestOfText } from '../../kinds/bundle-content.ts';
+import { type Release, SITE_BUNDLES, type SiteBundle } from '../../kinds/site-bundle.ts';
+import type { SiteInputs } from './render.ts';
+
+export const SITE_BUNDLE_KIND = SITE_BUNDLES as KindName;
+export const SITE_BUNDLE_TYPE = { apiVersion: 'skein.io/v1', kind: 'SiteBundle' } as const;
+
+const NAMESPACE = 'kube-system';
+const SECRET_NAME = /^skein-bundle\.(.+)\.[0-9a-f]{32}$/;
+
+const keyOf = (bundle: string, digest: string) => ({
+  namespace: NAMESPACE,
+  name: `skein-bundle.${bundle}.${digest.slice(-32)}`,
+});
+
+/** The releases that a site runs, may yet apply, or may return to. */
+export const releasesOf = ({ spec, status }: SiteBundle): Release[] =>
+  [spec.assignment?.release, status?.applied, status?.lastGood].flatMap((one) => one ?? []);
+
+export class BundleStore {
+  readonly bundles: Informer<SiteBundle>;
+  readonly #client: Client;
+  readonly #mutex = new KeyedMutex();
+  /** What has matched its digest, by the name of its Secret. */
+  readonly #verified = new Map<string, unknown>();
+
+  constructor(client: Client) {
+    this.#client = client;
+    this.bundles = client.informer(SITE_BUNDLE_KIND) as unknown as Informer<SiteBundle>;
+  }
+
+  /** Calls `listener` with the Bundle whose Secret was deleted. Returns the function that ends that. */
+  onLoss(listener: (bundle: string) => void): () => void {
+    return this.#client.informer('Secret').subscribe(
+      ({ type, key }) => {
+        const [, bundle] = SECRET_NAME.exec(key.name) ?? [];
+        if (type !== 'deleted' || key.namespace !== NAMESPACE || bundle === undefined) return;
+        this.#verified.delete(key.name);
+        listener(bundle);
+      },
+      undefined,
+      { changesOnly: true },
+    );
+  }
+
+  /** Undefined if it is missing or damaged. */
+  content(bundle: string, { contentDigest }: Release): BundleContent | undefined {
+    return this.#read(bundle, contentDigest) as BundleContent | undefined;
+  }
+
+  inputs(bundle: string, { inputsDigest }: Release): SiteInputs | undefined {
+    return this.#read(bundle, inputsDigest) as SiteInputs | undefined;
+  }
+
+  /** Stores JSON under its digest. `refer` makes the SiteBundle name it before any sweep. */
+  async put({ metadata }: SiteBundle, json: string, refer?: () => Promise<void>): Promise<void> {
+    const { name, uid = '' } = metadata;
+    const digest = digestOfText(json);
+    const key = keyOf(name, digest);
+    const unlock = await this.#mutex.take(name);
+    try {
+      if (this.#read(name, digest) === undefined) {
+        await deleteIfPresent(this.#client, 'Secret', { metadata: key });
+        await this.#client.create('Secret', {
+          metadata: { ...key, ownerReferences: [{ ...SITE_BUNDLE_TYPE, name, uid }] },
+          type: 'skein.io/bundle',
+          immutable: true,
+          data: { json: Buffer.from(json).toString('base64') },
+        });
+      }
+      await refer?.();
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Deletes the Secrets of a Bundle that none of its releases needs. */
+  async sweep(name: string): Promise<void> {
+    const unlock = await this.#mutex.take(name);
+    try {
+      const bundle = this.bundles.get({ name });
+      const needed = (bundle ? releasesOf(bundle) : [])
+        .flatMap(({ contentDigest, inputsDigest }) => [contentDigest, inputsDigest])
+        .map((digest) => keyOf(name, digest).name);
+      for (const key of this.#client.informer('Secret').keys(NAMESPACE)) {
+        if (SECRET_NAME.exec(key.name)?.[1] !== name || needed.includes(key.name)) continue;
+        await deleteIfPresent(this.#client, 'Secret', {
+          metadata: { ...key, namespace: NAMESPACE },
+        });
+      }
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Replaces one field, whatever others have written, and not in a successor of the same name. */
+  async write(
+    { metadata }: SiteBundle,
+    path: '/spec/assignment' | '/status',
+    value: object,
+  ): Promise<void> {
+    const body = [
+      { op: 'test', path: '/metadata/uid', value: metadata.uid },
+      { op: 'add', path, value: JSON.parse(JSON.stringify(value)) },
+    ];
+    const options = path === '/status' ? ({ subresource: 'status' } as const) : {};
+    await this.#client.patch(
+      SITE_BUNDLE_KIND,
+      { name: metadata.name },
+      { type: 'json', body },
+      options,
+    );
+  }
+
+  #read(bundle: string, digest: string): unknown {
+    const key = keyOf(bundle, digest);
+    if (!this.#verified.has(key.name)) {
+      const base64 = this.#client.informer('Secret').get(key)?.data?.['json'] ?? '';
+      const json = Buffer.from(base64, 'base64').toString();
+      if (digestOfText(json) === digest) this.#verified.set(key.name, parseJson(json));
+    }
+    return this.#verified.get(key.name);
+  }
+}

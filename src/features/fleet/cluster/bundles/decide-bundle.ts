@@ -1,0 +1,162 @@
+/** When a site begins a release, when that is good, and when the site returns from it. Pure. */
+
+import {
+  DEGRADED_AFTER_MS,
+  type Trouble,
+} from '../../../../../agents/cluster/common/releases/health.ts';
+import { sameJson } from '../../../../resources/common/equality.ts';
+import {
+  describeWindow,
+  isWindowOpen,
+  type MaintenanceWindow,
+} from '../../../maintenance/kinds/upgrades/maintenance-window.ts';
+import type { BundleReport, ReplicaShare } from '../../kinds/bundle-sections.ts';
+import type { BundleProgress, Release, StoredAssignment } from '../../kinds/site-bundle.ts';
+
+export type Verdict = Pick<BundleReport, 'state' | 'reason' | 'message' | 'removalToken'>;
+
+export type Observation = {
+  readonly trouble: Trouble | undefined;
+  /** For how long there has been no trouble. */
+  readonly readyMs: number;
+  /** Since the release began or, once it has settled, since it was last ready. */
+  readonly unreadyMs: number;
+};
+
+export type Assessment = {
+  readonly verdict: Verdict;
+  readonly changes: BundleProgress;
+  /** When time alone changes it. */
+  readonly afterMs?: number;
+};
+
+export type SitePolicy = {
+  readonly bundle: string;
+  readonly hold: boolean;
+  readonly windows: readonly MaintenanceWindow[];
+  readonly nowMs: number;
+};
+
+/** A container without a probe is ready until it crashes. */
+const STABLE_MS = 10_000;
+/** How much of a used deadline a change of leader may forget. */
+const RECORD_MS = 30_000;
+const STAGED: Verdict = { state: 'Waiting', reason: 'Staged', message: 'it waits for its wave' };
+const READY: Verdict = { state: 'Ready', reason: 'Ready', message: 'all objects are ready' };
+
+/** True for the same revision and inputs, whatever the replicas. */
+export function isSameVersion(one: Release | undefined, other: Release | undefined): boolean {
+  return (
+    one !== undefined && one.revision === other?.revision && one.inputsDigest === other.inputsDigest
+  );
+}
+
+/** A higher sequence asks for another attempt. */
+export const isSameAttempt = (one: Release | undefined, other: Release | undefined): boolean =>
+  isSameVersion(one, other) && one?.sequence === other?.sequence;
+
+/** Why the site may not act on the assignment now. */
+export function whyPostponed(
+  { release, isUndo, staged }: StoredAssignment,
+  { applied, lastGood, formerRevision }: BundleProgress,
+  { bundle, hold, windows, nowMs }: SitePolicy,
+): Verdict | undefined {
+  const isRunning = isSameVersion(release, applied);
+  if (isRunning && sameJson(release?.replicas, applied?.replicas)) return undefined;
+  if (hold) {
+    const message = `the site holds it; run there: skein fleet release ${bundle}`;
+    return { state: 'Held', reason: 'Held', message };
+  }
+  const isReturn =
+    isSameVersion(release, lastGood) ||
+    (isUndo && [lastGood?.revision, formerRevision].includes(release?.revision));
+  const isOpen = windows.length === 0 || windows.some((one) => isWindowOpen(one, nowMs));
+  if (isRunning) return undefined;
+  if (isReturn || isOpen) return staged ? STAGED : undefined;
+  const message = `it waits for a maintenance window: ${windows.map(describeWindow).join(' or ')}`;
+  return { state: 'Waiting', reason: 'OutsideWindow', message };
+}
+
+/** The changes that make `release` the applied one. Other replicas do not prolong an attempt. */
+export function begin(release: Release, progress: BundleProgress): BundleProgress {
+  const goesOn = isSameAttempt(release, progress.applied) && progress.phase !== 'Settled';
+  return {
+    applied: release,
+    phase: 'Applying',
+    unreadySeconds: goesOn ? progress.unreadySeconds : undefined,
+    failedJobs: goesOn ? progress.failedJobs : undefined,
+  };
+}
+
+/** A site that stays on an older revision still takes over the replicas of a lost site. */
+export function withSharesOf(wanted: Release, applied: Release): Release {
+  const idOf = ({ kind, namespace, name }: ReplicaShare): string => `${kind}/${namespace}/${name}`;
+  const replicas = applied.replicas.map(
+    (own) => wanted.replicas.find((one) => idOf(one) === idOf(own)) ?? own,
+  );
+  return { ...applied, replicas };
+}
+
+/** What follows from one look at the applied release. */
+export function assess(
+  applied: Release,
+  progress: BundleProgress,
+  { trouble, readyMs, unreadyMs }: Observation,
+): Assessment {
+  if (trouble === undefined) return assessReady(applied, progress, readyMs);
+  const { lastGood, phase } = progress;
+  const { reason, isFinal } = trouble;
+  const limitMs = phase === 'Settled' ? DEGRADED_AFTER_MS : applied.deadlineSeconds * 1000;
+  if (unreadyMs < limitMs && !isFinal) {
+    const sinceRecordMs = unreadyMs % RECORD_MS;
+    return {
+      verdict: { state: 'Progressing', reason, message: trouble.message },
+      changes: { unreadySeconds: Math.round((unreadyMs - sinceRecordMs) / 1000) || undefined },
+      afterMs: Math.min(limitMs - unreadyMs, RECORD_MS - sinceRecordMs),
+    };
+  }
+  const isGood = isSameVersion(applied, lastGood);
+  const problem =
+    isGood || isFinal ? trouble.message : `after ${applied.deadlineSeconds} s, ${trouble.message}`;
+  if (isGood || lastGood === undefined || applied.keepFailed) {
+    const message = `${problem}; ${trouble.remedy}`;
+    const changes = { unreadySeconds: limitMs / 1000 };
+    return { verdict: { state: isGood ? 'Degraded' : 'Failed', reason, message }, changes };
+  }
+  const message = `${problem}; the site has returned to ${lastGood.revision}; correct the Bundle at the hub`;
+  return {
+    verdict: { state: 'Failed', reason, message },
+    changes: { ...begin(lastGood, progress), failure: { release: applied, reason, message } },
+    afterMs: 0,
+  };
+}
+
+/** The verdict on a release that the site has given up. `running` is that on the last good one. */
+export function afterReturn(
+  { release, reason, message }: NonNullable<BundleProgress['failure']>,
+  running: Verdict | undefined,
+): Verdict {
+  if (running?.state !== 'Degraded') return { state: 'Failed', reason, message };
+  const both = `${release.revision} has failed, and the revision before it is not ready either`;
+  return { state: 'Failed', reason, message: `${both}: ${running.message}` };
+}
+
+function assessReady(applied: Release, progress: BundleProgress, readyMs: number): Assessment {
+  const { lastGood, formerRevision } = progress;
+  if (!isSameVersion(applied, lastGood) && readyMs < STABLE_MS) {
+    const message = `all objects are ready, and must stay so for ${STABLE_MS / 1000} s`;
+    const verdict = { state: 'Progressing', reason: 'Settling', message } as const;
+    return { verdict, changes: {}, afterMs: STABLE_MS - readyMs };
+  }
+  const former = lastGood?.revision === applied.revision ? formerRevision : lastGood?.revision;
+  return {
+    verdict: READY,
+    changes: {
+      ...(progress.failure === undefined && { wasUnready: undefined }),
+      phase: 'Settled',
+      unreadySeconds: undefined,
+      lastGood: applied,
+      formerRevision: former,
+    },
+  };
+}

@@ -1,0 +1,42 @@
+/** What the site lets its hub do: the rights of the ServiceAccount that the Hub object names. */
+
+import { CLUSTER_FENCE } from '../../../../../agents/cluster/common/controller.ts';
+import { serviceAccountIdentity } from '../../../../../agents/common/identity.ts';
+import type { ObjectApi, Writer } from '../../../../../agents/common/manifests/object-api.ts';
+import type { Hub } from '../../kinds/hub.ts';
+
+type Right = { readonly verb: string; readonly group: string; readonly resource: string };
+
+/** The API as one user. */
+export type Access = {
+  readonly objectApi: ObjectApi;
+  /** True if the user has the right in all namespaces. */
+  allows(right: Right): boolean;
+};
+
+export type BundlePorts = { accessAs(writer: Writer): Access };
+
+export type Grant = Access & {
+  /** As `namespace/name`. */
+  readonly account: string;
+  /** Bindings outlast their account, but whoever deletes it means to end the grant. */
+  readonly exists: boolean;
+  readonly isAdministrator: boolean;
+};
+
+/** The grant as it is now, for the leader of `term`. */
+export function grantOf({ spec }: Hub, ports: BundlePorts, term: number): Grant {
+  const { namespace, name } = spec.serviceAccount;
+  const { user, groups } = serviceAccountIdentity(namespace, name);
+  const access = ports.accessAs({
+    user: { name: user, groups },
+    fence: { name: CLUSTER_FENCE, term },
+  });
+  const account = `${namespace}/${name}`;
+  return {
+    ...access,
+    account,
+    exists: access.objectApi.stored(`/core/serviceaccounts/${account}`) !== undefined,
+    isAdministrator: access.allows({ verb: '*', group: '*', resource: '*' }),
+  };
+}

@@ -1,0 +1,312 @@
+/** The objects of one release in the cluster: their dry run, their apply and their health. */
+
+import { isPodReady } from '../../../../../agents/cluster/common/pods.ts';
+import { findTrouble, type Trouble } from '../../../../../agents/cluster/common/releases/health.ts';
+import { omissionOf } from '../../../../../agents/cluster/common/releases/upgrade-health.ts';
+import { REVISION_LABEL } from '../../../../../agents/cluster/common/revisions.ts';
+import {
+  Applier,
+  type ApplierComponents,
+  type ApplyResult,
+  type Owner,
+  type Refusal,
+} from '../../../../../agents/common/manifests/applier.ts';
+import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
+import {
+  asksToBeKept,
+  CHARTS_PREFIX,
+  holdersOfData,
+} from '../../../../../agents/common/manifests/kept.ts';
+import { controllerOf } from '../../../../../agents/common/owners.ts';
+import { ApiError, isForbidden, isNotFound, isTransient } from '../../../../client/errors.ts';
+import type { Client } from '../../../../client/types.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { isConditionTrue } from '../../../../resources/common/conditions.ts';
+import type { Job, Pod, StatefulSet } from '../../../../resources/generated/kinds.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import {
+  type HelmChart,
+  RELEASE_NAME,
+  targetNamespaceOf,
+} from '../../../charts/kinds/helm-chart.ts';
+import type { Upgrade } from '../../../maintenance/kinds/upgrades/upgrade.ts';
+import { manifestOf, type Rendered } from './render.ts';
+
+export type ReleaseComponents = ApplierComponents & {
+  readonly client: Client;
+  readonly owner: Owner;
+  /** True if the site grants the hub every right. */
+  readonly isAdministrator: boolean;
+};
+
+/** Admission also forbids, and more rights do not help there. Of helm there is only the text. */
+const LACKS_RIGHT = /forbidden: user /i;
+const GRANT_REMEDY =
+  'correct the Bundle at the hub, or grant the whole cluster at the site: skein fleet join --role cluster-admin';
+const CHART_JOB_REMEDY =
+  '--retry does not run helm for an unchanged chart, so run it again at the site, or give it a new name';
+
+export class ReleaseObjects {
+  readonly #components: ReleaseComponents;
+  readonly #objects: readonly ManifestObject[];
+  readonly #namespaces: readonly ManifestObject[];
+  readonly #flaw: Trouble | undefined;
+  readonly #applier: Applier;
+  /** The keys of its objects, as of the last apply. */
+  #keys: readonly string[] = [];
+  /** The keys of its StatefulSets, and of those of its charts. */
+  #sets: readonly string[] = [];
+
+  /** The content's `namespace` is created but not claimed, so that Bundles can share it. */
+  constructor(components: ReleaseComponents, { objects, flaw }: Rendered, namespace?: string) {
+    this.#components = components;
+    this.#objects = objects;
+    this.#flaw = flaw
+      ? { reason: 'Invalid', message: flaw, remedy: 'correct the Bundle at the hub' }
+      : undefined;
+    this.#applier = new Applier(components, components.owner, objects);
+    const declared = objects.filter(
+      ({ apiVersion, kind }) => apiVersion === 'v1' && kind === 'Namespace',
+    );
+    if (namespace !== undefined && !declared.some(({ name }) => name === namespace))
+      declared.push(
+        manifestOf({ apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace }),
+      );
+    this.#namespaces = declared;
+  }
+
+  /** True if a change of this object may be drift, or change the health. */
+  concerns(key: string): boolean {
+    return this.#applier.has(key) || this.#sets.includes(key);
+  }
+
+  /** See `Applier.byKey`. */
+  byKey(): Promise<Map<string, ManifestObject>> {
+    return this.#applier.byKey();
+  }
+
+  /** The keys of those of its objects that the cluster has now. */
+  async existing(): Promise<string[]> {
+    return [...(await this.byKey()).keys()].filter((key) => this.#components.objectApi.stored(key));
+  }
+
+  /** Creates only the namespaces, without which the API would check nothing in them. */
+  async dryRun(signal: AbortSignal): Promise<Trouble | undefined> {
+    if (this.#flaw) return this.#flaw;
+    const namespaces = await this.#createNamespaces(signal);
+    if (namespaces.errors.length > 0) return applyTrouble(namespaces);
+    const { refusals } = await this.#applier.dryRun(signal);
+    return applyTrouble({ errors: [], refusals: refusals.filter((one) => !this.#mayPass(one)) });
+  }
+
+  /** The API's warnings at the last apply of each object. */
+  get warnings(): readonly string[] {
+    return this.#applier.warnings;
+  }
+
+  async apply(signal: AbortSignal): Promise<ApplyResult> {
+    // If that fails, so do the objects in them.
+    await this.#createNamespaces(signal);
+    const result = await this.#applier.apply(signal);
+    this.#keys = [...result.keys];
+    this.#sets = [
+      ...this.#keys.filter((key) => key.startsWith('/apps/statefulsets/')),
+      ...this.#charts().flatMap((chart) => this.#setsOf(chart)),
+    ];
+    for (const key of this.#sets) this.#components.watch(key);
+    return result;
+  }
+
+  /** A HelmChart answers for the objects of its release. */
+  async health(): Promise<Trouble | undefined> {
+    const trouble = this.#flaw ?? (await findTrouble(this.#components, this.#keys));
+    if (trouble?.reason === 'Progressing') return this.#withAwaitedWorkload(trouble);
+    if (trouble?.reason === 'ObjectFailed') return { ...trouble, remedy: CHART_JOB_REMEDY };
+    const lacksRight =
+      !this.#components.isAdministrator && LACKS_RIGHT.test(trouble?.message ?? '');
+    return trouble && lacksRight ? { ...trouble, remedy: GRANT_REMEDY } : trouble;
+  }
+
+  /** What a ready release has left undone, for its report. */
+  omission(): { readonly reason: string; readonly message: string } | undefined {
+    return this.#keys
+      .filter((key) => key.startsWith('/skein.io/upgrades/'))
+      .flatMap((key) => this.#stored<Upgrade>(key) ?? [])
+      .flatMap((upgrade) => omissionOf(upgrade) ?? [])[0];
+  }
+
+  /** The objects that the controller of its charts has repaired lately. */
+  driftOfCharts(): string[] {
+    return this.#charts().flatMap(({ status }) => status?.drift ?? []);
+  }
+
+  /**
+   * A StatefulSet waits for a broken pod that was once ready, even after its template was mended,
+   * and a site has nobody to delete that. Pods that this account may not delete stay.
+   */
+  async replaceStuckPods(signal: AbortSignal): Promise<void> {
+    for (const key of this.#sets) {
+      const set = this.#stored<StatefulSet>(key);
+      if (set === undefined) continue;
+      for (const pod of this.#components.client.informer('Pod').scan(set.metadata.namespace)) {
+        if (!isStuck(pod, set)) continue;
+        const { namespace = '', name, uid = '' } = pod.metadata;
+        const target = this.#components.objectApi.find({
+          apiVersion: 'v1',
+          kind: 'Pod',
+          namespace,
+          name,
+        });
+        await target?.delete(uid, signal).catch((error: unknown) => {
+          if (!isForbidden(error)) throw error;
+        });
+      }
+    }
+  }
+
+  /** The uids of its failed Jobs among `own`, the keys of the Bundle's objects. Undefined for none. */
+  async failedJobs(own: readonly string[]): Promise<string[] | undefined> {
+    const uids = (await this.#jobs())
+      .filter(({ key, job }) => own.includes(key) && isConditionTrue(job, 'Failed'))
+      .flatMap(({ job }) => job.metadata.uid ?? []);
+    return uids.length > 0 ? uids : undefined;
+  }
+
+  /** So that the next apply runs them again. Returns a trouble if a repetition may help. */
+  async deleteJobs(uids: readonly string[], signal: AbortSignal): Promise<Trouble | undefined> {
+    const errors: string[] = [];
+    for (const { key, job } of await this.#jobs()) {
+      const { name, uid = '' } = job.metadata;
+      if (!uids.includes(uid)) continue;
+      if (asksToBeKept(job) || (await holdersOfData(this.#components, [key])).size > 0) continue;
+      await this.#components.objectApi
+        .findByKey(key)
+        ?.delete(uid, signal)
+        .catch((error: unknown) => {
+          if (isTransient(error)) errors.push(`Job ${name}: ${messageOf(error)}`);
+        });
+    }
+    return applyTrouble({ errors, refusals: [] });
+  }
+
+  async #jobs(): Promise<{ key: string; job: Job }[]> {
+    return [...(await this.byKey()).keys()].flatMap((key) => {
+      const job = key.startsWith('/batch/jobs/') ? this.#stored<Job>(key) : undefined;
+      return job ? { key, job } : [];
+    });
+  }
+
+  /** The deadline of a Bundle passes just before helm would say what it has waited for. */
+  async #withAwaitedWorkload(trouble: Trouble): Promise<Trouble> {
+    const { objectApi, timeBudget } = this.#components;
+    const chart = this.#charts().find(({ status }) => status?.attempt?.phase === 'Running');
+    if (chart === undefined) return trouble;
+    const keys: string[] = [];
+    for (const resource of ['deployments', 'statefulsets', 'daemonsets']) {
+      const prefix = `/apps/${resource}/${targetNamespaceOf(chart)}/`;
+      for (const { object } of objectApi.storedBelow(prefix)) {
+        if (timeBudget.isSpent) await timeBudget.yieldNow();
+        const { name, annotations } = (object as KubeObject).metadata;
+        if (annotations?.[RELEASE_NAME] === chart.metadata.name) keys.push(prefix + name);
+      }
+    }
+    const unready = await findTrouble(this.#components, keys);
+    const awaited = unready ? `waits for ${unready.message}` : 'may wait for a hook or a claim';
+    return { ...trouble, message: `${trouble.message}, and ${awaited}` };
+  }
+
+  #createNamespaces(signal: AbortSignal): Promise<ApplyResult> {
+    const missing = this.#namespaces.filter(
+      ({ name }) => !this.#stored(`/core/namespaces//${name}`),
+    );
+    return new Applier(this.#components, this.#components.owner, missing).apply(signal);
+  }
+
+  /** True if another object of the release may lift the refusal. */
+  #mayPass({ object, error }: Refusal): boolean {
+    const has = (...kinds: string[]) => this.#objects.filter(({ kind }) => kinds.includes(kind));
+    if (object.kind.endsWith('RoleBinding'))
+      return isNotFound(error) && has('Role', 'ClusterRole').length > 0;
+    // Its ServiceAccount, PriorityClass or RuntimeClass must exist.
+    if (object.kind === 'Pod') return isForbidden(error);
+    const [group] = object.apiVersion.split('/');
+    if (
+      has('CustomResourceDefinition').some(
+        ({ name }) => name.slice(name.indexOf('.') + 1) === group,
+      )
+    )
+      return true;
+    return this.#components.objectApi.find(object) === undefined && has('HelmChart').length > 0;
+  }
+
+  #charts(): HelmChart[] {
+    return this.#keys
+      .filter((key) => key.startsWith(CHARTS_PREFIX))
+      .flatMap((key) => this.#stored<HelmChart>(key) ?? []);
+  }
+
+  #setsOf(chart: HelmChart): string[] {
+    const namespace = targetNamespaceOf(chart);
+    return this.#components.client
+      .informer('StatefulSet')
+      .list(namespace)
+      .filter(({ metadata }) => metadata.annotations?.[RELEASE_NAME] === chart.metadata.name)
+      .map(({ metadata }) => `/apps/statefulsets/${namespace}/${metadata.name}`);
+  }
+
+  #stored<T>(key: string): T | undefined {
+    return this.#components.objectApi.stored(key)?.object as T | undefined;
+  }
+}
+
+/** Names the first refusal, or else the first error. */
+export function applyTrouble({
+  errors,
+  refusals,
+}: Pick<ApplyResult, 'errors' | 'refusals'>): Trouble | undefined {
+  const [first, ...others] = refusals;
+  if (first === undefined) {
+    const [message] = errors;
+    return message === undefined
+      ? undefined
+      : { reason: 'ApplyFailed', message, remedy: 'run at the site: skein status' };
+  }
+  const more = others.length > 0 ? ` (and ${others.length} more)` : '';
+  const title = `${first.object.kind} ${first.object.name}${more}`;
+  if (isChangeOfJob(first)) {
+    const message = `${title}: the pod template of a Job cannot change`;
+    return { reason: 'ApplyFailed', message, remedy: 'give it a new name in the Bundle' };
+  }
+  const message = `${title}: ${messageOf(first.error)}`;
+  // The site lacks its kind, or has given it to another owner.
+  const reason = first.error instanceof ApiError ? 'ApplyFailed' : 'NotApplicable';
+  return isForbidden(first.error)
+    ? {
+        reason: 'Forbidden',
+        message,
+        remedy: LACKS_RIGHT.test(message)
+          ? GRANT_REMEDY
+          : 'allow it at the site, or correct the Bundle at the hub',
+      }
+    : { reason, message, remedy: 'correct the Bundle at the hub' };
+}
+
+/** The API's own message quotes the whole template. */
+function isChangeOfJob({ object, error }: Refusal): boolean {
+  const causes = error instanceof ApiError ? (error.status.details?.causes ?? []) : [];
+  return object.kind === 'Job' && causes.some(({ field }) => field === 'spec.template');
+}
+
+/** Unready, and of an update that was given up; or of the only revision, if no pod is ready. */
+function isStuck(pod: Pod, { metadata, spec, status }: StatefulSet): boolean {
+  if (controllerOf(pod)?.uid !== metadata.uid || pod.metadata.deletionTimestamp || isPodReady(pod))
+    return false;
+  const { type, rollingUpdate } = spec.updateStrategy ?? {};
+  if (type === 'OnDelete' || rollingUpdate?.partition) return false;
+  if (status === undefined || status.observedGeneration !== metadata.generation) return false;
+  const revision = pod.metadata.labels?.[REVISION_LABEL];
+  return (
+    revision !== status.updateRevision &&
+    (revision !== status.currentRevision || !status.readyReplicas)
+  );
+}

@@ -1,0 +1,141 @@
+/** What one Bundle may remove: with whose confirmation, and what it leaves to other Bundles. */
+
+import type { Owner } from '../../../../../agents/common/manifests/applier.ts';
+import {
+  CHARTS_PREFIX,
+  objectAt,
+  type Reader,
+} from '../../../../../agents/common/manifests/kept.ts';
+import {
+  heldFault,
+  type Pruned,
+  planRemoval,
+  prune,
+} from '../../../../../agents/common/manifests/pruner.ts';
+import { isTransient } from '../../../../client/errors.ts';
+import {
+  CONFIRM_REMOVAL,
+  confirmationsOf,
+  type HeldRemoval,
+  isConfirmed,
+  removalToken,
+} from '../../../../resources/common/removal.ts';
+import type { HelmChart } from '../../../charts/kinds/helm-chart.ts';
+import type { BundleProgress, Release, SiteBundle } from '../../kinds/site-bundle.ts';
+import type { BundleStore } from './bundle-store.ts';
+import { isSameVersion, type Verdict } from './decide-bundle.ts';
+import type { ReleaseObjects } from './release-objects.ts';
+import { render } from './render.ts';
+
+/** One Bundle at one moment of a reconcile. */
+export type Remover = Reader & {
+  readonly store: BundleStore;
+  readonly owner: Owner;
+  readonly bundle: SiteBundle;
+  readonly progress: BundleProgress;
+  readonly isAdministrator: boolean;
+  readonly signal: AbortSignal;
+};
+
+/** Returns a verdict if the release must not begin without a confirmation. */
+export async function holdRelease(
+  remover: Remover,
+  release: Release,
+  next: ReleaseObjects,
+): Promise<Verdict | undefined> {
+  const { objects = [], obsolete = [], adopted = [] } = remover.progress;
+  if (isUndo(remover, release)) return undefined;
+  const after = await next.byKey();
+  if (objects.every((key) => after.has(key))) return undefined;
+  const before = [...new Set([...obsolete, ...objects]).difference(new Set(adopted))];
+  const { large } = await planRemoval(remover, { before, after, owner: await withHeirs(remover) });
+  return large && unlessConfirmed(remover, release, large);
+}
+
+/** Passes confirmations on to the HelmCharts of the applied release, or says which one waits. */
+export async function confirmCharts(
+  remover: Remover,
+  applied: Release,
+): Promise<Verdict | undefined> {
+  const { objectApi, progress, signal } = remover;
+  for (const key of progress.objects?.filter((one) => one.startsWith(CHARTS_PREFIX)) ?? []) {
+    const { metadata, status } = (objectAt(remover, key) ?? {}) as Partial<HelmChart>;
+    const held = status?.attempt?.held;
+    if (!held || !metadata || isConfirmed(held.token, confirmationsOf(metadata))) continue;
+    if (status.conditions?.[0]?.observedGeneration !== metadata.generation) continue;
+    const isReturn =
+      isUndo(remover, applied) ||
+      (isSameVersion(applied, progress.lastGood) && progress.phase !== 'Settled');
+    const verdict = isReturn ? undefined : unlessConfirmed(remover, applied, held);
+    if (verdict !== undefined) return verdict;
+    await objectApi.findByKey(key)?.annotate(CONFIRM_REMOVAL, held.token, signal);
+  }
+  return undefined;
+}
+
+/** A new Bundle whose content has not arrived may be this one under another name. */
+export function awaitHeir({ store }: Remover): Verdict | undefined {
+  const heir = store.bundles.list().find(({ metadata, spec, status }) => {
+    const release = spec.assignment?.release;
+    const isComing = release && !status?.applied && status?.report?.state !== 'Failed';
+    return isComing && store.content(metadata.name, release) === undefined;
+  });
+  const message = `it waits for the content of ${heir?.metadata.name}, which may take over its objects`;
+  return heir && { state: 'Waiting', reason: 'Fetching', message };
+}
+
+/** Deletes the chosen obsolete objects, except those that only a failed release had adopted. */
+export async function pruneObsolete(remover: Remover, chosen = /./): Promise<Pruned> {
+  const { obsolete = [], adopted } = remover.progress;
+  const before = [...new Set(obsolete).difference(new Set(adopted))].filter((key) =>
+    chosen.test(key),
+  );
+  const owner = before.length > 0 ? await withHeirs(remover) : remover.owner;
+  return prune(remover, { before, owner }, remover.signal);
+}
+
+/**
+ * A hub undoes a failed roll-out with nobody present to confirm. Its flag outlasts the undo, and must
+ * not cover a later change of the site's values.
+ */
+function isUndo({ bundle: { spec }, progress }: Remover, release: Release): boolean {
+  return (
+    spec.assignment?.isUndo === true &&
+    isSameVersion(spec.assignment.release, release) &&
+    release.revision !== progress.lastGood?.revision
+  );
+}
+
+/** The token is the same at all sites that would lose the same objects by this revision. */
+function unlessConfirmed(
+  { bundle: { metadata, spec } }: Remover,
+  release: Release,
+  { objects }: HeldRemoval,
+): Verdict | undefined {
+  const token = removalToken(objects, release.revision);
+  const { release: assigned, confirmations = [] } = spec.assignment ?? {};
+  const ofHub = isSameVersion(assigned, release) ? confirmations : [];
+  if (isConfirmed(token, [...ofHub, ...confirmationsOf(metadata)])) return undefined;
+  const { reason, problem, remedy } = heldFault({ token, objects }, `sitebundle/${metadata.name}`);
+  return { state: 'Held', reason, message: `${problem}; ${remedy}`, removalToken: token };
+}
+
+/** Another Bundle claims the objects of its assigned release, which it cannot apply while they are ours. */
+async function withHeirs(remover: Remover): Promise<Owner> {
+  const { store, owner, objectApi, timeBudget, isAdministrator } = remover;
+  const claimed = new Set<string | undefined>();
+  for (const { metadata, spec, status } of store.bundles.list()) {
+    const [bundle, release] = [metadata.name, spec.assignment?.release];
+    if (bundle === owner.name || !release || isSameVersion(release, status?.lastGood)) continue;
+    const [content, inputs] = [store.content(bundle, release), store.inputs(bundle, release)];
+    if (content === undefined || inputs === undefined) continue;
+    const source = { bundle, release, content, inputs, isAdministrator };
+    const { objects } = await render(source, objectApi, timeBudget).catch((error: unknown) => {
+      if (isTransient(error)) throw error;
+      return { objects: [] };
+    });
+    await objectApi.pending;
+    for (const object of objects) claimed.add(objectApi.find(object)?.key);
+  }
+  return { ...owner, isClaimedByOther: (key) => claimed.has(key) || owner.isClaimedByOther(key) };
+}

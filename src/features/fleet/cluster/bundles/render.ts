@@ -1,0 +1,142 @@
+/** Makes the objects of a release from its content and this site's inputs. */
+
+import { hash } from 'node:crypto';
+import {
+  inApplyOrder,
+  type ManifestObject,
+  OBJECTS_MAX,
+  parseManifest,
+} from '../../../../../agents/common/manifests/documents.ts';
+import type { ObjectApi, ObjectName } from '../../../../../agents/common/manifests/object-api.ts';
+import { isTransient } from '../../../../client/errors.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import type { TimeBudget } from '../../../../lib/event-loop/time-budget.ts';
+import { parseJson } from '../../../../lib/exact-json.ts';
+import { mergeJson } from '../../../../lib/merge-json.ts';
+import { type BundleContent, canonicalText, unpackFiles } from '../../kinds/bundle-content.ts';
+import type { ReplicaShare } from '../../kinds/bundle-sections.ts';
+import type { Release } from '../../kinds/site-bundle.ts';
+import { withCarriedImages } from '../artifacts/image-references.ts';
+import { GeneratedNames } from './generated-names.ts';
+import { findUnfilled, PLACEHOLDER_START, Placeholders } from './placeholders.ts';
+
+/** What differs from site to site, besides the replicas. */
+export type SiteInputs = {
+  readonly site: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
+  readonly values: object;
+};
+
+export type RenderSource = {
+  readonly bundle: string;
+  readonly release: Pick<Release, 'replicas' | 'deadlineSeconds' | 'keepFailed'>;
+  readonly content: BundleContent;
+  readonly inputs: SiteInputs;
+  /** True if the site grants the hub every right. */
+  readonly isAdministrator: boolean;
+};
+
+export type Rendered = {
+  /** In the order in which to apply them. */
+  readonly objects: readonly ManifestObject[];
+  /** Why it is no success, though it could be applied. One that runs already is still repaired. */
+  readonly flaw: string | undefined;
+  /** True if a generated ConfigMap has got another name. */
+  readonly hasRenamed: boolean;
+};
+
+const EMPTY = 'its files hold no object to apply; to remove a Bundle, delete it';
+/** The limit of a HelmChart's `timeout`. */
+const CHART_SECONDS_MAX = 86_400;
+
+/** Rejects as `parseManifest` does. */
+export async function render(
+  source: RenderSource,
+  api: Pick<ObjectApi, 'decode' | 'stored'>,
+  timeBudget: TimeBudget,
+): Promise<Rendered> {
+  const { content, inputs, release } = source;
+  const { namespace = 'default' } = content;
+  const replicas = Object.fromEntries(release.replicas.map((one) => [one.name, one.replicas]));
+  const inValues = new Placeholders({ site: inputs.site, replicas });
+  const values = inValues.fill(inputs.values);
+  const inFiles = new Placeholders({ site: inputs.site, replicas, values });
+  const names = new GeneratedNames({ bundle: source.bundle, namespace, stored: api.stored });
+  let unfilled = findUnfilled(inputs.values);
+  const decode = async (document: string): Promise<unknown> => {
+    const parsed = await api.decode(document);
+    const filled = document.includes(PLACEHOLDER_START) ? inFiles.fill(parsed) : parsed;
+    unfilled ??= findUnfilled(parsed);
+    names.note(parsed, filled);
+    return withCarriedImages(filled as object, content);
+  };
+  const objects: ManifestObject[] = [];
+  for (const [name, bytes] of await unpackFiles(content)) {
+    try {
+      objects.push(...(await parseManifest(bytes, { decode, namespace }, timeBudget)));
+    } catch (cause) {
+      throw isTransient(cause) ? cause : new Error(`${name}: ${messageOf(cause)}`, { cause });
+    }
+    if (objects.length > OBJECTS_MAX) throw new Error(`it has more than ${OBJECTS_MAX} objects`);
+  }
+  for (const share of release.replicas) {
+    const path = `replicas.${share.name}`;
+    if (setReplicas(objects, { namespace, ...share })) continue;
+    if (inValues.used.has(path) || inFiles.used.has(path)) continue;
+    throw new Error(
+      `it divides the replicas of ${share.kind} ${share.name}, but no file has that object, and no value is \${fleet.${path}}`,
+    );
+  }
+  const all = [...objects.map((one) => names.rename(one)), ...chartObjects(source, values)];
+  const isEmpty =
+    all.every(({ otherHook }) => otherHook) && !content.images?.length && !content.packages?.length;
+  return {
+    objects: inApplyOrder(all),
+    flaw: isEmpty ? EMPTY : unfilled,
+    hasRenamed: names.count > 0,
+  };
+}
+
+/** An object that is in no file. */
+export function manifestOf(id: ObjectName, fields: object = {}): ManifestObject {
+  const { apiVersion, kind, name } = id;
+  return { ...id, json: JSON.stringify({ apiVersion, kind, metadata: { name }, ...fields }) };
+}
+
+/** False if the workload is not among the objects. */
+function setReplicas(objects: ManifestObject[], share: Required<ReplicaShare>): boolean {
+  const { kind, namespace, name, replicas } = share;
+  const at = objects.findIndex(
+    (one) => one.kind === kind && one.namespace === namespace && one.name === name,
+  );
+  const object = objects[at];
+  if (object === undefined) return false;
+  const json = JSON.stringify(mergeJson(parseJson(object.json), { spec: { replicas } }));
+  objects[at] = { ...object, json };
+  return true;
+}
+
+/**
+ * A HelmChart, whose namespace sets its rights. Its Secrets are named by their data, so that each
+ * change is a new generation of it, and its old status is never taken for that of the change.
+ */
+function chartObjects(source: RenderSource, values: unknown): ManifestObject[] {
+  const { bundle, content, release, isAdministrator } = source;
+  const { chart, namespace: targetNamespace = 'default', releaseName = bundle } = content;
+  if (chart === undefined) return [];
+  const namespace = isAdministrator ? 'kube-system' : targetNamespace;
+  const secretOf = (key: string, text: string): ManifestObject => {
+    const name = `${releaseName}-${key}-${hash('sha256', text).slice(0, 10)}`;
+    const data = { [key]: Buffer.from(text).toString('base64') };
+    return manifestOf({ apiVersion: 'v1', kind: 'Secret', namespace, name }, { data });
+  };
+  const [archive, settings] = [secretOf('chart', chart), secretOf('values', canonicalText(values))];
+  const spec = {
+    targetNamespace,
+    chartSecret: { name: archive.name },
+    valuesSecrets: [{ name: settings.name, keys: ['values'] }],
+    timeout: `${Math.min(release.deadlineSeconds, CHART_SECONDS_MAX)}s`,
+    ...(release.keepFailed && { failurePolicy: 'abort' }),
+  };
+  const id = { apiVersion: 'helm.cattle.io/v1', kind: 'HelmChart', namespace, name: releaseName };
+  return [archive, settings, manifestOf(id, { spec })];
+}

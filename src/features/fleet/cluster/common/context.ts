@@ -1,0 +1,59 @@
+/** What the parts of a hub and of a site are given. See ../README.md. */
+
+import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import type { Channels } from '../../../../contracts/channels.ts';
+import type { Shape } from '../../../../lib/shapes.ts';
+
+/** The peer of a site's channels. At the hub, a peer is the name of a Site. */
+export const HUB = 'hub';
+
+/** The reason and message of a condition that is False. */
+export type Fault = { readonly reason: string; readonly message: string };
+
+/** A named JSON value that one side keeps current at the other, where `shape` checks it. */
+export type Section<T> = {
+  readonly name: string;
+  readonly shape: Shape;
+  /** Of a report: what it shows to be wrong at the site, which makes the Site unhealthy. */
+  fault?(value: T): Fault | undefined;
+  /** Never set: it carries the type. */
+  readonly value?: T;
+};
+
+export type HubContext = ControllerContext & {
+  /** Reaches admitted, connected sites; fails at once with peer-unreachable for others. */
+  readonly channels: Channels;
+  isConnected(site: string): boolean;
+  /** Calls the listener when a connection begins, and when it ends. */
+  onConnection(listener: (site: string) => void): void;
+  /** Stores what a site reports in this section as `status[section.name]` of its Site. */
+  accept<T>(section: Section<T>): void;
+  /** Sets what a site is told, now or when it returns. Before the first call it is told nothing. */
+  assign<T>(site: string, section: Section<T>, value: T): void;
+  /** Signs with the hub's key. */
+  sign(text: string): Promise<string>;
+  /** Returns a stored signature, made anew if it is by a former key of the hub. */
+  renewSignature(text: string, signature: string): Promise<string>;
+};
+
+export type SiteContext = ControllerContext & {
+  /** The name of this cluster's Site at the hub. */
+  readonly site: string;
+  /** Reaches HUB; fails at once with peer-unreachable while the site is offline. */
+  readonly channels: Channels;
+  isConnected(): boolean;
+  /** Calls the listener when a connection begins, and when it ends. */
+  onConnection(listener: () => void): void;
+  /** Sets what the hub is told. Only a change is sent, and only the newest value. */
+  report<T>(section: Section<T>, value: T): void;
+  /** `store` resolves when the value is durable. It may get a value again, and does if it rejects. */
+  onAssignment<T>(section: Section<T>, store: (value: T) => Promise<void>): void;
+  /** True if the hub that this site joined has signed the text. Needs no connection. */
+  verify(text: string, signature: string): Promise<boolean>;
+};
+
+/**
+ * A part registers its handlers and sections before its first `await`, and runs until the context's
+ * signal fires. A site's parts run whether or not it is connected.
+ */
+export type FleetPart<Context> = (context: Context) => Promise<void>;

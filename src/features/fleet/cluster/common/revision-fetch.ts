@@ -1,0 +1,74 @@
+/** Both ends of the request by which a site gets the content of a revision, piece by piece. */
+
+import { SkeinError } from '../../../../lib/errors.ts';
+import { isAmount, isText, withFields } from '../../../../lib/shapes.ts';
+import { CONTENT_BYTES_MAX, canonicalText, digestOfText } from '../../kinds/bundle-content.ts';
+import { type BundleRevision, signedText } from '../../kinds/bundle-revision.ts';
+import { HUB, type HubContext, type SiteContext } from './context.ts';
+
+/** `pieces` starts empty, and lets a later call go on where a broken link ended this one. */
+export type Download = {
+  readonly bundle: string;
+  readonly digest: string;
+  readonly pieces: Uint8Array[];
+};
+
+type Question = { readonly bundle: string; readonly digest: string; readonly offset: number };
+/** The last one has the signature. */
+type Piece = { readonly bytes: Uint8Array; readonly signature?: string };
+
+const METHOD = 'bundles/content';
+const PIECE_BYTES = 64 * 1024;
+const PIECES_MAX = Math.ceil(CONTENT_BYTES_MAX / PIECE_BYTES);
+/** Enough for 5 kbit/s. */
+const PIECE_DEADLINE_MS = 120_000;
+
+const isQuestion = withFields({ bundle: isText, digest: isText, offset: isAmount });
+const isPiece = withFields({
+  bytes: (value) => value instanceof Uint8Array && value.length <= PIECE_BYTES,
+});
+
+/** `find` must return only a revision that is assigned to the site. */
+export function serveRevisions(
+  { channels, renewSignature }: Pick<HubContext, 'channels' | 'renewSignature'>,
+  find: (site: string, bundle: string, digest: string) => BundleRevision | undefined,
+): void {
+  const encoded = new WeakMap<BundleRevision, Buffer>();
+  channels.serve(METHOD, async (body, site): Promise<Piece> => {
+    if (!isQuestion(body)) throw new SkeinError('remote-failed', 'the request is malformed');
+    const { bundle, digest, offset } = body as Question;
+    const revision = find(site, bundle, digest);
+    if (revision === undefined)
+      throw new SkeinError('remote-failed', 'the hub has no such revision for this site');
+    const { content, signature } = revision.spec;
+    const whole = encoded.get(revision) ?? Buffer.from(canonicalText(content));
+    encoded.set(revision, whole);
+    const end = offset + PIECE_BYTES;
+    const bytes = whole.subarray(offset, end);
+    if (end < whole.length) return { bytes };
+    return { bytes, signature: await renewSignature(signedText(bundle, digest), signature) };
+  });
+}
+
+/** Resolves with the content as JSON. Rejects with data-damaged unless digest and signature fit. */
+export async function fetchContent(
+  context: Pick<SiteContext, 'channels' | 'verify'>,
+  { bundle, digest, pieces }: Download,
+  signal: AbortSignal,
+): Promise<string> {
+  const options = { deadlineMs: PIECE_DEADLINE_MS, signal };
+  let signature: string | undefined;
+  while (signature === undefined && pieces.length < PIECES_MAX) {
+    const offset = pieces.reduce((sum, { length }) => sum + length, 0);
+    const answer = await context.channels.request(HUB, METHOD, { bundle, digest, offset }, options);
+    if (!isPiece(answer)) break;
+    pieces.push((answer as Piece).bytes);
+    signature = (answer as Piece).signature;
+  }
+  const text = Buffer.concat(pieces.splice(0)).toString();
+  if (digestOfText(text) !== digest)
+    throw new SkeinError('data-damaged', 'the content does not match its digest');
+  if (!(await context.verify(signedText(bundle, digest), String(signature))))
+    throw new SkeinError('data-damaged', "the content is not signed with the hub's key");
+  return text;
+}

@@ -1,0 +1,58 @@
+/** The controllers of a hub and of a site. Each loads its code when the cluster takes that role. */
+
+import {
+  type Controller,
+  type ControllerDeps,
+  controller,
+  type RunController,
+} from '../../../../agents/cluster/common/controller.ts';
+import { type Trigger, untilAny } from '../../../../agents/common/until-any.ts';
+import { formatKey } from '../../../client/keys.ts';
+import type { KindName } from '../../../client/types.ts';
+import { HUBS } from '../kinds/hub.ts';
+import { HUB_KEY_SECRET } from '../kinds/site.ts';
+import type { FleetPorts } from './ports.ts';
+
+const TRIGGERS = {
+  hub: { kind: 'Secret', holds: ({ key }) => formatKey(key) === formatKey(HUB_KEY_SECRET) },
+  site: { kind: HUBS as KindName, holds: () => true },
+} satisfies Record<string, Trigger>;
+
+/** Creates `fleet-hub` and `fleet-site`. */
+export function createFleetControllers(
+  deps: ControllerDeps,
+  loadPorts: () => Promise<FleetPorts>,
+): Controller[] {
+  return [
+    roleController(deps, 'hub', async (context) => {
+      const { runHub } = await import('./sites/hub/run-hub.ts');
+      const { hubParts } = await import('./parts.ts');
+      const { withLateFailure } = await import('./sites/role-scope.ts');
+      const ports = await loadPorts();
+      await runHub(context, ports, hubParts(ports).map(withLateFailure));
+    }),
+    roleController(deps, 'site', async (context) => {
+      const { runSite } = await import('./sites/site/run-site.ts');
+      const { siteParts } = await import('./parts.ts');
+      const { withLateFailure } = await import('./sites/role-scope.ts');
+      const ports = await loadPorts();
+      await runSite(context, ports, siteParts(ports).map(withLateFailure));
+    }),
+  ];
+}
+
+/** Calls `run` whenever the cluster has the role; it returns when the role ends. */
+export function roleController(
+  deps: ControllerDeps,
+  role: keyof typeof TRIGGERS,
+  run: RunController,
+): Controller {
+  const name = `fleet-${role}`;
+  return controller(deps, { name, component: `${name}-controller` }, async (context) => {
+    for (;;) {
+      await untilAny(context.client, [TRIGGERS[role]], context.signal);
+      if (context.signal.aborted) return;
+      await run(context);
+    }
+  });
+}

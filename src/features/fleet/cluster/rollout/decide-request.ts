@@ -1,0 +1,56 @@
+/** What a change of a Bundle's spec does to its roll-out. Pure. */
+
+import type { RolloutState } from '../../kinds/bundle.ts';
+import type { Standing } from './plan.ts';
+
+export type Change = {
+  readonly request: RolloutState['request'];
+  /** A new one. */
+  readonly round: number;
+  /** Under the state before the change. */
+  readonly standings: readonly Standing[];
+};
+
+/** A return to one of so many newest good revisions skips the waves. */
+const UNDO_DEPTH = 2;
+const RECENT_REVISIONS_MAX = 16;
+
+/** `request` differs from that of `state`, which is undefined for a new Bundle. */
+export function decideRequest(
+  state: RolloutState | undefined,
+  { request, round, standings }: Change,
+): RolloutState {
+  const { revision, attempt } = request;
+  const ahead = standings.filter((one) => one.state === 'ahead');
+  const others = standings.filter((one) => one.state !== 'ahead' && one.site.link === 'up');
+  // What a restored hub takes for good is older than what its sites run, and no way back for them.
+  const isRestored = ahead.length >= Math.max(1, others.length);
+  const good = isRestored ? [] : (state?.goodRevisions ?? []);
+  const depth = good.slice(0, UNDO_DEPTH).indexOf(revision);
+  const former = state?.formerSelector ?? state?.request.selector;
+  const formerSelector = former === request.selector ? undefined : former;
+  const isSameRevision = state?.request.revision === revision;
+  if (isSameRevision && state.request.attempt === attempt && !isRestored && depth < 0) {
+    const wave = state.wave && { ...state.wave, index: 0, readyBefore: 0 };
+    return { ...state, request, round, formerSelector, wave };
+  }
+
+  const recent = new Set([revision, ...(state?.recentRevisions ?? [])]);
+  const common = {
+    request,
+    round,
+    revision,
+    formerSelector,
+    goodRevisions: good.slice(Math.max(0, depth)),
+    recentRevisions: [...recent].slice(0, RECENT_REVISIONS_MAX),
+    lostUntil: state?.lostUntil,
+  };
+  if (depth >= 0 && formerSelector === undefined)
+    return { ...common, phase: 'Complete', isUndo: true };
+  return {
+    ...common,
+    phase: 'Progressing',
+    wave: { index: 0, readyBefore: 0, admitted: [] },
+    ...(depth >= 0 && !isSameRevision && { isUndo: true }),
+  };
+}

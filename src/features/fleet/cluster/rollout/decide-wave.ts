@@ -1,0 +1,239 @@
+/** The next step of a roll-out: whom to admit, when a wave has passed, and when to give up. Pure. */
+
+import { scaledValue } from '../../../../resources/common/int-or-string.ts';
+import { matchesSelector, requirementsOf } from '../../../../resources/common/labels.ts';
+import type { RolloutPolicy, RolloutState, Wave, WaveState } from '../../kinds/bundle.ts';
+import { type Census, type Times, takeCensus } from './census.ts';
+import type { TimedStanding } from './plan.ts';
+
+export type WaveInput = Times & {
+  readonly policy: RolloutPolicy;
+  readonly isPaused: boolean;
+  readonly standings: readonly TimedStanding[];
+  /** That of the previous decision. */
+  readonly soakSinceMs: number | undefined;
+};
+
+export type WaveDecision = {
+  readonly state: RolloutState;
+  /** Why the phase is Waiting. */
+  readonly obstacle?: 'NoSites' | 'SitesAway' | 'SitesSilent';
+  readonly soakSinceMs?: number | undefined;
+};
+
+/** The sites that count for a wave, how many are to have the revision, and where more come from. */
+type Pool = { readonly sites: Census; readonly goal: number; readonly source: Census };
+
+/** At so many sites at most a revision is on its way at one time, until the waves are over. */
+export const ADMITTED_MAX = 256;
+/** However small a wave is, it may replace or do without so many sites. */
+export const SPARE_SITES = 2;
+export const GOOD_REVISIONS_MAX = 5;
+
+/** The standings must be those under `state`. */
+export function decideWave(state: RolloutState, input: WaveInput): WaveDecision {
+  const { wave } = state;
+  const { policy, standings } = input;
+  if (wave === undefined || (state.phase === 'Failed' && policy.onFailure === 'Stop'))
+    return { state };
+  const affected = standings.filter((one) => one.isAffected);
+  const all = takeCensus(affected, policy.deadlineSeconds, input);
+  const failure = failureOf(all, policy);
+  if (failure !== undefined) {
+    const goodRevisions = isOutdated(state, standings) ? [] : state.goodRevisions;
+    return { state: giveUp({ ...state, goodRevisions }, policy, failure) };
+  }
+
+  const going: RolloutState = { ...state, phase: 'Progressing', failure: undefined };
+  // A site whose window closed or that was held just before its turn must not begin unwatched.
+  const stays = ({ state: its, site }: TimedStanding) =>
+    site.link !== 'up' || (its !== 'held' && its !== 'outside-window');
+  const staying = new Set(affected.filter(stays).map(({ site }) => site.name));
+  const admitted = wave.admitted.filter((name) => staying.has(name));
+  if (admitted.length < wave.admitted.length)
+    return { state: { ...going, wave: { ...wave, admitted } } };
+  if (input.isPaused) return { state: { ...going, phase: 'Paused' } };
+  if (affected.length > 0)
+    return stepWave({ ...going, wave }, { all, pool: poolOf(wave, affected, input) }, input);
+  if (standings.some((one) => one.isAdmitted && one.state !== 'removing'))
+    return { state: complete(going) };
+  return { state: { ...going, phase: 'Waiting' }, obstacle: 'NoSites' };
+}
+
+function stepWave(
+  state: RolloutState & { readonly wave: WaveState },
+  { all, pool }: { readonly all: Census; readonly pool: Pool },
+  input: WaveInput,
+): WaveDecision {
+  const { ready, applying, silent, failed, staged, preparing, absent } = pool.sites;
+  const { readyBefore, index } = state.wave;
+  const hasNews = all.ready.length !== readyBefore;
+  // Only a connected site can tell that it has stayed ready.
+  const hasProof = ready.some(({ site }) => !hasNews || site.link === 'up');
+  const expectsProof = applying.length > 0 || ready.some(({ site }) => site.link === 'unsure');
+  const wanted = Math.max(
+    pool.goal - total(ready, applying, failed),
+    hasProof || expectsProof ? 0 : 1,
+  );
+  const room = Math.min(wanted, exposureLeft(pool), ADMITTED_MAX - total(all.applying, all.silent));
+  const chosen = choose(pool.source, room);
+  const next = { ...state, wave: admit(state.wave, chosen, all) };
+  const isBusy = total(chosen, applying) > 0 || (room > 0 && pool.source.preparing.length > 0);
+  const waiting = (obstacle: 'SitesAway' | 'SitesSilent'): WaveDecision => ({
+    state: { ...next, phase: 'Waiting' },
+    obstacle,
+  });
+
+  const mayLack = Math.max(SPARE_SITES, ready.length);
+  const lacking = Math.min(
+    pool.goal - ready.length,
+    total(applying, silent, staged, preparing, absent),
+  );
+  const isThin = lacking > mayLack;
+  // Latecomers do not prolong a soak: in a large fleet there is always one.
+  if (isBusy && (isThin || !hasProof || input.soakSinceMs === undefined)) return { state: next };
+  if (!hasProof && expectsProof) return { state: next };
+  const isSpent = wanted > 0 && room <= 0;
+  if (silent.length > mayLack || (isSpent && (!hasProof || isThin))) return waiting('SitesSilent');
+  if (!hasProof) return waiting('SitesAway');
+
+  const { soakSinceMs = input.monotonicMs, policy } = input;
+  const isSoaking = hasNews && input.monotonicMs < soakSinceMs + policy.soakSeconds * 1000;
+  // A site whose pods have crashed takes a while to call that a failure. One that holds a removal
+  // has yet to show what that does.
+  if (isSoaking || all.applying.some((one) => one.wasReady || one.removalToken))
+    return { state: next, soakSinceMs };
+  // Staying open delays nobody then, and those who return still go wave by wave.
+  if (isThin && all.staged.length === 0) return { ...waiting('SitesAway'), soakSinceMs };
+  if (index >= policy.waves.length) return { state: complete(next) };
+  return {
+    state: { ...next, wave: { ...next.wave, index: index + 1, readyBefore: all.ready.length } },
+  };
+}
+
+function poolOf(
+  { index, readyBefore }: WaveState,
+  affected: readonly TimedStanding[],
+  input: WaveInput,
+): Pool {
+  const { waves, deadlineSeconds } = input.policy;
+  const needsReplicas = index === 0 && waves.length > 0 && affected.some((one) => !one.isIdle);
+  const censusOf = ({ selector = {} }: Wave): Census => {
+    const requirements = requirementsOf(selector) ?? [];
+    const fits = ({ site, isIdle, isAdmitted }: TimedStanding) =>
+      matchesSelector(requirements, site.labels) && (isAdmitted || !(needsReplicas && isIdle));
+    return takeCensus(affected.filter(fits), deadlineSeconds, input);
+  };
+  const canGive = ({ staged, preparing }: Census) => total(staged, preparing) > 0;
+  const wave = waves[index] ?? {};
+  const sites = censusOf(wave);
+  const isPresent =
+    canGive(sites) ||
+    sites.applying.length > 0 ||
+    sites.ready.some(({ site }) => site.link !== 'down');
+  if (isPresent || wave.selector === undefined) {
+    const size = total(...Object.values(sites));
+    return {
+      sites,
+      goal: Math.min(size, scaledValue(wave.sites, size, 'up') ?? size),
+      source: sites,
+    };
+  }
+  // All of its sites are away: one site of the next wave stands in for them.
+  const everyone = censusOf({});
+  const source =
+    waves
+      .values()
+      .drop(index + 1)
+      .map(censusOf)
+      .find(canGive) ?? everyone;
+  return { sites: everyone, goal: readyBefore + 1, source };
+}
+
+/** The revision may be why sites fall silent or refuse it, so a wave replaces only some of them. */
+function exposureLeft({ sites, goal }: Pool): number {
+  const { ready, applying, silent, failed, excused } = sites;
+  const refused = ready.length > 0 ? [] : excused.filter((one) => one.isAdmitted);
+  return (
+    goal +
+    Math.max(SPARE_SITES, Math.floor(goal / 2)) -
+    total(ready, applying, silent, failed, refused)
+  );
+}
+
+/** Sites that can tell the most go first; then those that have waited longest. */
+function choose({ staged, preparing }: Census, count: number): TimedStanding[] {
+  if (count <= 0) return [];
+  const doubt = (one: TimedStanding) => Number(Boolean(one.isExcused || one.isIdle));
+  return staged
+    .filter(
+      (one) => doubt(one) === 0 || total(staged, preparing) <= count || preparing.length === 0,
+    )
+    .sort(
+      (a, b) =>
+        doubt(a) - doubt(b) || a.sinceMs - b.sinceMs || (a.site.name < b.site.name ? -1 : 1),
+    )
+    .slice(0, count);
+}
+
+function admit(wave: WaveState, chosen: readonly TimedStanding[], all: Census): WaveState {
+  const names = (sites: readonly TimedStanding[]) => sites.map(({ site }) => site.name);
+  if (total(wave.admitted, chosen) <= ADMITTED_MAX)
+    return { ...wave, admitted: [...wave.admitted, ...names(chosen)] };
+  return { ...wave, admitted: names([...all.applying, ...all.silent, ...chosen]), trimmed: true };
+}
+
+function failureOf(all: Census, { toleratedFailures }: RolloutPolicy): string | undefined {
+  const { ready, applying, silent, failed, excused, staged, preparing, absent, gone } = all;
+  const failures = [...failed, ...excused];
+  const [first] = failures;
+  if (first === undefined) return undefined;
+  const tolerated =
+    scaledValue(toleratedFailures, total(ready, applying, silent, failed), 'down') ?? 0;
+  const isExhausted =
+    failures.filter((one) => one.isAdmitted).length > SPARE_SITES ||
+    total(silent, staged, preparing, absent, gone) === 0;
+  const worksNowhere = total(ready, applying) === 0 && isExhausted;
+  if (failed.length <= tolerated && !worksNowhere) return undefined;
+  const others = failures.length > 1 ? ` and ${failures.length - 1} more` : '';
+  return `at site ${first.site.name}${others}: ${first.message}`;
+}
+
+/** True if most sites run a revision that the hub never made: its good ones are those of a backup. */
+function isOutdated(
+  { revision, goodRevisions, recentRevisions = [] }: RolloutState,
+  standings: readonly TimedStanding[],
+): boolean {
+  const known = new Set([...goodRevisions, ...recentRevisions]);
+  const running = standings.flatMap(({ site, applied }) =>
+    site.link === 'up' && applied !== undefined && applied !== revision ? applied : [],
+  );
+  return running.filter((one) => !known.has(one)).length > running.length / 2;
+}
+
+function giveUp(state: RolloutState, { onFailure }: RolloutPolicy, where: string): RolloutState {
+  const failure = `${state.revision} failed ${where}`;
+  const [revision] = state.goodRevisions;
+  if (revision === undefined || revision === state.revision || onFailure === 'Stop')
+    return { ...state, phase: 'Failed', failure };
+  return {
+    ...state,
+    phase: 'Undone',
+    failure,
+    revision,
+    round: state.round + 1,
+    isUndo: true,
+    wave: undefined,
+  };
+}
+
+function complete(state: RolloutState): RolloutState {
+  const goodRevisions = [...new Set([state.revision, ...state.goodRevisions])].slice(
+    0,
+    GOOD_REVISIONS_MAX,
+  );
+  return { ...state, phase: 'Complete', goodRevisions, wave: undefined, formerSelector: undefined };
+}
+
+const total = (...lists: readonly (readonly unknown[])[]): number =>
+  lists.reduce((sum, { length }) => sum + length, 0);

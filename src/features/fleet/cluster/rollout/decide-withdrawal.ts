@@ -1,0 +1,120 @@
+/** Which of the sites that a Bundle no longer selects may remove it, and when. See README.md. Pure. */
+
+import { scaledValue } from '../../../../resources/common/int-or-string.ts';
+import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
+import { ALWAYS } from '../../../../resources/common/removal.ts';
+import type { Wave, Withdrawal } from '../../kinds/bundle.ts';
+import { advanceToken, withdrawalToken } from '../../kinds/bundle-confirmations.ts';
+import { overdueAtMs } from './census.ts';
+import type { WaveInput } from './decide-wave.ts';
+import type { TimedStanding } from './plan.ts';
+
+export type WithdrawalInput = WaveInput & {
+  /** Both are the Bundle's. */
+  readonly confirmations: readonly string[];
+  readonly generation: number;
+};
+
+export type WithdrawalDecision = {
+  readonly withdrawal: Withdrawal | undefined;
+  /** The sites that keep the Bundle until this token is confirmed. */
+  readonly held: { readonly sites: readonly TimedStanding[]; readonly token: string } | undefined;
+  readonly soakSinceMs?: number;
+  /** Monotonic: when time alone changes the decision. Default: never. */
+  readonly againAtMs?: number;
+};
+
+const NONE: Withdrawal = { confirmed: [], admitted: [], nextWave: 0, reached: 0 };
+
+/** The standings must be those under `stored`. */
+export function decideWithdrawal(
+  stored: Withdrawal | undefined,
+  input: WithdrawalInput,
+): WithdrawalDecision {
+  const before = stored ?? NONE;
+  const leaving = input.standings
+    .filter(({ state }) => state === 'removing')
+    .sort((a, b) => (a.site.name < b.site.name ? -1 : 1));
+  const [wasAdmitted, wasConfirmed] = [new Set(before.admitted), new Set(before.confirmed)];
+  const admitted = leaving.filter(({ site }) => wasAdmitted.has(site.name));
+  const untold = leaving.filter(({ isAdmitted }) => !isAdmitted);
+  const held = holdOf(
+    untold.filter(({ site }) => !wasConfirmed.has(site.name)),
+    input,
+  );
+  const confirmed = [...new Set(untold).difference(new Set(held?.sites))];
+  if (confirmed.length + admitted.length === 0) return { withdrawal: undefined, held };
+
+  // Further sites begin with the first wave again, or a straggler would keep the last one open.
+  const hasGrown = confirmed.some(({ site }) => !wasConfirmed.has(site.name));
+  const withdrawal: Withdrawal = {
+    ...before,
+    ...(hasGrown && { nextWave: 0, reached: Math.min(before.reached, 1) }),
+    confirmed: namesOf(confirmed),
+    admitted: namesOf(admitted),
+  };
+  const { monotonicMs, policy, isPaused, soakSinceMs = monotonicMs } = input;
+  if (confirmed.length === 0 || isPaused) return { withdrawal, held };
+  const busyUntilMs = admitted.reduce(
+    (latest, one) => Math.max(latest, awaitedUntilMs(one, policy.deadlineSeconds)),
+    -Infinity,
+  );
+  if (monotonicMs < busyUntilMs) return { withdrawal, held, againAtMs: busyUntilMs };
+  const soakedAtMs = soakSinceMs + policy.soakSeconds * 1000;
+  if (withdrawal.reached > 0 && monotonicMs < soakedAtMs)
+    return { withdrawal, held, soakSinceMs, againAtMs: soakedAtMs };
+  const next = openWave(withdrawal, confirmed, policy.waves);
+  return next ? { withdrawal: next, held } : { withdrawal, held, soakSinceMs };
+}
+
+function holdOf(
+  unconfirmed: readonly TimedStanding[],
+  { confirmations, generation }: WithdrawalInput,
+): WithdrawalDecision['held'] {
+  const words = new Set(confirmations);
+  // What was confirmed beforehand relied on the labels.
+  const sites = unconfirmed.filter(
+    ({ site, hasStaleLabels }) =>
+      hasStaleLabels || !(words.has(ALWAYS) || words.has(advanceToken(site, generation))),
+  );
+  if (sites.length === 0) return undefined;
+  const token = withdrawalToken(
+    sites.map(({ site }) => site),
+    generation,
+  );
+  return words.has(token) ? undefined : { sites, token };
+}
+
+/** If waves passed by day, all sites would remove the Bundle when their window opens. */
+function awaitedUntilMs(one: TimedStanding, deadlineSeconds: number): number {
+  if (one.site.link === 'down' || one.postponement === 'held') return -Infinity;
+  return one.postponement === 'outside-window' ? Infinity : overdueAtMs(one, deadlineSeconds);
+}
+
+/** Admits the next wave that has a connected site; undefined if none has. */
+function openWave(
+  { admitted, nextWave, reached }: Withdrawal,
+  confirmed: readonly TimedStanding[],
+  waves: readonly Wave[],
+): Withdrawal | undefined {
+  for (let index = Math.min(nextWave, waves.length); index <= waves.length; index++) {
+    const { selector, sites } = waves[index] ?? {};
+    const pool = confirmed.filter(({ site }) => matchesLabelSelector(selector ?? {}, site.labels));
+    const earlier = selector ? 0 : reached;
+    const goal = scaledValue(sites, pool.length + earlier, 'up') ?? Infinity;
+    const connected = pool.filter(({ site }) => site.link === 'up');
+    // One site goes first even if all of the first waves' own are away, or stay.
+    const count = reached === 0 && index === waves.length && index > 0 ? 1 : goal - earlier;
+    const chosen = new Set(connected.slice(0, Math.max(0, count)));
+    if (chosen.size === 0) continue;
+    return {
+      confirmed: namesOf(confirmed.filter((one) => !chosen.has(one))),
+      admitted: [...admitted, ...namesOf([...chosen])].sort(),
+      nextWave: index + 1,
+      reached: reached + chosen.size,
+    };
+  }
+  return undefined;
+}
+
+const namesOf = (sites: readonly TimedStanding[]): string[] => sites.map(({ site }) => site.name);

@@ -1,0 +1,46 @@
+/** Says which removal of a Bundle waits for a person, at the hub or at its sites. Pure. */
+
+import { confirmCommand } from '../../../../resources/common/removal.ts';
+import type { WithdrawalDecision } from './decide-withdrawal.ts';
+import type { Standing } from './plan.ts';
+
+export type Holds = Pick<WithdrawalDecision, 'held'> & {
+  /** Those that the held sites would lose. */
+  readonly objects: readonly string[];
+  readonly standings: readonly Standing[];
+};
+
+const NAMES_MAX = 10;
+
+/** A message that ends with the command to confirm; undefined if nothing is held. */
+export function describeHold(
+  bundle: string,
+  { held, objects, standings }: Holds,
+): string | undefined {
+  const command = (token: string) => confirmCommand(`bundle/${bundle}`, token);
+  if (held !== undefined) {
+    const doubt = held.sites.some((one) => one.hasStaleLabels)
+      ? ' The hub may have lost a change of labels, as in a restore.'
+      : '';
+    return `The selector no longer matches ${sitesIn(held.sites)}, which would remove ${some(objects) || 'all objects of the Bundle'}, except for data.${doubt} Nothing is removed or updated there; correct the selector or the Sites' labels, or confirm with: ${command(held.token)}`;
+  }
+  const holding = standings
+    .filter((one) => one.removalToken !== undefined)
+    .sort((a, b) => (a.site.name < b.site.name ? -1 : 1));
+  const { removalToken, message = '' } = holding[0] ?? {};
+  if (removalToken === undefined) return undefined;
+  const alike = holding.filter((one) => one.removalToken === removalToken);
+  const others = holding.length - alike.length;
+  // A site may be stolen, so its own remedy is not passed on.
+  const cause = message.replace(/; [^;]*$/, '');
+  const more = others > 0 ? `. Other removals are held at ${others} more` : '';
+  return `A removal is held at ${sitesIn(alike)}: ${cause}${more}; correct the Bundle or the Sites' labels, or confirm with: ${command(removalToken)}`;
+}
+
+const sitesIn = (all: readonly Standing[]): string =>
+  `${all.length === 1 ? 'the site' : 'the sites'} ${some(all.map(({ site }) => site.name))}`;
+
+function some(names: readonly string[]): string {
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
+  return names.slice(0, NAMES_MAX).join(', ') + more;
+}

@@ -1,0 +1,84 @@
+/** The part of a hub that rolls out Bundles. See README.md. */
+
+import { sameStatus } from '../../../../../agents/common/writes.ts';
+import {
+  OWN_KEY,
+  type Reconciler,
+  type ReconcilerWatch,
+  runReconciler,
+} from '../../../../client/reconciler.ts';
+import type { InformerEvent } from '../../../../client/types.ts';
+import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
+import { confirmationsOf } from '../../../../resources/common/removal.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import { BUNDLE_ASSIGNMENTS, BUNDLE_REPORTS } from '../../kinds/bundle-sections.ts';
+
+import { HubArtifacts } from '../artifacts/hub-artifacts.ts';
+import type { ArtifactPorts } from '../artifacts/ports.ts';
+import type { HubContext } from '../common/context.ts';
+import { serveRevisions } from '../common/revision-fetch.ts';
+import { BUNDLE_KIND, BundleReconciler, gatherMs, type RolloutPorts } from './bundle-reconciler.ts';
+import { Revisions } from './revisions.ts';
+import { Roster } from './roster.ts';
+import { stampLabels, watchSites } from './watch-sites.ts';
+
+export async function runRolloutHub(
+  context: HubContext,
+  ports: { readonly artifacts: ArtifactPorts; readonly rollout: RolloutPorts },
+): Promise<void> {
+  const { client, clock, signal } = context;
+  let queue: Reconciler | undefined;
+  const revisions = new Revisions(context);
+  const roster: Roster = new Roster({
+    clock,
+    revision: (name) => revisions.get(name),
+    assign: (site, assignments) => context.assign(site, BUNDLE_ASSIGNMENTS, assignments),
+    onChange: (bundle) => queue?.addAfter(bundle, gatherMs(roster.count(bundle))),
+  });
+  const artifacts = new HubArtifacts(context, ports.artifacts, {
+    assignedTo: (site) =>
+      roster.assignedTo(site).flatMap(({ revision }) => revisions.get(revision)?.artifacts ?? []),
+    stored: () => revisions.artifacts(),
+  });
+  context.accept(BUNDLE_REPORTS);
+  serveRevisions(context, (site, bundle, digest) => {
+    const assigned = roster
+      .assignedTo(site)
+      .find((one) => one.name === bundle && one.digest === digest);
+    return assigned && revisions.whole(assigned.revision);
+  });
+
+  await watchSites(context, roster);
+
+  await revisions.watch((bundle) => {
+    artifacts.changed();
+    queue?.add(bundle);
+  });
+  const stored = client.informer(BUNDLE_KIND);
+  await stored.whenSynced(signal);
+  const bundles = new BundleReconciler({ ...context, ...ports.rollout }, roster, revisions);
+  const names = new Set([...stored.keys().map(({ name }) => name), ...revisions.bundles()]);
+  for (const name of names) await bundles.load(name);
+  await runInSharedBudget(context, roster.open());
+  queue = runReconciler({
+    ...context,
+    name: 'bundles',
+    timeoutMs: 'none',
+    watches: [{ kind: BUNDLE_KIND, keys: OWN_KEY, filter: needsPass } as ReconcilerWatch],
+    reconcile: (name) => bundles.reconcile(name),
+  });
+  for (const name of names) queue.add(name);
+  await Promise.all([queue.stopped, stampLabels(context), artifacts.run()]);
+}
+
+/** False for a change of the status: the pass that wrote it has scheduled the next. */
+function needsPass(event: InformerEvent<KubeObject>): boolean {
+  if (event.type !== 'modified') return true;
+  const gist = ({ metadata }: KubeObject) => [
+    metadata.generation,
+    metadata.deletionTimestamp,
+    metadata.finalizers,
+    confirmationsOf(metadata),
+  ];
+  return !sameStatus(gist(event.object), gist(event.previous));
+}

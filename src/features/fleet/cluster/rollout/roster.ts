@@ -1,0 +1,268 @@
+/** Every site's assignments and standings, kept current in memory one site at a time. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../../../lib/clock.ts';
+import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
+import {
+  matchesSelector,
+  parseLabelSelector,
+  type Selector,
+} from '../../../../resources/common/labels.ts';
+import type { RolloutPolicy, RolloutState, Withdrawal } from '../../kinds/bundle.ts';
+import { isForSites } from '../../kinds/bundle-confirmations.ts';
+import {
+  BUNDLES_PER_SITE_MAX,
+  type BundleAssignment,
+  type RevisionAssignment,
+} from '../../kinds/bundle-sections.ts';
+import { roundOf } from '../../kinds/bundle-sequence.ts';
+import { decideSite, type SiteDecision } from './decide-site.ts';
+import { divideReplicas } from './divide-replicas.ts';
+import type { Plan, Revision, SiteFacts, Standing, TimedStanding } from './plan.ts';
+
+export type RosterPorts = {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  revision(name: string): Revision | undefined;
+  assign(site: string, assignments: readonly BundleAssignment[]): void;
+  /** A site of this Bundle has changed. */
+  onChange(bundle: string): void;
+};
+
+/** What is stored of a Bundle's removals. Default: none is confirmed. */
+type Removals = {
+  readonly withdrawal?: Withdrawal | undefined;
+  readonly confirmations?: readonly string[];
+};
+
+type Entry = {
+  readonly facts: SiteFacts;
+  readonly awaySinceMs: number;
+  assignments: readonly BundleAssignment[];
+};
+type Planned = { readonly plan: Plan; readonly standings: Map<string, TimedStanding> };
+
+/** Below the limit of a section. */
+const ASSIGNMENTS_KIB_MAX = 500;
+const NO_ROOM = {
+  state: 'failed',
+  isExcused: true,
+  message: `a site takes ${BUNDLES_PER_SITE_MAX} Bundles with ${ASSIGNMENTS_KIB_MAX} KiB of values in all; join Bundles, or move values into the files`,
+} as const;
+
+export class Roster {
+  readonly #ports: RosterPorts;
+  readonly #sites = new Map<string, Entry>();
+  readonly #bundles = new Map<string, Planned>();
+  readonly #connected = new Set<string>();
+  /** Since when at least one site has been connected. */
+  #heardSinceMs = 0;
+  #isOpen = false;
+
+  constructor(ports: RosterPorts) {
+    this.#ports = ports;
+  }
+
+  /** Call it when all sites and Bundles are known. Until then no site is told anything. */
+  *open(): Steps<void> {
+    this.#isOpen = true;
+    yield* this.#refreshAll(this.#sites.keys());
+  }
+
+  site(name: string): SiteFacts | undefined {
+    return this.#sites.get(name)?.facts;
+  }
+
+  setSite(facts: SiteFacts): void {
+    const known = this.#sites.get(facts.name);
+    if (isDeepStrictEqual(known?.facts, facts)) return;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (this.#connected.size === 0) this.#heardSinceMs = nowMs;
+    if (facts.link === 'up') this.#connected.add(facts.name);
+    else this.#connected.delete(facts.name);
+    const awaySinceMs = known && known.facts.link !== 'up' ? known.awaySinceMs : nowMs;
+    this.#sites.set(facts.name, { facts, awaySinceMs, assignments: known?.assignments ?? [] });
+    for (const bundle of this.#refresh(facts.name, nowMs)) this.#ports.onChange(bundle);
+  }
+
+  deleteSite(name: string): void {
+    this.#sites.delete(name);
+    this.#connected.delete(name);
+    for (const [bundle, { standings }] of this.#bundles)
+      if (standings.delete(name)) this.#ports.onChange(bundle);
+  }
+
+  /** For how long an offline site has been missed while others were connected. */
+  awayMs(site: string): number {
+    const sinceMs = Math.max(this.#sites.get(site)?.awaySinceMs ?? 0, this.#heardSinceMs);
+    return this.#ports.clock.monotonicMs() - sinceMs;
+  }
+
+  standings(bundle: string): TimedStanding[] {
+    return [...(this.#bundles.get(bundle)?.standings.values() ?? [])];
+  }
+
+  /** The number of its standings. */
+  count(bundle: string): number {
+    return this.#bundles.get(bundle)?.standings.size ?? 0;
+  }
+
+  selected(selector: string): SiteFacts[] {
+    const parsed = selectorOf(selector);
+    const all = [...this.#sites.values()].map(({ facts }) => facts);
+    return all.filter(({ labels }) => parsed && matchesSelector(parsed, labels));
+  }
+
+  *reportedRounds(bundle: string): Iterable<number> {
+    for (const { facts } of this.#sites.values())
+      for (const { name, sequence } of facts.reports) if (name === bundle) yield roundOf(sequence);
+  }
+
+  /** The revisions that a site may read. */
+  assignedTo(site: string): RevisionAssignment[] {
+    return (this.#sites.get(site)?.assignments ?? []).filter((one) => 'revision' in one);
+  }
+
+  /** Brings the sites in line with a stored state. */
+  *follow(bundle: string, state: RolloutState & Removals, policy: RolloutPolicy): Steps<void> {
+    const { round, wave, request, goodRevisions, lostUntil, confirmations = [] } = state;
+    const revision = this.#ports.revision(state.revision);
+    const selector = selectorOf(request.selector);
+    if (revision === undefined || selector === undefined)
+      return yield* this.#setPlan(bundle, undefined);
+    const { divide } = revision.settings;
+    const lastGood = this.#ports.revision(goodRevisions[0] ?? '');
+    const goodDivide = wave && divide && lastGood?.settings.divide;
+    const sites = divide ? this.selected(request.selector) : [];
+    const gate = wave?.trimmed ? 'trimmed' : 'listed';
+    yield* this.#setPlan(bundle, {
+      kind: 'rollout',
+      round,
+      selector,
+      revision,
+      lastGood,
+      goodAt: selectorOf(state.formerSelector ?? request.selector) ?? selector,
+      gate: wave ? gate : 'open',
+      admitted: new Set(wave?.admitted),
+      withdrawn: new Set(state.withdrawal?.admitted),
+      confirmations: confirmations.filter(isForSites),
+      isRevisionConfirmed: confirmations.includes(revision.name),
+      shares: divide ? yield* divideReplicas(divide, sites, lostUntil) : new Map(),
+      goodShares: goodDivide ? yield* divideReplicas(goodDivide, sites, lostUntil) : new Map(),
+      terms: {
+        deadlineSeconds: policy.deadlineSeconds,
+        ...(policy.onFailure === 'Stop' && { keepFailed: true }),
+        ...(state.isUndo && { isUndo: true }),
+      },
+    });
+  }
+
+  /** Sites are told to remove the Bundle if it has a tombstone, of this round, and otherwise nothing. */
+  *retire(bundle: string, round: number | undefined): Steps<void> {
+    yield* this.#setPlan(bundle, round === undefined ? undefined : { kind: 'removal', round });
+  }
+
+  *#setPlan(bundle: string, plan: Plan | undefined): Steps<void> {
+    const known = this.#bundles.get(bundle);
+    const kept = known?.plan.round === plan?.round ? known?.standings : undefined;
+    if (plan === undefined) this.#bundles.delete(bundle);
+    else this.#bundles.set(bundle, { plan, standings: kept ?? new Map() });
+    if (this.#isOpen)
+      yield* this.#refreshAll(touchedSites(known?.plan, plan) ?? this.#sites.keys());
+  }
+
+  *#refreshAll(sites: Iterable<string>): Steps<void> {
+    const nowMs = this.#ports.clock.monotonicMs();
+    for (const site of sites) {
+      this.#refresh(site, nowMs);
+      yield;
+    }
+  }
+
+  /** Returns the Bundles for which the site's standing has changed. */
+  #refresh(site: string, nowMs: number): string[] {
+    const entry = this.#sites.get(site);
+    if (entry === undefined || !this.#isOpen) return [];
+    const decisions = new Map<string, SiteDecision>();
+    for (const [bundle, { plan }] of this.#bundles) {
+      const decision = decideSite(bundle, plan, entry.facts);
+      if (decision) decisions.set(bundle, decision);
+    }
+    const assignments = fitting(
+      [...decisions.values()].flatMap((one) => one.assignment ?? []),
+      entry.facts,
+    );
+    if (!isDeepStrictEqual(assignments, entry.assignments)) {
+      entry.assignments = assignments;
+      this.#ports.assign(site, assignments);
+    }
+    const changed: string[] = [];
+    for (const [bundle, { standings }] of this.#bundles) {
+      const before = standings.get(site);
+      const { standing, assignment } = decisions.get(bundle) ?? {};
+      const isLeftOut = assignment !== undefined && !assignments.includes(assignment);
+      if (standing === undefined) standings.delete(site);
+      else standings.set(site, timed({ ...standing, ...(isLeftOut && NO_ROOM) }, before, nowMs));
+      if (!isDeepStrictEqual(gistOf(before), gistOf(standings.get(site)))) changed.push(bundle);
+    }
+    return changed;
+  }
+}
+
+function timed(
+  standing: Standing,
+  before: TimedStanding | undefined,
+  nowMs: number,
+): TimedStanding {
+  const isRelapse = before?.state === 'ready' && standing.state === 'applying';
+  const goesOn =
+    before &&
+    before.isAdmitted === standing.isAdmitted &&
+    before.removalToken === standing.removalToken &&
+    !isRelapse;
+  const wasReady = before?.wasReady || standing.state === 'ready';
+  return { ...standing, sinceMs: goesOn ? before.sinceMs : nowMs, wasReady };
+}
+
+/** Without the reports, which are also about other Bundles. */
+const gistOf = (one: TimedStanding | undefined) =>
+  one && { ...one, site: { ...one.site, reports: [] } };
+
+function selectorOf(text: string): Selector | undefined {
+  const parsed = parseLabelSelector(text);
+  return parsed.kind === 'ok' ? parsed.selector : undefined;
+}
+
+/** The sites for which two plans differ; undefined for all. */
+function touchedSites(
+  before: Plan | undefined,
+  after: Plan | undefined,
+): Iterable<string> | undefined {
+  if (before?.kind !== 'rollout' || after?.kind !== 'rollout')
+    return isDeepStrictEqual(before, after) ? [] : undefined;
+  const { admitted, withdrawn, shares, goodShares } = after;
+  if (!isDeepStrictEqual({ ...before, admitted, withdrawn, shares, goodShares }, after))
+    return undefined;
+  const touched = admitted
+    .symmetricDifference(before.admitted)
+    .union(withdrawn.symmetricDifference(before.withdrawn));
+  for (const field of ['shares', 'goodShares'] as const)
+    for (const [site, own] of after[field])
+      if (!isDeepStrictEqual(own, before[field].get(site))) touched.add(site);
+  return touched;
+}
+
+/** Those that fit into one section, by name. What the site has already goes first. */
+function fitting(all: BundleAssignment[], { reports }: SiteFacts): BundleAssignment[] {
+  const present = new Set(reports.map(({ name }) => name));
+  const isNew = ({ name }: BundleAssignment) => Number(!present.has(name));
+  const taken = new Set<BundleAssignment>();
+  let bytesLeft = ASSIGNMENTS_KIB_MAX * 1024;
+  all.sort((a, b) => (a.name < b.name ? -1 : 1));
+  for (const one of all.toSorted((a, b) => isNew(a) - isNew(b))) {
+    const bytes = Buffer.byteLength(JSON.stringify(one));
+    if (bytes > bytesLeft || taken.size === BUNDLES_PER_SITE_MAX) continue;
+    bytesLeft -= bytes;
+    taken.add(one);
+  }
+  return all.filter((one) => taken.has(one));
+}

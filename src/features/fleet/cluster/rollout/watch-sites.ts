@@ -1,0 +1,70 @@
+/** Keeps the roster's facts current, and counts the changes of each Site's labels. */
+
+import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
+import { isConditionTrue } from '../../../../resources/common/conditions.ts';
+import type { BundleReport } from '../../kinds/bundle-sections.ts';
+import { LABEL_STAMP, labelChangesOf } from '../../kinds/label-changes.ts';
+import { CONNECTED } from '../../kinds/site.ts';
+import type { HubContext } from '../common/context.ts';
+import { SITE_KIND, sitesOf } from '../common/site-objects.ts';
+import type { Roster } from './roster.ts';
+
+/** On a Site: when its labels last changed, in seconds since 1970. */
+const RELABELLED_AT = 'skein.io/relabelled-at';
+
+/** Resolves once the roster knows all sites; it is kept current until the context ends. */
+export async function watchSites(context: HubContext, roster: Roster): Promise<void> {
+  const sites = sitesOf<{ bundles: readonly BundleReport[] }>(context.client);
+  const observe = (name: string): void => {
+    const site = sites.get({ name });
+    if (site === undefined || site.metadata.deletionTimestamp) {
+      roster.deleteSite(name);
+      return;
+    }
+    const { count, stamp } = labelChangesOf(site);
+    // New labels take effect once their count is stored, or it could fall again.
+    const { labels = site.metadata.labels ?? {}, labelChanges = count } =
+      (stamp && roster.site(name)) || {};
+    const { bundles: reports = [], lastContactTime } = site.status ?? {};
+    const away = isConditionTrue(site, CONNECTED) ? 'unsure' : 'down';
+    roster.setSite({
+      name,
+      labels,
+      labelChanges,
+      relabelledAt: Number(site.metadata.annotations?.[RELABELLED_AT] ?? 0),
+      reports,
+      lastContactTime,
+      link: context.isConnected(name) ? 'up' : away,
+    });
+  };
+  context.onConnection(observe);
+  const unsubscribe = sites.subscribe(({ type, key }) =>
+    type === 'deleted' ? roster.deleteSite(key.name) : observe(key.name),
+  );
+  context.signal.addEventListener('abort', unsubscribe);
+  await sites.whenSynced(context.signal);
+}
+
+/** Resolves when the context has ended. */
+export function stampLabels(context: HubContext): Promise<void> {
+  const { client, clock } = context;
+  return runReconciler({
+    ...context,
+    name: 'site-labels',
+    watches: [{ kind: SITE_KIND, keys: OWN_KEY } as ReconcilerWatch],
+    async reconcile(name) {
+      const site = sitesOf(client).get({ name });
+      const stamp = site && labelChangesOf(site).stamp;
+      if (stamp === undefined) return { kind: 'done' };
+      const metadata = {
+        resourceVersion: site?.metadata.resourceVersion,
+        annotations: {
+          [LABEL_STAMP]: stamp,
+          [RELABELLED_AT]: `${Math.floor(clock.nowMs() / 1000)}`,
+        },
+      };
+      await client.patch(SITE_KIND, { name }, { type: 'merge', body: { metadata } });
+      return { kind: 'done' };
+    },
+  }).stopped;
+}

@@ -1,0 +1,39 @@
+/** The hub's last assignment, in a ConfigMap: a new leader needs it before it reaches the hub. */
+
+import type { Client } from '../../../../../client/types.ts';
+import { sameJson } from '../../../../../resources/common/equality.ts';
+import {
+  ASSIGNMENT_CONFIG_MAP,
+  OWNS_ZONE_LABEL,
+} from '../../../../../resources/networking/multicluster.ts';
+import { NOTHING_ASSIGNED, SERVICES_ASSIGNMENT, type ServicesAssignment } from '../sections.ts';
+import { hubOwners } from './objects.ts';
+
+const FIELD = 'assignment.json';
+
+/** NOTHING_ASSIGNED if none is stored, or if it was edited into something else. */
+export function readAssignment(client: Client): ServicesAssignment {
+  const text = client.informer('ConfigMap').get(ASSIGNMENT_CONFIG_MAP)?.data?.[FIELD];
+  try {
+    const value: unknown = JSON.parse(text ?? '');
+    return SERVICES_ASSIGNMENT.shape(value) ? (value as ServicesAssignment) : NOTHING_ASSIGNED;
+  } catch {
+    return NOTHING_ASSIGNED;
+  }
+}
+
+/** Writes only a change. */
+export async function writeAssignment(
+  client: Client,
+  assignment: ServicesAssignment,
+): Promise<void> {
+  const present = client.informer('ConfigMap').get(ASSIGNMENT_CONFIG_MAP);
+  const ownerReferences = hubOwners(client);
+  const isOwned = !present || sameJson(present.metadata.ownerReferences, ownerReferences);
+  if (isOwned && sameJson(readAssignment(client), assignment)) return;
+  const labels = sameJson(assignment, NOTHING_ASSIGNED) ? {} : { [OWNS_ZONE_LABEL]: 'true' };
+  await client[present ? 'update' : 'create']('ConfigMap', {
+    metadata: { ...ASSIGNMENT_CONFIG_MAP, labels, ownerReferences },
+    data: { [FIELD]: JSON.stringify(assignment) },
+  });
+}

@@ -1,0 +1,126 @@
+/** Opens a flow over the fleet connection: one frame of request, one of answer, then the payload. */
+
+import { crc32 } from 'node:zlib';
+import type { Channels, MeshStream } from '../../../../../contracts/channels.ts';
+import { withDeadline } from '../../../../../lib/async.ts';
+import type { Clock } from '../../../../../lib/clock.ts';
+import { decode, encode } from '../../../../../lib/codec.ts';
+import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
+import { isAmount, isText, optional, type Shape, withFields } from '../../../../../lib/shapes.ts';
+import type { SharedPort } from '../../../kinds/services.ts';
+import { type Host, isHost, isServiceKey, PORT_FIELDS } from '../sections.ts';
+import { type Flow, FRAME_BYTES_MAX, Splicer } from './flow.ts';
+
+/** A port of a Service. No address crosses clusters, so their ranges may overlap. */
+export type Target = Pick<SharedPort, 'protocol' | 'port'> & {
+  readonly service: string;
+  readonly host?: Host | undefined;
+};
+
+export type FlowRequest = Target & {
+  /** With session affinity: a number that stands for the client. */
+  readonly affinity?: number | undefined;
+};
+
+/** Resolves once a pod has taken the connection; rejects with the reason why none has. */
+export type Connect = (request: FlowRequest) => Promise<Flow>;
+
+type Link = { readonly channels: Channels; readonly clock: Clock; readonly signal: AbortSignal };
+type Answer = { readonly refusal?: string };
+
+const PROTOCOL = '/skein/fleet/services/1';
+const STREAM_OPTIONS = { frameBytesMax: FRAME_BYTES_MAX };
+/** For the opener's request, and for its reset after a refusal. */
+const OPENER_WAIT_MS = 10_000;
+
+const isAnswer = withFields({ refusal: optional(isText) });
+const isRequest = withFields({
+  ...PORT_FIELDS,
+  service: isServiceKey,
+  host: optional(isHost),
+  affinity: optional(isAmount),
+});
+
+/** The error of a connection that nobody takes. */
+export const refused = (why: string): SkeinError => new SkeinError('peer-unreachable', why);
+
+/** A number that depends only on the text. The factor scatters the CRCs of similar texts. */
+export const hashOf = (text: string): number => Math.imul(crc32(text), 0x9e3779b1) >>> 0;
+
+/** Rendezvous hashing: a client keeps its first choice for as long as that is a candidate. */
+export function byAffinity<T>(
+  candidates: readonly T[],
+  affinity: number,
+  nameOf: (candidate: T) => string,
+): T[] {
+  return candidates
+    .map((candidate) => ({ candidate, score: hashOf(`${affinity} ${nameOf(candidate)}`) }))
+    .sort((a, b) => a.score - b.score)
+    .map(({ candidate }) => candidate);
+}
+
+/** Asks `peer` for connections, each within the deadline. */
+export function connectThrough(link: Link, peer: string, deadlineMs: number): Connect {
+  const open = async (request: FlowRequest, signal: AbortSignal): Promise<Flow> => {
+    const options = { ...STREAM_OPTIONS, deadlineMs, signal };
+    const flow = streamFlow(await link.channels.openStream(peer, PROTOCOL, options));
+    signal.addEventListener('abort', flow.abort);
+    try {
+      signal.throwIfAborted();
+      await flow.send(encode(request));
+      const { refusal } = await readMessage<Answer>(flow, isAnswer);
+      if (refusal !== undefined) throw refused(refusal);
+      return flow;
+    } catch (error) {
+      flow.abort();
+      throw error;
+    }
+  };
+  const deadline = { clock: link.clock, deadlineMs, what: `connecting through ${peer}` };
+  return (request) => withDeadline((signal) => open(request, signal), deadline);
+}
+
+/** Splices each stream that a peer opens with the flow that `connect` gives for its request. */
+export function serveFlows(
+  link: Link,
+  connect: (request: FlowRequest, peer: string) => Promise<Flow>,
+): void {
+  const splicer = new Splicer(link);
+  const deadline = { clock: link.clock, deadlineMs: OPENER_WAIT_MS, what: 'opening a flow' };
+  const serve = async (stream: MeshStream): Promise<void> => {
+    const near = streamFlow(stream);
+    const { service, protocol, port, host, affinity } = await withDeadline(
+      () => readMessage<FlowRequest>(near, isRequest),
+      deadline,
+    );
+    const far = await connect({ service, protocol, port, host, affinity }, stream.peer).catch(
+      messageOf,
+    );
+    if (typeof far !== 'string') {
+      await near.send(encode({})).catch(near.abort);
+      return splicer.splice(near, far);
+    }
+    // A reset from this side could overtake the refusal.
+    const refuse = () => near.send(encode({ refusal: far })).then(near.read);
+    await withDeadline(refuse, deadline).then(near.abort, near.abort);
+  };
+  link.channels.handle(PROTOCOL, serve, STREAM_OPTIONS);
+}
+
+async function readMessage<T>(flow: Flow, fits: Shape): Promise<T> {
+  const frame = await flow.read();
+  const message = frame && decode(frame);
+  if (!fits(message)) throw new SkeinError('remote-failed', `a malformed message of ${PROTOCOL}`);
+  return message as T;
+}
+
+function streamFlow(stream: MeshStream): Flow {
+  const frames = stream.frames[Symbol.asyncIterator]();
+  return {
+    closed: stream.closed,
+    read: async () => (await frames.next()).value,
+    send: (bytes) => stream.send(bytes),
+    closeWrite: () => stream.closeWrite(),
+    abort: () => stream.abort(),
+  };
+}

@@ -1,0 +1,19 @@
+/** What this part needs of the node. */
+
+import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
+import type { NetworkPolicy, Node, Pod } from '../../../../resources/generated/kinds.ts';
+
+/** A connection from a node to a pod. */
+export type Dial = {
+  readonly node: Node | undefined;
+  readonly pod: Pod;
+  readonly address: string;
+  readonly protocol: string;
+  readonly port: number;
+};
+
+export type ServicePorts = {
+  readonly nodeName: string;
+  /** The key of a policy that would stop the dial if the pod ran on another node. */
+  findDenyingPolicy(dial: Dial, policies: Iterable<NetworkPolicy>): Steps<string | undefined>;
+};

@@ -1,0 +1,24 @@
+/** Why a hub that was restored refuses a site that it knows. Pure. */
+
+import type { Site } from '../../../kinds/site.ts';
+import type { Fault } from '../../common/context.ts';
+
+/** Undefined if the site may connect. */
+export function readmissionFault({ metadata, status = {} }: Site): Fault | undefined {
+  const { name, labels = {} } = metadata;
+  const { readmission, laterLabels = labels } = status;
+  if (readmission === 'Pending') {
+    return {
+      reason: 'HubRestored',
+      message: `The hub was restored, and cannot know whether this site was revoked since. The site is refused and keeps what it runs; at the hub, check "kubectl get sites --show-labels", repeat each lost "skein fleet revoke", and run "skein fleet accept ${name}" or "skein fleet accept --all".`,
+    };
+  }
+  const changes = Object.keys({ ...labels, ...laterLabels })
+    .filter((key) => labels[key] !== laterLabels[key])
+    .map((key) => (Object.hasOwn(laterLabels, key) ? `${key}=${laterLabels[key]}` : `${key}-`));
+  if (changes.length === 0 || readmission === 'LabelsAccepted') return undefined;
+  return {
+    reason: 'StaleLabels',
+    message: `The hub has lost a change of this site's labels. The site is refused and keeps what it runs; at the hub, run "kubectl label --overwrite site ${name} ${changes.join(' ')}", or keep the present labels with "skein fleet accept ${name}".`,
+  };
+}

@@ -1,0 +1,132 @@
+/** The hub's records of the tokens that it has issued, each in a Secret. */
+
+import { hash, randomBytes } from 'node:crypto';
+import type { Client } from '../../../../../client/types.ts';
+import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
+import { isAmount, isText, listOf, withFields } from '../../../../../lib/shapes.ts';
+import { formatLabels } from '../../../../../resources/common/labels.ts';
+import { recordIn, secretWith } from '../secret-record.ts';
+import {
+  digestOf,
+  type JoinRequest,
+  type Labels,
+  type Refusal,
+  refusal,
+} from '../wire/protocol.ts';
+
+export type TokenTerms = {
+  readonly expiresMs: number;
+  readonly usesMax: number;
+  /** Absent: the site chooses. */
+  readonly site?: string | undefined;
+  readonly labels?: Labels | undefined;
+};
+
+export type TokenRecord = TokenTerms & {
+  readonly id: string;
+  readonly secretHash: string;
+  readonly uses: number;
+  /** Digests of the last names and keys, so that an interrupted join costs no second use. */
+  readonly recent: readonly string[];
+  /** Digests of the names and of the keys of the sites that were revoked since it was issued. */
+  readonly barred: readonly string[];
+  /** The hub was restored, so it may have been used or withdrawn. */
+  readonly isVoid?: boolean;
+};
+
+const NAMESPACE = 'kube-system';
+const PREFIX = 'skein-fleet-token-';
+const RECENT_MAX = 32;
+const REMEDY = 'get a new one with "skein fleet token" at the hub.';
+const isRecord = withFields({
+  id: isText,
+  secretHash: isText,
+  expiresMs: isAmount,
+  usesMax: isAmount,
+  uses: isAmount,
+  recent: listOf(isText),
+  barred: listOf(isText),
+});
+
+export const tokenSecret = (id: string) => ({ namespace: NAMESPACE, name: PREFIX + id });
+const useOf = (site: string, key: string): string => digestOf(`${site} ${key}`);
+
+/** Stores a new token, and returns its secret, which the hub does not keep. */
+export async function issueToken(
+  client: Client,
+  terms: TokenTerms,
+): Promise<Pick<JoinRequest, 'id' | 'secret'>> {
+  const id = randomBytes(5).toString('hex');
+  const secret = randomBytes(24).toString('base64url');
+  const record: TokenRecord = {
+    ...terms,
+    id,
+    secretHash: hash('sha256', secret),
+    uses: 0,
+    recent: [],
+    barred: [],
+  };
+  await client.create('Secret', secretWith(tokenSecret(id), record));
+  return { id, secret };
+}
+
+export function tokenIds(client: Client): string[] {
+  const keys = [...client.informer('Secret').keys(NAMESPACE)];
+  return keys
+    .filter(({ name }) => name.startsWith(PREFIX))
+    .map(({ name }) => name.slice(PREFIX.length));
+}
+
+export const findToken = (client: Client, id: string): TokenRecord | undefined =>
+  recordIn(client.informer('Secret').get(tokenSecret(id)), isRecord);
+
+/** Replaces the record that `findToken` has returned in this turn of the event loop. */
+export async function saveToken(client: Client, record: TokenRecord): Promise<void> {
+  const key = tokenSecret(record.id);
+  const metadata = client.informer('Secret').get(key)?.metadata ?? key;
+  await client.update('Secret', secretWith(metadata, record));
+}
+
+export const hasSecret = (record: TokenRecord | undefined, secret: string): boolean =>
+  record?.secretHash === hash('sha256', secret);
+
+/** Returns the record with the use by `key`, or why the token does not admit it. Pure. */
+export function decideUse(
+  record: TokenRecord | undefined,
+  { site, labels, secret, key }: JoinRequest & { readonly key: string },
+  nowMs: number,
+): Refusal | { readonly kind: 'admitted'; readonly record: TokenRecord } {
+  const refuse = (why: string) => refusal('TokenRefused', `The token ${why}; ${REMEDY}`);
+  if (record === undefined || !hasSecret(record, secret))
+    return refuse('is unknown to the hub, or was withdrawn');
+  if ([site, key].some((one) => record.barred.includes(digestOf(one)))) {
+    return refuse('was issued before this site was revoked');
+  }
+  if (record.isVoid) return refuse('was issued before the hub was restored');
+  if (nowMs >= record.expiresMs) return refuse(`expired at ${isoSeconds(record.expiresMs)}`);
+  if ((record.site ?? site) !== site) return refuse(`is only for the name ${record.site}`);
+  const fixed = record.labels;
+  if (fixed && Object.entries(labels).some(([name, value]) => fixed[name] !== value)) {
+    return refusal(
+      'LabelsRefused',
+      `The token fixes the labels ${formatLabels(fixed)}; ask for no others.`,
+    );
+  }
+  const use = useOf(site, key);
+  if (record.recent.includes(use)) return { kind: 'admitted', record };
+  if (record.uses >= record.usesMax) return refuse('is used up');
+  const recent = [...record.recent, use].slice(-RECENT_MAX);
+  return { kind: 'admitted', record: { ...record, uses: record.uses + 1, recent } };
+}
+
+/** Returns a record that admits neither the name nor the key; undefined if this one will do. Pure. */
+export function withBarred(
+  record: TokenRecord,
+  site: string,
+  key: string,
+): TokenRecord | undefined {
+  const isSpent = record.uses >= record.usesMax && !record.recent.includes(useOf(site, key));
+  const missing = [site, key].map(digestOf).filter((one) => !record.barred.includes(one));
+  if (isSpent || missing.length === 0 || (record.site ?? site) !== site) return undefined;
+  return { ...record, barred: [...record.barred, ...missing] };
+}

@@ -1,0 +1,75 @@
+/** What a site stores about itself and its hub. */
+
+import type { Client } from '../../../../../client/types.ts';
+import type { FleetTransport } from '../../../../../contracts/fleet-transport.ts';
+import { isRecord } from '../../../../../lib/is-record.ts';
+import { isText, withFields } from '../../../../../lib/shapes.ts';
+import { SITE_KEY_SECRET } from '../../../kinds/hub.ts';
+import { recordIn, secretWith, textIn } from '../secret-record.ts';
+import { decodeFleetToken, type FleetToken } from '../wire/fleet-token.ts';
+import type { RatchetClaim, Succession } from '../wire/protocol.ts';
+import { newKey } from '../wire/succession.ts';
+
+export type SiteIdentity = {
+  readonly site: string;
+  /** The private key, in base64. */
+  readonly key: string;
+  /** Those that lead to `key`. Default: none. */
+  readonly successions?: readonly Succession[];
+  readonly hubKey: string;
+  /** Not trusted: they only tell that an old token is of this hub. Default: none. */
+  readonly formerHubKeys?: readonly string[];
+  /** That of the cluster which stored `ratchet`. */
+  readonly clusterId: string;
+  readonly ratchet: RatchetClaim;
+  readonly announcedAddresses?: readonly string[];
+  readonly receipt?: string;
+};
+
+export type SitePorts = {
+  readonly transport: FleetTransport;
+  readonly clusterId: string;
+  canRotate(): boolean;
+};
+
+/** Written by the user, with the key `token`, to join without the command. */
+export const JOIN_SECRET = { namespace: 'kube-system', name: 'skein-fleet-join' } as const;
+
+const isIdentity = withFields({
+  site: isText,
+  key: isText,
+  hubKey: isText,
+  clusterId: isText,
+  ratchet: isRecord,
+});
+
+export const identityIn = (client: Client): SiteIdentity | undefined =>
+  recordIn(client.informer('Secret').get(SITE_KEY_SECRET), isIdentity);
+
+/** True if the site's hub has this key, or had it. */
+export const isKeyOfHub = ({ hubKey, formerHubKeys = [] }: SiteIdentity, key: string): boolean =>
+  key === hubKey || formerHubKeys.includes(key);
+
+export const declaredToken = (client: Client): FleetToken | undefined =>
+  decodeFleetToken(textIn(client.informer('Secret').get(JOIN_SECRET), 'token'));
+
+/** Rejects with a conflict if the Secret has changed since this turn of the event loop. */
+export async function saveIdentity(client: Client, identity: SiteIdentity): Promise<void> {
+  const stored = client.informer('Secret').get(SITE_KEY_SECRET);
+  if (stored === undefined) await client.create('Secret', secretWith(SITE_KEY_SECRET, identity));
+  else await client.update('Secret', secretWith(stored.metadata, identity));
+}
+
+/** Returns the stored identity if it is for this name and hub, and else stores one with a new key. */
+export async function ensureIdentity(
+  client: Client,
+  { transport, clusterId }: SitePorts,
+  { site, hubKey }: Pick<SiteIdentity, 'site' | 'hubKey'>,
+): Promise<SiteIdentity> {
+  const key = await newKey(transport);
+  const stored = identityIn(client);
+  if (stored?.site === site && isKeyOfHub(stored, hubKey)) return stored;
+  const identity = { site, key, hubKey, clusterId, ratchet: {} };
+  await saveIdentity(client, identity);
+  return identity;
+}

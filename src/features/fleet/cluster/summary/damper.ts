@@ -1,0 +1,67 @@
+/** Decides which changes of a site are worth their bytes; the README has the rules. Pure. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { SiteSummary } from '../../kinds/summary.ts';
+import { bytesOf, type FoundProblem, type Observation, summarize } from './summarize.ts';
+
+type Sighting = { readonly problem: FoundProblem; readonly atMs: number };
+type Report = {
+  readonly summary: SiteSummary;
+  readonly problemKeys: string;
+  readonly atMs: number;
+};
+
+const LINGER_MS = 60_000;
+const REWORD_MS = 3_600_000;
+const BYTES_PER_MS = 500_000 / 86_400_000;
+const BURST_BYTES = 64_000;
+/** So that restless pods cannot delay the news of a lost node. */
+const RESERVE_BYTES = BURST_BYTES / 2;
+/** The packets around a report. It also bounds the writes at the hub. */
+const OVERHEAD_BYTES = 1_000;
+
+export class Damper {
+  #sightings = new Map<string, Sighting>();
+  #last: Report | undefined;
+  /** At the time of the last report. */
+  #creditBytes = BURST_BYTES;
+
+  /** Returns the summary to report now, if any. `nowMs` is monotonic. */
+  next(observation: Observation, nowMs: number): SiteSummary | undefined {
+    const problems = this.#withLingering(observation.problems, nowMs);
+    const summary = summarize({ ...observation, problems });
+    const report = { summary, problemKeys: [...this.#sightings.keys()].sort().join(), atMs: nowMs };
+    const earnedBytes = (nowMs - (this.#last?.atMs ?? nowMs)) * BYTES_PER_MS;
+    const leftBytes =
+      Math.min(this.#creditBytes + earnedBytes, BURST_BYTES) - bytesOf(summary) - OVERHEAD_BYTES;
+    if (this.#last && !isWorthIt(this.#last, report, leftBytes)) return undefined;
+    this.#last = report;
+    this.#creditBytes = leftBytes;
+    return summary;
+  }
+
+  /** Returns the current problems, then those that have ended a moment ago. */
+  #withLingering(current: readonly FoundProblem[], nowMs: number): FoundProblem[] {
+    const sightings = new Map(current.map((problem) => [keyOf(problem), { problem, atMs: nowMs }]));
+    for (const [key, sighting] of this.#sightings) {
+      if (!sightings.has(key) && nowMs - sighting.atMs < LINGER_MS) sightings.set(key, sighting);
+    }
+    this.#sightings = sightings;
+    return [...sightings.values()].map(({ problem }) => problem);
+  }
+}
+
+function isWorthIt(last: Report, next: Report, leftBytes: number): boolean {
+  const differs = (field: keyof SiteSummary) => last.summary[field] !== next.summary[field];
+  if (differs('nodes') || differs('versions')) return leftBytes >= 0;
+  if (leftBytes < RESERVE_BYTES || isDeepStrictEqual(last.summary, next.summary)) return false;
+  return (
+    differs('lastBackupTime') ||
+    last.problemKeys !== next.problemKeys ||
+    next.atMs - last.atMs >= REWORD_MS
+  );
+}
+
+function keyOf({ severity, reason, subject, part }: FoundProblem): string {
+  return [severity, reason, subject?.kind, subject?.namespace, subject?.name, part].join('/');
+}

@@ -1,0 +1,114 @@
+/** What a Bundle brings to every one of its sites, with its limits and its digest. */
+
+import { hash } from 'node:crypto';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import { withSortedKeys } from '../../../lib/exact-json.ts';
+import {
+  about,
+  checked,
+  keyedBy,
+  list,
+  object,
+  rule,
+  text,
+} from '../../../resources/apiextensions/schema-builders.ts';
+import { ARTIFACT_FIELDS, type Artifacts } from './artifacts.ts';
+
+/** A manifest file. It has either `text`, or `gzip` in base64. */
+export type BundleFile = { readonly name: string; readonly text?: string; readonly gzip?: string };
+
+export type BundleContent = Artifacts & {
+  /** Of the chart, and of objects that name none. Default: `default`. */
+  readonly namespace?: string;
+  readonly files?: readonly BundleFile[];
+  /** The archive in base64. */
+  readonly chart?: string;
+  /** Of the chart. Default: the Bundle's name. */
+  readonly releaseName?: string;
+};
+
+/** Finds the placeholders in a text in which nothing has been filled. */
+export const ANY_PLACEHOLDER = /(?<!\$)\$\{fleet\.(?:values|site|replicas)\b[\w./| -]{0,128}\}/g;
+
+/** As canonical JSON. A site keeps that in one Secret. */
+export const CONTENT_BYTES_MAX = 1_000_000;
+/** Of all files together, also with a site's values in them. */
+export const UNPACKED_BYTES_MAX = 8 * 1024 * 1024;
+const FILES_MAX = 256;
+/** A smaller file stays readable in the Bundle. */
+const PLAIN_BYTES_MAX = 16 * 1024;
+
+const BASE64 = { ...text(1, CONTENT_BYTES_MAX), format: 'byte' };
+const FILE = checked(
+  object({
+    'name!': about('Errors name it.', text(1, 253)),
+    text: about('YAML documents or JSON.', text(1, CONTENT_BYTES_MAX)),
+    gzip: about('The same, compressed and in base64.', BASE64),
+  }),
+  rule('set either text or gzip', 'has(self.text) != has(self.gzip)'),
+);
+
+export const CONTENT_SCHEMA = checked(
+  object({
+    namespace: about(
+      'Of the chart, and of objects that name none. It is created if it is missing.',
+      text(1, 63, '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'),
+    ),
+    files: about('Manifests.', keyedBy('name', list(FILE, FILES_MAX, 1))),
+    chart: about('The archive of a Helm chart, in base64.', BASE64),
+    releaseName: about(
+      "Of the chart. Default: the Bundle's name.",
+      text(1, 53, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$'),
+    ),
+    ...ARTIFACT_FIELDS,
+  }),
+  rule(
+    'set files, chart, images or packages',
+    'has(self.files) || has(self.chart) || has(self.images) || has(self.packages)',
+  ),
+);
+
+/** JSON with sorted keys. Its digests are stored and signed, so the formula must stay. */
+export const canonicalText = (value: unknown): string => JSON.stringify(value, withSortedKeys);
+
+/** `sha256:` and 64 hexadecimal digits. */
+export const digestOfText = (text: string): string => `sha256:${hash('sha256', text)}`;
+
+/** Compresses a large file. */
+export async function packFile(name: string, text: string): Promise<BundleFile> {
+  if (Buffer.byteLength(text) <= PLAIN_BYTES_MAX) return { name, text };
+  return { name, gzip: (await promisify(gzip)(text)).toString('base64') };
+}
+
+/** Returns the files by name. Rejects with the remedy if the content is too large or damaged. */
+export async function unpackFiles(content: BundleContent): Promise<Map<string, Buffer>> {
+  const size = Buffer.byteLength(JSON.stringify(content));
+  if (size > CONTENT_BYTES_MAX)
+    throw new Error(
+      `the content has ${size} bytes, of at most ${CONTENT_BYTES_MAX}; split the Bundle`,
+    );
+  const files = new Map<string, Buffer>();
+  let bytesLeft = UNPACKED_BYTES_MAX;
+  for (const file of content.files ?? []) {
+    const bytes = await unpackFile(file);
+    if (bytes === 'too-large' || bytes.length > bytesLeft)
+      throw new Error(
+        `the files unpack to more than ${UNPACKED_BYTES_MAX} bytes; split the Bundle`,
+      );
+    bytesLeft -= bytes.length;
+    files.set(file.name, bytes);
+  }
+  return files;
+}
+
+async function unpackFile(file: BundleFile): Promise<Buffer | 'too-large'> {
+  if (file.gzip === undefined) return Buffer.from(file.text ?? '');
+  try {
+    const packed = Buffer.from(file.gzip, 'base64');
+    return await promisify(gunzip)(packed, { maxOutputLength: UNPACKED_BYTES_MAX });
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return 'too-large';
+    throw new Error(`${file.name} cannot be unpacked; give the output of gzip | base64`, { cause });
+  }
+}

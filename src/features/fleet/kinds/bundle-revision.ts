@@ -1,0 +1,88 @@
+/** BundleRevision (`skein.io/v1`): one immutable, signed state of a Bundle at the hub. */
+
+import { hash } from 'node:crypto';
+import {
+  AGE_COLUMN,
+  ownDefinition,
+  rootSchema,
+} from '../../../resources/apiextensions/own-definition.ts';
+import {
+  about,
+  checked,
+  object,
+  rule,
+  text,
+} from '../../../resources/apiextensions/schema-builders.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import {
+  type BundleContent,
+  CONTENT_SCHEMA,
+  canonicalText,
+  digestOfText,
+  unpackFiles,
+} from './bundle-content.ts';
+
+export type BundleRevision = KubeObject & {
+  readonly spec: {
+    readonly bundle: string;
+    readonly content: BundleContent;
+    readonly digest: string;
+    readonly signature: string;
+    readonly settings: string;
+  };
+};
+
+/** What a revision is made of. `settings`, such as the values by label, never leave the hub. */
+export type RevisionSource = {
+  readonly bundle: string;
+  readonly content: BundleContent;
+  readonly settings: object;
+};
+
+const NAME_DIGITS = 12;
+
+/** Such as `shop-3fa85f64c2b1`. */
+export function revisionName({ bundle, content, settings }: RevisionSource): string {
+  return `${bundle}-${hash('sha256', canonicalText([content, settings])).slice(0, NAME_DIGITS)}`;
+}
+
+/** What the hub signs. With the name in it, one Bundle's content cannot pass as another's. */
+export const signedText = (bundle: string, digest: string): string =>
+  `skein.io/bundle/v1 ${bundle} ${digest}`;
+
+/** Rejects with the remedy if the content is too large or damaged. */
+export async function makeRevision(
+  source: RevisionSource,
+  sign: (text: string) => Promise<string>,
+): Promise<BundleRevision> {
+  const { bundle, content, settings } = source;
+  await unpackFiles(content);
+  const digest = digestOfText(canonicalText(content));
+  const signature = await sign(signedText(bundle, digest));
+  return {
+    apiVersion: 'skein.io/v1',
+    kind: 'BundleRevision',
+    metadata: { name: revisionName(source) },
+    spec: { bundle, content, digest, signature, settings: canonicalText(settings) },
+  };
+}
+
+const SPEC = checked(
+  object({
+    'bundle!': text(1, 253),
+    'content!': CONTENT_SCHEMA,
+    'digest!': about('Of the content.', text(1, 71)),
+    'signature!': about("Of the Bundle's name and the digest, by the hub's key.", text(1, 256)),
+    'settings!': about('As JSON. A site gets only its own part of them.', { type: 'string' }),
+  }),
+  rule('a revision cannot change; change its Bundle', 'self == oldSelf'),
+);
+
+export const BUNDLE_REVISION_DEFINITION = ownDefinition('BundleRevision', {
+  schema: rootSchema('One state of a Bundle. The hub writes it.', { 'spec!': SPEC }),
+  columns: [
+    { name: 'Bundle', type: 'string', jsonPath: '.spec.bundle' },
+    AGE_COLUMN,
+    { name: 'Digest', type: 'string', jsonPath: '.spec.digest', priority: 1 },
+  ],
+});

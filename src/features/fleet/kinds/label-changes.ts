@@ -1,0 +1,18 @@
+/** How a hub counts the changes of a Site's labels. Pure. */
+
+import { hash } from 'node:crypto';
+import type { KubeObject } from '../../../resources/types.ts';
+import { canonicalText } from './bundle-content.ts';
+
+/** On a Site: how often its labels have changed, and a digest of them. */
+export const LABEL_STAMP = 'skein.io/label-changes';
+
+/** The count for a Site's current labels, with the annotation if that is still to be written. */
+export function labelChangesOf({ metadata }: KubeObject): { count: number; stamp?: string } {
+  const digest = hash('sha256', canonicalText(metadata.labels ?? {})).slice(0, 12);
+  const [, counted, known] =
+    /^(\d{1,9}) (\w+)$/.exec(metadata.annotations?.[LABEL_STAMP] ?? '') ?? [];
+  if (known === digest) return { count: Number(counted) };
+  const count = counted === undefined ? 0 : Number(counted) + 1;
+  return { count, stamp: `${count} ${digest}` };
+}

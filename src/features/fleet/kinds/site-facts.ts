@@ -1,0 +1,28 @@
+/** Reads a Site's status for those who show it. Pure. */
+
+import { findCondition } from '../../../resources/common/conditions.ts';
+import type { BundleReport, BundleState } from './bundle-sections.ts';
+import { CONNECTED, type Site } from './site.ts';
+import type { SiteSummary } from './summary.ts';
+
+export type ReportedSite = Site<{ summary: SiteSummary; bundles: readonly BundleReport[] }>;
+
+export type SiteFacts = {
+  readonly isConnected: boolean;
+  readonly isUnhealthy: boolean;
+  /** Bundles whose objects had to be repaired lately. */
+  readonly driftCount: number;
+  readonly bundleCounts: Readonly<Partial<Record<BundleState, number>>>;
+};
+
+export function factsOf(site: ReportedSite): SiteFacts {
+  const bundles = site.status?.bundles ?? [];
+  const bundleCounts: Partial<Record<BundleState, number>> = {};
+  for (const { state } of bundles) bundleCounts[state] = (bundleCounts[state] ?? 0) + 1;
+  return {
+    isConnected: findCondition(site, CONNECTED)?.status === 'True',
+    isUnhealthy: findCondition(site, 'Healthy')?.status === 'False',
+    driftCount: bundles.filter(({ drift }) => drift?.length).length,
+    bundleCounts,
+  };
+}

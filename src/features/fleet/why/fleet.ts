@@ -1,0 +1,50 @@
+/** Explains a Site at its hub. The fleet's other kinds say all in their condition Healthy. */
+
+import type { Evidence } from '../../../contracts/diagnostics.ts';
+import { shell } from '../../../diagnostics/why/common/commands.ts';
+import type { Explainer } from '../../../diagnostics/why/common/explainer.ts';
+import { countOf } from '../../../diagnostics/why/common/refs.ts';
+import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { factsOf, type ReportedSite } from '../kinds/site-facts.ts';
+import { PROBLEMS_REPORTED } from '../kinds/summary.ts';
+
+/** What a site says is only evidence: it may be stolen, and its commands are not for the hub. */
+export const siteExplainer: Explainer<ReportedSite> = {
+  mayHaveProblem: healthExplainer.mayHaveProblem,
+  *explain(site, world) {
+    const own = yield* healthExplainer.explain(site, world);
+    const evidence = [...own.evidence, ...reportsOf(site)];
+    if (own.severity === 'ok') return { ...own, evidence };
+    const details = {
+      text: 'Read what it has reported',
+      command: shell('skein', 'fleet', 'status', site.metadata.name),
+    };
+    return {
+      ...own,
+      evidence,
+      remedies: own.reason === PROBLEMS_REPORTED ? [details] : [...own.remedies, details],
+      alike: {
+        since: findCondition(site, 'Healthy')?.lastTransitionTime ?? '',
+        describe: (count) => ({
+          cause: `The fleet has ${countOf(count, 'more unhealthy site')} with the reason ${own.reason}`,
+          remedies: [{ text: 'List them', command: 'skein fleet status --unhealthy' }],
+        }),
+      },
+    };
+  },
+};
+
+function reportsOf(site: ReportedSite): Evidence[] {
+  const { summary, bundles = [] } = site.status ?? {};
+  const says = factsOf(site).isConnected ? 'it reports' : 'before it went offline it reported';
+  return [
+    ...(summary
+      ? [`${summary.nodes} nodes ready, and ${countOf(summary.problemCount, 'problem')}`]
+      : []),
+    ...(summary?.problems ?? []).map(({ cause }) => cause),
+    ...bundles
+      .filter(({ state }) => state !== 'Ready')
+      .map(({ name, state, message }) => `Bundle ${name} is ${state}: ${message}`),
+  ].map((text) => ({ text: `${says}: ${text}` }));
+}

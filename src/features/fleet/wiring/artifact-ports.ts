@@ -1,0 +1,118 @@
+/** Connects the carrying of images and packages with this node's stores and the mesh. */
+
+import { levelIn, readThreshold } from '../../../../agents/node/pods/eviction/thresholds.ts';
+import { taggedName } from '../../../../agents/node/pods/images/names.ts';
+import { withDeadline } from '../../../lib/async.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { peerOfNode, readMembers } from '../../../membership/members.ts';
+import { remoteBlobs, serveSiteBlobs } from '../../../mesh/blob-stream.ts';
+import type { ClusterImages } from '../../../node/agents/cluster-images.ts';
+import type { CommonCore, NodeContext } from '../../../node/context.ts';
+import { Refusal } from '../../maintenance/node/upgrades/machine.ts';
+import { PackageStore } from '../../maintenance/node/upgrades/package-store.ts';
+import { installersOf } from '../../maintenance/wiring/installers.ts';
+import type {
+  ArtifactPorts,
+  ImagePorts,
+  PackagePorts,
+  Receipt,
+} from '../cluster/artifacts/ports.ts';
+import { HUB } from '../cluster/common/context.ts';
+import { ImageReceiver } from './image-receiver.ts';
+
+type Context = NodeContext<Pick<CommonCore, 'mesh' | 'store'>>;
+
+const DOCKER_DEADLINE_MS = 60_000;
+
+/** Builds the ports, for a hub or a site. */
+export function artifactPorts(node: Context, images: ClusterImages): ArtifactPorts {
+  const { clock } = node.shared;
+  return {
+    nodeName: node.config.nodeName,
+    replicas: () => readMembers(node.core.store).map((member) => member.node),
+    images: imagePorts(node, images),
+    packages: packagePorts(node),
+    serveBlobs: (channels, sourceFor) => serveSiteBlobs(channels, sourceFor, clock),
+    blobsOfHub: (channels) => remoteBlobs(channels, HUB, clock, 'site'),
+  };
+}
+
+function imagePorts({ core, config, shared }: Context, images: ClusterImages): ImagePorts {
+  const { imageStore: store, nodes: peerImages, disk } = images;
+  const { clock } = shared;
+  const levels = [...config.evictionHard, ...config.evictionSoft]
+    .map(readThreshold)
+    .flatMap(({ signal, level }) => (signal.endsWith('fs.available') ? level : []));
+  const reservedBytes = (capacity: number) =>
+    Math.max(0, ...levels.map((level) => levelIn(level, capacity)));
+  const receiver = new ImageReceiver({ ...shared, store, disk, peerImages, reservedBytes });
+  const own = peerImages.unlimitedServer();
+  const peerOf = (node: string) =>
+    node === config.nodeName ? undefined : peerOfNode(core.store, node);
+  const inTime = <T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>) =>
+    withDeadline(work, { deadlineMs: DOCKER_DEADLINE_MS, clock, what: 'a call of Docker', signal });
+  return {
+    async list() {
+      const nodes = await images.list();
+      const here = nodes.find(({ node }) => node === config.nodeName);
+      if (here && 'error' in here) throw new SkeinError('runtime-failed', here.error);
+      return nodes;
+    },
+    async digestsOf(id, signal) {
+      const image = await inTime(signal, (inner) => store.find(id, inner));
+      return image?.configId === id ? [id, ...image.layers] : undefined;
+    },
+    blobsOf(node) {
+      const peer = peerOf(node);
+      return peer === undefined ? own : remoteBlobs(core.mesh, peer, clock);
+    },
+    receive: (image, receipt) => receiver.receive(image, receipt),
+    tag: (id, name, signal) =>
+      inTime(signal, async (inner) => {
+        await store.rename((await store.find(id, inner))?.id ?? id, [taggedName(name)], inner);
+        await images.announce([name], inner);
+      }),
+    spread: (name, node) => images.spread(name, node),
+    remove: async (name, node) => void (await images.removeAt(peerOf(node), name)),
+  };
+}
+
+function packagePorts({ core, config, paths, shared: { clock } }: Context): PackagePorts {
+  const directory = `${paths.root}/packages`;
+  const packagesOf = (node: string) =>
+    remoteBlobs(core.mesh, peerOfNode(core.store, node), clock, 'packages');
+  const own = new PackageStore({ clock, packagesOf }, directory);
+  return {
+    installers: installersOf({ core }),
+    blobsOf: (node) => (node === config.nodeName ? own : packagesOf(node)),
+    receive: (digest, receipt) => receivePackage({ clock, directory }, digest, receipt),
+  };
+}
+
+/** The store words every failure as a Refusal; the caller has to tell a cut link from the rest. */
+async function receivePackage(
+  { clock, directory }: { readonly clock: Clock; readonly directory: string },
+  digest: string,
+  receipt: Receipt,
+): Promise<void> {
+  let reads = 0;
+  // After a mismatch the store begins anew, and the next cut would hide the damage.
+  const packagesOf = () => {
+    if (++reads > 1) throw damagedPackage();
+    return receipt.source;
+  };
+  const store = new PackageStore({ clock, packagesOf }, directory);
+  try {
+    await store.get(digest, { from: ['the hub'] }, receipt);
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    if (error.reason === 'DigestMismatch') throw damagedPackage();
+    throw error.cause ?? error;
+  }
+}
+
+function damagedPackage(): SkeinError {
+  const remedy = `if that repeats, run "skein fleet upgrade" with it again on the hub's leader`;
+  return new SkeinError('data-damaged', `it does not match its digest; ${remedy}`);
+}

@@ -1,0 +1,20 @@
+/** Lets a site apply its Bundles with the rights that it has granted. */
+
+import type { Authorizer } from '../../../api/auth/authorizer.ts';
+import { type ObjectApiComponents, objectApiPort } from '../../../node/agents/object-api-port.ts';
+import type { BundlePorts } from '../cluster/bundles/grant.ts';
+
+export type BundleComponents = ObjectApiComponents & { readonly authorizer: Authorizer };
+
+const EVERYWHERE = { subresource: '', namespace: '', name: '' };
+
+/** Every write is authorized, admitted and audited as a request of the writer would be. */
+export function bundlePorts({ authorizer, ...components }: BundleComponents): BundlePorts {
+  return {
+    accessAs: (writer) => ({
+      objectApi: objectApiPort(components, { ...writer, authorizer }),
+      allows: (right) =>
+        authorizer.authorize({ ...EVERYWHERE, ...right, user: writer.user }).allowed,
+    }),
+  };
+}

@@ -1,0 +1,49 @@
+/** Connects a site's summary with the node's status and diagnostics. */
+
+import { serviceAccountIdentity } from '../../../../agents/common/identity.ts';
+import type { Authorizer } from '../../../api/auth/authorizer.ts';
+import { KindCatalog } from '../../../api/discovery/catalog.ts';
+import type { ObjectRef } from '../../../contracts/diagnostics.ts';
+import type { NodeStatusReport } from '../../../control/types.ts';
+import { accessOf, type Diagnostics } from '../../../diagnostics/index.ts';
+import type { LocalApi } from '../../../node/serving/local-api.ts';
+import type { SummarySitePorts } from '../cluster/summary/summary-site.ts';
+
+export type SummaryComponents = {
+  readonly status: () => NodeStatusReport;
+  readonly findings: Diagnostics['findings'];
+  readonly authorizer: Authorizer;
+  readonly kinds: LocalApi['kinds'];
+};
+
+/** What a summary is about: machines, releases, backups, and the hub's own Bundles. */
+const ALWAYS_TOLD: ReadonlySet<string> = new Set([
+  'v1/Node',
+  'skein.io/v1/Upgrade',
+  'skein.io/v1/BackupSchedule',
+  'skein.io/v1/SiteBundle',
+]);
+
+/** Of other kinds, the hub learns the problems of only those objects that its account may get. */
+export function summaryPorts({
+  status,
+  findings,
+  authorizer,
+  kinds,
+}: SummaryComponents): SummarySitePorts {
+  const catalog = new KindCatalog(kinds);
+  return {
+    members: () => status().members,
+    async problems({ namespace, name }, signal) {
+      const { user, groups } = serviceAccountIdentity(namespace, name);
+      const access = accessOf({ authorizer, catalog }, { name: user, groups });
+      const mayRead = (object: ObjectRef): boolean => {
+        const type = `${object.apiVersion}/${object.kind}`;
+        // "The hub is out of reach" would be wrong by the time that it arrives.
+        if (type === 'skein.io/v1/Hub') return false;
+        return ALWAYS_TOLD.has(type) || access.mayRead(object);
+      };
+      return (await findings(signal, mayRead))?.problems;
+    },
+  };
+}

@@ -1,0 +1,76 @@
+/** The flags of `skein upgrade` and its subcommands. */
+
+import { type Command, Option } from 'commander';
+import { localCommand, oneOf, seconds } from '../../../cli/arguments.ts';
+import { DEFAULT_SECONDS } from '../kinds/upgrades/upgrade.ts';
+import type { UpgradeFlags } from './run-upgrade.ts';
+
+type Local = { readonly dataDir: string };
+
+const SETTINGS = ['soak', 'stable', 'healthTimeout', 'allowDowngrade'];
+const HELP = `
+Give one package for each architecture of the nodes, signed with a key of "skein upgrade keys".
+The cluster goes on if this command ends. It exits with 1 if the upgrade fails or needs a person.`;
+
+/** Adds the commands to `program`. */
+export function addUpgradeCommands(program: Command): void {
+  const duration = (name: string, about: string) =>
+    new Option(`--${name} <duration>`, about).argParser(seconds);
+  const action = (name: string, about: string) =>
+    new Option(`--${name}`, about).conflicts(
+      [...SETTINGS, 'undo', 'finish', 'cancel'].filter((other) => other !== name),
+    );
+  const about =
+    'install a signed Debian package on all nodes, one at a time; a node that does not come back healthy returns by itself';
+  const upgrade = localCommand(program, 'upgrade [package...]', about)
+    .addOption(
+      duration('soak', 'how long --undo stays possible').default(DEFAULT_SECONDS.soak, '24h'),
+    )
+    .addOption(
+      duration('stable', 'how long each node has to stay healthy').default(
+        DEFAULT_SECONDS.stable,
+        '30s',
+      ),
+    )
+    .addOption(
+      duration('health-timeout', 'how long each node may take to become healthy').default(
+        DEFAULT_SECONDS.healthTimeout,
+        '5m',
+      ),
+    )
+    .option('--allow-downgrade', 'accept a package that is older than a node')
+    .addOption(action('undo', 'return the nodes to the versions that they had before'))
+    .addOption(action('finish', 'end the soak time now, and with it the way back'))
+    .addOption(action('cancel', 'give up an upgrade that has not changed a node yet'))
+    .option('--no-wait', 'return as soon as the cluster has the request')
+    .addHelpText('after', HELP)
+    .action(async (paths: string[], flags: UpgradeFlags) =>
+      (await import('./run-upgrade.ts')).runUpgrade(paths, flags),
+    );
+  upgrade.hook('preSubcommand', () => {
+    const given = upgrade.options.find(
+      (one) => upgrade.getOptionValueSource(one.attributeName()) === 'cli',
+    );
+    if (given) upgrade.error(`error: ${given.long} has no effect before a subcommand`);
+  });
+  localCommand(upgrade, 'status', 'show the state of the upgrade on each node')
+    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .action(async ({ dataDir, output }: Local & { output: string }) =>
+      (await import('./progress.ts')).showStatus(dataDir, output),
+    );
+  const keys = upgrade
+    .command('keys')
+    .description('manage the keys whose packages the nodes install');
+  const load = () => import('./keys.ts');
+  localCommand(keys, 'add <file>', 'trust an Ed25519 public key in PEM').action(
+    async (path: string, { dataDir }: Local) => (await load()).addKey(path, dataDir),
+  );
+  localCommand(keys, 'list', 'list the trusted keys').action(async ({ dataDir }: Local) =>
+    (await load()).listKeys(dataDir),
+  );
+  localCommand(
+    keys,
+    'remove <key>',
+    'stop trusting a key, given by its name or fingerprint',
+  ).action(async (key: string, { dataDir }: Local) => (await load()).removeKey(key, dataDir));
+}

@@ -1,0 +1,63 @@
+/** Checks the package files of an upgrade, and hands them to this machine's node. */
+
+import { createReadStream } from 'node:fs';
+import { controlSocketPath, uploadControl } from '../../../control/client.ts';
+import { messageOf, SkeinError } from '../../../lib/errors.ts';
+import { type PackageFields, readPackageFields } from '../../../lib/package-fields.ts';
+import { verifyPackage } from '../../../lib/package-signature.ts';
+import type { UpgradePackage } from '../kinds/upgrades/upgrade.ts';
+import { keysAt } from './objects.ts';
+
+type PackageFile = PackageFields & { readonly path: string };
+
+/** How the name of an Upgrade to this version begins. */
+export const namePrefixOf = (version: string): string =>
+  `to-${version.replace(/[^a-z0-9]+/g, '-')}-`;
+
+/** Rejects with config-invalid unless the cluster trusts the files, and they make one upgrade. */
+export async function checkPackages(
+  paths: readonly string[],
+  dataDir: string,
+): Promise<{ readonly version: string; readonly files: readonly PackageFile[] }> {
+  const keys = (await keysAt(dataDir).list()).map(({ spec }) => spec.publicKey);
+  if (keys.length === 0)
+    throw invalid('the cluster trusts no signing key; add one with "skein upgrade keys add"');
+  const files = await Promise.all(paths.map((path) => inspect(path, keys)));
+  const [version = '', other] = new Set(files.map((file) => file.version));
+  if (other !== undefined)
+    throw invalid(`the packages are of ${version} and ${other}; give one version`);
+  if (new Set(files.map((file) => file.architecture)).size < files.length) {
+    throw invalid('two packages are for the same architecture; give one for each');
+  }
+  return { version, files };
+}
+
+/** Resolves when the node has stored the files. */
+export async function uploadPackages(
+  files: readonly PackageFile[],
+  dataDir: string,
+): Promise<UpgradePackage[]> {
+  const packages: UpgradePackage[] = [];
+  for (const { path, architecture } of files) {
+    const socket = controlSocketPath(dataDir);
+    const { digest } = await uploadControl<{ digest: string }>(
+      socket,
+      '/packages',
+      createReadStream(path),
+    );
+    packages.push({ architecture, digest });
+  }
+  return packages;
+}
+
+/** Each node verifies the package again. This only refuses a wrong file early. */
+async function inspect(path: string, keys: readonly string[]): Promise<PackageFile> {
+  try {
+    await verifyPackage(path, keys);
+    return { path, ...(await readPackageFields(path)) };
+  } catch (cause) {
+    throw new SkeinError('config-invalid', `${path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+const invalid = (text: string): SkeinError => new SkeinError('config-invalid', text);

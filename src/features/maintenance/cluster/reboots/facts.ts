@@ -1,0 +1,45 @@
+/** What the decisions about reboots are made from. */
+
+import type { RebootNote, RebootResult } from '../../kinds/reboots/reboot-note.ts';
+import type { RebootPolicySpec } from '../../kinds/reboots/reboot-policy.ts';
+import type { RebootOrder, RebootReport } from '../../protocol/reboots.ts';
+
+/** By name. `down` has the voters, witnesses too, that do not follow the leader now. */
+export type Voters = { readonly leader: string; readonly down: readonly string[] };
+
+export type RebootPorts = {
+  /** Rejects if the node does not answer within seconds. */
+  send(node: string, order: RebootOrder, signal: AbortSignal): Promise<RebootReport>;
+  observeVoters(): Promise<Voters>;
+};
+
+export type PolicyFacts = RebootPolicySpec & {
+  readonly name: string;
+  /** Why it allows no reboot now. */
+  readonly closed: string | undefined;
+};
+
+export type NodeFacts = {
+  readonly name: string;
+  /** The first, by name, that selects it. */
+  readonly policy: PolicyFacts | undefined;
+  /** Ready, and with its pod network. */
+  readonly isHealthy: boolean;
+  readonly isCordoned: boolean;
+  /** Undefined if it has not answered, or has no policy. */
+  readonly report: RebootReport | undefined;
+  readonly note: (RebootNote & { readonly ageMs: number }) | undefined;
+  readonly result: (RebootResult & { readonly ageMs: number }) | undefined;
+  /** Those that its drain waits for, as namespace/name. */
+  readonly pods: readonly string[];
+  /** A replicated volume with a copy on it that is not in sync on two nodes. */
+  readonly volumeAtRisk: string | undefined;
+};
+
+export type World = {
+  /** Sorted by name. */
+  readonly nodes: readonly NodeFacts[];
+  readonly voters: Voters;
+  /** Other maintenance that is under way. */
+  readonly busy: string | undefined;
+};

@@ -1,0 +1,122 @@
+/** Reads the facts for reboots from the informers. */
+
+import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import { leavesInDrain } from '../../../../../agents/cluster/common/drain.ts';
+import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
+import { isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
+import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
+import { TAINT_UNSCHEDULABLE, tolerates } from '../../../../../agents/common/taints.ts';
+import { sinceMs } from '../../../../../agents/common/times.ts';
+import { keyOf } from '../../../../client/keys.ts';
+import type { Client, KindName } from '../../../../client/types.ts';
+import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
+import { deletionOf } from '../../../../resources/storage/deleted-volumes.ts';
+import {
+  COPIES_WANTED,
+  copiesInSync,
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import { DRAIN_ANNOTATION } from '../../../chaos/kinds/kinds.ts';
+import { rebootNoteOf, rebootResultOf } from '../../kinds/reboots/reboot-note.ts';
+import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboots/reboot-policy.ts';
+import { describeWindow, isWindowOpen } from '../../kinds/upgrades/maintenance-window.ts';
+import { isChangingNodes, UPGRADES, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
+import type { RebootReport } from '../../protocol/reboots.ts';
+import type { NodeFacts, PolicyFacts, Voters, World } from './facts.ts';
+
+type Answers = { readonly voters: Voters; reportOf(node: string): RebootReport | undefined };
+
+const CORDON = { key: TAINT_UNSCHEDULABLE, effect: 'NoSchedule' };
+
+/** The world, and each policy with its facts there. */
+export function observe(
+  { client, clock }: ControllerContext,
+  { voters, reportOf }: Answers,
+): { readonly world: World; readonly policies: ReadonlyMap<RebootPolicy, PolicyFacts> } {
+  const nowMs = clock.nowMs();
+  const all = readPolicies(client);
+  const policies = new Map(all.map((policy) => [policy, policyFacts(policy, nowMs)]));
+  const nodes = client.informer('Node').list().toSorted(byName);
+  const volumesAtRisk = volumesAtRiskByNode(client);
+  const factsOf = (node: Node): NodeFacts => {
+    const { name } = node.metadata;
+    const [policy, note, result] = [policyOf(node, all), rebootNoteOf(node), rebootResultOf(node)];
+    const ageOf = (stamp: string) => Math.max(0, nowMs - sinceMs(node, stamp, nowMs));
+    // The pods of the only node have nowhere to go. Its shutdown stops them in order.
+    const isDrained = note?.phase === 'Draining' && nodes.length > 1;
+    return {
+      name,
+      policy: policy && policies.get(policy),
+      isHealthy: isNodeReady(node) && !lacksPodNetwork(node),
+      isCordoned: node.spec.unschedulable === true,
+      report: policy && reportOf(name),
+      note: note && { ...note, ageMs: ageOf(note.since) },
+      result: result && { ...result, ageMs: ageOf(result.time) },
+      pods: isDrained ? podsToDrain(client, node).map(keyOf) : [],
+      volumeAtRisk: nodes.length > 1 ? volumesAtRisk.get(name) : undefined,
+    };
+  };
+  return { world: { nodes: nodes.map(factsOf), voters, busy: whyBusy(client, nodes) }, policies };
+}
+
+/** Those in force, sorted by name. */
+export function readPolicies(client: Client): RebootPolicy[] {
+  return listOwn<RebootPolicy>(client, REBOOT_POLICIES)
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    .sort(byName);
+}
+
+/** The first that selects the node. */
+export function policyOf(node: Node, policies: readonly RebootPolicy[]): RebootPolicy | undefined {
+  return policies.find(({ spec }) =>
+    matchesLabelSelector({ matchLabels: spec.nodeSelector ?? {} }, node.metadata.labels),
+  );
+}
+
+/** A successor that came back in spite of the cordon stays, or the drain would never end. */
+export function podsToDrain(client: Client, node: Node): Pod[] {
+  const since = rebootNoteOf(node)?.since ?? '';
+  const cameBack = ({ metadata, spec }: Pod) =>
+    (metadata.creationTimestamp ?? '') >= since &&
+    (spec.tolerations ?? []).some((toleration) => tolerates(toleration, CORDON));
+  return [...podsOn(client.informer('Pod'), node.metadata.name)].filter(
+    (pod) => leavesInDrain(pod) && !cameBack(pod),
+  );
+}
+
+function policyFacts({ metadata: { name }, spec }: RebootPolicy, nowMs: number): PolicyFacts {
+  const { window, suspend } = spec;
+  const outside =
+    window && !isWindowOpen(window, nowMs)
+      ? `the window (${describeWindow(window)}) is closed`
+      : undefined;
+  return { ...spec, name, closed: suspend ? 'spec.suspend is set' : outside };
+}
+
+function whyBusy(client: Client, nodes: readonly Node[]): string | undefined {
+  const upgrade = listOwn<Upgrade>(client, UPGRADES).find(isChangingNodes);
+  if (upgrade) return `the Upgrade ${upgrade.metadata.name} is changing nodes`;
+  const drained = nodes.find(({ metadata }) => metadata.annotations?.[DRAIN_ANNOTATION]);
+  return drained && `a NodeChaos drains node ${drained.metadata.name}`;
+}
+
+function volumesAtRiskByNode(client: Client): ReadonlyMap<string, string> {
+  const atRisk = new Map<string, string>();
+  for (const volume of listOwn<ReplicatedVolume>(client, REPLICATED_VOLUMES)) {
+    if (deletionOf(volume)) continue;
+    const { metadata, status } = volume;
+    const sound = copiesInSync(status).filter((copy) => !isFailed(copy));
+    if (!status?.isProvisioned || sound.length >= COPIES_WANTED) continue;
+    for (const { node } of status.copies) atRisk.set(node, metadata.name);
+  }
+  return atRisk;
+}
+
+const listOwn = <T>(client: Client, kind: string) =>
+  client.informer(kind as KindName).list() as readonly unknown[] as readonly T[];
+
+const byName = (a: Pick<KubeObject, 'metadata'>, b: Pick<KubeObject, 'metadata'>): number =>
+  a.metadata.name < b.metadata.name ? -1 : 1;

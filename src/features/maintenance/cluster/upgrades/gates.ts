@@ -1,0 +1,110 @@
+/** When a node may be restarted, which one is next, and whether it has come back healthy. Pure. */
+
+import { describeWindow, isWindowOpen } from '../../kinds/upgrades/maintenance-window.ts';
+import { holdsLevel, type NodeProgress, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
+import { isUnderWay } from '../../protocol/installer.ts';
+import {
+  type NodeView,
+  type Note,
+  PATIENCE_MS,
+  type Round,
+  WITNESS_PATIENCE_MS,
+  type World,
+} from './round.ts';
+
+/** Why no installation may begin now; undefined if one may. */
+export function obstacleToInstall(round: Round): Note | undefined {
+  const { window } = round.upgrade.spec;
+  if (window && !isWindowOpen(window, round.nowMs)) {
+    return { reason: 'OutsideWindow', message: `waiting for the window ${describeWindow(window)}` };
+  }
+  const rebooting = rebootOf(round.nodes);
+  if (rebooting) return rebooting;
+  // Only the word of a voter counts, which could as well hold the upgrade up by being down.
+  const changing = round.witnesses.find(
+    ({ name, report }) =>
+      isUnderWay(report?.installation) && round.voters.groups.flat().includes(name),
+  );
+  if (changing) {
+    return {
+      reason: 'WitnessChanging',
+      message: `waiting for the witness ${changing.name}, which another cluster upgrades`,
+      remedy: 'see "journalctl -u skein-upgrade-guard" there',
+      patienceMs: WITNESS_PATIENCE_MS,
+    };
+  }
+  const sick = round.nodes.find(({ isReady, report, health }) => !(isReady && report && health));
+  const name = sick?.name ?? round.voters.down[0];
+  if (name !== undefined) return unavailable(name);
+  if (round.voters.groups.length === 1) return undefined;
+  return { reason: 'MembershipChanging', message: 'waiting for a change of the voters to end' };
+}
+
+/** Why `name` may not return now. The only voter may: no waiting would spare the quorum. */
+export function obstacleToUndo(world: World, name: string): Note | undefined {
+  const { groups, down } = world.voters;
+  const needsIt = (group: readonly string[]): boolean =>
+    group.filter((one) => one !== name && !down.includes(one)).length * 2 <= group.length;
+  const other = down.find((one) => one !== name);
+  if (other !== undefined && groups.some(needsIt)) return unavailable(other);
+  // A reboot from which the new version does not recover must not prevent the undo.
+  return rebootOf(world.nodes.filter(({ isReady }) => isReady));
+}
+
+/** The wait for another Upgrade whose nodes may still return. */
+export function obstacleOfOthers({ others }: Round): Note | undefined {
+  const holder = others.find(holdsLevel);
+  return holder && waitingFor(holder);
+}
+
+export function waitingFor({ metadata }: Upgrade): Note {
+  const message = `waiting until the Upgrade ${metadata.name} has ended or is deleted`;
+  return { reason: 'AnotherUpgrade', message };
+}
+
+export function unavailable(name: string): Note {
+  return {
+    reason: 'NodeUnavailable',
+    message: `waiting for ${name}, which is not ready or does not answer`,
+    remedy: 'see "skein status", and repair or remove it',
+    patienceMs: PATIENCE_MS,
+  };
+}
+
+/** Those whose loss costs the least come first: sick nodes, witnesses, workers, learners, voters, the leader. */
+export function inOrder(
+  { nodes, witnesses, voters }: World,
+  chosen: readonly NodeProgress[],
+): NodeView[] {
+  const names = new Set(chosen.map(({ name }) => name));
+  const rank = ({ name, isReady, isReplica }: NodeView): number => {
+    if (!isReady || voters.down.includes(name)) return 0;
+    if (!isReplica) return 1;
+    if (name === voters.leader) return 4;
+    return voters.groups.flat().includes(name) ? 3 : 2;
+  };
+  return [...witnesses, ...nodes]
+    .filter(({ name }) => names.has(name))
+    .sort((a, b) => rank(a) - rank(b));
+}
+
+/** What is worse on the node than before its turn; undefined if nothing is. */
+export function regressionOf(
+  { status, voters }: Round,
+  node: NodeView,
+  { baseline }: NodeProgress,
+): string | undefined {
+  const { name, report, health, isReady } = node;
+  if (report?.version !== status.version) return `it does not run ${status.version}`;
+  if (!health || voters.down.includes(name)) return 'it has not caught up with the cluster';
+  if (!isReady) return 'it is not Ready';
+  const faults = health.faults.filter((fault) => !baseline?.faults.includes(fault));
+  if (faults.length > 0) return `it has new faults (${faults.join(', ')})`;
+  if (health.unreadyPods > (baseline?.unreadyPods ?? 0)) return 'fewer of its pods are ready';
+  return undefined;
+}
+
+function rebootOf(nodes: readonly NodeView[]): Note | undefined {
+  const node = nodes.find(({ isRebooting }) => isRebooting);
+  return node && { reason: 'NodeRebooting', message: `waiting for the reboot of ${node.name}` };
+}

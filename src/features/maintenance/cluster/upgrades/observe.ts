@@ -1,0 +1,117 @@
+/** Reads the world for one round, and asks only the nodes whose answers the round needs. */
+
+import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
+import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import { allPodsOn } from '../../../../../agents/cluster/common/pod-index.ts';
+import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
+import {
+  isNodeReady,
+  lacksPodNetwork,
+  NETWORK_UNAVAILABLE,
+} from '../../../../../agents/common/host-state.ts';
+import type { KindName } from '../../../../client/types.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { REBOOT_ANNOTATION } from '../../kinds/reboots/reboot-note.ts';
+import {
+  nodeInTurn,
+  UPGRADE_KEYS,
+  type Upgrade,
+  type UpgradeKey,
+} from '../../kinds/upgrades/upgrade.ts';
+import { needsReports } from './decide-upgrade.ts';
+import type { UpgradePorts, Voters } from './ports.ts';
+import { type Answer, idOf, type NodeView, type Order, type World } from './round.ts';
+
+export type Context = ControllerContext & { readonly ports: UpgradePorts };
+
+type Said = Pick<NodeView, 'report' | 'health'>;
+
+const NOT_ASKED: Voters = { leader: '', groups: [], down: [] };
+
+export async function observe(context: Context, upgrade: Upgrade): Promise<World> {
+  const { client, clock, ports } = context;
+  const members = ports.members();
+  const asks = needsReports(upgrade);
+  const said = asks ? await askNodes(context, upgrade) : undefined;
+  const voters = asks ? await ports.observeVoters() : NOT_ASKED;
+  const keys = (await client.list(UPGRADE_KEYS as KindName)).items as unknown as UpgradeKey[];
+  const nodes = members.map((member) => {
+    const node = client.informer('Node').get({ name: member.name });
+    const isRebooting = node?.metadata.annotations?.[REBOOT_ANNOTATION] !== undefined;
+    return { ...member, isReady: isNodeReady(node ?? {}), isRebooting, ...said?.get(member.name) };
+  });
+  const witnesses = ports.witnesses().map((witness) => {
+    const own = said?.get(witness.name);
+    return {
+      ...witness,
+      isReplica: false,
+      isReady: own?.health !== undefined,
+      isRebooting: false,
+      ...own,
+    };
+  });
+  return {
+    nodes,
+    voters,
+    witnesses,
+    level: ports.level(),
+    keys: keys.map(({ spec }) => spec.publicKey.trim()),
+    nowMs: clock.nowMs(),
+    monotonicMs: clock.monotonicMs(),
+  };
+}
+
+/** All nodes, and the witnesses that have an installer. */
+export const takersOfOrders = (ports: UpgradePorts): { readonly name: string }[] => [
+  ...ports.members(),
+  ...ports.witnesses().filter(({ isTooOld }) => !isTooOld),
+];
+
+/** Returns the answers that came. */
+export async function send(context: Context, orders: readonly Order[]): Promise<Answer[]> {
+  const { ports, signal } = context;
+  const answers: Answer[] = [];
+  await inBatches(orders, async ({ node, order }) => {
+    signal.throwIfAborted();
+    const report = await ports.installers.send(node, order, signal).catch(silence(context, node));
+    if (report) answers.push({ node, order, report });
+  });
+  return answers;
+}
+
+async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string, Said>> {
+  const said = new Map<string, Said>();
+  const turn = nodeInTurn(upgrade);
+  if (turn) {
+    const own = await ask(context, turn.name, turn.baseline?.time);
+    said.set(turn.name, own);
+    // The others matter only until its installation has begun.
+    if (own.report === undefined || own.report.installation?.id === idOf(upgrade)) return said;
+  }
+  const others = takersOfOrders(context.ports).filter(({ name }) => !said.has(name));
+  await inBatches(others, async ({ name }) => said.set(name, await ask(context, name)));
+  return said;
+}
+
+/** Pods that were created after `until` do not count. */
+async function ask(context: Context, name: string, until?: string): Promise<Said> {
+  const { client, ports, signal } = context;
+  const [[answer], own] = await Promise.all([
+    send(context, [{ node: name, order: { action: 'report' } }]),
+    ports.healthOf(name, signal).catch(silence(context, name)),
+  ]);
+  if (own === undefined) return { report: answer?.report };
+  const unreadyPods = [...allPodsOn(client.informer('Pod'), name)]
+    .filter((pod) => isPodActive(pod) && !isPodReady(pod))
+    .filter(
+      ({ metadata }) => until === undefined || (metadata.creationTimestamp ?? '') < until,
+    ).length;
+  const isCutOff = lacksPodNetwork(client.informer('Node').get({ name }) ?? {});
+  const faults = isCutOff ? [...own.faults, NETWORK_UNAVAILABLE] : own.faults;
+  return { report: answer?.report, health: { incarnation: own.incarnation, faults, unreadyPods } };
+}
+
+/** Each node is silent for a while in its turn. The decision reports a silence that lasts. */
+function silence({ logger }: Context, node: string): (error: unknown) => undefined {
+  return (error) => void logger.debug({ node, reason: messageOf(error) }, 'a node did not answer');
+}

@@ -1,0 +1,172 @@
+/** Runs the rounds of all Upgrades, one after another. */
+
+import { addNodeIndex } from '../../../../../agents/cluster/common/pod-index.ts';
+import { isNodeReady } from '../../../../../agents/common/host-state.ts';
+import { sameStatus } from '../../../../../agents/common/writes.ts';
+import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
+import type { KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { findCondition } from '../../../../resources/common/conditions.ts';
+import {
+  byCreation,
+  hasEnded,
+  nodeInTurn,
+  UPGRADE_KEYS,
+  UPGRADES,
+  UPGRADING_ANNOTATION,
+  type Upgrade,
+} from '../../kinds/upgrades/upgrade.ts';
+import { decideUpgrade } from './decide-upgrade.ts';
+import { type Context, observe, send, takersOfOrders } from './observe.ts';
+import { idOf, type Memory, type World } from './round.ts';
+
+const KIND = UPGRADES as KindName;
+const FINALIZER = 'skein.io/upgrade';
+const ROUND_MS = 1000;
+/** Between turns, the pause is this share of the time without a change: the link may be metered. */
+const PAUSE_SHARE = 0.1;
+const PAUSE_MS_MAX = 50_000;
+
+/** Resolves when the context's signal has fired. */
+export async function reconcileUpgrades(context: Context): Promise<void> {
+  const pods = context.client.informer('Pod');
+  addNodeIndex(pods);
+  await pods.whenIndexed(context.signal);
+  const rounds = new Rounds(context);
+  const keys = () => ['all'];
+  await runReconciler({
+    ...context,
+    name: 'upgrades',
+    timeoutMs: 'none',
+    watches: [
+      ...[UPGRADES, UPGRADE_KEYS].map((kind) => ({ kind, keys }) as ReconcilerWatch),
+      { kind: 'Node', prefilter: [UPGRADING_ANNOTATION], keys },
+    ],
+    reconcile: () => rounds.run(),
+  }).stopped;
+}
+
+class Rounds {
+  readonly #context: Context;
+  /** By uid. */
+  readonly #memories = new Map<string, Memory>();
+  #changedMs: number;
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#changedMs = context.clock.monotonicMs();
+  }
+
+  async run(): Promise<ReconcileResult> {
+    const { client, clock } = this.#context;
+    const all = ((await client.list(KIND)).items as unknown as Upgrade[]).toSorted(byCreation);
+    // A turn is written in one round and gets its first order in the next, so this comes between.
+    await this.#markNodes(all);
+    for (const id of this.#memories.keys()) {
+      if (!all.some((one) => idOf(one) === id)) this.#memories.delete(id);
+    }
+    for (const [index, upgrade] of all.entries()) {
+      const others = all.filter((other) => other !== upgrade);
+      if (isOver(upgrade)) await this.#release(upgrade, others);
+      else if (hasFinalizer(upgrade)) all[index] = await this.#advance(upgrade, others);
+      else await this.#setFinalizers(upgrade, [...(upgrade.metadata.finalizers ?? []), FINALIZER]);
+    }
+    if (all.every(isOver)) return { kind: 'done' };
+    const quietMs = all.some(nodeInTurn) ? 0 : clock.monotonicMs() - this.#changedMs;
+    return {
+      kind: 'again',
+      afterMs: Math.min(PAUSE_MS_MAX, Math.max(ROUND_MS, quietMs * PAUSE_SHARE)),
+    };
+  }
+
+  async #advance(upgrade: Upgrade, others: readonly Upgrade[]): Promise<Upgrade> {
+    const context = this.#context;
+    const world = await observe(context, upgrade);
+    const remembered = this.#memories.get(idOf(upgrade)) ?? { answers: [] };
+    // If this round fails, the next must not count it as a healthy one.
+    this.#memories.delete(idOf(upgrade));
+    const { status, orders, memory } = decideUpgrade({
+      ...world,
+      upgrade,
+      others,
+      memory: remembered,
+    });
+    const next = { ...upgrade, status };
+    if (!sameStatus(status, upgrade.status)) {
+      await context.client.updateStatus(KIND, next as KindMap[KindName]);
+      this.#changedMs = world.monotonicMs;
+      this.#tell(upgrade, next);
+    }
+    this.#memories.set(idOf(upgrade), { ...memory, answers: await send(context, orders) });
+    if (!nodeInTurn(upgrade) && nodeInTurn(next)?.name === world.voters.leader)
+      await this.#handOver(world);
+    return next;
+  }
+
+  /** Once only, since leadership may come back. The node tries again when it stops. */
+  async #handOver({ nodes, voters: { leader, groups } }: World): Promise<void> {
+    const { ports, logger, events } = this.#context;
+    if (!nodes.some(({ name }) => name !== leader && groups.flat().includes(name))) return;
+    await events.flush();
+    await ports.transferLeadership().catch((error: unknown) => {
+      logger.warn({ reason: messageOf(error) }, 'leadership could not be transferred');
+    });
+  }
+
+  #tell(before: Upgrade, after: Upgrade): void {
+    const gist = (upgrade: Upgrade): string => {
+      const { status, reason } = findCondition(upgrade, 'Healthy') ?? {};
+      return `${status} ${reason}`;
+    };
+    const healthy = findCondition(after, 'Healthy');
+    const beginsTurn = !nodeInTurn(before) && nodeInTurn(after);
+    if (healthy === undefined || (gist(before) === gist(after) && !beginsTurn)) return;
+    const type = healthy.status === 'True' ? 'Normal' : 'Warning';
+    this.#context.events.event(after, type, healthy.reason, healthy.message);
+  }
+
+  /** The mark outlasts the turn until the node is Ready, or its pods would be evicted in between. */
+  async #markNodes(upgrades: readonly Upgrade[]): Promise<void> {
+    const { client } = this.#context;
+    const turns = new Map(upgrades.map((one) => [nodeInTurn(one)?.name, one.metadata.name]));
+    for (const node of client.informer('Node').list()) {
+      const { name, annotations } = node.metadata;
+      const wanted = turns.get(name);
+      if (annotations?.[UPGRADING_ANNOTATION] === wanted || !(wanted || isNodeReady(node)))
+        continue;
+      const body = { metadata: { annotations: { [UPGRADING_ANNOTATION]: wanted ?? null } } };
+      await client.patch('Node', { name }, { type: 'merge', body });
+    }
+  }
+
+  /** Frees the nodes' disks, except of packages that another Upgrade needs. */
+  async #release(upgrade: Upgrade, others: readonly Upgrade[]): Promise<void> {
+    if (!hasFinalizer(upgrade)) return;
+    const digestsOf = ({ spec }: Upgrade): string[] => spec.packages.map(({ digest }) => digest);
+    const needed = others.filter((other) => !isOver(other)).flatMap(digestsOf);
+    const digests = digestsOf(upgrade).filter((digest) => !needed.includes(digest));
+    const order = { action: 'release', id: idOf(upgrade), digests } as const;
+    await send(
+      this.#context,
+      takersOfOrders(this.#context.ports).map(({ name }) => ({ node: name, order })),
+    );
+    await this.#setFinalizers(
+      upgrade,
+      upgrade.metadata.finalizers?.filter((one) => one !== FINALIZER),
+    );
+  }
+
+  async #setFinalizers({ metadata }: Upgrade, finalizers: readonly string[] = []): Promise<void> {
+    const { name, resourceVersion } = metadata;
+    const body = { metadata: { resourceVersion, finalizers } };
+    await this.#context.client.patch(KIND, { name }, { type: 'merge', body });
+  }
+}
+
+const hasFinalizer = ({ metadata }: Upgrade): boolean =>
+  metadata.finalizers?.includes(FINALIZER) ?? false;
+
+function isOver(upgrade: Upgrade): boolean {
+  const isDeleted = upgrade.metadata.deletionTimestamp !== undefined;
+  return hasEnded(upgrade) || (isDeleted && !(nodeInTurn(upgrade) && hasFinalizer(upgrade)));
+}

@@ -1,0 +1,123 @@
+/** The turn of one node: to the new version, or back. Pure. */
+
+import { unreachable } from '../../../../lib/invariant.ts';
+import type { NodeProgress } from '../../kinds/upgrades/upgrade.ts';
+import type { Installation, InstallerOrder } from '../../protocol/installer.ts';
+import { obstacleToInstall, regressionOf } from './gates.ts';
+import {
+  answerOf,
+  idOf,
+  isWitness,
+  lasting,
+  type NodeView,
+  type Round,
+  type Step,
+  termsFor,
+  withNode,
+} from './round.ts';
+
+/** For dpkg, twice, on a slow disk. A turn that also outlasts its trial is reported as a fault. */
+const TURN_SECONDS = 600;
+
+/** The node's installation for this Upgrade, if it has begun one. */
+export function installationOf({ upgrade }: Round, { report }: NodeView): Installation | undefined {
+  return report?.installation?.id === idOf(upgrade) ? report.installation : undefined;
+}
+
+/** Records the state of the turn, and gives its node at most one order. */
+export function turnStep(round: Round, turn: NodeProgress, order?: InstallerOrder): Step {
+  const { name, state, fromVersion, message } = turn;
+  const isBack = state === 'Undoing' || state === 'Undone';
+  const what = `${name} ${isBack ? `returns to ${fromVersion}` : `changes to ${round.status.version}`}`;
+  const service = isWitness(round, name) ? 'skein-witness' : 'skein';
+  const note = {
+    reason: isBack ? 'Undoing' : 'Upgrading',
+    message: message ? `${what}: ${message}` : what,
+    remedy: `this takes too long, so see "journalctl -u ${service} -u skein-upgrade-guard" there`,
+    patienceMs: (TURN_SECONDS + confirmSecondsOf(round)) * 1000,
+  };
+  return {
+    status: withNode(round.status, turn),
+    note,
+    orders: order ? [{ node: name, order }] : [],
+  };
+}
+
+export function continueInstalling(round: Round, turn: NodeProgress, node: NodeView): Step {
+  if (node.report === undefined) return turnStep(round, turn);
+  const installation = installationOf(round, node);
+  if (installation === undefined) return begin(round, turn, node);
+  const { phase, fromVersion } = installation;
+  const settled = { name: turn.name, fromVersion };
+  if (phase === 'Confirmed') return turnStep(round, { ...settled, state: 'Upgraded' });
+  if (round.upgrade.spec.undo) return turnStep(round, { ...settled, state: 'Undoing' });
+  switch (phase) {
+    case 'Installing':
+    case 'RollingBack':
+      return turnStep(round, turn);
+    case 'Trial':
+      return evaluateTrial(round, turn, node);
+    case 'RolledBack':
+    case 'Aborted': {
+      // The installer answers before the old version has finished its start.
+      if (node.health === undefined) return turnStep(round, turn);
+      const seen = turn.reason === 'Unhealthy' ? `${turn.message}, and ` : '';
+      const message = seen + installation.message;
+      return turnStep(round, { ...settled, state: 'Failed', reason: phase, message });
+    }
+    default:
+      return unreachable(phase);
+  }
+}
+
+export function continueUndoing(round: Round, turn: NodeProgress, node: NodeView): Step {
+  if (node.report === undefined) return turnStep(round, turn);
+  const installation = installationOf(round, node);
+  const { phase, canUndo, message } = installation ?? {};
+  const { message: _, ...plain } = turn;
+  if (phase === 'RollingBack') return turnStep(round, { ...plain, ...(message && { message }) });
+  if (canUndo || phase === 'Installing' || phase === 'Trial') {
+    return turnStep(round, turn, { action: 'undo', id: idOf(round.upgrade) });
+  }
+  if (node.report.version === round.status.version)
+    return turnStep(round, { ...plain, state: 'Upgraded' });
+  return turnStep(round, node.health ? { ...plain, state: 'Undone' } : plain);
+}
+
+const confirmSecondsOf = ({ upgrade: { spec } }: Round): number =>
+  spec.healthTimeoutSeconds + spec.stableSeconds;
+
+/**
+ * An `install` may be at work on the node unseen. So the turn is given back only after a `release`,
+ * which cancels that work, has been answered without an installation.
+ */
+function begin(round: Round, turn: NodeProgress, { name, report }: NodeView): Step {
+  const { upgrade } = round;
+  if (answerOf(round, name, 'release')) return turnStep(round, { name, state: 'Pending' });
+  const terms = report && termsFor(round, report);
+  const isWithdrawn =
+    upgrade.spec.undo ||
+    upgrade.metadata.deletionTimestamp !== undefined ||
+    obstacleToInstall(round) !== undefined;
+  const withdrawal = { action: 'release', id: idOf(upgrade), digests: [] } as const;
+  if (isWithdrawn || terms === undefined) return turnStep(round, turn, withdrawal);
+  const install = { action: 'install', ...terms, confirmSeconds: confirmSecondsOf(round) } as const;
+  const preparation = answerOf(round, name, 'install')?.preparation;
+  if (preparation?.phase !== 'Failed') return turnStep(round, turn, install);
+  // Staging mends or reports what its checks find. Another failure would pass it again and again.
+  if (preparation.reason !== 'PreparationFailed') return turnStep(round, turn, withdrawal);
+  return turnStep(round, { ...turn, message: preparation.message }, install);
+}
+
+/** It never rejects: the node's guard does, when its time has passed without a confirmation. */
+function evaluateTrial(round: Round, turn: NodeProgress, node: NodeView): Step {
+  const { upgrade, memory, monotonicMs } = round;
+  const regression = regressionOf(round, node, turn);
+  if (regression) return turnStep(round, { ...turn, reason: 'Unhealthy', message: regression });
+  const { stableSeconds } = upgrade.spec;
+  const stable = lasting(`${node.name} ${node.health?.incarnation}`, memory.stable, monotonicMs);
+  const hasPassed = monotonicMs - stable.sinceMs >= stableSeconds * 1000;
+  const message = `it is healthy, and has to stay so for ${stableSeconds} s`;
+  const order = hasPassed ? ({ action: 'confirm', id: idOf(upgrade) } as const) : undefined;
+  return { ...turnStep(round, { ...turn, reason: 'OnTrial', message }, order), stable };
+}

@@ -1,0 +1,61 @@
+/** The CustomResourceDefinition of RebootPolicy. */
+
+import {
+  AGE_COLUMN,
+  ownDefinition,
+  rootSchema,
+} from '../../../../resources/apiextensions/own-definition.ts';
+import {
+  about,
+  int32,
+  map,
+  object,
+  orElse,
+  text,
+} from '../../../../resources/apiextensions/schema-builders.ts';
+import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../../resources/common/condition-schema.ts';
+import { WINDOW_SCHEMA } from '../upgrades/maintenance-window.ts';
+
+const seconds = (fallback: number, minimum: number) => orElse(fallback, int32(minimum, 86_400));
+
+const SPEC = object({
+  nodeSelector: about('The labels of its nodes. Default: all nodes.', map(text(0, 63), 64)),
+  window: WINDOW_SCHEMA,
+  suspend: about('Begins no reboot, and cancels a drain.', { type: 'boolean' }),
+  periodSeconds: about('How often each node is asked whether it needs a reboot.', seconds(300, 1)),
+  drainTimeoutSeconds: about('After this long a drain is given up.', seconds(900, 10)),
+  returnTimeoutSeconds: about('A node that is not back by then is a problem.', seconds(900, 30)),
+  pauseSeconds: about('The time between two nodes.', seconds(120, 0)),
+});
+
+const STATUS = object({
+  nodes: about('The number of its nodes.', int32(0)),
+  pending: about('How many of them ask for a reboot.', int32(0)),
+  node: about('The node whose turn it is.', text(1, 253)),
+  conditions: CONDITIONS_SCHEMA,
+});
+
+const ROOT = rootSchema(
+  'Drains and reboots, one at a time, the nodes that have /run/reboot-required.',
+  { spec: orElse({}, SPEC), status: STATUS },
+);
+
+const HEALTHY = '.status.conditions[?(@.type=="Healthy")]';
+const COLUMNS = [
+  HEALTHY_COLUMN,
+  { name: 'State', type: 'string', jsonPath: `${HEALTHY}.reason` },
+  { name: 'Nodes', type: 'integer', jsonPath: '.status.nodes' },
+  { name: 'Pending', type: 'integer', jsonPath: '.status.pending' },
+  { name: 'Current', type: 'string', jsonPath: '.status.node' },
+  AGE_COLUMN,
+  { name: 'Message', type: 'string', jsonPath: `${HEALTHY}.message`, priority: 1 },
+];
+
+export const REBOOT_POLICY_DEFINITION = ownDefinition('RebootPolicy', {
+  plural: 'rebootpolicies',
+  schema: ROOT,
+  columns: COLUMNS,
+});

@@ -1,0 +1,136 @@
+/** The CustomResourceDefinitions of Upgrade and UpgradeKey. They must not be modified. */
+
+import {
+  AGE_COLUMN,
+  ownDefinition,
+  rootSchema,
+} from '../../../../resources/apiextensions/own-definition.ts';
+import {
+  about,
+  checked,
+  choice,
+  int32,
+  keyedBy,
+  list,
+  object,
+  orElse,
+  rule,
+  type Schema,
+  text,
+} from '../../../../resources/apiextensions/schema-builders.ts';
+import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../../resources/common/condition-schema.ts';
+import { WINDOW_SCHEMA } from './maintenance-window.ts';
+import { DEFAULT_SECONDS, END_PHASES, NODE_STATES, PHASES } from './upgrade.ts';
+
+const string: Schema = { type: 'string' };
+const time: Schema = { type: 'string', format: 'date-time' };
+const flag = orElse(false, { type: 'boolean' });
+
+const PACKAGE = object({
+  'architecture!': choice('amd64', 'arm64'),
+  'digest!': about('sha256: and the sum of the signed file.', text(0, 71, '^sha256:[0-9a-f]{64}$')),
+  url: about(
+    'Where one replica downloads it, unless a replica has it.',
+    text(1, 4096, '^https?://[!-~]+$'),
+  ),
+});
+
+const SPEC = object({
+  'packages!': checked(
+    about(
+      'One Debian package for each architecture of the nodes.',
+      keyedBy('architecture', list(PACKAGE, 2, 1)),
+    ),
+    rule(
+      'the digests cannot change; create another Upgrade',
+      'self.map(p, p.digest) == oldSelf.map(p, p.digest)',
+    ),
+  ),
+  window: WINDOW_SCHEMA,
+  stableSeconds: about(
+    'How long each node has to stay healthy.',
+    orElse(DEFAULT_SECONDS.stable, int32(1, 900)),
+  ),
+  healthTimeoutSeconds: about(
+    'How long each node may take to become healthy.',
+    orElse(DEFAULT_SECONDS.healthTimeout, int32(30, 1800)),
+  ),
+  soakSeconds: about(
+    'How long an undo stays possible after the last node. 0 ends that time at once.',
+    orElse(DEFAULT_SECONDS.soak, int32(0, 90 * 86_400)),
+  ),
+  allowDowngrade: about('Accepts a package that is older than a node.', flag),
+  undo: checked(
+    about('Returns the nodes to the versions that they had before, also outside the window.', flag),
+    rule('an undo cannot be taken back; create another Upgrade', 'self || !oldSelf'),
+  ),
+});
+
+const NODE = object({
+  'name!': string,
+  'state!': about('A node that is Current had the version already.', choice(...NODE_STATES)),
+  fromVersion: string,
+  reason: string,
+  message: string,
+  baseline: about(
+    'What was wrong before its turn, and so does not count against the new version.',
+    object({ 'time!': time, 'faults!': list(string), 'unreadyPods!': int32(0) }),
+  ),
+});
+
+const STATUS = object({
+  'phase!': choice(...PHASES),
+  version: about('That of the packages, once a replica has verified one.', string),
+  progress: about('How many of the nodes have it.', string),
+  level: about('The feature level before the first node changed.', int32(1)),
+  soakStartTime: time,
+  'nodes!': list(NODE),
+  conditions: CONDITIONS_SCHEMA,
+});
+
+const UPGRADE = checked(
+  rootSchema('Installs a signed package of Skein on all nodes, one at a time.', {
+    'spec!': SPEC,
+    status: STATUS,
+  }),
+  {
+    fieldPath: '.spec.undo',
+    ...rule(
+      'the Upgrade has ended, and with it the way back; upgrade to the old package with allowDowngrade, or restore a backup if the feature level has risen',
+      `self.spec.undo == oldSelf.spec.undo || !has(oldSelf.status) || !(oldSelf.status.phase in ${JSON.stringify(END_PHASES)})`,
+    ),
+  },
+);
+
+/** The DER of every Ed25519 public key begins with the same twelve bytes. */
+const ED25519_PEM = String.raw`^-----BEGIN PUBLIC KEY-----\r?\nMCowBQYDK2VwAyEA[A-Za-z0-9+/]{43}=\r?\n-----END PUBLIC KEY-----[\r\n]*$`;
+const PUBLIC_KEY = checked(
+  text(1, 256),
+  rule(
+    'must be an Ed25519 public key in PEM; openssl pkey -pubout -in KEY prints one',
+    `self.matches(r'${ED25519_PEM}')`,
+  ),
+);
+const KEY = rootSchema(
+  'A key whose packages the nodes install. Whoever may write this kind and Upgrades is root on every node.',
+  { 'spec!': object({ 'publicKey!': about('An Ed25519 public key in PEM.', PUBLIC_KEY) }) },
+);
+
+export const UPGRADE_DEFINITION = ownDefinition('Upgrade', {
+  schema: UPGRADE,
+  columns: [
+    { name: 'Version', type: 'string', jsonPath: '.status.version' },
+    { name: 'Phase', type: 'string', jsonPath: '.status.phase' },
+    { name: 'Nodes', type: 'string', jsonPath: '.status.progress' },
+    HEALTHY_COLUMN,
+    AGE_COLUMN,
+    { name: 'Message', type: 'string', jsonPath: '.status.conditions[0].message', priority: 1 },
+  ],
+});
+
+export const UPGRADE_KEY_DEFINITION = ownDefinition('UpgradeKey', {
+  schema: KEY,
+});

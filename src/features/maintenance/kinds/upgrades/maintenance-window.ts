@@ -1,0 +1,71 @@
+/** The hours of the week in which work on a node may begin. Pure. */
+
+import { isClockSet } from '../../../../lib/unset-clock.ts';
+import {
+  about,
+  checked,
+  choice,
+  list,
+  object,
+  rule,
+  text,
+} from '../../../../resources/apiextensions/schema-builders.ts';
+
+export type MaintenanceWindow = {
+  /** The days on which it opens. Default: all. */
+  readonly days?: readonly string[];
+  /** `HH:MM`. An end that is not after the start is on the next day. */
+  readonly start: string;
+  readonly end: string;
+  /** Default UTC. */
+  readonly timeZone?: string;
+};
+
+const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
+const TIME = checked(
+  text(0, 32),
+  rule(
+    'must be a time of day such as "02:00" or "23:30"',
+    "self.matches('^([01][0-9]|2[0-3]):[0-5][0-9]$')",
+  ),
+);
+
+export const WINDOW_SCHEMA = about(
+  'When work on a node may begin. Default: at any time.',
+  object({
+    days: about('The days on which it opens. Default: all.', list(choice(...DAYS), 7, 1)),
+    'start!': about('Such as "02:00".', TIME),
+    'end!': about('If it is not after the start, it is on the next day.', TIME),
+    timeZone: checked(
+      about('Such as Europe/Berlin. Default UTC.', text(1, 64, '^[A-Za-z][A-Za-z0-9/_+-]*$')),
+      rule(
+        'must be a time zone such as Europe/Berlin',
+        "self != 'Local' && timestamp('2026-01-01T00:00:00Z').getHours(self) >= 0",
+      ),
+    ),
+  }),
+);
+
+/** True without a window. A window is closed while the clock has not been set. */
+export function isWindowOpen(window: MaintenanceWindow | undefined, nowMs: number): boolean {
+  if (window === undefined) return true;
+  if (!isClockSet(nowMs)) return false;
+  const { days = DAYS, start, end, timeZone = 'UTC' } = window;
+  const parts = new Intl.DateTimeFormat('en-US', {
+    timeZone,
+    weekday: 'short',
+    hour: '2-digit',
+    minute: '2-digit',
+    hourCycle: 'h23',
+  }).formatToParts(nowMs);
+  const part = (name: string): string => parts.find(({ type }) => type === name)?.value ?? '';
+  const [today, time] = [part('weekday'), `${part('hour')}:${part('minute')}`];
+  if (time >= start) return days.includes(today) && (time < end || end <= start);
+  const yesterday = DAYS.at(DAYS.indexOf(today) - 1) ?? '';
+  return end <= start && time < end && days.includes(yesterday);
+}
+
+/** Such as `Sat, Sun 02:00-04:00 UTC`. */
+export function describeWindow({ days, start, end, timeZone = 'UTC' }: MaintenanceWindow): string {
+  return `${days?.join(', ') ?? 'daily'} ${start}-${end} ${timeZone}`;
+}

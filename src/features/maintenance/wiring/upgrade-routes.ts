@@ -1,0 +1,38 @@
+/** The node's side of `skein upgrade`: the API's verbs for its two kinds, without a kubeconfig. */
+
+import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { ControlHandler, ControlRoutes } from '../../../control/server.ts';
+import { messageOf, SkeinError } from '../../../lib/errors.ts';
+import { UPGRADE_KEYS, UPGRADES } from '../kinds/upgrades/upgrade.ts';
+
+/** Returns the routes. All need a quorum. */
+export function upgradeRoutes(client: Client): ControlRoutes {
+  return {
+    ...verbs(client, '/upgrades', UPGRADES as KindName),
+    ...verbs(client, '/upgrade-keys', UPGRADE_KEYS as KindName),
+  };
+}
+
+function verbs(client: Client, path: string, kind: KindName): ControlRoutes {
+  const served =
+    (call: (body: Parameters<ControlHandler>[0]) => Promise<unknown>): ControlHandler =>
+    async (body) => {
+      if (client.definitionOutlines().get({ name: kind }) === undefined) {
+        const text = `the cluster does not have ${kind} yet; it needs feature level 4, so upgrade from 0.3.0 with apt`;
+        throw new SkeinError('config-invalid', text);
+      }
+      try {
+        return (await call(body)) ?? {};
+      } catch (cause) {
+        throw new SkeinError('remote-failed', messageOf(cause), { cause });
+      }
+    };
+  return {
+    [`GET ${path}`]: served(async () => (await client.list(kind)).items),
+    [`POST ${path}`]: served((object) => client.create(kind, object as KindMap[KindName])),
+    [`POST ${path}/patch`]: served(({ name, spec }) =>
+      client.patch(kind, { name: String(name) }, { type: 'merge', body: { spec } }),
+    ),
+    [`DELETE ${path}`]: served(({ name }) => client.delete(kind, { name: String(name) })),
+  };
+}

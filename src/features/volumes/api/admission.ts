@@ -1,0 +1,167 @@
+/** Admission of ReplicatedVolumes, and of the StorageClasses and claims that lead to them. */
+
+import {
+  type AdmissionPlugin,
+  type AdmissionRequest,
+  refuse,
+  writing,
+} from '../../../api/admission/types.ts';
+import { nodeOf } from '../../../api/auth/nodes/authorizer.ts';
+import { warnOnce } from '../../../api/objects/context.ts';
+import { barrier } from '../../../api/objects/freshness.ts';
+import { invalid, subjectOf } from '../../../api/status.ts';
+import { cidrContains } from '../../../lib/ip.ts';
+import { sameMeaning } from '../../../resources/common/equality.ts';
+import { storageClassOf } from '../../../resources/core/volumes/storage.ts';
+import type {
+  Node,
+  PersistentVolumeClaim,
+  StatefulSet,
+  StorageClass,
+} from '../../../resources/generated/kinds.ts';
+import { isTransitionOf } from '../../../resources/storage/replicated/node-writes.ts';
+import {
+  classErrors,
+  requestedBytes,
+  SIZE_BYTES_MAX,
+  specFor,
+} from '../../../resources/storage/replicated/parameters.ts';
+import {
+  copyOn,
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+  type VolumeStatus,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import { statusErrors, volumeErrors } from '../../../resources/storage/replicated/validation.ts';
+import type { FieldError } from '../../../resources/types.ts';
+import { objectKey, resourcePrefix } from '../../../store/keys.ts';
+
+const VOLUMES = { group: 'skein.io', plural: 'replicatedvolumes' };
+
+const volumes: AdmissionPlugin = {
+  name: 'ReplicatedVolumes',
+  handles: ({ kind }, operation) =>
+    kind.custom?.definition === REPLICATED_VOLUMES && operation !== 'delete',
+  validate(request) {
+    const old = request.old as ReplicatedVolume | undefined;
+    refuseInvalid(request, volumeErrors(request.object as ReplicatedVolume, old));
+  },
+  validateSubresource(request) {
+    const { status } = request.object as ReplicatedVolume;
+    if (status === undefined) refuse(request, 'status is required: it records where the data is');
+    refuseInvalid(request, statusErrors(status));
+    const node = nodeOf(request.context.user);
+    if (node !== undefined) checkNodeWrite(request, node, status);
+  },
+};
+
+/** `kubectl delete crd --all` would delete the data of every volume. */
+const definition: AdmissionPlugin = {
+  name: 'ReplicatedVolumeDefinition',
+  handles: writing('apiextensions.k8s.io', 'CustomResourceDefinition', 'delete'),
+  async validate(request) {
+    if (request.object.metadata.name !== REPLICATED_VOLUMES) return;
+    await barrier(request);
+    if (request.verbs.store.count(resourcePrefix(VOLUMES.group, VOLUMES.plural)) === 0) return;
+    refuse(
+      request,
+      'the data of all replicated volumes would be deleted with it; first delete their claims and snapshots',
+    );
+  },
+};
+
+const classes: AdmissionPlugin = {
+  name: 'ReplicatedClasses',
+  handles: writing('storage.k8s.io', 'StorageClass', 'create', 'update'),
+  validate(request) {
+    const given = request.object as StorageClass;
+    const old = request.old as StorageClass | undefined;
+    if (given.provisioner !== REPLICATED_DRIVER) return;
+    // Parameters are immutable, and a class that was stored unchecked must remain editable.
+    if (old && sameMeaning(given.mountOptions, old.mountOptions)) return;
+    refuseInvalid(request, classErrors(given));
+  },
+};
+
+const claims: AdmissionPlugin = {
+  name: 'ReplicatedClaims',
+  handles: writing('', 'PersistentVolumeClaim', 'create', 'update'),
+  validate(request) {
+    const claim = request.object as PersistentVolumeClaim;
+    const old = request.old as PersistentVolumeClaim | undefined;
+    if (old === undefined) return warnOfClaim(request, claim);
+    const isTooLarge = requestedBytes(claim) > Math.max(SIZE_BYTES_MAX, requestedBytes(old));
+    if (isTooLarge && replicatedClassOf(request, claim)) {
+      refuse(request, 'spec.resources.requests.storage: a replicated volume grows to at most 1Ti');
+    }
+  },
+};
+
+const claimTemplates: AdmissionPlugin = {
+  name: 'ReplicatedClaimTemplates',
+  handles: writing('apps', 'StatefulSet', 'create'),
+  validate(request) {
+    const { volumeClaimTemplates = [] } = (request.object as StatefulSet).spec;
+    for (const claim of volumeClaimTemplates) warnOfClaim(request, claim);
+  },
+};
+
+/** The plugins, which always run. */
+export const REPLICATED_VOLUME_PLUGINS = [volumes, definition, classes, claims, claimTemplates];
+
+/** A worker is not trusted with the other copies, nor with the disks and networks of their nodes. */
+function checkNodeWrite(request: AdmissionRequest, node: string, next: VolumeStatus): void {
+  const { spec, status: old } = request.old as ReplicatedVolume;
+  const { store, settings } = request.verbs;
+  const { clusterId, isUntrusted } = settings;
+  // A node that reports a file of a volume in doubt gets a copy, and later all the data.
+  if (old === undefined || (copyOn(old, node) === undefined && isUntrusted(node))) {
+    refuse(request, `node "${node}" has no copy of this volume`);
+  }
+  if (!isTransitionOf({ node, cluster: clusterId || old.cluster }, old, next)) {
+    refuse(request, `node "${node}" can only make one transition of its own copy or session`);
+  }
+  // The other nodes extend their copies to this size. A source may have grown since the spec was made.
+  const source = store.get(objectKey({ ...VOLUMES, name: spec.source ?? '' }))?.object as
+    | ReplicatedVolume
+    | undefined;
+  const bytesMax = Math.max(spec.sizeBytes, old.deviceBytes, source?.status?.deviceBytes ?? 0);
+  if (next.deviceBytes > bytesMax && isUntrusted(node)) {
+    refuse(request, `node "${node}" cannot raise status.deviceBytes above spec.sizeBytes`);
+  }
+  const address = copyOn(next, node)?.receiver?.address;
+  if (address === undefined || address === copyOn(old, node)?.receiver?.address) return;
+  const key = objectKey({ group: '', plural: 'nodes', name: node });
+  const { podCIDRs = [] } = (store.get(key)?.object as Node | undefined)?.spec ?? {};
+  if (podCIDRs.some((cidr) => cidrContains(cidr, address))) return;
+  refuse(request, `node "${node}" can only announce an address in its podCIDRs, not ${address}`);
+}
+
+/** It does not refuse, since the claim may bind a volume that exists. */
+function warnOfClaim(request: AdmissionRequest, claim: PersistentVolumeClaim): void {
+  const storageClass = replicatedClassOf(request, claim);
+  if (storageClass === undefined || claim.spec.volumeName) return;
+  const outcome = specFor(claim, storageClass);
+  if (outcome.kind === 'spec') return;
+  const { name } = claim.metadata;
+  warnOnce(
+    request.context,
+    `no volume will be created for the claim "${name}": ${outcome.message}`,
+  );
+}
+
+function replicatedClassOf(
+  { verbs }: AdmissionRequest,
+  claim: PersistentVolumeClaim,
+): StorageClass | undefined {
+  const name = storageClassOf(claim);
+  if (!name) return undefined;
+  const key = objectKey({ group: 'storage.k8s.io', plural: 'storageclasses', name });
+  const found = verbs.store.get(key)?.object as StorageClass | undefined;
+  return found?.provisioner === REPLICATED_DRIVER ? found : undefined;
+}
+
+function refuseInvalid({ target, object }: AdmissionRequest, errors: readonly FieldError[]): void {
+  if (errors.length > 0) throw invalid(subjectOf(target), object.metadata.name, errors);
+}

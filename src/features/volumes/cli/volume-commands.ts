@@ -1,0 +1,115 @@
+/** `skein volume`: the copies of replicated volumes. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { localCommand, oneOf } from '../../../cli/arguments.ts';
+import { askToGoOn } from '../../../cli/confirm.ts';
+import { escapeControls, toJson } from '../../../cli/describe-why.ts';
+import { warnIfNotCurrent } from '../../../cli/last-known.ts';
+import { say } from '../../../cli/output.ts';
+import { addUndeleteCommands } from '../../../cli/undelete-commands.ts';
+import { callControl, controlSocketPath } from '../../../control/client.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import type { VolumeReport } from '../../../resources/storage/replicated/report.ts';
+
+type ListFlags = { readonly dataDir: string; readonly output: 'text' | 'json' };
+type ChooseFlags = { readonly dataDir: string; readonly yes?: true; readonly force?: true };
+type ScrubFlags = { readonly dataDir: string; readonly wait: boolean };
+
+/** A change waits for a quorum. */
+const DEADLINE_MS = 30_000;
+const SCRUB_POLL_MS = 1000;
+
+/** Adds the commands to `program`. */
+export function addVolumeCommands(program: Command): void {
+  const volume = program.command('volume').description('manage replicated and deleted volumes');
+  localCommand(volume, 'list', "list the replicated volumes: each copy's node, state and progress")
+    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .action(list);
+  localCommand(
+    volume,
+    'scrub',
+    'compare the copies of a volume, also while it is in use; fails unless they are equal',
+  )
+    .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
+    .option('--no-wait', 'only start it; skein volume list shows the result')
+    .action(scrub);
+  localCommand(
+    volume,
+    'choose',
+    'go on with one copy of a volume that is in doubt, has no usable copy in sync, or whose copies differ; the other copies are overwritten',
+  )
+    .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
+    .argument('[node]', 'the node of the copy; without it, only show what each choice would lose')
+    .option('--yes', 'do not ask')
+    .option('--force', 'accept a copy that may be half caught up, has failed, or is out of reach')
+    .action(choose);
+  addUndeleteCommands(volume);
+}
+
+async function list({ dataDir, output }: ListFlags): Promise<void> {
+  const { describeVolumes } = await import('./describe-volumes.ts');
+  const socket = controlSocketPath(dataDir);
+  const request = { method: 'GET', path: '/volumes' } as const;
+  const answer = await callControl<{ volumes: VolumeReport[] }>(socket, request);
+  const isLastKnown = await warnIfNotCurrent(dataDir);
+  const volumes = answer.volumes.map((volume) =>
+    isLastKnown && volume.health === 'Healthy' ? { ...volume, health: 'Unknown' as const } : volume,
+  );
+  say(output === 'json' ? toJson({ volumes }) : describeVolumes(volumes));
+}
+
+async function scrub(given: string, { dataDir, wait }: ScrubFlags): Promise<void> {
+  const { describeScrub, needsChoice, refuseScrub } = await import(
+    '../../../resources/storage/replicated/report.ts'
+  );
+  let report = await post(dataDir, '/volumes/scrub', { name: given });
+  const { name } = report;
+  say(`The copies of ${name} are being compared; skein volume list shows the result too`);
+  if (!wait) return;
+  while (report.scrub?.requestedAt) {
+    const obstacle = refuseScrub(report);
+    if (obstacle) throw new SkeinError('runtime-failed', `the scrub goes on later: ${obstacle}`);
+    await delay(SCRUB_POLL_MS);
+    report = await post(dataDir, '/volumes/find', { name });
+  }
+  const result = escapeControls(`${name}: ${describeScrub(report.scrub)}`);
+  if (needsChoice(report))
+    throw new SkeinError('runtime-failed', `${result}; see: skein volume choose ${name}`);
+  if (report.scrub?.failure) throw new SkeinError('runtime-failed', result);
+  say(result);
+}
+
+function post(dataDir: string, path: string, body: object): Promise<VolumeReport> {
+  const request = { method: 'POST', path, body, deadlineMs: DEADLINE_MS } as const;
+  return callControl<VolumeReport>(controlSocketPath(dataDir), request);
+}
+
+async function choose(given: string, node: string | undefined, flags: ChooseFlags): Promise<void> {
+  const { dataDir, yes = false, force = false } = flags;
+  if (node === undefined && (yes || force)) {
+    throw new SkeinError(
+      'config-invalid',
+      '--yes and --force need a node: name it after the volume',
+    );
+  }
+  const { adviseChoice, describeChoices } = await import('./describe-volumes.ts');
+  const { refuseChoice } = await import('../../../resources/storage/replicated/report.ts');
+  const shown = await post(dataDir, '/volumes/find', { name: given });
+  say(`${describeChoices(shown)}\n`);
+  if (node === undefined) return say(adviseChoice(shown));
+  const refusal = refuseChoice(shown, node, { force });
+  if (refusal !== undefined) throw new SkeinError('config-invalid', escapeControls(refusal));
+  if (!yes) {
+    await askToGoOn([
+      `The other copies are overwritten with the one on ${node}. This cannot be undone.`,
+      'A pod that still has the volume mounted loses that mount, as in a power cut.',
+    ]);
+  }
+  // A volume in use gets a new version with each generation, which changes nothing that was shown.
+  const current = await post(dataDir, '/volumes/find', { name: shown.name });
+  const { name, resourceVersion } =
+    describeChoices(current) === describeChoices(shown) ? current : shown;
+  await post(dataDir, '/volumes/choose', { name, resourceVersion, node, force });
+  say(`${name} goes on with the copy on ${node}; skein volume list shows the others catching up`);
+}

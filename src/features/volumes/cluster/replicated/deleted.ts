@@ -1,0 +1,67 @@
+/** Ends the retention of deleted volumes, and keeps the rest of the controller away from them. */
+
+import type { Countdown } from '../../../../../agents/common/countdown.ts';
+import type { Client, KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
+import {
+  DELETED_ANNOTATION,
+  deletionOf,
+  GIVEN_UP,
+} from '../../../../resources/storage/deleted-volumes.ts';
+import {
+  copiesInSync,
+  isInDoubt,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { transition } from '../../../../resources/storage/replicated/transitions.ts';
+import {
+  type Context,
+  patchUnchanged,
+  persistentVolumesOf,
+  readCurrent,
+  unseededClonesOf,
+  VOLUMES,
+  volumesOf,
+} from './objects.ts';
+import { isNamedNodeReady } from './observe-nodes.ts';
+import { deleteUnchanged } from './reclaim.ts';
+
+const AGAIN: ReconcileResult = { kind: 'again', afterMs: 0 };
+
+/** Undefined unless the volume `name` is deleted and nothing else is to be done about it. */
+export async function tendDeleted(
+  { client, clusterId, clock }: Context,
+  countdown: Countdown,
+  name: string,
+): Promise<ReconcileResult | undefined> {
+  const volume = volumesOf(client).get({ name });
+  const deletion = volume && deletionOf(volume);
+  if (!deletion || !volume.status || isInDoubt(volume.status, clusterId) || isUsed(client, name)) {
+    countdown.forget(name);
+    return undefined;
+  }
+  const step = countdown.next(name, deletion.remainingMs);
+  const isGivenUp = copiesInSync(volume.status).every(({ problem }) => problem === GIVEN_UP);
+  if (step.kind === 'expired' || isGivenUp) {
+    await readCurrent(client, VOLUMES, { name });
+    if (!isUsed(client, name)) await deleteUnchanged(client, VOLUMES, volume);
+    return { kind: 'done' };
+  }
+  if (step.kind === 'store') {
+    const text = JSON.stringify({ ...deletion, remainingMs: step.remainingMs });
+    const metadata = { annotations: { [DELETED_ANNOTATION]: text } };
+    await patchUnchanged(client, [VOLUMES, volume], { metadata });
+    return AGAIN;
+  }
+  const { primary } = volume.status;
+  if (primary) {
+    // Only a fail-over can close it.
+    if (!isNamedNodeReady(client, primary.node)) return undefined;
+    const at = { cluster: clusterId, now: new Date(clock.nowMs()).toISOString() };
+    const status = transition(volume.status, { kind: 'release' }, at);
+    if (status) await client.updateStatus(VOLUMES, { ...volume, status } as KindMap[KindName]);
+  }
+  return { kind: 'again', afterMs: step.afterMs };
+}
+
+function isUsed(client: Client, name: string): boolean {
+  return persistentVolumesOf(client, name).length + unseededClonesOf(client, name).length > 0;
+}

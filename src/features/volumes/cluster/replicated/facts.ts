@@ -1,0 +1,201 @@
+/** What the decisions about the copies of one volume take and return. Pure. */
+
+import {
+  type Copy,
+  copyOn,
+  type VolumeSpec,
+  type VolumeStatus,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import type { ScrubRequest } from '../../../../resources/storage/replicated/scrub.ts';
+import { isFailed, usableCopies } from '../../../../resources/storage/replicated/summary.ts';
+import type { ControllerTransition } from '../../../../resources/storage/replicated/transitions.ts';
+
+/** A node as one volume sees it. Flags default to false. */
+export type NodeFacts = {
+  readonly name: string;
+  /** `not-ready` still runs its agents. `skein-down` is silent, but its host answers. */
+  readonly state: 'ready' | 'not-ready' | 'skein-down' | 'unreachable';
+  /** The time since its Ready condition changed. */
+  readonly stateMs: number;
+  /** Less what other volumes are about to allocate. */
+  readonly freeBytes: number;
+  readonly zone?: string | undefined;
+  /** Why it cannot take a copy. */
+  readonly lacks?: string | undefined;
+  readonly isCordoned?: boolean;
+  /** Its cordon ends in minutes, so its copies are not rebuilt elsewhere. */
+  readonly isRebooting?: boolean;
+  readonly isUntrusted?: boolean;
+  /** It pays for its traffic, and a copy there gets every write. */
+  readonly isMetered?: boolean;
+  /** The allowedTopologies of the volume's class exclude it. */
+  readonly isExcluded?: boolean;
+  /** The volume's pod could not run there. */
+  readonly repelsPod?: boolean;
+  /** It has a copy of another volume of the same pod. */
+  readonly hasSibling?: boolean;
+  /** The catch-ups of other volumes that it sends or receives. Default 0. */
+  readonly rebuilds?: number;
+};
+
+/** A pod that uses the volume and is not finished. Flags default to false. */
+export type PodFacts = {
+  readonly name: string;
+  /** Absent until it is scheduled. */
+  readonly node?: string | undefined;
+  readonly ageMs: number;
+  readonly hasStarted?: boolean;
+  readonly isTerminating?: boolean;
+  /** For how long it asks to stay on an unreachable node; may be Infinity. Default: it does not ask. */
+  readonly toleratesMs?: number | undefined;
+  /** Why it must not be taken from a silent node, even if it is terminating. */
+  readonly heldBy?: string | undefined;
+  /** Its node may still write to another of its replicated volumes. */
+  readonly writesElsewhere?: boolean;
+};
+
+export type VolumeFacts = {
+  readonly spec: VolumeSpec;
+  readonly status: VolumeStatus;
+  /** The id of the running cluster. */
+  readonly cluster: string;
+  readonly nowMs: number;
+  /** The time since this leader's controllers started. */
+  readonly leadingMs: number;
+  /** The time since `progressMark` of the status changed. */
+  readonly unchangedMs: number;
+  /** The time since a decision last had `isNeeded`. */
+  readonly idleMs: number;
+  /** A Map will do. A node that is absent has been removed. */
+  readonly nodes: { get(name: string): NodeFacts | undefined; values(): Iterable<NodeFacts> };
+  readonly pods: readonly PodFacts[];
+  /** The scheduler's choice for a claim that is being provisioned. */
+  readonly selectedNode?: string | undefined;
+  /** Where a pod that is unschedulable could run if its volumes were there. */
+  readonly wantedNode?: string | undefined;
+  /** The primary of `spec.source`, unless it is closing. */
+  readonly sourceNode?: string | undefined;
+  /** It is the source of a volume that is not seeded yet. Default false. */
+  readonly isBeingCloned?: boolean;
+  /** A backup or a restore needs its files. Default false. */
+  readonly isHeld?: boolean;
+  /** Until it is provisioned, it has nothing that could not be made again. Default false. */
+  readonly mayStartOver?: boolean;
+  /** The cluster has reached the feature level of generations. Default: it never will. */
+  readonly hasIntegrityLevel?: boolean | undefined;
+};
+
+/** An event for the volume's claim. */
+export type Note = {
+  readonly type: 'Normal' | 'Warning';
+  readonly reason: string;
+  readonly message: string;
+};
+
+export type Action = { readonly note?: Note | undefined } & (
+  | { readonly kind: 'write'; readonly change: ControllerTransition | ScrubRequest }
+  | { readonly kind: 'delete-pods'; readonly pods: readonly string[]; readonly force: boolean }
+  /** `reschedule` gives the claim back to the scheduler. `start-over` deletes the volume. */
+  | { readonly kind: 'reschedule' | 'start-over' }
+);
+
+/** The facts, and the means by which a decision says what it waits for. */
+export type Situation = VolumeFacts & {
+  /** True once `elapsedMs` has reached `limitMs`. Otherwise the volume is decided again then. */
+  isDue(elapsedMs: number, limitMs: number): boolean;
+  /** Reports an obstacle that lasts. */
+  warn(reason: string, message: string): undefined;
+};
+
+/** A node that has been unreachable for this long counts as dead. */
+export const UNREACHABLE_MS = 10_000;
+/** A primary that reports a warning has this long to open the volume. */
+const OPEN_MS_MAX = 15_000;
+
+/** A text that changes with the primary's phase, and with each copy's state and progress. */
+export function progressMark({ primary, copies }: VolumeStatus): string {
+  const states = copies.map(({ node, state, progress }) => [node, state, progress]);
+  return JSON.stringify([primary, states]);
+}
+
+/** True if `node` can complete no write: another has opened the volume, or it was closed in order. */
+export function isFencedFrom({ primary, isDirty }: VolumeStatus, node: string): boolean {
+  return primary?.node !== node && (primary?.key !== undefined || !isDirty);
+}
+
+/** The time since `stamp`. One from a clock that is ahead counts from the volume's last change. */
+export function msSince({ nowMs, unchangedMs }: Situation, stamp: string): number {
+  const ms = nowMs - Date.parse(stamp);
+  return ms >= 0 ? ms : unchangedMs;
+}
+
+/** True if the node exists and is ready. */
+export function isReady({ nodes }: VolumeFacts, node: string): boolean {
+  return nodes.get(node)?.state === 'ready';
+}
+
+/** True if the node's agents do not answer, or it has been removed. */
+export function isSilent({ nodes }: VolumeFacts, node: string): boolean {
+  const state = nodes.get(node)?.state;
+  return state !== 'ready' && state !== 'not-ready';
+}
+
+/** True for a copy in sync that has not failed and whose node is ready. */
+export function isGood(facts: VolumeFacts, copy: Copy): boolean {
+  return copy.state === 'InSync' && !isFailed(copy) && isReady(facts, copy.node);
+}
+
+/** The nodes that may become primary. */
+export function usableNodes(facts: VolumeFacts): readonly string[] {
+  return usableCopies(facts.status)
+    .map(({ node }) => node)
+    .filter((node) => isReady(facts, node));
+}
+
+/** The warning of a primary that keeps failing to open the volume; undefined for any other. */
+export function whyNotOpened({ status, nodes, unchangedMs, isDue }: Situation): string | undefined {
+  const node = status.primary && nodes.get(status.primary.node);
+  if (node?.state !== 'ready' || status.primary?.key !== undefined) return undefined;
+  const why = copyOn(status, node.name)?.warning;
+  return why && isDue(Math.min(unchangedMs, node.stateMs), OPEN_MS_MAX) ? why : undefined;
+}
+
+/** The node whose pods get the volume: the primary as long as it has any. */
+export function nodeOfPods(facts: VolumeFacts): string | undefined {
+  const primary = facts.status.primary?.node;
+  if (primary !== undefined && facts.pods.some(({ node }) => node === primary)) return primary;
+  const usable = usableNodes(facts);
+  return best(
+    facts.pods.filter(({ node }) => node !== undefined && isReady(facts, node)),
+    ({ node = '', isTerminating, ageMs }) => [!isTerminating, usable.includes(node), ageMs],
+  )?.node;
+}
+
+/** The first item with the highest rank. Ranks are compared element by element; true beats false. */
+export function best<T>(
+  items: Iterable<T>,
+  rankOf: (item: T) => readonly (number | boolean | undefined)[],
+): T | undefined {
+  let top: { readonly item: T; readonly rank: readonly number[] } | undefined;
+  for (const item of items) {
+    const rank = rankOf(item).map((value) => Number(value ?? 0));
+    const lead = rank.map((value, at) => value - (top?.rank[at] ?? 0)).find(Boolean) ?? 0;
+    if (top === undefined || lead > 0) top = { item, rank };
+  }
+  return top?.item;
+}
+
+/** The action that makes a transition. */
+export function write(change: ControllerTransition | ScrubRequest, note?: Note): Action {
+  return { kind: 'write', change, note };
+}
+
+/** An event of the type Normal. */
+export function normal(reason: string, message: string): Note {
+  return { type: 'Normal', reason, message };
+}
+
+/** An event of the type Warning. */
+export function warning(reason: string, message: string): Note {
+  return { type: 'Warning', reason, message };
+}

@@ -1,0 +1,122 @@
+/** Turns Nodes into the facts by which one volume's copies are placed. */
+
+import { allowsNode } from '../../../../../agents/cluster/common/provisioners.ts';
+import { isHostUp, isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
+import type { Node } from '../../../../../agents/common/kinds.ts';
+import { ROLE_LABEL } from '../../../../../agents/common/node-role.ts';
+import { deadlineStartMs } from '../../../../../agents/common/times.ts';
+import { volumeSpaceOf } from '../../../../../agents/common/volume-space.ts';
+import type { Client } from '../../../../client/types.ts';
+import {
+  copyOn,
+  type ReplicatedVolume,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
+import { isCordonedForReboot } from '../../../maintenance/kinds/reboots/reboot-note.ts';
+import type { NodeFacts, VolumeFacts } from './facts.ts';
+import { type Context, changingVolumesOn, classOf } from './objects.ts';
+
+const ZONE_LABEL = 'topology.kubernetes.io/zone';
+
+/** The nodes as `volume` sees them, each read at first use. `more` adds to a node's facts. */
+export function observeNodes(
+  context: Context,
+  { metadata, spec }: ReplicatedVolume,
+  more: (node: Node) => Partial<NodeFacts> = () => ({}),
+): VolumeFacts['nodes'] {
+  const { client, clock } = context;
+  const nodes = client.informer('Node');
+  const isSnapshot = spec.owner.kind === 'VolumeSnapshot';
+  const storageClass = classOf(client, (isSnapshot && spec.source) || metadata.name);
+  const known = new Map<string, NodeFacts>();
+  const read = (node: Node): NodeFacts => {
+    const { name, labels = {} } = node.metadata;
+    const others = changingVolumesOn(client, name).filter(
+      (one) => one.metadata.name !== metadata.name,
+    );
+    const promisedBytes = others.reduce((sum, one) => sum + unallocatedBytes(one, name), 0);
+    return {
+      name,
+      state: stateOf(node),
+      stateMs: stateMsOf(node, clock.nowMs()),
+      freeBytes: Math.max(0, (volumeSpaceOf(node)?.freeBytes ?? 0) - promisedBytes),
+      zone: labels[ZONE_LABEL],
+      lacks: lackOf(node),
+      isCordoned: node.spec.unschedulable === true,
+      isRebooting: isCordonedForReboot(node),
+      isUntrusted: labels[ROLE_LABEL] === 'untrusted-worker',
+      isMetered: volumeSpaceOf(node)?.metered === true,
+      isExcluded: storageClass !== undefined && !allowsNode(storageClass, node, () => false),
+      rebuilds: others.filter((one) => isRebuilding(context, one)).length,
+      ...more(node),
+    };
+  };
+  const factsOf = (node: Node): NodeFacts => {
+    const facts = known.get(node.metadata.name) ?? read(node);
+    known.set(facts.name, facts);
+    return facts;
+  };
+  return {
+    get(name) {
+      const node = nodes.get({ name });
+      return node && factsOf(node);
+    },
+    values: () => nodes.scan().map(factsOf),
+  };
+}
+
+/** A text that changes whenever a Node's facts do. */
+export function nodeMark(node: Node): string {
+  const { metadata, spec } = node;
+  return JSON.stringify([stateOf(node), lackOf(node), volumeSpaceOf(node), metadata.labels, spec]);
+}
+
+/** The time since `stamp`, or without one since the object's creation. */
+export function ageMs(
+  object: Pick<Node, 'metadata'>,
+  stamp: string | null | undefined,
+  nowMs: number,
+): number {
+  return nowMs - deadlineStartMs(object, stamp ?? object.metadata.creationTimestamp, nowMs);
+}
+
+/** The time since the node's Ready condition changed. */
+export function stateMsOf(node: Node, nowMs: number): number {
+  return ageMs(node, readyOf(node)?.lastTransitionTime, nowMs);
+}
+
+/** True if the node `name` exists and is ready. */
+export function isNamedNodeReady(client: Client, name: string): boolean {
+  return isNodeReady(client.informer('Node').get({ name }) ?? {});
+}
+
+function stateOf(node: Node): NodeFacts['state'] {
+  if (isNodeReady(node)) return 'ready';
+  if (readyOf(node)?.status !== 'Unknown') return 'not-ready';
+  return isHostUp(node) ? 'skein-down' : 'unreachable';
+}
+
+function readyOf({ status }: Node) {
+  return status?.conditions?.find(({ type }) => type === 'Ready');
+}
+
+function lackOf(node: Node): string | undefined {
+  const space = volumeSpaceOf(node);
+  if (space === undefined) return 'it reports no room for volumes; upgrade Skein there';
+  return space.lacks ?? (lacksPodNetwork(node) ? 'its pod network is unavailable' : undefined);
+}
+
+function unallocatedBytes({ spec, status }: ReplicatedVolume, node: string): number {
+  const copy = copyOn(status, node);
+  if (status === undefined || copy?.diskId === undefined) return spec.sizeBytes;
+  return Math.max(0, spec.sizeBytes - (copy.receiver?.sizeBytes ?? status.deviceBytes));
+}
+
+/** A catch-up that cannot go on must not hold up others. */
+function isRebuilding({ client, clusterId }: Context, { status }: ReplicatedVolume): boolean {
+  if (status?.cluster !== clusterId) return false;
+  const working = status.copies.filter(
+    (copy) => !isFailed(copy) && !copy.warning && isNamedNodeReady(client, copy.node),
+  );
+  return new Set(working.map(({ state }) => state)).size > 1;
+}

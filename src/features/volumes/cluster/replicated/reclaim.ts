@@ -1,0 +1,125 @@
+/** Applies reclaim policies, collects volumes that no claim waits for, and keeps the finalizers. */
+
+import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
+import { localVolumesOf } from '../../../../../agents/common/local-volume-report.ts';
+import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import type { Client, KindName } from '../../../../client/types.ts';
+import { PROVISIONER_FINALIZER } from '../../../../resources/core/volumes/storage.ts';
+import { DELETED_ANNOTATION, deletionFor } from '../../../../resources/storage/deleted-volumes.ts';
+import type { ReplicatedVolume } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import {
+  boundClaimOf,
+  FINALIZER,
+  PROVISIONING,
+  patchUnchanged,
+  persistentVolumesOf,
+  readCurrent,
+  unseededClonesOf,
+  VOLUMES,
+  volumesOf,
+} from './objects.ts';
+
+/** Patches the object's metadata; deletes the object if there is no patch. */
+type Step = { readonly of: readonly [KindName, KubeObject]; readonly metadata?: object };
+
+/** Makes one write for the volume `name` if one is due, and resolves to true then. */
+export async function reclaim(client: Client, name: string, nowMs: number): Promise<boolean> {
+  if (nextStep(client, name, nowMs) === undefined) return false;
+  // A deletion cannot be undone, so it is decided again from the newest state.
+  await readCurrent(client, VOLUMES, { name });
+  const step = nextStep(client, name, nowMs);
+  if (step === undefined) return false;
+  if (step.metadata) await patchUnchanged(client, step.of, { metadata: step.metadata });
+  else await deleteUnchanged(client, ...step.of);
+  return true;
+}
+
+/** Deletes `object`. Rejects with a conflict if it has changed. */
+export async function deleteUnchanged(
+  client: Client,
+  kind: KindName,
+  object: KubeObject,
+): Promise<void> {
+  const { resourceVersion = '' } = object.metadata;
+  await deleteIfPresent(client, kind, object, { preconditions: { resourceVersion } });
+}
+
+function nextStep(client: Client, name: string, nowMs: number): Step | undefined {
+  const volume = volumesOf(client).get({ name });
+  const handles = persistentVolumesOf(client, name);
+  const step = volume && stepOfVolume(client, volume, nowMs);
+  if (step) return step;
+  const spent = handles.find((one) => isSpent(client, one));
+  if (spent === undefined) return undefined;
+  const of = ['PersistentVolume', spent] as const;
+  if (!spent.metadata.deletionTimestamp) return { of };
+  return { of, metadata: without(spent, PROVISIONER_FINALIZER) };
+}
+
+function stepOfVolume(client: Client, volume: ReplicatedVolume, nowMs: number): Step | undefined {
+  const { name, deletionTimestamp, finalizers = [], annotations = {} } = volume.metadata;
+  const handles = persistentVolumesOf(client, name);
+  const of = [VOLUMES, volume] as const;
+  if (deletionTimestamp) {
+    const isNeeded = handles.length > 0 || unseededClonesOf(client, name).length > 0;
+    if (isNeeded || !finalizers.includes(FINALIZER)) return undefined;
+    return { of, metadata: without(volume, FINALIZER) };
+  }
+  if (!finalizers.includes(FINALIZER))
+    return { of, metadata: { finalizers: [...finalizers, FINALIZER] } };
+  if (volume.spec.owner.kind === 'VolumeSnapshot') return undefined;
+  if (annotations[PROVISIONING] !== undefined) {
+    if (handles.length > 0) return { of, metadata: { annotations: { [PROVISIONING]: null } } };
+    return isAbandoned(client, volume) ? { of } : undefined;
+  }
+  const isDiscarded = (one: PersistentVolume) => deletesData(one) && isSpent(client, one);
+  const mark = (text: string | null) => ({
+    of,
+    metadata: { annotations: { [DELETED_ANNOTATION]: text } },
+  });
+  const isMarked = annotations[DELETED_ANNOTATION] !== undefined;
+  // Another finalizer may still hold the PersistentVolume whose deletion set the mark.
+  const isWanted = (one: PersistentVolume) => !isDiscarded(one) && !one.metadata.deletionTimestamp;
+  if (isMarked) return handles.some(isWanted) ? mark(null) : undefined;
+  const [handle] = handles;
+  if (handle === undefined || !handles.every(isDiscarded)) return undefined;
+  const deletion = deletionFor(handle, nowMs);
+  return deletion && canBeKept(client, volume) ? mark(JSON.stringify(deletion)) : { of };
+}
+
+/** A node of release 0.4.0 would evict pods rather than give up its copy. */
+function canBeKept(client: Client, { status }: ReplicatedVolume): boolean {
+  const nodes =
+    status?.copies.flatMap(({ node: name }) => client.informer('Node').get({ name }) ?? []) ?? [];
+  return nodes.length > 0 && nodes.every((node) => localVolumesOf(node) !== undefined);
+}
+
+/** True if the claim for which the volume was made is gone, or has got another one. */
+function isAbandoned(client: Client, { metadata, spec: { owner } }: ReplicatedVolume): boolean {
+  const claim = client.informer('PersistentVolumeClaim').get(owner);
+  if (claim?.metadata.uid !== owner.uid) return true;
+  return (claim.spec.volumeName || metadata.name) !== metadata.name;
+}
+
+/** True if the PersistentVolume waits for its provisioner to remove it. */
+function isSpent(client: Client, one: PersistentVolume): boolean {
+  const { metadata, spec, status } = one;
+  if (status?.phase === 'Bound' || boundClaimOf(client, one)) return false;
+  if (metadata.deletionTimestamp)
+    return metadata.finalizers?.includes(PROVISIONER_FINALIZER) ?? false;
+  // The phase lags when an administrator offers a released volume to another claim.
+  const { namespace, name = '', uid } = spec.claimRef ?? {};
+  const claim = client.informer('PersistentVolumeClaim').get({ namespace, name });
+  const isOffered = !uid || (claim?.metadata.uid === uid && !claim.spec.volumeName);
+  const isReleased = status?.phase === 'Released' || status?.phase === 'Failed';
+  return isReleased && !isOffered && deletesData(one);
+}
+
+function deletesData({ spec }: PersistentVolume): boolean {
+  return spec.persistentVolumeReclaimPolicy === 'Delete';
+}
+
+function without({ metadata }: KubeObject, finalizer: string): object {
+  return { finalizers: metadata.finalizers?.filter((one) => one !== finalizer) };
+}

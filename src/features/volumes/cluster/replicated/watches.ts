@@ -1,0 +1,65 @@
+/** Maps each change in the cluster to the names of the volumes that it concerns. */
+
+import {
+  SNAPSHOT_CONTENTS,
+  SNAPSHOTS,
+} from '../../../../../agents/cluster/common/snapshot-source.ts';
+import type { ReconcilerWatch } from '../../../../client/reconciler.ts';
+import type { Client } from '../../../../client/types.ts';
+import {
+  REPLICATED_DRIVER,
+  type ReplicatedVolume,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import {
+  handlesOf,
+  unseededClonesOf,
+  VOLUMES,
+  volumeNameOf,
+  volumesOf,
+  volumesOn,
+} from './objects.ts';
+import { nodeMark } from './observe-nodes.ts';
+import { storageOf } from './observe-pods.ts';
+
+/** `waiting` has the volumes that any node, class or snapshot may help. */
+export function watchesOf(
+  client: Client,
+  waiting: ReadonlySet<string>,
+): readonly ReconcilerWatch[] {
+  const nameOf = ({ metadata }: KubeObject) => metadata.name;
+  const keysOfVolume = (object: KubeObject) => {
+    const { metadata, spec, status } = object as ReplicatedVolume;
+    const source = spec.source && !status?.seededAt ? [spec.source] : [];
+    return [metadata.name, ...source, ...unseededClonesOf(client, metadata.name).map(nameOf)];
+  };
+  return [
+    { kind: VOLUMES, keys: keysOfVolume } as ReconcilerWatch,
+    { kind: 'PersistentVolume', prefilter: [REPLICATED_DRIVER], keys: handlesOf },
+    {
+      kind: 'PersistentVolumeClaim',
+      keys(claim) {
+        const made = volumesOf(client).get({ name: `pvc-${claim.metadata.uid}` });
+        return [made?.metadata.name, volumeNameOf(client, claim)].filter(
+          (name) => name !== undefined,
+        );
+      },
+    },
+    {
+      kind: 'Pod',
+      since: 'now',
+      prefilter: ['persistentVolumeClaim', 'ephemeral'],
+      keys: (pod) => storageOf(client, pod).flatMap(({ volume }) => volume?.metadata.name ?? []),
+    },
+    {
+      kind: 'Node',
+      since: 'now',
+      filter: (event) =>
+        event.type !== 'modified' || nodeMark(event.object) !== nodeMark(event.previous),
+      keys: (node) => [...volumesOn(client, nameOf(node)).map(nameOf), ...waiting],
+    },
+    ...(['StorageClass', SNAPSHOTS, SNAPSHOT_CONTENTS] as const).map(
+      (kind) => ({ kind, since: 'now', keys: () => [...waiting] }) as ReconcilerWatch,
+    ),
+  ];
+}

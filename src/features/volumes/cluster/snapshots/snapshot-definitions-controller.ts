@@ -1,0 +1,99 @@
+/**
+ * Installs the definitions of snapshots and the VolumeSnapshotClass `replicated` once the cluster
+ * uses replicated volumes. Before that they would only be in the way of charts that bring their own.
+ */
+
+import {
+  type Controller,
+  type ControllerDeps,
+  controller,
+} from '../../../../../agents/cluster/common/controller.ts';
+import {
+  createUnlessPresent,
+  type PreinstallOptions,
+  preinstall,
+  storedApiVersion,
+} from '../../../../../agents/cluster/common/preinstall.ts';
+import { SNAPSHOT_CLASSES } from '../../../../../agents/cluster/common/snapshot-source.ts';
+import { API_SERVER } from '../../../../../agents/common/identity.ts';
+import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
+import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
+import type { Client, KindMap, KindName } from '../../../../client/types.ts';
+import { isEstablished } from '../../../../resources/apiextensions/names.ts';
+import { PREINSTALLED_LABEL } from '../../../../resources/apiextensions/preinstalled.ts';
+import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
+import {
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import {
+  DEFAULT_SNAPSHOT_CLASS,
+  SNAPSHOT_KINDS,
+  type SnapshotKind,
+  type VolumeSnapshotClass,
+} from '../../../../resources/storage/volume-snapshot.ts';
+
+/** Counts the released changes of `definitions.ts`. */
+export const REVISION = 1;
+
+const NAME = 'snapshot-definitions';
+/** Of the built-in StorageClass too. */
+const CLASS_NAME = 'replicated';
+
+/** Creates the controller. */
+export function createSnapshotDefinitionsController(
+  deps: ControllerDeps,
+  options: PreinstallOptions,
+): Controller {
+  return controller(deps, { name: NAME, component: NAME, account: API_SERVER }, async (context) => {
+    const { client, signal } = context;
+    await client.informer('StorageClass').whenSynced(signal);
+    await untilAny(client, firstUse(client), signal);
+    if (signal.aborted) return;
+    await preinstall(context, {
+      ...options,
+      name: NAME,
+      revision: REVISION,
+      kinds: SNAPSHOT_KINDS,
+      load: async (kind: SnapshotKind) => (await import('./definitions.ts')).definitionOf(kind),
+      object: {
+        kind: SNAPSHOT_CLASSES,
+        name: CLASS_NAME,
+        ensure: () => ensureClass(client),
+      },
+    });
+  });
+}
+
+/** A volume, a user's class of the driver, or a claim of the built-in class, even one without a pod. */
+function firstUse(client: Client): Trigger[] {
+  const isOurs = (name: string) =>
+    client.informer('StorageClass').get({ name })?.provisioner === REPLICATED_DRIVER;
+  return [
+    { kind: REPLICATED_VOLUMES as KindName, holds: () => true },
+    { kind: 'StorageClass', holds: ({ key: { name } }) => name !== CLASS_NAME && isOurs(name) },
+    {
+      kind: 'PersistentVolumeClaim',
+      prefilter: [CLASS_NAME],
+      holds: ({ object }) => isOurs(storageClassOf(object as PersistentVolumeClaim) ?? ''),
+    },
+  ];
+}
+
+async function ensureClass(client: Client): Promise<void> {
+  const outline = client.definitionOutlines().get({ name: SNAPSHOT_CLASSES });
+  if (!outline || !isEstablished(outline) || outline.metadata.deletionTimestamp) return;
+  if (client.informer(SNAPSHOT_CLASSES).get({ name: CLASS_NAME })) return;
+  const snapshotClass: VolumeSnapshotClass = {
+    apiVersion: storedApiVersion(client, SNAPSHOT_CLASSES),
+    kind: 'VolumeSnapshotClass',
+    metadata: {
+      name: CLASS_NAME,
+      labels: { [PREINSTALLED_LABEL]: String(REVISION) },
+      annotations: { [DEFAULT_SNAPSHOT_CLASS]: 'true' },
+    },
+    driver: REPLICATED_DRIVER,
+    deletionPolicy: 'Delete',
+  };
+  await createUnlessPresent(client, SNAPSHOT_CLASSES, snapshotClass as KindMap[KindName]);
+}

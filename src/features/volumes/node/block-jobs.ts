@@ -1,0 +1,159 @@
+/** QEMU's backup job, which copies the marked chunks as they were at its start while writes go on. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { nbdExport } from './block-graph.ts';
+import { CHUNK_BYTES } from './digest-format.ts';
+import type { Chunks } from './digests.ts';
+import { AS_USER } from './run-files.ts';
+import type { StorageDaemon } from './storage-daemon.ts';
+
+export type Backup = {
+  /** Names of block nodes. */
+  readonly source: string;
+  readonly target: string;
+  readonly bytesPerSecond: number;
+  readonly onProgress?: (percent: number) => void;
+  readonly signal: AbortSignal;
+};
+
+type Job = {
+  readonly id: string;
+  readonly status: string;
+  readonly error?: string;
+  readonly 'current-progress': number;
+  readonly 'total-progress': number;
+};
+
+type BlockNode = {
+  readonly 'node-name': string;
+  readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly count: number }[];
+};
+
+/** Where a session's own NBD server listens, below its directory. */
+export const MARKS_SOCKET = 'sockets/marks';
+const BITMAP = 'marked';
+/** The chunks written since a scrub began. It outlasts jobs, and ends with its graph. */
+const WRITTEN = 'written';
+const POLL_MS = 100;
+/** The nodes that a session adds, without their children. */
+const ADDED_NODE = /^(graph|target|marks)\d+$/;
+
+/** Resolves with QEMU's message if reading or writing failed. `endJob` ends one that was aborted. */
+export async function runBackup(daemon: StorageDaemon, job: Backup): Promise<string | undefined> {
+  const { source, target, signal } = job;
+  await daemon.execute('blockdev-backup', {
+    'job-id': 'backup',
+    device: source,
+    target,
+    sync: 'bitmap',
+    bitmap: BITMAP,
+    'bitmap-mode': 'never',
+    speed: job.bytesPerSecond,
+    'auto-dismiss': false,
+    // With the default of 64 workers, writes queue behind 64 MiB.
+    'x-perf': { 'max-workers': 2, 'max-chunk': 1024 * 1024 },
+  });
+  for (;;) {
+    const [state] = await daemon.execute<Job[]>('query-jobs');
+    if (state === undefined) throw new Error('the job has vanished');
+    if (state.status === 'concluded') return state.error;
+    job.onProgress?.(Math.floor((100 * state['current-progress']) / (state['total-progress'] + 1)));
+    await delay(POLL_MS, undefined, { signal });
+  }
+}
+
+/** Gives a block node a bitmap, in which each write from now on marks its chunks. */
+export async function addBitmap(daemon: StorageDaemon, node: string): Promise<void> {
+  await daemon.execute('block-dirty-bitmap-add', { node, name: BITMAP, granularity: CHUNK_BYTES });
+}
+
+/**
+ * Marks chunks in the bitmap of `source`. QMP cannot set bits, so qemu-io writes to those chunks of
+ * an empty node `marks`, whose bitmap is then merged.
+ */
+export async function markChunks(
+  daemon: StorageDaemon,
+  { commands, bytes }: Chunks,
+  where: Readonly<Record<'source' | 'marks' | 'directory', string> & { sizeBytes: number }>,
+): Promise<void> {
+  const { source, marks, directory, sizeBytes: size } = where;
+  await daemon.execute('blockdev-add', { driver: 'null-co', 'node-name': marks, size });
+  await addBitmap(daemon, marks);
+  await daemon.execute('block-export-add', nbdExport(marks, marks));
+  const script = `setpriv ${AS_USER.join(' ')} qemu-io -f raw "$1" < "$2" > /dev/null`;
+  const url = `nbd+unix:///${marks}?socket=${directory}/${MARKS_SOCKET}`;
+  await runScript('mark chunks', script, [url, commands]);
+  const bitmaps = [{ node: marks, name: BITMAP }];
+  await daemon.execute('block-dirty-bitmap-merge', { node: source, target: BITMAP, bitmaps });
+  const marked = markedBytes(await blockNodes(daemon), marks);
+  if (marked !== bytes)
+    throw new Error(`${bytes} bytes are to be copied, but ${marked} are marked`);
+}
+
+/** Begins anew to track the writes to `node`, for `unwrittenBytes`. */
+export async function trackWrites(daemon: StorageDaemon, node: string): Promise<void> {
+  const bitmap = { node, name: WRITTEN };
+  if (markedBytes(await blockNodes(daemon), node, WRITTEN) !== undefined) {
+    await daemon.execute('block-dirty-bitmap-remove', bitmap);
+  }
+  await daemon.execute('block-dirty-bitmap-add', { ...bitmap, granularity: CHUNK_BYTES });
+}
+
+/** The bytes of the marked chunks of `node` that have not been written since `trackWrites`. Ends the tracking. */
+export async function unwrittenBytes(daemon: StorageDaemon, node: string): Promise<number> {
+  // A write marks its chunks only when all copies have it. A transaction waits for those in flight.
+  const merge = { node, target: BITMAP, bitmaps: [WRITTEN] };
+  await daemon.execute('transaction', {
+    actions: [
+      { type: 'block-dirty-bitmap-disable', data: { node, name: BITMAP } },
+      { type: 'block-dirty-bitmap-merge', data: merge },
+      { type: 'block-dirty-bitmap-disable', data: { node, name: WRITTEN } },
+    ],
+  });
+  const nodes = await blockNodes(daemon);
+  const [either, written] = [markedBytes(nodes, node), markedBytes(nodes, node, WRITTEN)];
+  if (either === undefined || written === undefined) throw new Error('a bitmap has vanished');
+  return either - written;
+}
+
+/** Ends the job, if there is one. A graph cannot be replaced under it. */
+export async function endJob(daemon: StorageDaemon): Promise<void> {
+  for (;;) {
+    const [job] = await daemon.execute<Job[]>('query-jobs');
+    if (job === undefined) return;
+    const { id } = job;
+    if (job.status === 'concluded') return daemon.execute('job-dismiss', { id });
+    // It is refused if the job has ended meanwhile.
+    await daemon.execute('block-job-cancel', { device: id }).catch(() => {});
+    await delay(POLL_MS);
+  }
+}
+
+/** Removes all that earlier graphs and ended jobs have left, also those of the node's former process. */
+export async function tidy(daemon: StorageDaemon, graph: string): Promise<void> {
+  for (const { id } of await daemon.execute<{ id: string }[]>('query-block-exports')) {
+    if (ADDED_NODE.test(id)) await daemon.execute('block-export-del', { id, mode: 'hard' });
+  }
+  const nodes = await blockNodes(daemon);
+  if (markedBytes(nodes, graph) !== undefined) {
+    await daemon.execute('block-dirty-bitmap-remove', { node: graph, name: BITMAP });
+  }
+  for (const { 'node-name': name } of nodes) {
+    if (name === graph || !ADDED_NODE.test(name)) continue;
+    await daemon.execute('blockdev-del', { 'node-name': name });
+  }
+}
+
+function blockNodes(daemon: StorageDaemon): Promise<readonly BlockNode[]> {
+  return daemon.execute('query-named-block-nodes', { flat: true });
+}
+
+function markedBytes(
+  nodes: readonly BlockNode[],
+  node: string,
+  bitmap = BITMAP,
+): number | undefined {
+  const bitmaps = nodes.find((one) => one['node-name'] === node)?.['dirty-bitmaps'];
+  return bitmaps?.find(({ name }) => name === bitmap)?.count;
+}

@@ -1,0 +1,82 @@
+/** Looks now and then at what changes without any event: a copy's files, and its mounted file system. */
+
+import { messageOf } from '../../../lib/errors.ts';
+import { isBehind } from '../../../resources/storage/replicated/generations.ts';
+import {
+  copyOn,
+  type ReplicatedVolume,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import type { CopyFiles } from './copy-files.ts';
+import type { MonitorDeps } from './link-monitor.ts';
+import type { Session } from './session.ts';
+import type { Disk } from './steps.ts';
+
+type WatchDeps = MonitorDeps & { readonly wake: () => void };
+
+export const LOOK_INTERVAL_MS = 5000;
+/** Each generation costs a write to Raft. An image from within the last one passes for current. */
+const LOOKS_PER_GENERATION = 2;
+
+export class CopyWatch {
+  readonly #deps: WatchDeps;
+  readonly #files: CopyFiles;
+  /** What the keeper's last step has seen. */
+  #seen: { readonly verdict: string; hasChanged: boolean } | undefined;
+  /** Infinity during a look, which a disk that hangs does not let end. */
+  #dueMs = 0;
+  #looks = 0;
+
+  constructor(deps: WatchDeps, files: CopyFiles) {
+    this.#deps = deps;
+    this.#files = files;
+  }
+
+  /** True if the files are no longer those of the last `observe`. */
+  get hasChanged(): boolean {
+    return this.#seen?.hasChanged ?? false;
+  }
+
+  /** The copy as it is now. Later looks compare with this. */
+  async observe(volume: ReplicatedVolume | undefined): Promise<Disk | undefined> {
+    const { disk, verdict } = await this.#read(volume);
+    this.#seen = { verdict, hasChanged: false };
+    return disk;
+  }
+
+  /** Begins a look if one is due. That wakes the keeper if it has something to do. */
+  check(session: Session | undefined): void {
+    const { clock, log } = this.#deps;
+    if (clock.monotonicMs() < this.#dueMs) return;
+    const nextMs = clock.monotonicMs() + LOOK_INTERVAL_MS;
+    this.#dueMs = Infinity;
+    this.#look(session)
+      .catch((error: unknown) => log.warn({ error: messageOf(error) }, 'cannot check the copy'))
+      .finally(() => {
+        this.#dueMs = nextMs;
+      });
+  }
+
+  async #look(session: Session | undefined): Promise<void> {
+    const { api, wake } = this.#deps;
+    const seen = this.#seen;
+    if (seen && (await this.#read(api.cached())).verdict !== seen.verdict) {
+      seen.hasChanged = true;
+      wake();
+    }
+    if (session?.phase !== 'started') return;
+    await session.checkFileSystem();
+    if (++this.#looks % LOOKS_PER_GENERATION === 0 && session.maybeOutdateGeneration()) wake();
+  }
+
+  async #read(
+    volume: ReplicatedVolume | undefined,
+  ): Promise<{ readonly disk: Disk | undefined; readonly verdict: string }> {
+    const { node, cluster } = this.#deps.api;
+    const status = volume?.status;
+    const current = status?.generations?.current;
+    const disk = await this.#files.observe(current && { ...current, cluster });
+    const isInSync = copyOn(status, node)?.state === 'InSync';
+    const wentBack = status && isInSync && isBehind(status, disk?.generation);
+    return { disk, verdict: [disk?.id, disk?.inode, wentBack].join() };
+  }
+}

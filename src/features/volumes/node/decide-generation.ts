@@ -1,0 +1,41 @@
+/** Decides when the primary writes a new generation into its volume. Pure. */
+
+import { branchOf, hasBranch, isOlder } from '../../../resources/storage/replicated/generations.ts';
+import type {
+  VolumeSpec,
+  VolumeStatus,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import type { Local, SessionState, Step } from './steps.ts';
+
+type Situation = Pick<Local, 'postponed'> & {
+  readonly spec: VolumeSpec;
+  readonly status: VolumeStatus;
+};
+
+/** With this a block reaches its place long after fsync, and a replay may put an older one there. */
+const JOURNALS_DATA = /(^|,)data=journal(,|$)/;
+
+/**
+ * The next of the steps `branch`, `advance` and `advanced`; undefined if the generation is current.
+ * The session's graph must have every copy in sync.
+ */
+export function decideGeneration(
+  { spec, status, postponed }: Situation,
+  { key, phase, advanced }: SessionState,
+): Step | undefined {
+  const { generations, primary } = status;
+  if (!generations || phase !== 'mounted' || postponed.includes('advance')) return undefined;
+  if (spec.mountOptions?.some((option) => JOURNALS_DATA.test(option))) return undefined;
+  const branch = branchOf(status, key);
+  if (!hasBranch(generations, branch)) return { kind: 'write', change: { kind: 'branch', key } };
+  const isLast = primary?.isClosing === true;
+  if (advanced?.generation.epoch === branch.epoch) {
+    const { generation } = advanced;
+    if (isOlder(generations.current, generation)) {
+      return { kind: 'write', change: { kind: 'advanced', key, generation } };
+    }
+    if (isLast ? advanced.isLast : !advanced.isOutdated) return undefined;
+  }
+  const count = (generations.current?.count ?? 0) + 1;
+  return { kind: 'advance', generation: { ...branch, count }, isLast };
+}

@@ -1,0 +1,206 @@
+/**
+ * Watches a session beside its steps, any of which may be stalled by a link. It drops copies that
+ * hold writes up, releases the links that Raft has ended, and kills a session that cannot go on.
+ */
+
+import { connect } from 'node:net';
+import { runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { withDeadline } from '../../../lib/async.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import {
+  type Copy,
+  isInDoubt,
+  type Receiver,
+  type ReplicatedVolume,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import { mayRelease } from './decide.ts';
+import { decideDrop, HUNG, HUNG_MS_MAX, shunnedMs } from './decide-drop.ts';
+import type { Session } from './session.ts';
+import type { VolumeApi } from './volume-api.ts';
+
+export type MonitorDeps = { readonly api: VolumeApi; readonly clock: Clock; readonly log: Logger };
+
+type Waits = { silentMs: number; unconnectedMs: number };
+
+export const IDLE_CHECK_MS = 1000;
+const BUSY_CHECK_MS = 250;
+/** Then the pod is better off with the other copy. */
+const OWN_HUNG_MS_MAX = 60_000;
+const PROBE_MS = 3000;
+/** A request to a leader that has just died is not waited for. */
+const REQUEST_MS = 1000;
+
+export class LinkMonitor {
+  readonly session: Session;
+  readonly #deps: MonitorDeps;
+  /** By node. */
+  readonly #hangs = new Map<string, { readonly count: number; readonly untilMs: number }>();
+  #waits = new Map<number, Waits>();
+  #last: {
+    readonly atMs: number;
+    readonly completed: number;
+    readonly command?: string | undefined;
+  };
+  /** Undefined while requests end. */
+  #stall: { ms: number; ownDisk?: 'asked' | 'works' } | undefined;
+
+  constructor(deps: MonitorDeps, session: Session) {
+    this.#deps = deps;
+    this.session = session;
+    this.#last = { atMs: deps.clock.monotonicMs(), completed: 0 };
+  }
+
+  /** Resolves with the time until the next check. `isBusy`: a step may be waiting for a link. */
+  async check(isBusy: boolean): Promise<number> {
+    const { session } = this;
+    const { api } = this.#deps;
+    const volume = api.cached();
+    if (volume?.status?.primary?.key !== session.key) {
+      await this.#killIfSuperseded();
+      return IDLE_CHECK_MS;
+    }
+    await this.#releaseEnded();
+    if (session.failed !== undefined) {
+      // The file system has got the error too, and only a new mount repairs that.
+      if (await this.recordFailure(volume)) await session.daemon.kill();
+      return BUSY_CHECK_MS;
+    }
+    const { elapsedMs, isActive } = this.#measure();
+    const others = volume.status.copies.filter(({ node }) => node !== api.node);
+    const hangs = this.#stall?.ownDisk === 'asked' && this.#stall.ms > OWN_HUNG_MS_MAX;
+    if (hangs && others.some(({ state }) => state === 'InSync')) session.noteFailure('own');
+    this.#waits = new Map(others.map(({ link }) => [link, this.#waitsOf(link)]));
+    // A hang cannot be traced to a link, so a copy that is out of date anyway goes first.
+    for (const copy of others.toSorted((a, b) => b.state.localeCompare(a.state))) {
+      const reason = this.#whyDrop(copy, elapsedMs, isBusy);
+      // The end of its own daemon breaks every link, and says nothing against the other copies.
+      if (reason !== undefined && session.phase !== 'dead') await this.#drop(copy, reason);
+    }
+    return isActive || isBusy ? BUSY_CHECK_MS : IDLE_CHECK_MS;
+  }
+
+  /** True while the copy on `node` is not to join again, because it keeps hanging. */
+  isShunned(node: string): boolean {
+    return (this.#hangs.get(node)?.untilMs ?? 0) > this.#deps.clock.monotonicMs();
+  }
+
+  /** Writes which disk has failed, if one has. False if `volume` was not the newest version. */
+  async recordFailure(volume: ReplicatedVolume | undefined): Promise<boolean> {
+    const { api, log } = this.#deps;
+    const { key, failed } = this.session;
+    const isOwn = typeof failed === 'string';
+    const copy = volume?.status?.copies.find(({ node, link }) =>
+      isOwn ? node === api.node : link === failed,
+    );
+    if (copy === undefined || (isOwn && copy.failedAt)) return true;
+    const kind =
+      failed === 'file-system' && volume?.status?.generations ? 'fail-file-system' : 'fail';
+    const outcome = await api.write(volume, { kind, key, link: copy.link });
+    if (outcome === 'written')
+      log.error({ copy: copy.node, failed }, 'a disk of the volume has failed');
+    return outcome !== 'conflict';
+  }
+
+  #measure(): { readonly elapsedMs: number; readonly isActive: boolean } {
+    const { device, daemon, image } = this.session;
+    const { inFlight, completed } = device.activity();
+    const [last, command] = [this.#last, daemon.waitingFor];
+    this.#last = { atMs: this.#deps.clock.monotonicMs(), completed, command };
+    // Time in which this process did not run says nothing about the others.
+    const elapsedMs = Math.min(this.#last.atMs - last.atMs, 2 * BUSY_CHECK_MS);
+    const hasMoved = completed !== last.completed;
+    if ((inFlight > 0 && !hasMoved) || (command !== undefined && command === last.command)) {
+      const stall = this.#stall ?? { ms: 0 };
+      this.#stall = stall;
+      stall.ms += elapsedMs;
+      if (stall.ms > HUNG_MS_MAX / 2 && stall.ownDisk === undefined) {
+        stall.ownDisk = 'asked';
+        const script = 'dd if="$1" of=/dev/null bs=4096 count=1 iflag=direct; sync -d "$1"';
+        const works = () => Object.assign(stall, { ownDisk: 'works' });
+        runScript('flush', script, [image]).then(works, () => {});
+      }
+    } else {
+      this.#stall = undefined;
+    }
+    return { elapsedMs, isActive: hasMoved || this.#stall !== undefined };
+  }
+
+  #whyDrop(copy: Copy, elapsedMs: number, isBusy: boolean): string | undefined {
+    const { api } = this.#deps;
+    const { links } = this.session;
+    const peer = links.peers().find(({ link }) => link === copy.link);
+    if (peer === undefined && copy.state !== 'InSync') return undefined;
+    const waits = this.#waitsOf(copy.link);
+    const isPeerUp = api.isHostUp(copy.node);
+    waits.unconnectedMs = links.isEstablished(copy.link) ? 0 : waits.unconnectedMs + elapsedMs;
+    if (peer && (this.#stall || isBusy || !isPeerUp)) {
+      waits.silentMs += elapsedMs;
+      void answers(peer.receiver).then((isHeard) => {
+        if (isHeard) waits.silentMs = 0;
+      });
+    } else {
+      waits.silentMs = 0;
+    }
+    return decideDrop({
+      ...waits,
+      isBroken: links.isBroken(copy.link),
+      hungMs: this.#stall?.ownDisk === 'works' ? this.#stall.ms : 0,
+      isPeerUp,
+      isSelfUp: waits.silentMs === 0 || api.isHostUp(api.node),
+    });
+  }
+
+  #waitsOf(link: number): Waits {
+    return this.#waits.get(link) ?? { silentMs: 0, unconnectedMs: 0 };
+  }
+
+  async #drop({ link, node }: Copy, reason: string): Promise<void> {
+    const { api, log } = this.#deps;
+    const change = { kind: 'drop', key: this.session.key, link, reason } as const;
+    if ((await this.#briefly(api.write(api.cached(), change))) !== 'written') return;
+    log.warn({ copy: node, reason }, 'marked a copy as out of date');
+    if (reason === HUNG) {
+      const count = (this.#hangs.get(node)?.count ?? 0) + 1;
+      this.#hangs.set(node, { count, untilMs: this.#last.atMs + shunnedMs(count) });
+    }
+    await this.#releaseEnded();
+  }
+
+  async #releaseEnded(): Promise<void> {
+    const { links, key } = this.session;
+    for (const { link } of links.peers()) {
+      if (!mayRelease(this.#deps.api.cached()?.status, key, link)) continue;
+      await links.release(link);
+      this.#stall = undefined;
+    }
+  }
+
+  async #killIfSuperseded(): Promise<void> {
+    const { api, log } = this.#deps;
+    const { key, phase, daemon } = this.session;
+    if (phase !== 'started') return;
+    const { status } = (await api.read()) ?? {};
+    if (status && (status.primary?.key === key || isInDoubt(status, api.cluster))) return;
+    log.warn({ primary: status?.primary?.node }, 'this node may no longer write to the volume');
+    await daemon.kill();
+  }
+
+  #briefly<T>(request: Promise<T>): Promise<T> {
+    const { clock } = this.#deps;
+    return withDeadline(() => request, { deadlineMs: REQUEST_MS, clock, what: 'dropping a copy' });
+  }
+}
+
+/** True if the receiver sends NBD's greeting. The kernel alone would also accept for a frozen one. */
+export function answers({ address, port }: Receiver): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: address, port, timeout: PROBE_MS }).unref();
+    const end = (isHeard: boolean) => () => {
+      socket.destroy();
+      resolve(isHeard);
+    };
+    socket.on('data', end(true));
+    for (const event of ['error', 'timeout', 'end']) socket.on(event, end(false));
+  });
+}

@@ -1,0 +1,44 @@
+/** What a machine needs to hold a copy of a replicated volume. */
+
+import { existsSync } from 'node:fs';
+import { findProgram, type WantedProgram } from '../../../lib/linux/find-program.ts';
+
+export const STORAGE_DAEMON: WantedProgram = {
+  program: 'qemu-storage-daemon',
+  package: 'qemu-utils (on Debian 12 also qemu-system-common)',
+};
+
+/** The keys, sockets and FUSE mounts of sessions and receivers. */
+export const RUN_DIRECTORY = '/run/skein-volumes';
+/** Only volumes with such a name get files on a node. */
+export const VOLUME_NAME = /^(pvc|snapshot)-[0-9a-f-]{1,40}$/;
+
+const PROGRAMS: readonly WantedProgram[] = [
+  STORAGE_DAEMON,
+  { program: 'qemu-io', package: 'qemu-utils' },
+  { program: 'socat', package: 'socat' },
+  { program: 'mkfs.xfs', package: 'xfsprogs' },
+  { program: 'mkfs.ext4', package: 'e2fsprogs' },
+];
+
+const DEVICES = { '/dev/fuse': 'fuse', '/dev/loop-control': 'loop' };
+
+/** What this machine lacks, each with its remedy. Empty if it can hold copies. */
+export function missingPrerequisites(): readonly string[] {
+  const programs = PROGRAMS.filter(isMissing).map(
+    (one) => `${one.program} is missing: install the package ${one.package}`,
+  );
+  const devices = Object.entries(DEVICES)
+    .filter(([path]) => !existsSync(path))
+    .map(([path, module]) => `${path} is missing: run "modprobe ${module}"`);
+  return [...programs, ...devices];
+}
+
+function isMissing(wanted: WantedProgram): boolean {
+  try {
+    findProgram(wanted);
+    return false;
+  } catch {
+    return true;
+  }
+}

@@ -1,0 +1,134 @@
+/** The daemon that writes what the primary sends into this node's copy. It serves one link of one session. */
+
+import { randomInt } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RECEIVER_PORTS } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { exportName, fileNode, nbdExport, nbdServer, SCRUB_EXPORT } from './block-graph.ts';
+import { IMAGE, inodeOf, prepareImage } from './copy-files.ts';
+import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts';
+import { newKeyPair, writeCredentials } from './keys.ts';
+import { Saved, type VolumePaths } from './run-files.ts';
+import type { ReceiverState, Step } from './steps.ts';
+import { makeRunDirectory, StorageDaemon } from './storage-daemon.ts';
+import { trialEnded } from './trial-mount.ts';
+
+export type ReceiverOptions = Extract<Step, { kind: 'start-receiver' }> & {
+  readonly address: string;
+  readonly sizeBytes: number;
+};
+
+type ReceiverRecord = Omit<ReceiverState, 'isRunning'>;
+
+/** What a start that was interrupted looks like. No link has this number. */
+const UNFINISHED: ReceiverRecord = {
+  link: 0,
+  primaryKey: '',
+  receiver: { key: '', address: '', port: 0, sizeBytes: 0 },
+};
+
+export class ReceiverDaemon {
+  readonly #paths: VolumePaths;
+  readonly #directory: string;
+  readonly #daemon: StorageDaemon;
+
+  constructor(paths: VolumePaths) {
+    this.#paths = paths;
+    this.#directory = join(paths.run, 'receiver');
+    this.#daemon = new StorageDaemon(paths, this.#directory, 'receiver');
+  }
+
+  /** Undefined only if no process of it can be left. */
+  observe(): ReceiverState | undefined {
+    const isRunning = this.#daemon.isAlive();
+    if (!isRunning && !existsSync(this.#directory)) return undefined;
+    return { ...this.#saved().value, isRunning };
+  }
+
+  /** Rejects if the port that it has drawn is taken. `stop` cleans up after that. */
+  async start(options: ReceiverOptions, signal: AbortSignal): Promise<void> {
+    const { link, primaryKey, address, sizeBytes, withDigests } = options;
+    const directory = this.#directory;
+    const keys = newKeyPair();
+    const port = randomInt(RECEIVER_PORTS.first, RECEIVER_PORTS.last + 1);
+    const image = join(this.#paths.copy, IMAGE);
+    await trialEnded(image);
+    const before = await stat(image);
+    await makeRunDirectory(this.#paths, directory);
+    await writeCredentials(join(directory, `link-${link}`), keys, primaryKey);
+    await this.#daemon.start(nbdServer(link, { type: 'inet', host: address, port: String(port) }));
+    if (withDigests) await this.#offerDigests({ image, sizeBytes, directory, signal });
+    // An image that is still being put back would undo its repair.
+    if ((await stat(image)).mtimeMs !== before.mtimeMs) {
+      throw new Error(`another program writes to ${image}: end it, or let it finish`);
+    }
+    await this.#export(sizeBytes);
+    this.#saved().update({
+      link,
+      primaryKey,
+      inode: inodeOf(before),
+      receiver: { key: keys.key, address, port, sizeBytes },
+    });
+  }
+
+  /** Also offers the image at its new size. */
+  async grow(sizeBytes: number): Promise<void> {
+    await this.#export(sizeBytes);
+    const saved = this.#saved();
+    saved.update({ receiver: { ...saved.value.receiver, sizeBytes } });
+  }
+
+  /** Reads the copy while writes go on, and offers its digests in place of those of an earlier scrub. */
+  async digest(scrub: ScrubScan, signal: AbortSignal): Promise<void> {
+    const daemon = this.#daemon;
+    for (const { id } of await daemon.execute<{ id: string }[]>('query-block-exports')) {
+      if (!id.startsWith(SCRUB_EXPORT)) continue;
+      await daemon.execute('block-export-del', { id, mode: 'hard' });
+      await daemon.execute('blockdev-del', { 'node-name': id });
+    }
+    const { sizeBytes } = this.#saved().value.receiver;
+    const image = join(this.#paths.copy, IMAGE);
+    await this.#offerDigests({ image, sizeBytes, directory: this.#directory, signal, scrub });
+  }
+
+  /** When this resolves, the session that it served is fenced. */
+  async stop(): Promise<void> {
+    await this.#daemon.kill();
+    await rm(this.#directory, { recursive: true, force: true });
+  }
+
+  /** Leaves the daemon running. */
+  letGo(): void {
+    this.#daemon.letGo();
+  }
+
+  async #offerDigests(scan: Scan): Promise<void> {
+    const [name, file] = [exportOf(scan), await writeDigests(scan)];
+    const node = { driver: 'file', 'node-name': name, filename: `/run/${file}`, 'read-only': true };
+    // The daemon keeps the file open, so its memory is freed with the block node.
+    await this.#daemon
+      .execute('blockdev-add', node)
+      .finally(() => rm(join(scan.directory, file), { force: true }));
+    await this.#daemon.execute('block-export-add', nbdExport(name, name, { writable: false }));
+  }
+
+  async #export(sizeBytes: number): Promise<void> {
+    const daemon = this.#daemon;
+    const file = fileNode(IMAGE, await prepareImage(join(this.#paths.copy, IMAGE)));
+    const present = await daemon.execute<{ id: string }[]>('query-block-exports');
+    for (const use of ['live', 'catch-up'] as const) {
+      const name = exportName(use, sizeBytes);
+      if (present.some(({ id }) => id === name)) continue;
+      const node = `image-${randomInt(2 ** 40)}`;
+      await daemon.execute('blockdev-add', { ...file, 'node-name': node });
+      // The data of a catch-up was acknowledged long ago, and no flush will follow it.
+      const writethrough = use === 'catch-up';
+      await daemon.execute('block-export-add', nbdExport(name, node, { writethrough }));
+    }
+  }
+
+  #saved(): Saved<ReceiverRecord> {
+    return new Saved(join(this.#directory, 'receiver.json'), UNFINISHED);
+  }
+}

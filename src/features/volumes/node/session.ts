@@ -1,0 +1,401 @@
+/** A session of the primary: one run of the daemon that serves the volume and writes to all its copies. */
+
+import { existsSync } from 'node:fs';
+import { rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { allocate, runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
+import { exists } from '../../../lib/missing-files.ts';
+import type {
+  Generation,
+  VolumeSpec,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import {
+  credentials,
+  emptyNode,
+  fileNode,
+  fuseExport,
+  nbdNode,
+  quorumNode,
+  sized,
+  topNode,
+} from './block-graph.ts';
+import {
+  addBitmap,
+  type Backup,
+  endJob,
+  MARKS_SOCKET,
+  markChunks,
+  runBackup,
+  tidy,
+  trackWrites,
+  unwrittenBytes,
+} from './block-jobs.ts';
+import { IMAGE, inodeOf, MOUNT_POINT, prepareImage } from './copy-files.ts';
+import { Device } from './device.ts';
+import { type Chunks, findDifferences, findUsed, type ScrubScan } from './digests.ts';
+import { DiskErrors, type FailedDisk } from './disk-errors.ts';
+import { fetchGeneration, type Lookup, type Owner } from './generation-block.ts';
+import { cipherPriority, type KeyPair, newKeyPair, writeCredentials } from './keys.ts';
+import { Links } from './links.ts';
+import { Saved, type VolumePaths } from './run-files.ts';
+import type { Advanced, Graph, Peer, SessionState, Step } from './steps.ts';
+import { FUSE_DESCRIPTOR, makeRunDirectory, qemuVersion, StorageDaemon } from './storage-daemon.ts';
+
+type NamedGraph = Graph & { readonly node: string };
+type JobOptions = Pick<Backup, 'bytesPerSecond' | 'onProgress' | 'signal'>;
+
+type SessionRecord = KeyPair & {
+  readonly phase: 'new' | 'started' | 'flushed' | 'dead';
+  /** Undefined while it is being replaced. */
+  readonly graph?: NamedGraph | undefined;
+  /** The number in the name of the newest block node. */
+  readonly serial: number;
+  readonly failed?: FailedDisk;
+  readonly inode?: string;
+};
+
+/** The file in the copy's directory to which a clone is written. */
+const CLONE = 'clone';
+
+export class Session {
+  readonly daemon: StorageDaemon;
+  readonly device: Device;
+  readonly links: Links;
+  readonly image: string;
+  readonly #paths: VolumePaths;
+  readonly #directory: string;
+  readonly #saved: Saved<SessionRecord>;
+  readonly #errors: DiskErrors;
+  /** Held by a job, or while the graph is replaced. */
+  readonly #mutex = new KeyedMutex();
+  #jobs = new AbortController();
+  #caughtUp: readonly number[] = [];
+  #grownBytes = 0;
+  /** With the device's count of writes just after it. */
+  #advanced: (Advanced & { readonly writes: number }) | undefined;
+  #scrubRun: string | undefined;
+
+  /** Starts a daemon that serves no data yet. So a node that could not serve the volume never opens it. */
+  static async create(paths: VolumePaths, sizeBytes: number): Promise<Session> {
+    const session = new Session(paths);
+    await session.#start(sizeBytes).catch(async (error: unknown) => {
+      await session.stop();
+      throw error;
+    });
+    return session;
+  }
+
+  /** The session that the node's former process has left. */
+  static adopt(paths: VolumePaths): Session | undefined {
+    const session = new Session(paths);
+    return existsSync(session.#directory) || session.daemon.isAlive() ? session : undefined;
+  }
+
+  private constructor(paths: VolumePaths) {
+    const directory = join(paths.run, 'session');
+    const initial: SessionRecord = { ...newKeyPair(), phase: 'dead', serial: 0 };
+    this.#paths = paths;
+    this.#directory = directory;
+    this.#saved = new Saved(join(directory, 'session.json'), initial);
+    this.image = join(paths.copy, IMAGE);
+    this.daemon = new StorageDaemon(paths, directory, 'session');
+    this.#errors = new DiskErrors(directory);
+    this.device = new Device(join(directory, `device-${this.key}`), join(paths.copy, MOUNT_POINT));
+    this.links = new Links(paths, directory);
+  }
+
+  get key(): string {
+    return this.#saved.value.key;
+  }
+
+  /** The first disk that returned an error. */
+  get failed(): FailedDisk | undefined {
+    return this.#saved.value.failed ?? this.#errors.first();
+  }
+
+  get phase(): SessionRecord['phase'] {
+    const { phase } = this.#saved.value;
+    if (phase === 'flushed') return phase;
+    return this.daemon.isAlive() && !this.daemon.hasExited() ? phase : 'dead';
+  }
+
+  /** The scrub since whose beginning the current graph tracks writes. */
+  get scrubRun(): string | undefined {
+    return this.#scrubRun;
+  }
+
+  /** Records a failure that the quorum driver does not see. */
+  noteFailure(disk: FailedDisk): void {
+    this.#saved.update({ failed: this.failed ?? disk });
+  }
+
+  async observe(): Promise<SessionState> {
+    const isMounted = await this.device.isMounted();
+    const { key, phase } = this;
+    return {
+      key,
+      phase: phase !== 'started' ? phase : isMounted ? 'mounted' : 'running',
+      graph: this.#saved.value.graph,
+      peers: this.links.peers(),
+      caughtUp: this.#caughtUp,
+      grownBytes: this.#grownBytes,
+      advanced: this.#advanced,
+      inode: this.#saved.value.inode,
+    };
+  }
+
+  /** Sends the copies all that the file system has buffered. */
+  flush(): Promise<void> {
+    return runScript('flush the volume', 'sync -f "$1"', [this.device.mountPoint]);
+  }
+
+  /** The generation in the image of a copy that is in the graph. */
+  generationOf(peer: Peer, lookup: Lookup): Promise<Generation | undefined> {
+    return fetchGeneration(peer, this.#directory, lookup);
+  }
+
+  /** Writes a generation to all copies in the graph. */
+  async advance(owner: Owner, step: Extract<Step, { kind: 'advance' }>): Promise<void> {
+    const { device } = this;
+    const { isLast } = step;
+    const generation = await device.writeGeneration(owner, step.generation);
+    this.#assertSound();
+    this.#advanced = { generation, isLast, isOutdated: false, writes: device.activity().writes };
+  }
+
+  /** Asks for a new generation if the volume was written since the last, and then returns true. */
+  maybeOutdateGeneration(): boolean {
+    if (!this.#advanced || this.#advanced.writes === this.device.activity().writes) return false;
+    this.#advanced = { ...this.#advanced, isOutdated: true };
+    return true;
+  }
+
+  /** Notes the failure of a file system that has stopped working although its daemon runs. */
+  async checkFileSystem(): Promise<void> {
+    if (!(await this.device.hasFailed())) return;
+    // A daemon that is just ending fails requests too, which says nothing against the copy.
+    await this.daemon.execute('query-version');
+    this.noteFailure('file-system');
+  }
+
+  /** Replaces the graph by one with new connections to `peers`. QEMU drains and flushes the old one. */
+  async connect(sizeBytes: number, peers: readonly Peer[], signal: AbortSignal): Promise<void> {
+    this.#jobs.abort();
+    this.#jobs = new AbortController();
+    const end = await this.#mutex.take('', signal);
+    try {
+      this.#saved.update({ phase: 'started' });
+      this.#scrubRun = undefined;
+      await endJob(this.daemon);
+      const node = this.#newName('graph');
+      const own = { file: fileNode(IMAGE, await prepareImage(this.image)), sizeBytes };
+      for (const peer of peers) await this.#addCredentials(peer);
+      const opened = await Promise.all(peers.map((peer) => this.links.open(peer, node, 'live')));
+      await this.daemon.execute('blockdev-add', quorumNode(node, own, opened));
+      this.links.established(node);
+      this.#saved.update({ graph: undefined });
+      await this.daemon.execute('blockdev-reopen', { options: [topNode(node)] });
+      await this.#tidy(node);
+      const links = peers.map(({ link }) => link);
+      this.#caughtUp = this.#caughtUp.filter((link) => links.includes(link));
+      this.#saved.update({ graph: { node, sizeBytes, links } });
+    } catch (error) {
+      const { graph } = this.#saved.value;
+      if (graph) await this.#tidy(graph.node);
+      throw error;
+    } finally {
+      end();
+    }
+  }
+
+  /** Sends a copy that is in the graph the chunks that differ, and resolves with their bytes. */
+  async catchUp(peer: Peer, options: JobOptions): Promise<number> {
+    const { image, daemon } = this;
+    const { sizeBytes } = this.#graph();
+    const directory = this.#directory;
+    const differences = await findDifferences({ ...options, image, sizeBytes, directory }, peer);
+    await this.#runJob(options.signal, async ({ node: source }, signal) => {
+      const [marks, target] = [this.#newName('marks'), this.#newName('target')];
+      await addBitmap(daemon, source);
+      await markChunks(daemon, differences, { source, marks, directory, sizeBytes });
+      const connection = await this.links.open(peer, target, 'catch-up');
+      await daemon.execute('blockdev-add', sized(target, nbdNode(connection), sizeBytes));
+      this.links.established(target);
+      const error = await runBackup(daemon, { ...options, signal, source, target });
+      if (error !== undefined) this.noteFailure(peer.link);
+    }).finally(() => rm(differences.commands, { force: true }));
+    this.#assertSound();
+    this.#caughtUp = [...this.#caughtUp, peer.link];
+    // An image of the copy from the middle of the catch-up has the current generation.
+    this.#advanced = undefined;
+    return differences.bytes;
+  }
+
+  /** From now on chunks that are written are left out of the scrub `run`. */
+  beginScrub(run: string, signal: AbortSignal): Promise<void> {
+    return this.#runJob(signal, async ({ node }) => {
+      await trackWrites(this.daemon, node);
+      this.#scrubRun = run;
+    });
+  }
+
+  /** The bytes of the chunks that differ from the digests of `peers`, and were still during the run. */
+  async compare(peers: readonly Peer[], scrub: ScrubScan, signal: AbortSignal): Promise<number> {
+    const { image, daemon } = this;
+    const where = { directory: this.#directory, sizeBytes: this.#graph().sizeBytes };
+    const scan = { ...where, image, signal, scrub };
+    const lists: Chunks[] = [];
+    try {
+      for (const peer of peers) lists.push(await findDifferences(scan, peer));
+      return await this.#runJob(signal, async ({ node: source }) => {
+        if (this.#scrubRun !== scrub.run) throw new Error('the links changed during the scrub');
+        await addBitmap(daemon, source);
+        for (const list of lists) {
+          await markChunks(daemon, list, { ...where, source, marks: this.#newName('marks') });
+        }
+        return unwrittenBytes(daemon, source);
+      });
+    } finally {
+      for (const { commands } of lists) await rm(commands, { force: true });
+    }
+  }
+
+  /** Writes the volume as it is at one moment to the file `path`. `onStart` is called at that moment. */
+  copyTo(path: string, options: JobOptions & { readonly onStart: () => void }): Promise<void> {
+    const clone = join(this.#paths.copy, CLONE);
+    return this.#runJob(options.signal, async ({ node: source, sizeBytes }, signal) => {
+      const [marks, target] = [this.#newName('marks'), this.#newName('target')];
+      await allocate(clone, sizeBytes);
+      const file = fileNode(CLONE, await prepareImage(clone));
+      await this.daemon.execute('blockdev-add', sized(target, file, sizeBytes));
+      // First the bitmap, which gets the chunks that are first written during the search.
+      await addBitmap(this.daemon, source);
+      const where = { directory: this.#directory, sizeBytes };
+      const used = await findUsed({ ...where, image: this.image, signal });
+      await markChunks(this.daemon, used, { ...where, source, marks }).finally(() =>
+        rm(used.commands),
+      );
+      await this.flush();
+      options.onStart();
+      const error = await runBackup(this.daemon, { ...options, signal, source, target });
+      if (error !== undefined) {
+        // Writes that waited for their chunk to be copied have failed too.
+        this.noteFailure('own');
+        throw new Error(`cannot copy the source: ${error}`);
+      }
+      await rename(clone, path);
+    });
+  }
+
+  /** After `adopt`: frees the room that the next attempt needs. */
+  async dropUnfinishedClone(): Promise<void> {
+    if (!(await exists(join(this.#paths.copy, CLONE)))) return;
+    await this.#runJob(this.#jobs.signal, async () => {});
+  }
+
+  async growFileSystem(spec: VolumeSpec, sizeBytes: number): Promise<void> {
+    await this.device.grow(spec, sizeBytes);
+    this.#grownBytes = sizeBytes;
+  }
+
+  /** Afterwards all copies in the graph are equal. If that is not certain, the session is dead instead. */
+  async unmount(signal: AbortSignal): Promise<void> {
+    try {
+      await this.checkFileSystem();
+      await this.device.unmount(signal);
+      this.#assertSound();
+      this.#saved.update({ phase: 'flushed' });
+    } catch (error) {
+      if (!signal.aborted) await this.daemon.kill();
+      throw error;
+    }
+  }
+
+  /** Ends it at once. Writes that wait fail. */
+  async stop(): Promise<void> {
+    this.#jobs.abort();
+    await this.daemon.kill();
+    await this.links.close();
+    await this.device.remove();
+    // The disk may be broken. The next session tries again.
+    await rm(join(this.#paths.copy, CLONE), { force: true }).catch(() => {});
+    await rm(this.#directory, { recursive: true, force: true });
+    this.daemon.letGo();
+  }
+
+  async #start(size: number): Promise<void> {
+    await makeRunDirectory(this.#paths, this.#directory);
+    const file = fileNode(IMAGE, await prepareImage(this.image));
+    const inode = inodeOf(await stat(this.image));
+    const empty = this.#newName('graph');
+    await this.daemon.start(
+      [
+        ['blockdev', emptyNode(empty, size)],
+        ['blockdev', topNode(empty)],
+        // Only to see that the image opens for writing.
+        ['blockdev', sized(this.#newName('graph'), file, size)],
+        ...(await this.#errors.prepare()),
+        ...fuseExport(FUSE_DESCRIPTOR, await qemuVersion()),
+        ['nbd-server', { addr: { type: 'unix', path: `/run/${MARKS_SOCKET}` } }],
+      ],
+      this.device.file,
+    );
+    await this.device.prepare();
+    await this.#errors.enable();
+    this.#saved.update({ phase: 'new', inode });
+  }
+
+  /** A link keeps the key of its first receiver, so it can never reach a second one. */
+  async #addCredentials({ link, receiver }: Peer): Promise<void> {
+    const id = `link-${link}`;
+    if (await this.daemon.execute('qom-list', { path: `/objects/${id}` }).catch(() => false))
+      return;
+    await writeCredentials(join(this.#directory, id), this.#saved.value, receiver.key);
+    const priority = await cipherPriority();
+    await this.daemon.execute('object-add', { ...credentials(link, 'client'), priority });
+  }
+
+  async #runJob<T>(
+    outer: AbortSignal,
+    job: (graph: NamedGraph, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const signal = AbortSignal.any([outer, this.#jobs.signal]);
+    const end = await this.#mutex.take('', signal);
+    try {
+      const graph = this.#graph();
+      await this.#tidy(graph.node);
+      return await job(graph, signal).finally(() => this.#tidy(graph.node));
+    } finally {
+      end();
+    }
+  }
+
+  async #tidy(graph: string): Promise<void> {
+    await endJob(this.daemon);
+    this.links.expectClose(graph);
+    await tidy(this.daemon, graph);
+    const linked = this.links.numbers();
+    await this.links.close(graph);
+    for (const link of linked.difference(this.links.numbers())) {
+      await this.daemon.execute('object-del', { id: `link-${link}` });
+      await rm(join(this.#directory, `link-${link}`), { recursive: true, force: true });
+    }
+    await rm(join(this.#paths.copy, CLONE), { force: true });
+  }
+
+  #graph(): NamedGraph {
+    const { graph } = this.#saved.value;
+    if (graph === undefined) throw new Error('the volume is not connected');
+    return graph;
+  }
+
+  #newName(prefix: string): string {
+    this.#saved.update({ serial: this.#saved.value.serial + 1 });
+    return prefix + this.#saved.value.serial;
+  }
+
+  #assertSound(): void {
+    if (this.failed !== undefined) throw new Error('a disk of the volume returned an error');
+  }
+}

@@ -1,0 +1,175 @@
+/** One run of qemu-storage-daemon, without privileges, and with nothing in sight but /usr and its volume. */
+
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { Daemon } from '../../../../agents/node/common/daemon.ts';
+import { runCommand } from '../../../lib/linux/command.ts';
+import { findProgram } from '../../../lib/linux/find-program.ts';
+import { STORAGE_DAEMON } from './prerequisites.ts';
+import { Qmp } from './qmp.ts';
+import { AS_USER, shareDirectory, type VolumePaths } from './run-files.ts';
+
+/** Options of the command line, each with its value. */
+export type DaemonOptions = readonly (readonly [option: string, value: object | string])[];
+
+/** As a FUSE mount point it makes libfuse use that descriptor. QEMU wants a regular file there. */
+export const FUSE_DESCRIPTOR = '/dev/fd/3';
+
+const START_POLL_MS = 10;
+const START_POLLS_MAX = 3000;
+
+/** Arguments: the file to mount FUSE on or "", and the command. */
+const LAUNCH_SCRIPT = `
+set -e
+echo -999 2> /dev/null > /proc/self/oom_score_adj || true
+if [ -n "$1" ]; then
+  : > "$1"
+  exec 3<> /dev/fuse
+  busybox mount -i -t fuse -o fd=3,rootmode=100000,user_id=0,group_id=0 skein-volume "$1"
+fi
+shift
+exec "$@"`;
+
+/**
+ * Arguments: the directories for /run and /copy, and the command. The daemon must hold no other
+ * mount: if its exit unmounted the file system that it serves, it would wait for itself for ever.
+ */
+const CONFINE_SCRIPT = `
+set -e
+umask 022
+mkdir -p root
+mount -t tmpfs -o mode=755 root root
+cd root
+mkdir -p run copy old dev/fd
+: > dev/null > .${FUSE_DESCRIPTOR}
+for name in usr bin sbin lib lib64; do
+  if [ -L /$name ]; then cp -P /$name .; elif [ -d /$name ]; then mkdir $name; mount --bind /$name $name; fi
+done
+mount --bind /dev/null dev/null
+mount --bind "$1" run
+mount --bind "$2" copy
+shift 2
+pivot_root . old
+cd /
+"$BUSYBOX" umount -l /old
+exec "$@"`;
+
+export class StorageDaemon {
+  readonly #daemon: Daemon;
+  readonly #paths: VolumePaths;
+  readonly #directory: string;
+  readonly #socket: string;
+  #connecting: Promise<Qmp> | undefined;
+  #qmp: Qmp | undefined;
+  #isLetGo = false;
+
+  /** The daemon sees `directory` as /run. `role` is unique within the volume. */
+  constructor(paths: VolumePaths, directory: string, role: string) {
+    this.#daemon = daemonOf(paths, role);
+    this.#paths = paths;
+    this.#directory = directory;
+    this.#socket = `sockets/${role}.qmp`;
+  }
+
+  /** Resolves when all options are in effect. With `device`, FUSE_DESCRIPTOR leads to that file. */
+  async start(options: DaemonOptions, device = ''): Promise<void> {
+    const socket = join(this.#directory, this.#socket);
+    await rm(socket, { force: true });
+    const busybox = findProgram({ program: 'busybox', package: 'busybox-static' });
+    const confine = [busybox, 'sh', '-c', CONFINE_SCRIPT, 'sh', this.#directory, this.#paths.copy];
+    const command = [
+      ...[findProgram({ program: 'setpriv', package: 'util-linux' }), ...AS_USER],
+      findProgram(STORAGE_DAEMON),
+      ...options.flatMap(([option, value]) => [
+        `--${option}`,
+        typeof value === 'string' ? value : JSON.stringify(value),
+      ]),
+      ...['--chardev', `socket,id=qmp,path=/run/${this.#socket},server=on,wait=off`],
+      ...['--monitor', 'chardev=qmp'],
+    ];
+    await this.#daemon.ensure({
+      program: 'sh',
+      package: 'dash',
+      args: ['-c', LAUNCH_SCRIPT, 'sh', device, 'unshare', '--mount', ...confine, ...command],
+      env: { BUSYBOX: busybox },
+      once: true,
+    });
+    await untilListening(this.#daemon, socket);
+  }
+
+  isAlive(): boolean {
+    return this.#daemon.isAlive();
+  }
+
+  hasExited(): boolean {
+    return this.#daemon.hasExited();
+  }
+
+  lastOutput(): string {
+    return this.#daemon.lastOutput();
+  }
+
+  /** Names the oldest command without a reply. */
+  get waitingFor(): string | undefined {
+    return this.#qmp?.waitingFor;
+  }
+
+  /** Runs a QMP command. */
+  async execute<T = unknown>(command: string, args?: object): Promise<T> {
+    if (this.#qmp?.isClosed !== false) {
+      this.#connecting ??= Qmp.connect(join(this.#directory, this.#socket)).finally(() => {
+        this.#connecting = undefined;
+      });
+      this.#qmp = await this.#connecting;
+    }
+    if (this.#isLetGo) this.#qmp.close();
+    return this.#qmp.execute<T>(command, args);
+  }
+
+  /**
+   * Leaves the daemon, its name and its one QMP connection to a successor. What is still under way
+   * here can no longer command or kill it.
+   */
+  letGo(): void {
+    this.#isLetGo = true;
+    this.#qmp?.close();
+  }
+
+  /** Resolves when it can write no more. */
+  async kill(): Promise<void> {
+    if (this.#isLetGo) throw new Error('the daemon belongs to a successor');
+    this.#qmp?.close();
+    await this.#daemon.kill();
+  }
+}
+
+/** The major version that is installed now. */
+export async function qemuVersion(): Promise<number> {
+  const output = await runCommand(findProgram(STORAGE_DAEMON), ['--version']);
+  return Number(/version (\d+)/.exec(output)?.[1]);
+}
+
+/** A process of the volume. */
+export function daemonOf({ name, daemons }: VolumePaths, role: string): Daemon {
+  return new Daemon(`volume-${name}-${role}`, daemons);
+}
+
+/** Makes the directory of a session or receiver, in which USER can write only to `sockets`. */
+export async function makeRunDirectory({ run }: VolumePaths, directory: string): Promise<void> {
+  for (const path of [dirname(run), run, directory]) await shareDirectory(path);
+  await shareDirectory(join(directory, 'sockets'), true);
+}
+
+/** Rejects with the daemon's output if it exits before it has made `socket`. */
+export async function untilListening(daemon: Daemon, socket: string): Promise<void> {
+  for (let polls = 0; !existsSync(socket); polls++) {
+    if (polls === START_POLLS_MAX || !daemon.isAlive()) {
+      throw new Error(`a program of the volume did not start: ${daemon.lastOutput()}`);
+    }
+    await delay(START_POLL_MS);
+  }
+  // The file appears at bind(2), just before listen(2).
+  await delay(START_POLL_MS);
+}

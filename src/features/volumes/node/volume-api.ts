@@ -1,0 +1,86 @@
+/** What the keeper of one volume needs of the cluster. */
+
+import { isHostUp } from '../../../../agents/common/host-state.ts';
+import { type ApiError, isConflict, isNotFound } from '../../../client/errors.ts';
+import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { cidrAddress } from '../../../lib/ip.ts';
+import {
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import { type Transition, transition } from '../../../resources/storage/replicated/transitions.ts';
+
+export type VolumeApiDeps = {
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly nodeName: string;
+  readonly clusterId: string;
+};
+
+export const VOLUMES = REPLICATED_VOLUMES as KindName;
+
+export class VolumeApi {
+  readonly node: string;
+  readonly cluster: string;
+  readonly #deps: VolumeApiDeps;
+  readonly #key: { readonly name: string };
+
+  constructor(deps: VolumeApiDeps, name: string) {
+    this.node = deps.nodeName;
+    this.cluster = deps.clusterId;
+    this.#deps = deps;
+    this.#key = { name };
+  }
+
+  /** It may be old, but was committed. */
+  cached(): ReplicatedVolume | undefined {
+    return this.#deps.client.informer(VOLUMES).get(this.#key) as ReplicatedVolume | undefined;
+  }
+
+  /** A linearizable read. Undefined if the volume does not exist. */
+  async read(): Promise<ReplicatedVolume | undefined> {
+    try {
+      return (await this.#deps.client.get(VOLUMES, this.#key)) as ReplicatedVolume;
+    } catch (error) {
+      // A kind that is not served just now is NotFound too, and must not cost the data.
+      const isGone =
+        isNotFound(error) && (error as ApiError).status.details?.name === this.#key.name;
+      if (isGone) return undefined;
+      throw error;
+    }
+  }
+
+  /** Applies `change` to exactly this version of the volume. */
+  async write(
+    volume: ReplicatedVolume | undefined,
+    change: Transition,
+  ): Promise<'written' | 'refused' | 'conflict'> {
+    const context = { cluster: this.cluster, now: this.now() };
+    const status = volume?.status && transition(volume.status, change, context);
+    if (status === undefined) return 'refused';
+    try {
+      await this.#deps.client.updateStatus(VOLUMES, { ...volume, status } as KindMap[KindName]);
+      return 'written';
+    } catch (error) {
+      if (isConflict(error) || isNotFound(error)) return 'conflict';
+      throw error;
+    }
+  }
+
+  now(): string {
+    return new Date(this.#deps.clock.nowMs()).toISOString();
+  }
+
+  isHostUp(name: string): boolean {
+    const node = this.#deps.client.informer('Node').get({ name });
+    return node !== undefined && isHostUp(node);
+  }
+
+  /** This node's address in the pod network, which passes NAT and outlasts a DHCP lease. */
+  address(): string {
+    const cidr = this.#deps.client.informer('Node').get({ name: this.node })?.spec?.podCIDR;
+    if (!cidr) throw new Error('the node has no podCIDR yet');
+    return cidrAddress(cidr);
+  }
+}

@@ -1,0 +1,315 @@
+/** Explains a ReplicatedVolume, and the PersistentVolume and the claim that stand for it. */
+
+import { isHostAlive, isNodeReady } from '../../../../agents/common/host-state.ts';
+import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
+import type { KindName } from '../../../client/types.ts';
+import type { Evidence, ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
+import { shell } from '../../../diagnostics/why/common/commands.ts';
+import {
+  causedBy,
+  diagnose,
+  type Finding,
+  fine,
+  isFault,
+  isNew,
+  unknown,
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, WhyContext, World } from '../../../diagnostics/why/common/explainer.ts';
+import { mayReadAll, readable, warningsOf } from '../../../diagnostics/why/common/lookups.ts';
+import { listOf, refTo, titleOf } from '../../../diagnostics/why/common/refs.ts';
+import { genericExplainer } from '../../../diagnostics/why/generic.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { unreachable } from '../../../lib/invariant.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
+import { isDeleted } from '../../../resources/storage/deleted-volumes.ts';
+import {
+  COPIES_WANTED,
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import {
+  type CopyReport,
+  describeScrub,
+  isUsable,
+  reportVolume,
+  type VolumeReport,
+} from '../../../resources/storage/replicated/report.ts';
+import { copiesDiffer } from '../../../resources/storage/replicated/scrub.ts';
+import { OBSTACLE_ANNOTATION } from '../../../resources/storage/replicated/summary.ts';
+
+type Cluster = Pick<WhyContext, 'client' | 'clusterId'>;
+
+const NODES_SHOWN_MAX = 5;
+const FOLLOW = { text: 'Follow its copies', command: 'skein volume list' };
+
+export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
+  mayHaveProblem: (volume, world) =>
+    reportOf(volume, world).health !== 'Healthy' || findWarning(volume) !== undefined,
+  *explain(volume, world) {
+    if (isDeleted(volume, world.clusterId)) {
+      const command = `skein volume undelete ${volume.metadata.name}`;
+      const kept = fine('Deleted', `${titleOf(volume)} is deleted, and its data is still kept`);
+      return diagnose(volume, { ...kept, remedies: [{ text: 'Bring it back', command }] });
+    }
+    const report = reportOf(volume, world);
+    const finding = yield* evaluate(volume, report, world);
+    const copies = report.copies.map(copyEvidence);
+    const obstacle = reportedObstacle(volume);
+    const reported = obstacle ? [{ text: `the controller reports: ${obstacle}` }] : [];
+    const evidence = [
+      ...copies,
+      ...(report.scrub ? [{ text: describeScrub(report.scrub) }] : []),
+      ...reported,
+      ...(finding.evidence ?? []),
+      ...warningsOf(world, volume),
+    ];
+    return diagnose(volume, { ...finding, evidence });
+  },
+};
+
+export const persistentVolumeExplainer: Explainer<PersistentVolume> = {
+  // The overview has the ReplicatedVolume and its claim.
+  candidates: () => [],
+  mayHaveProblem: () => false,
+  *explain(volume, world) {
+    const name = replicatedNameOf(volume);
+    const found = yield* explainCopies(name, `${titleOf(volume)} is replicated`, world);
+    const ofClaim = found && isFault(found) ? undefined : yield* explainByClaim(volume, world);
+    const finding = ofClaim?.severity === 'ok' ? (found ?? ofClaim) : (ofClaim ?? found);
+    return finding ? diagnose(volume, finding) : yield* genericExplainer.explain(volume, world);
+  },
+};
+
+/** The name of the ReplicatedVolume behind a PersistentVolume, if there is one. */
+export function replicatedNameOf({ spec: { csi } }: PersistentVolume): string | undefined {
+  return csi?.driver === REPLICATED_DRIVER ? csi.volumeHandle : undefined;
+}
+
+/** The finding of an object that relies on the volume `name`; undefined if that is missing or hidden. */
+export function* explainCopies(
+  name: string | undefined,
+  effect: string,
+  world: World,
+): Steps<Finding | undefined> {
+  if (name === undefined) return undefined;
+  const root = yield* world.explain({ apiVersion: 'skein.io/v1', kind: 'ReplicatedVolume', name });
+  return root && causedBy(root, effect);
+}
+
+/** True for a finding that stems from a replicated volume. */
+export function isOfCopies({ culprit }: { readonly culprit?: ObjectRef }): boolean {
+  return culprit?.kind === 'ReplicatedVolume';
+}
+
+/** The report of the volume `name`; undefined if there is none. */
+export function findReport(name: string, cluster: Cluster): VolumeReport | undefined {
+  const { client } = cluster;
+  if (!client.definitionOutlines().get({ name: REPLICATED_VOLUMES })) return undefined;
+  const volume = client.informer(REPLICATED_VOLUMES as KindName).get({ name });
+  return volume && reportOf(volume as unknown as ReplicatedVolume, cluster);
+}
+
+/**
+ * The finding that too few nodes can hold a copy of `sizeBytes`, besides `holders`, which have one.
+ * Undefined if there are enough, or the user may not get the nodes.
+ */
+export function* explainTooFewNodes(
+  effect: string,
+  { sizeBytes, holders }: { readonly sizeBytes: number; readonly holders: readonly string[] },
+  world: World,
+): Steps<Finding | undefined> {
+  if (!mayReadAll(world, 'Node')) return undefined;
+  const nodes = yield* readable(world, 'Node');
+  const obstacles: string[] = [];
+  for (const node of nodes) {
+    const { name } = node.metadata;
+    const obstacle = holders.includes(name) ? undefined : obstacleOf(node, sizeBytes);
+    if (obstacle) obstacles.push(`node ${name} ${obstacle}`);
+    yield;
+  }
+  if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
+  const mend = { text: 'Mend that node; there, see all that it lacks', command: 'skein doctor' };
+  const join = { text: 'Let another machine join', command: 'skein token create' };
+  return {
+    severity: 'error',
+    reason: 'TooFewNodesForCopies',
+    cause: `${effect}: it needs two nodes for its copies, and ${obstacles[0] ?? 'the cluster has only one'}`,
+    evidence: obstacles.slice(0, NODES_SHOWN_MAX).map((text) => ({ text })),
+    remedies: obstacles.length > 0 ? [mend, join] : [join],
+  };
+}
+
+/** A PersistentVolume has no conditions. What its node reports is explained with its claim. */
+function* explainByClaim(volume: PersistentVolume, world: World): Steps<Finding | undefined> {
+  const { phase, message = 'no reason is given' } = volume.status ?? {};
+  const title = titleOf(volume);
+  if (phase === 'Failed')
+    return {
+      severity: 'warning',
+      reason: 'VolumeFailed',
+      cause: `${title} has failed: ${message}`,
+    };
+  if (phase !== 'Bound') return undefined;
+  const { namespace, name = '' } = volume.spec.claimRef ?? {};
+  const root = yield* world.explain(refTo('PersistentVolumeClaim', namespace, name));
+  if (root) return causedBy(root, `${title} is claimed`);
+  return unknown('NotObserved', `${title} has a claim that is missing or hidden`);
+}
+
+function obstacleOf(node: Node, sizeBytes: number): string | undefined {
+  const space = volumeSpaceOf(node);
+  if (!isNodeReady(node)) return 'is not ready';
+  if (space === undefined) return 'has not reported its room for volumes; it may need an upgrade';
+  if (space.lacks) return `cannot hold one: ${space.lacks}`;
+  if (node.spec?.unschedulable) return 'is cordoned';
+  if (space.freeBytes >= sizeBytes) return undefined;
+  return `has room for only ${Math.floor(space.freeBytes / 2 ** 20)} MiB`;
+}
+
+function reportOf(volume: ReplicatedVolume, { client, clusterId }: Cluster): VolumeReport {
+  const isNodeUp = (name: string) => isHostAlive(client.informer('Node').get({ name }));
+  return reportVolume(volume, { cluster: clusterId, isNodeUp });
+}
+
+/** With one copy to choose from, the command is complete. It shows what would be lost, and asks. */
+function remediesInDoubt({ name, copies }: VolumeReport): Remedy[] {
+  const choose = (...node: string[]) => shell('skein', 'volume', 'choose', name, ...node);
+  const [only, ...others] = copies.filter(({ prospect }) => prospect?.kind !== 'impossible');
+  if (only?.prospect?.kind !== 'possible' || others.length > 0) {
+    return [{ text: 'Let its nodes join, compare the copies and choose one', command: choose() }];
+  }
+  return [
+    { text: 'If another machine still has a copy, let it join first: that may be the newer one' },
+    { text: `Otherwise go on with the copy on ${only.node}`, command: choose(only.node) },
+  ];
+}
+
+function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World): Steps<Finding> {
+  const { name, health, copies } = report;
+  const title = titleOf(volume);
+  const command = shell('skein', 'volume', 'choose', name);
+  if (volume.metadata.deletionTimestamp) return fine('Terminating', `${title} is being deleted`);
+  switch (health) {
+    case 'InDoubt':
+      return {
+        severity: 'error',
+        reason: 'VolumeInDoubt',
+        cause: report.hasDiverged
+          ? `${title} is in doubt: a copy has writes of which the cluster has lost the record, as after a machine was put back to an older image`
+          : `${title} is in doubt: after a restore or recovery the cluster cannot tell which copy is the newest`,
+        remedies: remediesInDoubt(report),
+      };
+    case 'Unavailable':
+      return {
+        severity: 'critical',
+        reason: 'VolumeUnavailable',
+        cause: `${title} has no usable copy in sync: ${copies.map(describeState).join(', ')}`,
+        remedies: [
+          {
+            text: 'Bring back the node or the disk of a copy in sync; if that is intact, nothing is lost',
+          },
+          { text: 'If that is gone for good, see what another copy would lose', command },
+        ],
+      };
+    case 'Degraded':
+      if (!copiesDiffer(report)) return yield* evaluateDegraded(title, report, world);
+      return {
+        severity: 'critical',
+        reason: 'CopiesDiffer',
+        cause: `${title} has a damaged copy: ${describeScrub(report.scrub)}`,
+        remedies: [{ text: 'Neither is repaired from the other until you choose one', command }],
+      };
+    case 'Provisioning':
+      return yield* evaluateNew(volume, report, world);
+    case 'Healthy': {
+      const nodes = listOf(copies.filter(isUsable).map(({ node }) => node));
+      const cause = `${title} has copies in sync on ${nodes}`;
+      const silent = copies.filter(isUsable).find(({ node: name }) => {
+        const node = world.client.informer('Node').get({ name });
+        return node && findCondition(node, 'Ready')?.status === 'Unknown';
+      });
+      const doubt =
+        silent && unknown('NodeSilent', `${cause}, but ${silent.node} does not report now`);
+      return findWarning(volume) ?? doubt ?? fine('Healthy', cause);
+    }
+    default:
+      return unreachable(health);
+  }
+}
+
+function* evaluateDegraded(title: string, report: VolumeReport, world: World): Steps<Finding> {
+  const { copies, sizeBytes } = report;
+  const effect = `${title} has only one usable copy, on ${copies.find(isUsable)?.node}`;
+  const others = copies.filter((copy) => !isUsable(copy));
+  const holders = copies.filter(({ isNodeUp }) => isNodeUp).map(({ node }) => node);
+  const tooFew = yield* explainTooFewNodes(effect, { sizeBytes, holders }, world);
+  const repairs = others.flatMap(({ node, state, isNodeUp }) => {
+    if (!isNodeUp) return { text: `Bring ${node} back; its copy catches up by itself` };
+    if (state === 'CatchingUp') return [];
+    return { text: `On ${node}, check the disk and the pod network`, command: 'skein doctor' };
+  });
+  return {
+    severity: 'warning',
+    reason: 'VolumeDegraded',
+    cause: tooFew?.cause ?? [effect, ...others.map(describeState)].join('; '),
+    evidence: tooFew?.evidence ?? [],
+    remedies: [...repairs, ...(tooFew?.remedies ?? [FOLLOW])],
+  };
+}
+
+function* evaluateNew(
+  volume: ReplicatedVolume,
+  report: VolumeReport,
+  world: World,
+): Steps<Finding> {
+  const { copies, sizeBytes } = report;
+  const effect = `${titleOf(volume)} is not ready yet`;
+  const holders = copies.filter(({ isNodeUp }) => isNodeUp).map(({ node }) => node);
+  const tooFew = yield* explainTooFewNodes(effect, { sizeBytes, holders }, world);
+  const fault = tooFew ?? findWarning(volume);
+  if (fault) return { ...fault, severity: 'error' };
+  const obstacle = reportedObstacle(volume);
+  const cause = `${effect}: ${obstacle || copies.map(describeState).join(', ') || 'it has no copy'}`;
+  const isBusy = copies.some(
+    ({ state, isNodeUp }) => isNodeUp && (state === 'Creating' || state === 'CatchingUp'),
+  );
+  if (!obstacle && (isBusy || isNew(world, volume))) return fine('Provisioning', cause);
+  return { severity: 'error', reason: 'ProvisioningStalled', cause, remedies: [FOLLOW] };
+}
+
+function reportedObstacle({ metadata }: ReplicatedVolume): string | undefined {
+  return metadata.annotations?.[OBSTACLE_ANNOTATION];
+}
+
+function findWarning(volume: ReplicatedVolume): Finding | undefined {
+  const copy = volume.status?.copies.find(({ warning }) => warning !== undefined);
+  if (copy === undefined) return findFailedScrub(volume);
+  return {
+    severity: 'warning',
+    reason: 'CopyFailing',
+    cause: `${titleOf(volume)} has a problem on node ${copy.node}: ${copy.warning}`,
+    remedies: [{ text: `Mend that on ${copy.node}, which keeps trying`, command: 'skein doctor' }],
+  };
+}
+
+function findFailedScrub(volume: ReplicatedVolume): Finding | undefined {
+  const scrub = volume.status?.scrub;
+  if (scrub?.failure === undefined) return undefined;
+  const command = shell('skein', 'volume', 'scrub', volume.metadata.name);
+  return {
+    severity: 'warning',
+    reason: 'ScrubFailed',
+    cause: `${titleOf(volume)} is unchecked: ${describeScrub(scrub)}`,
+    remedies: [{ text: 'Mend that, and compare the copies again', command }],
+  };
+}
+
+function describeState({ node, state, progress }: CopyReport): string {
+  return `the copy on ${node} is ${state}${progress === undefined ? '' : ` (${progress}%)`}`;
+}
+
+function copyEvidence(copy: CopyReport): Evidence {
+  return { text: [describeState(copy), ...copy.notes].join('; ') };
+}

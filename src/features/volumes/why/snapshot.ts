@@ -1,0 +1,43 @@
+/** Explains a VolumeSnapshot. It has no conditions, and stays `readyToUse` when its copies are lost. */
+
+import { kubectl } from '../../../diagnostics/why/common/commands.ts';
+import {
+  diagnose,
+  type Finding,
+  fine,
+  isNew,
+  unknown,
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { VolumeSnapshot } from '../../../resources/storage/volume-snapshot.ts';
+import { explainCopies } from './replicated-volume.ts';
+
+export const snapshotExplainer: Explainer<VolumeSnapshot> = {
+  // The overview has the ReplicatedVolume of one that was taken.
+  mayHaveProblem: ({ status }) => status?.error !== undefined,
+  *explain(snapshot, world) {
+    return diagnose(snapshot, yield* evaluate(snapshot, world));
+  },
+};
+
+function* evaluate(snapshot: VolumeSnapshot, world: World): Steps<Finding> {
+  const title = titleOf(snapshot);
+  const { readyToUse, error } = snapshot.status ?? {};
+  if (readyToUse) {
+    const copies = yield* explainCopies(
+      `snapshot-${snapshot.metadata.uid}`,
+      `${title} was taken`,
+      world,
+    );
+    return copies ?? fine('Taken', `${title} was taken, as its driver reports`);
+  }
+  if (!error) return unknown('NotObserved', `${title} is not ready to use yet`);
+  return {
+    severity: isNew(world, snapshot) ? 'unknown' : 'warning',
+    reason: 'SnapshotFailed',
+    cause: `${title} cannot be used: ${error.message ?? 'its driver gives no reason'}`,
+    remedies: [{ text: 'Read its events', command: kubectl('describe', refOf(snapshot)) }],
+  };
+}

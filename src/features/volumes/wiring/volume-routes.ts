@@ -1,0 +1,172 @@
+/** The node's side of `skein volume`, and the check that precedes a node's removal. */
+
+import { isHostAlive } from '../../../../agents/common/host-state.ts';
+import { isConflict } from '../../../client/errors.ts';
+import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { ControlRoutes } from '../../../control/server.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { collect, runYielding } from '../../../lib/event-loop/time-budget.ts';
+import { invariant } from '../../../lib/invariant.ts';
+import { nodeOf } from '../../../node/control/status-parts.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+} from '../../../resources/generated/kinds.ts';
+import { isDeleted } from '../../../resources/storage/deleted-volumes.ts';
+import {
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import type { VolumeReport } from '../../../resources/storage/replicated/report.ts';
+import type { SummaryContext } from '../../../resources/storage/replicated/summary.ts';
+import { objectKey, REPLICATED_VOLUMES_PREFIX, resourcePrefix } from '../../../store/keys.ts';
+import type { Store, StoreReader } from '../../../store/types.ts';
+
+type Reader = {
+  readonly store: StoreReader;
+  readonly cluster: { readonly clusterId: string };
+  readonly clock: Clock;
+};
+
+type Components = Reader & {
+  readonly store: Pick<Store, 'readBarrier'>;
+  readonly client: Pick<Client, 'updateStatus'>;
+};
+
+const NAMES_MAX = 3;
+const CONFLICTS_MAX = 5;
+
+const loadReport = () => import('../../../resources/storage/replicated/report.ts');
+
+/** Returns the routes. Only those that change a volume need a quorum. */
+export function volumeRoutes(components: Components): ControlRoutes {
+  const { clock } = components;
+  const context = volumeContext(components);
+  return {
+    'GET /volumes': async () => {
+      const { reportVolume } = await loadReport();
+      const reports = readVolumes(components).map((volume) => reportVolume(volume, context));
+      return { volumes: await runYielding(collect(reports), clock) };
+    },
+    'POST /volumes/find': async ({ name }) =>
+      (await loadReport()).reportVolume(findVolume(components, String(name)), context),
+    'POST /volumes/choose': (request) => choose(components, request),
+    'POST /volumes/scrub': ({ name }) => requestScrub(components, String(name)),
+  };
+}
+
+/** The context for the states of copies. It reads the Nodes at each use. */
+export function volumeContext({ store, cluster }: Omit<Reader, 'clock'>): SummaryContext {
+  return { cluster: cluster.clusterId, isNodeUp: (name) => isHostAlive(nodeOf(store, name)) };
+}
+
+/** Names the volumes that would lose writes with `node`, and the remedy. Undefined without any. */
+export async function volumesAtRisk(reader: Reader, node: string): Promise<string | undefined> {
+  const { store, cluster, clock } = reader;
+  const { dependsOn } = await loadReport();
+  const hasNode = (name: string) => nodeOf(store, name) !== undefined;
+  const context = { cluster: cluster.clusterId, hasNode };
+  const search = collect(readVolumes(reader), (volume) => dependsOn(volume, node, context));
+  const volumes = await runYielding(search, clock);
+  if (volumes.length === 0) return undefined;
+  const names = volumes
+    .slice(0, NAMES_MAX)
+    .map(({ metadata, spec: { owner } }) => `${metadata.name} (${owner.namespace}/${owner.name})`);
+  const more = volumes.length > NAMES_MAX ? ` and ${volumes.length - NAMES_MAX} more` : '';
+  return `no node but ${node} is known to have all data of the replicated volume ${names.join(', ')}${more}. Wait until "skein volume list" shows another copy in sync, or run "skein volume choose"`;
+}
+
+async function choose(
+  components: Components,
+  request: Readonly<Record<string, unknown>>,
+): Promise<VolumeReport> {
+  const { store, client, clock } = components;
+  const { refuseChoice, reportVolume } = await loadReport();
+  const { transition } = await import('../../../resources/storage/replicated/transitions.ts');
+  const [name, node] = [String(request['name']), String(request['node'])];
+  const context = volumeContext(components);
+  const changed = new SkeinError(
+    'config-invalid',
+    `${name} has changed since it was shown, so no copy was chosen; repeat the command`,
+  );
+  await store.readBarrier();
+  const volume = findVolume(components, name);
+  if (volume.metadata.resourceVersion !== request['resourceVersion']) throw changed;
+  // A node may have come back meanwhile, which does not change the volume.
+  const force = request['force'] === true;
+  const refusal = refuseChoice(reportVolume(volume, context), node, { force });
+  if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
+  const at = { cluster: context.cluster, now: new Date(clock.nowMs()).toISOString() };
+  const status = volume.status && transition(volume.status, { kind: 'choose', node }, at);
+  invariant(status !== undefined, 'a choice that is not refused is allowed', { name, node });
+  const written = await client
+    .updateStatus(REPLICATED_VOLUMES as KindName, { ...volume, status } as KindMap[KindName])
+    .catch((error: unknown) => Promise.reject(isConflict(error) ? changed : error));
+  return reportVolume(written as unknown as ReplicatedVolume, context);
+}
+
+/** A scrub that waits or runs already serves this request too. */
+async function requestScrub(components: Components, name: string): Promise<VolumeReport> {
+  const { store, client, clock } = components;
+  const { refuseScrub, reportVolume } = await loadReport();
+  const { transition } = await import('../../../resources/storage/replicated/transitions.ts');
+  const context = volumeContext(components);
+  for (let conflicts = 0; ; conflicts++) {
+    await store.readBarrier();
+    const volume = findVolume(components, name);
+    const refusal = refuseScrub(reportVolume(volume, context));
+    if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
+    if (volume.status?.generations === undefined) {
+      const why =
+        'a scrub needs feature level 5, which the cluster reaches by itself when every node runs this release';
+      throw new SkeinError('config-invalid', why);
+    }
+    const at = { cluster: context.cluster, now: new Date(clock.nowMs()).toISOString() };
+    const status = transition(volume.status, { kind: 'request-scrub' }, at) ?? volume.status;
+    try {
+      await client.updateStatus(
+        REPLICATED_VOLUMES as KindName,
+        { ...volume, status } as KindMap[KindName],
+      );
+      return reportVolume({ ...volume, status }, context);
+    } catch (error) {
+      if (!isConflict(error) || conflicts === CONFLICTS_MAX) throw error;
+    }
+  }
+}
+
+/** `name` is that of a volume, or `namespace/claim`. Throws config-invalid if there is none. */
+function findVolume({ store, cluster }: Reader, name: string): ReplicatedVolume {
+  const isClaim = name.includes('/');
+  const found = store.get(`${REPLICATED_VOLUMES_PREFIX}/${isClaim ? volumeOf(store, name) : name}`);
+  const volume = found?.object as ReplicatedVolume | undefined;
+  if (volume && isDeleted(volume, cluster.clusterId)) {
+    const remedy = `to bring it back: skein volume undelete ${volume.metadata.name}`;
+    throw new SkeinError('config-invalid', `${name} is deleted; ${remedy}`);
+  }
+  if (volume) return volume;
+  const what = isClaim ? `claim "${name}" with a replicated volume` : `replicated volume "${name}"`;
+  throw new SkeinError(
+    'config-invalid',
+    `there is no ${what}; give a volume or namespace/claim from: skein volume list`,
+  );
+}
+
+/** Not by `spec.owner`: a retained volume names a claim that is gone, and may serve another. */
+function volumeOf(store: StoreReader, claimKey: string): string {
+  const key = `${resourcePrefix('', 'persistentvolumeclaims')}${claimKey}`;
+  const claim = store.get(key)?.object as PersistentVolumeClaim | undefined;
+  const name = claim?.spec.volumeName;
+  if (name === undefined) return claim ? `pvc-${claim.metadata.uid}` : '';
+  const volume = store.get(objectKey({ group: '', plural: 'persistentvolumes', name }));
+  return (volume?.object as PersistentVolume | undefined)?.spec.csi?.volumeHandle ?? name;
+}
+
+/** Those that are not deleted. */
+function* readVolumes({ store, cluster }: Reader): Generator<ReplicatedVolume> {
+  for (const item of store.view(REPLICATED_VOLUMES_PREFIX).values()) {
+    const volume = item.glance() as ReplicatedVolume;
+    if (!isDeleted(volume, cluster.clusterId)) yield volume;
+  }
+}

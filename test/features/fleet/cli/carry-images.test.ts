@@ -1,0 +1,47 @@
+import t from 'tap';
+import { chooseImages } from '../../../../src/features/fleet/cli/carry-images.ts';
+
+const image = (tag: string, id: string, pinned: boolean) => ({
+  id,
+  tags: [tag],
+  digests: [],
+  sizeBytes: 1,
+  pinned,
+});
+const nodes = [
+  {
+    node: 'a',
+    images: [
+      image('shop:1', 'new', true),
+      image('redis:7', 'pulled', false),
+      image('two:1', 'x', true),
+    ],
+  },
+  { node: 'b', images: [image('shop:1', 'old', false), image('two:1', 'y', true)] },
+  { node: 'c', error: 'it is down' },
+];
+const choose = (used: string[], given: string[] = []) => chooseImages({ nodes }, { used, given });
+
+t.test('fleet apply: loaded images are carried, and sites pull the others', async (t) => {
+  const { images, lines } = choose(['docker.io/shop:1', 'shop:1', 'redis:7']);
+  t.strictSame(images, [{ name: 'shop:1', id: 'new' }]);
+  t.match(lines, [/shop:1: the hub carries/, /redis:7: each site pulls it.*no answer from c/]);
+});
+
+t.test('fleet apply: --image keeps a name only if no manifest has it', async (t) => {
+  t.strictSame(choose(['redis:7'], ['redis:7', 'shop:1']).images, [
+    { name: 'redis:7', id: 'pulled' },
+    { name: 'shop:1', id: 'new', keepName: true },
+  ]);
+});
+
+t.test('fleet apply: a missing or ambiguous image is refused', async (t) => {
+  t.throws(() => choose([], ['absent:1']), /has no image absent:1/);
+  t.throws(() => choose(['two:1']), /different images/);
+});
+
+t.test('fleet apply: --image warns of the tag that pods always pull', async (t) => {
+  const report = { nodes: [{ node: 'a', images: [image('shop:latest', 'new', true)] }] };
+  t.match(chooseImages(report, { used: [], given: ['shop'] }).lines.join(), 'IfNotPresent');
+  t.notMatch(chooseImages(report, { used: ['shop'], given: [] }).lines.join(), 'IfNotPresent');
+});

@@ -1,0 +1,34 @@
+import t from 'tap';
+import type { BundleSpec } from '../../../../src/features/fleet/kinds/bundle.ts';
+import type { Site } from '../../../../src/features/fleet/kinds/site.ts';
+import { previewBundle } from '../../../../src/features/fleet/wiring/bundle-preview.ts';
+
+function warningsFor(target: string, more = ''): Promise<string[]> {
+  const text = `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web},
+  spec: {template: {metadata: {labels: {app: web}}}}}
+---
+{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: load},
+  spec: {scaleTargetRef: {kind: Deployment, name: ${target}}}}
+${more}`;
+  const content: BundleSpec['content'] = { files: [{ name: 'all.yaml', text }] };
+  const spec = { content, rollout: { deadlineSeconds: 60 } } as BundleSpec;
+  return previewBundle('shop', spec, [{ metadata: { name: 'north' } } as Site]);
+}
+
+t.test('fleet apply: an autoscaler whose target the Bundle lacks gets a warning', async (t) => {
+  t.strictSame(await warningsFor('web'), []);
+  t.match(await warningsFor('wbe'), [/Deployment default.wbe.*scaleTargetRef/]);
+});
+
+t.test('fleet apply: a Service that selects no pod of the Bundle gets a warning', async (t) => {
+  const selecting = (labels: string, more = '') =>
+    warningsFor(
+      'web',
+      `---\n{apiVersion: v1, kind: Service, metadata: {name: front}, spec: {selector: {${labels}}}}\n${more}`,
+    );
+  t.match(await selecting('app: wbe'), [/Service default.front.*spec.selector/]);
+  for (const labels of ['', 'app: web', 'statefulset.kubernetes.io/pod-name: web-0'])
+    t.strictSame(await selecting(labels), [], labels);
+  const custom = '---\n{apiVersion: example.com/v1, kind: Database, metadata: {name: db}}';
+  t.strictSame(await selecting('app: db', custom), [], 'an operator may create the pods');
+});

@@ -1,0 +1,55 @@
+/** The objects of a cluster that keep node a from rebooting. */
+
+import t from 'tap';
+import { DRAIN_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
+import { observe } from '../../../../../src/features/maintenance/cluster/reboots/observe.ts';
+import { REBOOT_POLICIES } from '../../../../../src/features/maintenance/kinds/reboots/reboot-policy.ts';
+import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import {
+  type Copy,
+  REPLICATED_VOLUMES,
+} from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { node } from '../../../../agents/cluster/support.ts';
+import { FakeInformers } from '../../../../support/fake-informers.ts';
+import { behind, inSync, volumeWith } from '../../../../support/stored-volumes.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
+
+type Stored = readonly [kind: string, object: object];
+
+const beside = (copy: Copy, status = {}): Stored => [
+  REPLICATED_VOLUMES,
+  volumeWith([inSync('a'), copy], status),
+];
+const policy = (spec: object): Stored => [REBOOT_POLICIES, { spec }];
+
+function obstacleOf([kind, object]: Stored): string {
+  const informers = new FakeInformers();
+  for (const name of 'ab') informers.put('Node', node(name));
+  informers.put(kind, { metadata: { name: 'x' }, ...object });
+  const context = { client: informers.client, clock: new VirtualClock(Date.UTC(2030, 0, 1, 12)) };
+  const answers = { voters: { leader: 'b', down: [] }, reportOf: () => undefined };
+  const { nodes, busy } = observe(context as never, answers).world;
+  return nodes[0]?.volumeAtRisk ? 'volume' : (busy ?? nodes[0]?.policy?.closed ?? 'none');
+}
+
+const CASES: Record<string, readonly [Stored, string]> = {
+  'the other copy is in sync': [beside(inSync('b')), 'none'],
+  'it is behind': [beside(behind('b')), 'volume'],
+  'its file is missing': [beside(inSync('b', { problem: 'gone' })), 'volume'],
+  'its disk has failed': [beside(inSync('b', { failedAt: 'then' })), 'volume'],
+  'nobody has used the volume': [beside(behind('b'), { isProvisioned: false }), 'none'],
+  'an Upgrade runs': [[UPGRADES, { status: { phase: 'Upgrading' } }], 'is changing nodes'],
+  'it soaks': [[UPGRADES, { status: { phase: 'Soaking' } }], 'none'],
+  'an experiment drains a node': [
+    ['Node', { ...node('b'), metadata: { name: 'b', annotations: { [DRAIN_ANNOTATION]: 'x' } } }],
+    'drains node b',
+  ],
+  'the policy is suspended': [policy({ suspend: true }), 'spec.suspend'],
+  'its window is closed': [policy({ window: { start: '02:00', end: '03:00' } }), 'is closed'],
+  'it is open': [policy({ window: { start: '11:00', end: '13:00' } }), 'none'],
+};
+
+t.test('reboots: volumes, other maintenance and the policy hold a node back', async (t) => {
+  for (const [name, [stored, expected]] of Object.entries(CASES))
+    t.match(obstacleOf(stored), expected, name);
+});
