@@ -53,7 +53,7 @@ const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [scale] [api] [
            scale: other sizes than 10x1000,100x10000,1000x100000
   --traefik=PATH
            ingress: the program to compare with, or TRAEFIK; else that of the search path
-  --save   writes the tables, without the goals, to docs/reference/benchmarks.md
+  --save   writes the tables, without goals and profiles, to docs/reference/benchmarks.md
   --quick  idle, everyday, scale, consensus, pods, start, failover, witness, fairness, pressure, network, ingress, chaos, volumes, fleet: a short run that shows that it works; never saved`;
 
 const PARTS = [

@@ -35,11 +35,19 @@ export function atMost(what: string, value: number, limit: number, unit: string)
 /** The longest stall that the code of a lab's nodes has caused since its start, in CPU time. */
 export async function stallRow(lab: string, during: string): Promise<Row> {
   const stalls = (await longStalls(lab, 0)).map((line) => JSON.parse(line) as StallFacts);
-  const [longest] = stalls.sort((a, b) => b.cpuMs - a.cpuMs);
+  return longestStallRow(stalls, during);
+}
+
+/** The longest of `stalls`, with the function that took most of it. Pure. */
+export function longestStallRow(
+  stalls: readonly Pick<StallFacts, 'loop' | 'cpuMs' | 'heaviest'>[],
+  during: string,
+): Row {
+  const [longest] = stalls.toSorted((a, b) => b.cpuMs - a.cpuMs);
   const what = `longest stall of an event loop (CPU) ${during}`;
   const row = limitRow(what, [longest?.cpuMs ?? 0], { worstMs: LOOP_CPU_MS_MAX });
   if (longest === undefined) return { ...row, measured: 'none of 100 ms' };
-  return { ...row, measured: `${row.measured} in ${longest.heaviest[0] ?? longest.loop}` };
+  return { ...row, profile: longest.heaviest[0] ?? longest.loop };
 }
 
 /** Milliseconds that `work` takes. */

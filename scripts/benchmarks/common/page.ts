@@ -17,6 +17,8 @@ export type Results = {
 const PATH = new URL('../../../docs/reference/benchmarks.md', import.meta.url).pathname;
 const RESULTS = /^Command: /m;
 const TABLE = /^\|.*(?:\n\|.*)*/m;
+/** The heads of the columns that only the terminal shows. */
+const UNSAVED = /^(goal|profile)/;
 
 /** The rows of the summary: its words, a section, and the beginning of a row there. */
 const HEADLINES = [
@@ -33,11 +35,11 @@ export async function saveResults(heading: string, results: Results): Promise<vo
   await writeFile(PATH, withSummary(withResults(await readFile(PATH, 'utf8'), heading, results)));
 }
 
-/** `page` with new results under `heading`; the method stays, and goals are left out. Pure. */
+/** `page` with new results under `heading`; the method stays, goals and profiles go. Pure. */
 export function withResults(page: string, heading: string, { part, text }: Results): string {
   const [method = ''] = sectionOf(page, heading).split(RESULTS);
   const command = `Command: \`scripts/bench ${part}\`, version ${VERSION}.`;
-  return withSection(page, heading, `${method}${command}\n${text.replace(TABLE, withoutGoals)}`);
+  return withSection(page, heading, `${method}${command}\n${text.replace(TABLE, savedColumns)}`);
 }
 
 /** `page` with the headline figures of its sections. Throws if one has no row. Pure. */
@@ -68,9 +70,9 @@ function sectionOf(page: string, heading: string): string {
   return section?.slice(heading.length) ?? '';
 }
 
-function withoutGoals(table: string): string {
+function savedColumns(table: string): string {
   const [head = [], , ...rows] = rowsOf(table);
-  const kept = (cells: readonly string[]) => cells.filter((_, at) => !head[at]?.startsWith('goal'));
+  const kept = (cells: readonly string[]) => cells.filter((_, at) => !UNSAVED.test(head[at] ?? ''));
   return tableOf(kept(head), rows.map(kept));
 }
 

@@ -9,15 +9,21 @@ export type Row = {
   readonly goal: string;
   /** Present if the goal is a limit (`limits.ts`). */
   readonly isMissed?: boolean;
+  /** Where the profiler has found the time spent. Printed, but not saved. */
+  readonly profile?: string;
 };
 
-/** The table of a part, with a column for peers if a row has one. */
+/** The table of a part, with columns for peers and profiles if a row has one. */
 export function rowsTable(rows: readonly Row[]): string {
   const hasPeers = rows.some(({ peer }) => peer !== undefined);
-  const withPeer = (cells: string[], peer = '') => (hasPeers ? cells.toSpliced(2, 0, peer) : cells);
+  const hasProfiles = rows.some(({ profile }) => profile !== undefined);
+  const complete = (cells: string[], peer = '', profile = '') => [
+    ...(hasPeers ? cells.toSpliced(2, 0, peer) : cells),
+    ...(hasProfiles ? [profile] : []),
+  ];
   return tableOf(
-    withPeer(['what', 'measured', 'goal'], 'peer'),
-    rows.map((row) => withPeer(cellsOf(row), row.peer)),
+    complete(['what', 'measured', 'goal'], 'peer', 'profile'),
+    rows.map((row) => complete(cellsOf(row), row.peer, row.profile)),
   );
 }
 

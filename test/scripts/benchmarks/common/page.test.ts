@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
+import { longestStallRow } from '../../../../scripts/benchmarks/common/limits.ts';
 import {
   withResults,
   withSection,
@@ -49,6 +50,24 @@ Machine: mine.
 x
 `,
   );
+});
+
+t.test('bench: the function that stalled is printed, but not saved', async (t) => {
+  const stalls = [
+    { loop: 'main', cpuMs: 120, heaviest: ['90% parse a.ts:1'] },
+    { loop: 'main', cpuMs: 186, heaviest: ['17% check b.ts:2'] },
+  ];
+  const text = rowsTable([longestStallRow(stalls, 'meanwhile')]);
+  t.match(text, '| 17% check b.ts:2 |');
+  t.strictSame(withResults('# B\n', 'One', { part: 'one', text }).trim().split('\n').slice(-3), [
+    '| what                                           | measured |',
+    '| ---------------------------------------------- | -------- |',
+    '| longest stall of an event loop (CPU) meanwhile | 186 ms   |',
+  ]);
+});
+
+t.test('bench: the page has no goal and no line of the profiler', async (t) => {
+  t.equal(PAGE.match(/.*(\bgoals?\b|\.[jt]s:\d).*/gi), null);
 });
 
 t.test('bench: the summary of the page follows its sections', async (t) => {
