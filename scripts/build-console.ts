@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, '..');
 const CACHE = join(root, 'node_modules/.cache/skein-console');
 const SOURCES = [
   'src/console/**/*.{ts,tsx,css,html,svg,json}',
-  'src/features/index.ts',
+  'src/features/{index,*/feature}.ts',
   'src/features/*/{console,plots}/**/*.{ts,tsx,css}',
   'scripts/lib/package/console.ts',
   'package-lock.json',

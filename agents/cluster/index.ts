@@ -3,34 +3,6 @@
 import type { Aggregator } from '../../src/client/aggregated-client.ts';
 import type { Client, KindName } from '../../src/client/types.ts';
 import type { ClusterUsage, CustomMetrics } from '../../src/contracts/usage.ts';
-import { createBackupsController } from '../../src/features/backups/cluster/backups/backups-controller.ts';
-import { createRestoresController } from '../../src/features/backups/cluster/restores/restores-controller.ts';
-import type { BackupNodes } from '../../src/features/backups/protocol/backup-orders.ts';
-import type { Restorers } from '../../src/features/backups/protocol/restore-orders.ts';
-import { createTlsCertificatesController } from '../../src/features/certificates/cluster/tls-certificates-controller.ts';
-import {
-  type ChaosOptions,
-  createChaosController,
-} from '../../src/features/chaos/cluster/chaos-controller.ts';
-import { createChaosDefinitionsController } from '../../src/features/chaos/cluster/definitions/chaos-definitions-controller.ts';
-import {
-  type ChartsOptions,
-  createChartsController,
-} from '../../src/features/charts/cluster/charts-controller.ts';
-import { createFleetControllers } from '../../src/features/fleet/cluster/fleet-controllers.ts';
-import type { FleetPorts } from '../../src/features/fleet/cluster/ports.ts';
-import type { RebootPorts } from '../../src/features/maintenance/cluster/reboots/facts.ts';
-import { createRebootsController } from '../../src/features/maintenance/cluster/reboots/reboots-controller.ts';
-import {
-  createUpgradesController,
-  type UpgradesOptions,
-} from '../../src/features/maintenance/cluster/upgrades/upgrades-controller.ts';
-import {
-  createReplicatedVolumesController,
-  type ReplicatedVolumesOptions,
-} from '../../src/features/volumes/cluster/replicated/replicated-volumes-controller.ts';
-import { createSnapshotDefinitionsController } from '../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
-import { createVolumeSnapshotsController } from '../../src/features/volumes/cluster/snapshots/volume-snapshots-controller.ts';
 import type { ResourceKind } from '../../src/resources/types.ts';
 import { createApiServicesController } from './api-services/api-services-controller.ts';
 import { createAttachDetachController } from './attach-detach/attach-detach-controller.ts';
@@ -110,6 +82,7 @@ import {
   createReplicationControllerController,
 } from './replicaset/replicaset-controller.ts';
 import { createResourceClaimsController } from './resource-claims/resource-claims-controller.ts';
+import type { FeatureRoles } from './roles/default-policy.ts';
 import { createRolesController } from './roles/roles-controller.ts';
 import { ReadySnapshot } from './scheduler/ready-snapshot.ts';
 import {
@@ -117,7 +90,10 @@ import {
   type SchedulerOptions,
 } from './scheduler/scheduler-controller.ts';
 import { createServiceAccountController } from './service-account/service-account-controller.ts';
-import { createSkeinDefinitionsController } from './skein-definitions/skein-definitions-controller.ts';
+import {
+  createSkeinDefinitionsController,
+  type SkeinDefinitionsOptions,
+} from './skein-definitions/skein-definitions-controller.ts';
 import { addClaimIndex } from './statefulset/claims.ts';
 import { createStatefulSetController } from './statefulset/statefulset-controller.ts';
 import { createStorageProtectionController } from './storage-protection/storage-protection-controller.ts';
@@ -137,13 +113,6 @@ export type ControllersOptions = {
   readonly authority: ClusterAuthority;
   /** Signs with the cluster's CA. Absent: certificate signing requests are left alone. */
   readonly certificateSigner?: CertificateSigner;
-  readonly chaos?: ChaosOptions;
-  /** Absent: no node is rebooted. */
-  readonly reboots?: RebootPorts;
-  /** Absent: the kinds of chaos experiments are not installed. */
-  readonly chaosDefinitions?: PreinstallOptions;
-  /** Absent: the kinds of charts are not installed, and HelmCharts are left alone. */
-  readonly charts?: ChartsOptions | undefined;
   /** Resource usage of all nodes. Absent: no HorizontalPodAutoscaler takes effect. */
   readonly usage?: ClusterUsage;
   /** Absent: autoscalers have only CPU and memory. */
@@ -151,8 +120,6 @@ export type ControllersOptions = {
   /** Absent: the Service kube-dns is not created. */
   readonly dnsService?: DnsServiceOptions;
   readonly eventTtl?: EventTtlOptions;
-  /** Absent: the cluster is neither a hub nor a site. */
-  readonly fleet?: (() => Promise<FleetPorts>) | undefined;
   readonly gatewayDefinitions?: PreinstallOptions;
   readonly initialObjects?: Omit<InitialObjectsOptions, 'kinds'>;
   readonly kubernetesService?: KubernetesServiceOptions;
@@ -165,17 +132,11 @@ export type ControllersOptions = {
   readonly nodeRoles?: NodeRolesOptions;
   readonly persistentVolumes?: PersistentVolumesOptions;
   readonly podGc?: PodGcOptions;
-  /** Absent: no backups are made. */
-  readonly backups?: BackupNodes | undefined;
-  /** Absent: replicated volumes are left alone. */
-  readonly replicatedVolumes?: ReplicatedVolumesOptions;
-  /** Absent: Restores are left alone. */
-  readonly restorers?: Restorers;
+  /** Default: none. */
+  readonly featureRoles?: FeatureRoles;
   readonly scheduler?: SchedulerOptions;
-  /** Absent: Skein's own kinds and those of snapshots are not installed. */
-  readonly skeinDefinitions?: PreinstallOptions;
-  /** Absent: Upgrades are left alone. */
-  readonly upgrades?: UpgradesOptions;
+  /** Absent: the kinds of features are not installed. */
+  readonly skeinDefinitions?: SkeinDefinitionsOptions;
 };
 
 /** All controllers, in the order in which they should start. */
@@ -187,7 +148,7 @@ export function createControllers(
   const { aggregator, nodeLeases } = options;
   return [
     createNamespaceController(deps, { kinds, aggregator }),
-    createRolesController(deps),
+    createRolesController(deps, options.featureRoles),
     createCustomResourcesController(deps),
     ...(certificateSigner === undefined
       ? []
@@ -207,14 +168,7 @@ export function createControllers(
     createLoadBalancerController(deps, options.loadBalancer),
     createIngressController(deps),
     createGatewayDefinitionsController(deps, options.gatewayDefinitions),
-    ...(options.reboots ? [createRebootsController(deps, options.reboots)] : []),
-    createChaosController(deps, options.chaos),
-    ...(options.chaosDefinitions
-      ? [createChaosDefinitionsController(deps, options.chaosDefinitions)]
-      : []),
     createExternalDnsController(deps),
-    ...(options.charts ? [createChartsController(deps, options.charts)] : []),
-    createTlsCertificatesController(deps),
     createSchedulerController(deps, options.scheduler),
     createReplicaSetController(deps),
     createReplicationControllerController(deps),
@@ -229,18 +183,9 @@ export function createControllers(
     createDisruptionController(deps),
     createQuotaController(deps, { kinds }),
     createPolicyStatusController(deps, { kinds }),
-    ...(options.restorers ? [createRestoresController(deps, options.restorers)] : []),
     createPersistentVolumesController(deps, options.persistentVolumes),
     ...(options.skeinDefinitions
-      ? [
-          createSkeinDefinitionsController(deps, options.skeinDefinitions),
-          createSnapshotDefinitionsController(deps, options.skeinDefinitions),
-        ]
-      : []),
-    createVolumeSnapshotsController(deps),
-    ...(options.backups ? [createBackupsController(deps, options.backups)] : []),
-    ...(options.replicatedVolumes
-      ? [createReplicatedVolumesController(deps, options.replicatedVolumes)]
+      ? [createSkeinDefinitionsController(deps, options.skeinDefinitions)]
       : []),
     createAttachDetachController(deps),
     createEphemeralVolumesController(deps),
@@ -249,8 +194,6 @@ export function createControllers(
     createGarbageCollectorController(deps, { kinds, aggregator }),
     ...(aggregator ? [createApiServicesController(deps, aggregator, authority)] : []),
     ...(nodeLeases?.leaseDurationSeconds ? [createNodeLeasesController(deps, nodeLeases)] : []),
-    ...(options.upgrades ? [createUpgradesController(deps, options.upgrades)] : []),
-    ...(options.fleet ? createFleetControllers(deps, options.fleet) : []),
     createPodGcController(deps, options.podGc),
     createEventTtlController(deps, { ...declaredTtl(kinds), ...options.eventTtl }),
   ];

@@ -4,7 +4,7 @@
  */
 
 import { isNotFound } from '../../src/client/errors.ts';
-import type { Client, ClientDeleteOptions, KindName } from '../../src/client/types.ts';
+import type { Client, ClientDeleteOptions, KindMap, KindName } from '../../src/client/types.ts';
 import { withSortedKeys } from '../../src/lib/exact-json.ts';
 import { sameJson } from '../../src/resources/common/equality.ts';
 import { BOUND_BY_CONTROLLER } from '../../src/resources/core/volumes/storage.ts';
@@ -15,6 +15,30 @@ import { isReservedFor } from './volume-matching.ts';
 /** True when two plain values are equal, whatever the order of their keys; absent, undefined and null are alike. */
 export function sameStatus(a: unknown, b: unknown): boolean {
   return sameJson(a, b);
+}
+
+/** The type of the status of a kind's objects. */
+export type StatusOf<K extends KindName> = KindMap[K] extends { readonly status?: infer S }
+  ? S
+  : never;
+
+/**
+ * Writes `status` unless the object has it already, and resolves with whether it wrote. Rejects with
+ * a conflict if the object has changed. A user's definition may lack the status subresource.
+ */
+export async function writeStatus<K extends KindName>(
+  client: Client,
+  kind: K,
+  object: KindMap[K],
+  status: StatusOf<K>,
+): Promise<boolean> {
+  if (sameStatus((object as { readonly status?: unknown }).status, status)) return false;
+  const versions = kind.includes('.')
+    ? client.definitionOutlines().get({ name: kind })?.spec.versions
+    : undefined;
+  const isWhole = versions?.every(({ subresources }) => subresources?.status === undefined);
+  await client[isWhole ? 'update' : 'updateStatus'](kind, { ...object, status });
+  return true;
 }
 
 /** JSON with sorted keys: equal values have equal texts. */

@@ -1,13 +1,6 @@
 /** The registry of node agents. Each runs on every replica, most on workers too. Only this file connects them. */
 
-import type { BackupHost } from '../../src/features/backups/node/backups/ports.ts';
-import { createChaosAgent } from '../../src/features/chaos/node/chaos-agent.ts';
-import type { ChaosPorts } from '../../src/features/chaos/node/ports.ts';
 import { missingPrerequisites } from '../../src/features/volumes/node/prerequisites.ts';
-import {
-  createReplicatedAgent,
-  type ReplicatedOptions,
-} from '../../src/features/volumes/node/replicated-agent.ts';
 import type { Registry } from '../../src/lib/metrics.ts';
 import type { ObjectApi } from '../common/manifests/object-api.ts';
 import type { ProxyReport } from '../common/routing/ingress-services.ts';
@@ -17,10 +10,12 @@ import {
   createAnnouncerAgent,
 } from './announcer/announcer-agent.ts';
 import { kernelConntrack } from './common/conntrack.ts';
+import type { VolumeDriver, VolumeDriverDeps } from './common/managed-volumes.ts';
 import type { Members } from './common/members.ts';
 import { openNftables } from './common/nftables/libnftables.ts';
 import type { RuleHealth } from './common/nftables/rule-health.ts';
 import type { NodeAgent, NodeAgentDeps } from './common/node-agent.ts';
+import type { WatchRunningPods } from './common/running-pods.ts';
 import { clusterDnsOf, createDnsAgent, type DnsOptions } from './dns/dns-agent.ts';
 import { createImageFolderAgent } from './image-folder/image-folder-agent.ts';
 import type { ImageFolderOptions, LoadedImages } from './image-folder/ports.ts';
@@ -71,8 +66,9 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly site: Site;
   readonly images: LoadedImages;
   readonly linkLost: () => void;
-  readonly pods: Omit<PodsAgentDeps, keyof NodeAgentDeps | 'network'> &
-    Pick<ChaosPorts, 'readBarrier'>;
+  readonly pods: Omit<PodsAgentDeps, keyof NodeAgentDeps | 'network'>;
+  /** Absent: a pod with a replicated volume waits. */
+  readonly volumeDriver?: ((deps: VolumeDriverDeps) => VolumeDriver) | undefined;
 };
 
 export type NodeAgentsOptions = {
@@ -89,7 +85,8 @@ export type NodeAgentsOptions = {
   readonly volumesDir: string;
   /** The free space that the log needs in `dataDir`. */
   readonly logReserveBytes: number;
-  readonly replicated: Omit<ReplicatedOptions, 'disk'>;
+  /** `root` is the parent directory of the copies of replicated volumes. */
+  readonly replicated: { readonly clusterId: string; readonly root: string };
 };
 
 export type NodeAgents = {
@@ -100,7 +97,10 @@ export type NodeAgents = {
   readonly pods: PodsAgent;
   readonly addresses: AnnouncedAddresses;
   readonly podPaths: NetworkAgent['podPaths'];
-  readonly backupHost: BackupHost;
+  /** Loads the code that finds the processes and network namespaces of pods. */
+  runningPods(): Promise<WatchRunningPods>;
+  /** What can be written to the disk of the volumes without giving up a deleted volume. */
+  spareBytes(): Promise<number>;
 };
 
 /** Creates all node agents, and starts none. */
@@ -121,19 +121,17 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const dns = createDnsAgent(routed, { ...options.dns, isWorker: deps.objectApi === undefined });
   const ingress = createIngressAgent(routed, options.ingress);
   const { disk, volumes, giveUpWhile } = volumesOnDisk(deps, options);
-  const { agent: copies, mounts: replicated } = createReplicatedAgent(deps, {
-    ...options.replicated,
-    disk,
-  });
+  const driver = deps.volumeDriver?.({ ...deps, disk });
+  const replicated = driver && { replicated: driver.mounts };
   const pods = createPodsAgent(
-    { ...deps, ...deps.pods, network: podNetwork, volumeSpace: disk, giveUpWhile, replicated },
+    { ...deps, ...deps.pods, network: podNetwork, volumeSpace: disk, giveUpWhile, ...replicated },
     { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },
   );
-  const openPorts = async () => ({
-    ...(await chaosPorts({ ...deps, root: options.pods.root }, podNetwork, pods)),
-    dataDirectory: options.dataDir,
-  });
-  const chaos = createChaosAgent({ ...deps, openPorts });
+  const runningPods = async () =>
+    (await import('./pods/running-pods.ts')).runningPodsOf({
+      ...{ ...deps, root: options.pods.root, runtime: deps.pods.runtime },
+      networks: () => sandboxesOf(podNetwork),
+    });
   const housekeeping = [createImageFolderAgent(deps, options.imageFolder)];
   const autonomy = deps.routing.createAgent({
     pods: pods.observe,
@@ -150,10 +148,8 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
   const first = [autonomy, network, policy, proxy];
   const { objectApi } = deps;
-  // A backup's temporary copies are not worth the data of a deleted volume.
-  const freeBytes = () => disk.freeBytes('spare');
-  const backupHost = { freeBytes, containersOf: containerFinder(openPorts) };
-  const common = { problems, pods, backupHost, podPaths: network.podPaths };
+  const spareBytes = () => disk.freeBytes('spare');
+  const common = { problems, pods, runningPods, spareBytes, podPaths: network.podPaths };
   const manifests = objectApi
     ? [createManifestsAgent({ ...deps, objectApi }, options.manifestsDir)]
     : [];
@@ -163,33 +159,12 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
     dns,
     ingress,
     ...volumes,
-    copies,
-    chaos,
+    ...(driver ? [driver.agent] : []),
     pods,
     ...manifests,
     ...housekeeping,
   ];
   return { agents, ...common, addresses };
-}
-
-async function chaosPorts(
-  deps: NodeAgentsDeps & { readonly root: string },
-  network: PodNetworkAgent,
-  { holdDown }: PodsAgent,
-): Promise<Omit<ChaosPorts, 'dataDirectory'>> {
-  const { runningPodsOf } = await import('./pods/running-pods.ts');
-  const { runtime, readBarrier } = deps.pods;
-  const watchPods = runningPodsOf({ ...deps, runtime, networks: () => sandboxesOf(network) });
-  return { readBarrier, watchPods, holdDown, members: deps.members };
-}
-
-function containerFinder(openPorts: () => Promise<ChaosPorts>): BackupHost['containersOf'] {
-  return async (pods, signal) => {
-    const asked = new AbortController();
-    const running = (await openPorts()).watchPods(() => {}, asked.signal);
-    const found = await running.find(pods, signal).finally(() => asked.abort());
-    return found.flatMap((pod) => pod?.containers ?? []);
-  };
 }
 
 async function sandboxesOf(network: PodNetworkAgent) {

@@ -111,7 +111,26 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/data-directory',
     'src/membership',
   ],
+  'src/extension': [
+    'src/lib',
+    'src/contracts',
+    'src/mesh',
+    'src/actors',
+    'src/consensus',
+    'src/encryption',
+    'src/store',
+    'src/resources',
+    'src/api',
+    'src/client',
+    'agents',
+    'src/control',
+    'src/diagnostics',
+    'src/settings',
+    'src/data-directory',
+    'src/membership',
+  ],
   'src/node': [
+    'src/extension',
     'src/lib',
     'src/contracts',
     'src/mesh',
@@ -134,6 +153,8 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/host',
   ],
   'src/witness': [
+    'src/extension',
+    'src/actors',
     'src/lib',
     'src/contracts',
     'src/mesh',
@@ -160,6 +181,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/lab': ['src/lib', 'src/faults', 'src/control', 'src/lab/hollow'],
   'src/cli': [
+    'src/extension',
     'src/lib',
     'src/contracts',
     'src/actors',
@@ -175,11 +197,11 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/lab',
   ],
   'src/features': [
+    'src/extension',
     'src/lib',
     'src/contracts',
     'src/faults',
     'src/mesh',
-    'src/actors',
     'src/consensus',
     'src/encryption',
     'src/store',
@@ -211,8 +233,6 @@ const OPEN_FEATURES: readonly string[] = [
   'certificates',
   //
   'chaos',
-  //
-  'charts',
   //
   'fleet',
   //

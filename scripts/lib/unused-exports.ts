@@ -10,6 +10,9 @@ import { sources } from './layering.ts';
 const EXPORT = /^export (?:async )?(?:abstract )?(?:function\*?|class|const|let) (\w+)/gm;
 const IMPORT = /^\s*(?:import|export)\s+([^'";]*?)\s*from\s*'(\.[^']+)'|import\(\s*'(\.[^']+)'/gm;
 
+/** The console's build imports the views of features. */
+const GENERATED_OR_ENTRY = /\/generated\/|^src\/features\/[\w-]+\/console\/views\.ts$/;
+
 export type UnusedExport = { readonly file: string; readonly name: string };
 
 /** Finds them in the files of the repository at `root`. */
@@ -19,7 +22,7 @@ export async function findUnusedExports(root: string): Promise<readonly UnusedEx
   for (const folder of ['raft', 'src', 'agents', 'scripts', 'test']) {
     for await (const file of sources(root, folder)) {
       const text = await readFile(join(root, file), 'utf8');
-      if (!/^(scripts|test)\//.test(file) && !file.includes('/generated/')) {
+      if (!/^(scripts|test)\//.test(file) && !GENERATED_OR_ENTRY.test(file)) {
         for (const [, name = ''] of text.matchAll(EXPORT)) exported.push({ file, name });
       }
       for (const [, names = '*', from, dynamic = ''] of text.matchAll(IMPORT)) {

@@ -6,7 +6,6 @@ import {
   definitionOf,
   type GatewayKind,
 } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
-import { DEFINITIONS } from '../../agents/cluster/skein-definitions/definitions.ts';
 import { POOL_DEFINITION } from '../../agents/common/default-pool.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
 import { MANIFEST_DEFINITION } from '../../agents/node/manifests/definition.ts';
@@ -15,6 +14,7 @@ import { definitionOf as chaosDefinitionOf } from '../../src/features/chaos/kind
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
 import { POD_RANGE_DEFINITION } from '../../src/resources/networking/pod-range.ts';
 import { allKinds } from '../../src/resources/registry.ts';
+import { DEFINITIONS } from '../lib/definitions.ts';
 import { blocks, code, item, sentence, wrap } from './markdown.ts';
 
 type Schema = {

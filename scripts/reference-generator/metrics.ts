@@ -8,12 +8,16 @@ import { cadvisorMetrics } from '../../src/api/kubelet/pages/cadvisor-metrics.ts
 import { kubeletMetrics } from '../../src/api/kubelet/pages/kubelet-metrics.ts';
 import { resourceMetrics } from '../../src/api/kubelet/pages/resource-metrics.ts';
 import { familyName, RESOURCES } from '../../src/api/state-metrics/page.ts';
+import { loadForReplica } from '../../src/extension/load.ts';
+import { FEATURES } from '../../src/features/index.ts';
 import { atOnce } from '../../src/lib/event-loop/time-budget.ts';
 import type { Metric } from '../../src/lib/instruments.ts';
 import type { PersistentVolumeClaim, Pod } from '../../src/resources/generated/kinds.ts';
 import { detailsOf, USAGE } from '../../test/api/kubelet/figures.ts';
 import { blocks, code, item, sentence } from './markdown.ts';
 import { definedMetrics } from './metric-constants.ts';
+
+const OF_FEATURES = await (await loadForReplica(FEATURES)).stateResources();
 
 /** The heading of each section, and the names that belong there. */
 const SECTIONS: readonly (readonly [string, RegExp])[] = [
@@ -59,10 +63,11 @@ export async function metricsText(): Promise<string> {
     section('Containers (`/metrics/cadvisor`)', metricsOf(cadvisorMetrics(details))),
     section('Usage (`/metrics/resource`)', metricsOf(resourceMetrics(USAGE, [POD]))),
     '## Objects (`/state-metrics`)',
-    RESOURCES.map(({ plural, name, families }) => {
-      const suffixes = [...Object.keys(families), 'labels'].sort();
-      return item(`${plural}: ${suffixes.map((one) => code(familyName(name, one))).join(', ')}`);
-    })
+    [...RESOURCES, ...OF_FEATURES]
+      .map(({ plural, name, families }) => {
+        const suffixes = [...Object.keys(families), 'labels'].sort();
+        return item(`${plural}: ${suffixes.map((one) => code(familyName(name, one))).join(', ')}`);
+      })
       .sort()
       .join('\n'),
   );

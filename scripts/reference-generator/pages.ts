@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { createProgram } from '../../src/cli/program.ts';
+import { FEATURES } from '../../src/features/index.ts';
 import { commandsText } from './commands.ts';
 import { kindsText } from './kinds.ts';
 import { metricsText } from './metrics.ts';
@@ -14,7 +15,7 @@ export type Page = { readonly path: string; readonly text: string };
 const MARKER = '<!-- The rest of this page is generated: node scripts/generate-reference.ts -->';
 
 const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
-  'commands.md': () => commandsText(createProgram()),
+  'commands.md': () => commandsText(createProgram(FEATURES)),
   'settings.md': settingsText,
   'ports.md': portsText,
   'kinds.md': kindsText,

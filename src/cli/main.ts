@@ -1,12 +1,13 @@
 /** The `skein` command; a failure is one line on standard error. */
 
+import { FEATURES } from '../features/index.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { mapCrashes, withSourcePositions } from '../lib/source-positions.ts';
 import { createProgram } from './program.ts';
 
 mapCrashes();
 try {
-  await createProgram().parseAsync();
+  await createProgram(FEATURES).parseAsync();
 } catch (error) {
   // Log lines are written asynchronously, and this one must be the last.
   process.once('exit', () => process.stderr.write(`skein: ${describeError(error)}\n`));

@@ -8,6 +8,7 @@ import type { ActorInfo } from '../actors/types.ts';
 import type { PathsReport } from '../contracts/paths.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
+import type { Feature } from '../extension/feature.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf, seconds } from './arguments.ts';
 import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
@@ -38,8 +39,8 @@ const TTL_SECONDS_MAX = 30 * 86_400;
 const REMOVE_DEADLINE_MS = 40_000;
 
 /** Adds the commands to `program`. */
-export function addNodeCommands(program: Command): void {
-  addRunCommands(program);
+export function addNodeCommands(program: Command, features: readonly Feature[]): void {
+  addRunCommands(program, features);
   addStatusCommands(program);
   addMemberCommands(program);
   addTokenCommands(program);
@@ -65,13 +66,14 @@ function withRunFlags(command: Command): Command {
 async function run(
   { service, foreground, witness, ...flags }: RunFlags,
   token: string | undefined,
+  features: readonly Feature[],
 ): Promise<void> {
   const asService = service ?? (!foreground && isServiceDefault());
   if (witness) {
     // Unlike a node it can run without root, and then there is no service.
     const isDenied = !service && process.getuid?.() !== 0;
     const { runWitness } = await import('./run-witness.ts');
-    return runWitness({ flags, token, asService: asService && !isDenied });
+    return runWitness({ flags, token, features, asService: asService && !isDenied });
   }
   const { config, given, warnings } = await loadConfig(flags);
   if (asService) {
@@ -80,10 +82,10 @@ async function run(
     return runAsService(config, flags, token);
   }
   const { runHere } = await import('./run-node.ts');
-  await runHere(config, { given, warnings, ...(token !== undefined && { token }) });
+  await runHere(config, { given, warnings, features, ...(token !== undefined && { token }) });
 }
 
-function addRunCommands(program: Command): void {
+function addRunCommands(program: Command, features: readonly Feature[]): void {
   withRunFlags(
     program
       .command('up')
@@ -91,7 +93,7 @@ function addRunCommands(program: Command): void {
         'run this machine as a node: the first start creates a cluster, later starts return to it',
       ),
   ).action(async (flags: RunFlags) => {
-    await run(flags, pendingJoinToken());
+    await run(flags, pendingJoinToken(), features);
   });
   withRunFlags(
     program
@@ -110,7 +112,7 @@ function addRunCommands(program: Command): void {
         'no join token: give it as an argument or in SKEIN_TOKEN; `skein token create` on a member prints one',
       );
     }
-    await run(flags, token);
+    await run(flags, token, features);
   });
   program
     .command('service')

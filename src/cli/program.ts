@@ -4,11 +4,7 @@
  */
 
 import { Command } from 'commander';
-import { addScheduledBackupCommands } from '../features/backups/cli/backup-commands.ts';
-import { addChaosCommands } from '../features/chaos/cli/chaos-commands.ts';
-import { addFleetCommands } from '../features/fleet/cli/fleet-command.ts';
-import { addUpgradeCommands } from '../features/maintenance/cli/commands.ts';
-import { addVolumeCommands } from '../features/volumes/cli/volume-commands.ts';
+import type { Feature } from '../extension/feature.ts';
 import { VERSION } from '../lib/version.ts';
 import { addBackupCommands } from './backup-commands.ts';
 import { addImageCommands } from './image-commands.ts';
@@ -25,7 +21,7 @@ import { addWhyCommands } from './why-commands.ts';
 import { addWitnessCommands } from './witness-commands.ts';
 
 /** Creates the program with all commands, flags and help. */
-export function createProgram(): Command {
+export function createProgram(features: readonly Feature[]): Command {
   const program = new Command('skein')
     .description(
       'A container control plane without a dedicated master, compatible with Kubernetes.',
@@ -33,23 +29,19 @@ export function createProgram(): Command {
     .version(VERSION)
     .showHelpAfterError('(run with --help for the options)')
     .enablePositionalOptions();
-  addNodeCommands(program);
+  addNodeCommands(program, features);
   addWitnessCommands(program);
   addMachineCommands(program);
   addImageCommands(program);
-  addVolumeCommands(program);
   addBackupCommands(program);
-  addScheduledBackupCommands(program);
   addSnapshotCommands(program);
   addRecoveryCommands(program);
   addNetworkCommands(program);
   addSecretsCommands(program);
   addRotateCommand(program);
-  addUpgradeCommands(program);
-  addFleetCommands(program);
   addUiCommand(program);
   addWhyCommands(program);
-  addChaosCommands(program);
+  for (const feature of features) feature.commands?.(program);
   addLabCommands(program);
   return program;
 }

@@ -15,7 +15,10 @@ export type RunOptions = {
 
 export type RunEnvironment = {
   /** Starts the node; see startNode. */
-  readonly start: (config: NodeConfig, options: Omit<StartOptions, 'role'>) => Promise<RunningNode>;
+  readonly start: (
+    config: NodeConfig,
+    options: Omit<StartOptions, 'role' | 'features'>,
+  ) => Promise<RunningNode>;
   /** Calls the listener for every SIGTERM and SIGINT. */
   readonly onSignal: (listener: (signal: string) => void) => void;
   /**
@@ -105,7 +108,11 @@ export async function runNode(
 /** Runs the node in this process, and first logs the `warnings` about its settings. */
 export async function runHere(
   config: NodeConfig,
-  { warnings, ...options }: RunOptions & { readonly warnings: readonly string[] },
+  {
+    warnings,
+    features,
+    ...options
+  }: RunOptions & Pick<StartOptions, 'features'> & { readonly warnings: readonly string[] },
 ): Promise<never> {
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
@@ -130,7 +137,7 @@ export async function runHere(
     const isGiven = options.given.has('advertiseAddress');
     code = await runNode(isGiven ? config : await withFormerFamily(config), options, {
       start: async (settings, starting) => {
-        const node = await startNode(settings, { ...starting, log, role });
+        const node = await startNode(settings, { ...starting, log, role, features });
         maybeWelcome(settings, log);
         return node;
       },

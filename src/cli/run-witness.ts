@@ -1,6 +1,7 @@
 /** `skein up --witness` and `skein join --witness`. */
 
 import type { SiteReport } from '../control/witness-types.ts';
+import type { Feature } from '../extension/feature.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { joinHostPort } from '../lib/ip.ts';
 import { createLogger } from '../lib/logger.ts';
@@ -17,6 +18,7 @@ export type WitnessRun = {
   /** Undefined for `skein up`. */
   readonly token: string | undefined;
   readonly asService: boolean;
+  readonly features: readonly Feature[];
 };
 
 const PROCESS_KEYS = ['dataDir', 'logLevel'] as const;
@@ -30,7 +32,7 @@ const STOP_DEADLINE_MS = 10_000;
  * Joins through the witness of the data directory. If none runs there, this process becomes it, and
  * goes on after the promise has resolved.
  */
-export async function runWitness({ flags, token, asService }: WitnessRun): Promise<void> {
+export async function runWitness({ flags, token, asService, features }: WitnessRun): Promise<void> {
   refuseOthers(flags);
   const sources = { flags, environment: process.env };
   const settings = readSiteSettings(sources);
@@ -54,7 +56,11 @@ export async function runWitness({ flags, token, asService }: WitnessRun): Promi
   }
   const { startWitnessProcess } = await import('../witness/process.ts');
   const log = createLogger(logLevel, { node: 'witness' }, { sync: true });
-  const own = await startWitnessProcess(dataDir, { log, ...(token === undefined && { settings }) });
+  const own = await startWitnessProcess(dataDir, {
+    log,
+    features,
+    ...(token === undefined && { settings }),
+  });
   let isStopping = false;
   const stop = (): void => {
     if (isStopping) process.exit(1);

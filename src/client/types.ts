@@ -5,12 +5,13 @@
  */
 
 import type { Instruments } from '../lib/instruments.ts';
-import type { KindMap } from '../resources/generated/kinds.ts';
+import type { DeclaredKinds } from '../resources/declared/kind.ts';
+import type { KindMap as BuiltInKinds } from '../resources/generated/kinds.ts';
 
-export type { KindMap };
+export interface KindMap extends BuiltInKinds, DeclaredKinds {}
 /**
- * Names of built-in kinds: 'Pod', 'Deployment', ... The storage version is used. Generic
- * controllers may also pass the name of a CustomResourceDefinition (`crontabs.example.com`).
+ * Names of built-in kinds ('Pod') and of declared ones ('sites.skein.io'). The storage version is
+ * used. Generic controllers may also pass the name of any CustomResourceDefinition.
  */
 export type KindName = keyof KindMap & string;
 

@@ -21,3 +21,6 @@ export type ManifestStatus = {
 
 /** On each object of a file, with the name of its Manifest. */
 export const MANIFEST_ANNOTATION = 'skein.io/manifest';
+
+/** On each object of a Bundle, with the Bundle's name. */
+export const BUNDLE_ANNOTATION = 'skein.io/bundle';

@@ -21,10 +21,11 @@ import { gatherPaths } from './paths/gather.ts';
 import { PACES, type Pace, type Traffic, UNOBSERVED } from './traffic/observations.ts';
 import { observeTraffic, type TrafficSources } from './traffic/sources.ts';
 import type { Answers, ReadAccess } from './types.ts';
-import type { EndedRun, WhyContext } from './why/common/explainer.ts';
+import type { EndedRun, WhyContext, WhyExtension } from './why/common/explainer.ts';
 import { refOf } from './why/common/refs.ts';
 import { type ConnectionSettings, explainConnection } from './why/connection.ts';
 import { explain, prepareIndexes } from './why/explain.ts';
+import { explainersWith } from './why/explainers.ts';
 import { resolveRef } from './why/kind-names.ts';
 import { LastOutputs } from './why/last-outputs.ts';
 import { explainLeader } from './why/leader.ts';
@@ -53,7 +54,11 @@ const WITHOUT_LOGS: ReadAccess = {
 };
 
 /** Creates the answers; nothing runs until one is asked for. */
-export function createAnswers(components: AnswerComponents): Answers {
+export function createAnswers(
+  components: AnswerComponents,
+  features: readonly WhyExtension[],
+): Answers {
+  const explainers = explainersWith(features);
   const { client, store, journal, clock } = components;
   const { clusterId } = components.status();
   const outputs = new LastOutputs(components);
@@ -79,6 +84,7 @@ export function createAnswers(components: AnswerComponents): Answers {
           mayRead,
           outputOf,
           traffic,
+          explainers,
           nowMs: clock.nowMs(),
         }),
         clock,

@@ -6,7 +6,6 @@ import type { ConsoleServer } from '../contracts/console-session.ts';
 import type { Explain } from '../contracts/diagnostics.ts';
 import type { Journal } from '../contracts/journal.ts';
 import type { ControlRoutes } from '../control/server.ts';
-import { startQuorumAlerts } from '../features/alerts/cluster/start-alerts.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -24,8 +23,8 @@ import type { ProberComponents } from './traffic/protocol.ts';
 import { serveProbes } from './traffic/serve.ts';
 import { type Answers, HEALTH_METHOD } from './types.ts';
 import { withVisibleHealth } from './visible-health.ts';
+import type { WhyExtension } from './why/common/explainer.ts';
 
-export { createAlertsController } from '../features/alerts/cluster/start-alerts.ts';
 export { createJournalController } from './journal/journal-controller.ts';
 export { accessOf } from './routes/access.ts';
 
@@ -45,6 +44,8 @@ export type DiagnosticsComponents = AnswerComponents &
     readonly random: Random;
     /** Where the cluster's API answers. */
     servers(): readonly ConsoleServer[];
+    /** Loads what the features add to `skein why`. */
+    why(): Promise<readonly WhyExtension[]>;
   };
 
 export type Diagnostics = {
@@ -54,6 +55,7 @@ export type Diagnostics = {
   readonly explain: Explain;
   /** For the alerts controller, and a site's summary. */
   readonly findings: Answers['findings'];
+  readonly quorumFindings: Answers['quorumFindings'];
   /** What `skein status --check` at a worker learns beyond its view. */
   checkForWorker(): Promise<WorkerCheck>;
   stop(): void;
@@ -85,7 +87,7 @@ export function startDiagnostics(
   components: DiagnosticsComponents,
   options: { readonly nodeName: string; readonly directory: string },
 ): Diagnostics {
-  const { client, network, clock, random, log: logger } = components;
+  const { client, network, clock } = components;
   const { members, stop } = startOwnHistory(components, options);
   serveOwnPaths(components);
   serveProbes(components.mesh, components);
@@ -97,13 +99,12 @@ export function startDiagnostics(
   };
   let loaded: Answers | undefined;
   const answers = async () => {
+    if (loaded !== undefined) return loaded;
     const { createAnswers } = await import('./answers.ts');
-    loaded ??= createAnswers(components);
+    const features = await components.why();
+    loaded ??= createAnswers(components, features);
     return loaded;
   };
-  const stopAlerts = startQuorumAlerts({ client, clock, random, logger }, async () =>
-    (await answers()).quorumFindings(),
-  );
   return {
     apiRoutes: mountApiRoutes({ answers, handlers }),
     controlRoutes: controlRoutes(answers),
@@ -114,10 +115,8 @@ export function startDiagnostics(
         { probes: false },
       ),
     findings: async (signal, mayRead) => (await answers()).findings(signal, mayRead),
+    quorumFindings: async () => (await answers()).quorumFindings(),
     checkForWorker: async () => checkForWorker(await answers()),
-    stop() {
-      stopAlerts();
-      stop();
-    },
+    stop,
   };
 }

@@ -5,7 +5,11 @@
  * ones count as they will be created.
  */
 
-import { type DefaultPolicy, defaultPolicy } from '../../agents/cluster/roles/default-policy.ts';
+import {
+  type DefaultPolicy,
+  defaultPolicy,
+  type FeatureRoles,
+} from '../../agents/cluster/roles/default-policy.ts';
 import type { Permissions } from '../api/auth/authorization-modes.ts';
 import type { Authorizer } from '../api/auth/authorizer.ts';
 import { createRoleAuthorizer } from '../api/auth/rbac/authorizer.ts';
@@ -17,6 +21,7 @@ import type { Key, StoreReader } from '../store/types.ts';
 export function memberAuthorizer(
   store: Pick<StoreReader, 'get'>,
   { members }: Pick<Permissions, 'members'>,
+  featureRoles: FeatureRoles = {},
 ): Authorizer {
   let planned: Planned | undefined;
   let isComplete = false;
@@ -24,7 +29,7 @@ export function memberAuthorizer(
     authorize(attributes) {
       const decision = members.authorize(attributes);
       if (decision.allowed || isComplete) return decision;
-      planned ??= plan();
+      planned ??= plan(defaultPolicy(featureRoles));
       isComplete = planned.keys.every((key) => store.get(key) !== undefined);
       // The last role may have been created since the first check.
       return (isComplete ? members : planned.authorizer).authorize(attributes);
@@ -35,10 +40,9 @@ export function memberAuthorizer(
 
 type Planned = { readonly keys: readonly Key[]; readonly authorizer: Authorizer };
 
-function plan(): Planned {
+function plan(policy: DefaultPolicy): Planned {
   const index = new RoleIndex();
   const keys: Key[] = [];
-  const policy = defaultPolicy();
   for (const kind of Object.keys(policy) as (keyof DefaultPolicy)[]) {
     for (const object of policy[kind]) {
       const { namespace, name } = object.metadata;

@@ -16,9 +16,6 @@ export const ANNOUNCE_METHOD = 'witness.announce';
 export const WITNESS_LEAVE_METHOD = 'witness.leave';
 /** The RPC method that informs a node or a witness of its removal, while it is still connected. */
 export const REMOVED_METHOD = 'node.removed';
-/** To a witness: an order of an upgrade, and the question for its health during one. */
-export const WITNESS_ORDER_METHOD = 'witness.installer';
-export const WITNESS_HEALTH_METHOD = 'witness.health';
 
 export type Announcement = Pick<WitnessRecord, 'addresses' | 'start' | 'incarnation'>;
 

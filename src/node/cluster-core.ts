@@ -43,9 +43,8 @@ import { createReplicatedStore } from '../store/replicated-store.ts';
 import { SpaceQuota } from '../store/space-quota.ts';
 import { StoreState } from '../store/state.ts';
 import { registerStoreMetrics } from '../store/store-metrics.ts';
-import type { Store } from '../store/types.ts';
+import type { Store, StoreReader } from '../store/types.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
-import { isLevelHeld } from './level-hold.ts';
 import { followMemberFacts, memberFacts } from './member-facts.ts';
 import { maybeResumeReturn, returnOffers } from './returns.ts';
 
@@ -82,7 +81,10 @@ export type ClusterCore = OwnAddresses & {
 /** Starts mesh, consensus and store; creates or joins a cluster at first start. */
 export async function openCluster(
   components: ClusterCoreComponents,
-  options: BootstrapOptions,
+  options: BootstrapOptions & {
+    /** True while the feature level must not rise. Default: never. */
+    readonly holdsLevel?: (state: StoreReader) => boolean;
+  },
 ): Promise<ClusterCore> {
   const { clock, log, metrics, thread, onFatal } = components;
   const { config, paths } = options;
@@ -127,7 +129,7 @@ export async function openCluster(
     bootstrap: founding,
     reads: config.reads,
     product: options.version,
-    isLevelHeld: () => isLevelHeld(state),
+    isLevelHeld: () => options.holdsLevel?.(state) ?? false,
     votersMax: config.votersMax,
   });
   // Only after the state is restored, which would be a change per object.

@@ -3,6 +3,7 @@
 import type { EventEmitter } from 'node:events';
 import type { StartStep } from '../control/start-progress.ts';
 import type { ClusterSettings, DataPaths } from '../data-directory/data-dir.ts';
+import type { Feature } from '../extension/feature.ts';
 import type { ShutdownComponents } from '../host/shutdown/graceful-shutdown.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { SkeinError } from '../lib/errors.ts';
@@ -50,6 +51,7 @@ export type CommonCore = Pick<ClusterCore, 'mesh' | 'site' | 'nodeAddresses'> & 
 export type Starting = Omit<NodeContext, 'core'> & {
   /** Settings that were set explicitly. */
   readonly given: ReadonlySet<SettingKey>;
+  readonly features: readonly Feature[];
   /** Join token for the first start. */
   readonly token?: string;
   readonly onRemoved: (error: SkeinError) => void;

@@ -10,6 +10,7 @@ import { checkSocketPath } from '../control/server.ts';
 import { clearStep, recordStep, START_STEPS, type StartStep } from '../control/start-progress.ts';
 import { dataPaths, readNodeFile, takeDataDir, unusable } from '../data-directory/data-dir.ts';
 import { maybeSaveRefusal, requireNoRefusal } from '../data-directory/lasting-refusal.ts';
+import type { Feature } from '../extension/feature.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
@@ -34,6 +35,7 @@ import { StopList } from './stop-list.ts';
 export type StartOptions = {
   /** Settings that were set explicitly. */
   readonly given: ReadonlySet<SettingKey>;
+  readonly features: readonly Feature[];
   /** Join token for the first start. */
   readonly token?: string;
   readonly log: Logger;

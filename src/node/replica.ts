@@ -6,6 +6,7 @@
  */
 
 import { unusable } from '../data-directory/data-dir.ts';
+import { loadForReplica } from '../extension/load.ts';
 import { recordHostChanges } from '../host/host-changes.ts';
 import { keepIdleMemoryLow } from '../host/idle-memory.ts';
 import { abortableWait } from '../lib/async.ts';
@@ -34,6 +35,7 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   const { config, paths, shared, stops, signal, begin, given, token, onRemoved, onFatal } =
     starting;
   const { clock, random, log, metrics } = shared;
+  const features = await loadForReplica(starting.features);
   const core = await openCluster(
     {
       clock,
@@ -47,7 +49,7 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
         onFatal(cause instanceof Error ? cause : new Error(messageOf(cause)));
       },
     },
-    { config, given, paths, token, version: VERSION },
+    { config, given, paths, token, version: VERSION, holdsLevel: features.holdsLevel },
   );
   stops.add('member facts', async () => core.unfollow());
   stops.add('mesh', () => core.mesh.stop());
@@ -84,7 +86,7 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   checkApiAddress(core, config);
   await recordHostChanges(config, core.cluster);
   return {
-    ...(await startServices({ core, config, paths, shared, stops, signal, begin })),
+    ...(await startServices({ core, config, paths, shared, stops, signal, begin }, features)),
     detectedAddresses: core.detectedAddresses,
     transferLeadership: () => transferLeadership(core, shared),
   };

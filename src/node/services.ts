@@ -5,23 +5,20 @@
 import { isUndialable } from '../../agents/common/undialable.ts';
 import type { AnnouncedAddresses } from '../../agents/node/announcer/announcer-agent.ts';
 import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
-import { createNodeAgents, type NodeAgents } from '../../agents/node/index.ts';
+import { createNodeAgents } from '../../agents/node/index.ts';
 import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
 import { createActorSystem } from '../actors/system.ts';
 import type { ActorSystem } from '../actors/types.ts';
+import type { Listener } from '../api/http/listener.ts';
+import type { DiagnosticRoutes, ServePath } from '../api/server/diagnostic-routes.ts';
 import type { StreamsFor } from '../api/streams/endpoints.ts';
 import type { Client } from '../client/types.ts';
 import { type ControlRoutes, serveControl } from '../control/server.ts';
 import { ClusterKey } from '../encryption/cluster-key.ts';
-import { startBackups } from '../features/backups/wiring/backup-ports.ts';
-import { backupRoutes, clusterStateOf } from '../features/backups/wiring/backup-state.ts';
-import { restoreRoutes, serveRestorer } from '../features/backups/wiring/restorers.ts';
-import { serveStop, withStopRoute } from '../features/chaos/wiring/serve-stop.ts';
-import { HubEntrance } from '../features/fleet/wiring/hub-entrance.ts';
-import { membershipRoutes } from '../features/fleet/wiring/membership-routes.ts';
-import { serveInstaller } from '../features/maintenance/wiring/installers.ts';
-import { serveUpgradeHealth } from '../features/maintenance/wiring/upgrade-ports.ts';
-import { upgradeRoutes } from '../features/maintenance/wiring/upgrade-routes.ts';
+import type { ReplicaParts } from '../extension/feature.ts';
+import type { ReplicaHost } from '../extension/host.ts';
+import { merged, type ReplicaFeatures } from '../extension/load.ts';
+import { objectApiPort } from '../extension/object-api-port.ts';
 import { volumeContext } from '../features/volumes/wiring/volume-routes.ts';
 import type { Logger } from '../lib/logger.ts';
 import { VERSION } from '../lib/version.ts';
@@ -29,7 +26,7 @@ import { acceptJoin } from '../membership/joining/accept-join.ts';
 import { tokenSecret } from '../membership/joining/join-tokens.ts';
 import { serveLeaving } from '../membership/leaving.ts';
 import { Liveness } from '../membership/liveness/liveness.ts';
-import { memberOfNode, readAllNodes } from '../membership/members.ts';
+import { memberOfNode } from '../membership/members.ts';
 import { answers, removeNode } from '../membership/removal.ts';
 import { SplitWatch } from '../membership/split/split-watch.ts';
 import { remoteContainerStreams } from '../mesh/container-client.ts';
@@ -42,9 +39,9 @@ import { startAfterRecovery } from './after-recovery.ts';
 import { agentOptions } from './agents/agent-options.ts';
 import { type ClusterImages, startClusterImages } from './agents/cluster-images.ts';
 import { startControllers } from './agents/controllers.ts';
+import { nodeHost, volumeDriverOf } from './agents/feature-host.ts';
 import { membersPort } from './agents/members-port.ts';
 import { connectNodeLeases } from './agents/node-leases.ts';
-import { objectApiPort } from './agents/object-api-port.ts';
 import { openPodPorts, podTokens, VAULT } from './agents/pod-ports.ts';
 import { ownOutdatedSnapshots, startSnapshots } from './agents/snapshots-agent.ts';
 import { startAgents } from './agents/start-agents.ts';
@@ -70,11 +67,14 @@ type AgentParts = {
   readonly images: ClusterImages;
   readonly gateway: Gateway;
   readonly split: SplitWatch;
-  readonly entrance: HubEntrance;
+  readonly features: ReplicaFeatures;
 };
 
 /** Starts the services in order: each is given only earlier ones. */
-export async function startServices(context: NodeContext): Promise<Services> {
+export async function startServices(
+  context: NodeContext,
+  features: ReplicaFeatures,
+): Promise<Services> {
   const { core, config, shared, stops, signal, begin } = context;
   const { mesh, store, consensus, keyring, votersFreeSpace } = core;
   const { clock, random, log, metrics } = shared;
@@ -88,26 +88,23 @@ export async function startServices(context: NodeContext): Promise<Services> {
   );
   stops.add('secrets at rest', () => secrets.stop());
   const journal = startNodeJournal(context);
-  const local = await openLocalApi(context, journal);
+  const local = await openLocalApi(context, journal, features);
   const { client, usage } = local;
   const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
   stops.add('actors', () => actors.shutdown());
   const images = startClusterImages(context);
-  const packageRoutes = serveInstaller(context);
-  serveRestorer(context, { client, images });
   const gateway = openGateway(context, local);
   serveWorkerImages({ mesh, clock, gateway, images });
   const split = watchSplit(context);
-  const entrance = new HubEntrance({ ...core, ...shared }, config);
-  stops.add('fleet port', () => entrance.stop());
-  const { agents, pods, podPaths, addresses, backupHost, health } = await createAgents(context, {
+  const { created, health, ...forFeatures } = await createAgents(context, {
     local,
     actors,
     images,
     gateway,
     split,
-    entrance,
+    features,
   });
+  const { agents, pods, podPaths, addresses } = created;
 
   const streamsOf = containerStreams(context, pods);
   const streamsFor: StreamsFor = ({ spec }) => streamsOf(spec.nodeName ?? '');
@@ -120,34 +117,45 @@ export async function startServices(context: NodeContext): Promise<Services> {
     actors,
     status,
     podPaths,
+    why: features.why,
   });
+  const { authorizer } = local.permissions;
+  const apiServer = Promise.withResolvers<Listener>();
+  const host: ReplicaHost = {
+    ...nodeHost(context, {
+      ...forFeatures,
+      actors,
+      created,
+      images,
+      health: () => health.report(),
+    }),
+    ...{ authorizer, journal, diagnostics, status, streamsOf },
+    objects: { verbs: local.ownVerbs, kinds: local.kinds, store },
+    apiServer: apiServer.promise,
+    workerOf: (peer) => gateway.workerOf(peer),
+  };
+  const featureParts = features.extensions.map((one) => one.start?.(host) ?? {});
+  health.addWarnings(merged(featureParts.map(({ problems }) => problems)));
   const leases = connectNodeLeases({ ...core, clock, log }, config.nodeLeaseDurationSeconds);
-  const nodes = () => readAllNodes(store);
-  const stopChaos = serveStop({ mesh, nodes, client, clock, log }, gateway);
+  const openSite = featureParts.find((parts) => parts.openSite)?.openSite;
   const api = await startApi(context, local, {
     leaseReaders: leases.readers,
     volumeContext: volumeContext(core),
     streamsFor,
     internals: serveNodeInternals({ mesh, store, metrics, details: pods.details }, config),
     health: health.checks,
-    diagnostics: withStopRoute(diagnostics.apiRoutes, stopChaos),
+    diagnostics: withPaths(diagnostics.apiRoutes, featureParts),
+    stateResources: features.stateResources,
+    ...(openSite && { openSite }),
   });
+  apiServer.resolve(api.server);
   pods.advertisePort(api.kubeletPort);
 
-  await startAgents(context, { agents, pods, images, client });
-  const backups = await startBackups(context, {
-    actors,
-    client,
-    images,
-    streams: pods.streams,
-    backupHost,
-    state: clusterStateOf(context),
-  });
+  await startAgents(context, { agents, pods, images, client, features: featureParts });
 
   await begin('controllers');
   signal.throwIfAborted();
   const { aggregator, customMetrics } = api;
-  const { authorizer } = local.permissions;
   const readiness = () => health.reportedReadiness();
   const isWithheld = () => split.state().kind === 'cut-off';
   const liveness = new Liveness(
@@ -155,18 +163,9 @@ export async function startServices(context: NodeContext): Promise<Services> {
     config.nodeName,
   );
   stops.add('liveness', async () => liveness.stop());
-  const objects = { verbs: local.ownVerbs, kinds: local.kinds, store };
   startControllers(context, {
-    fleet: async () =>
-      (await import('../features/fleet/wiring/fleet-ports.ts')).fleetPorts(context, {
-        port: entrance.port,
-        images,
-        access: await api.siteRouter(),
-        summary: { status, authorizer, kinds: local.kinds, findings: diagnostics.findings },
-        bundles: { ...objects, authorizer },
-      }),
-    objects,
-    backups,
+    features,
+    featureParts,
     leaseRequests: leases.requests,
     liveness: watchWorkers(context, gateway, liveness),
     actors,
@@ -174,11 +173,8 @@ export async function startServices(context: NodeContext): Promise<Services> {
     authorizer,
     aggregator,
     journal,
-    explain: diagnostics.explain,
-    findings: diagnostics.findings,
     usage,
     customMetrics,
-    streamsOf,
   });
   serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
@@ -186,18 +182,22 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const featureRoutes = {
     ...(await startSnapshots(context, { actors, client })),
     ...diagnostics.controlRoutes,
-    ...backupRoutes(client),
-    ...restoreRoutes(context, client),
-    ...packageRoutes,
-    ...upgradeRoutes(client),
-    ...membershipRoutes(context, client),
-    'POST /chaos/stop': stopChaos,
+    ...merged(featureParts.map(({ controlRoutes }) => controlRoutes)),
     'DELETE /lost-writes': async () => ({ dismissed: await dismissLostWrites(store) }),
   };
   const controlled = { actors, secrets, rotation, images, client, health: () => health.report() };
   await serveControlSocket(context, controlled, featureRoutes);
-  serveUpgradeHealth(core, () => health.report());
+  for (const parts of featureParts) parts.onStarted?.();
   return { pods, addresses };
+}
+
+/** Adds the features' paths below /skein/v1. */
+function withPaths(routes: DiagnosticRoutes, features: readonly ReplicaParts[]): DiagnosticRoutes {
+  const entries = Object.entries(merged(features.map(({ apiPaths }) => apiPaths)));
+  const paths = new Map(entries.map(([path, serve]) => [`/skein/v1/${path}`, serve]));
+  const servePath: ServePath = (server, exchange) =>
+    (paths.get(exchange.path) ?? routes.servePath)(server, exchange);
+  return { ...routes, servePath };
 }
 
 function watchSplit({ core, shared: { clock, log }, stops }: NodeContext): SplitWatch {
@@ -211,8 +211,8 @@ function watchSplit({ core, shared: { clock, log }, stops }: NodeContext): Split
 /** Creates the node agents and the health checks that watch them. Starts none. */
 async function createAgents(
   context: NodeContext,
-  { local, actors, images, gateway, split, entrance }: AgentParts,
-): Promise<NodeAgents & { readonly health: NodeHealthChecks }> {
+  { local, actors, images, gateway, split, features }: AgentParts,
+) {
   const { core, config, shared } = context;
   const { clock, random, log, metrics } = shared;
   const { client, kinds } = local;
@@ -237,6 +237,7 @@ async function createAgents(
       }),
       objectApi: objectApiPort({ verbs: local.ownVerbs, kinds, store: core.store }),
       pods: await openPodPorts(context, { client, tokens, vault, images, cutOff }),
+      volumeDriver: volumeDriverOf(features.extensions, context),
     },
     agentOptions(core, config),
   );
@@ -246,12 +247,11 @@ async function createAgents(
   };
   const problems = {
     ...created.problems,
-    fleet: () => entrance.problem(),
     priority: () => shared.priorityProblem,
     settings: () => bindProblem(config, isBehindNat),
   };
   const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems, cutOff });
-  return { ...created, health };
+  return { created, health, agentDeps: basics };
 }
 
 /** Finds the logs, exec and ports of a node's pods: here, or over the mesh. */

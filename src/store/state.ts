@@ -312,8 +312,13 @@ export class StoreState implements StateMachine, StoreReader {
     return result;
   }
 
+  /** The newest term that has claimed the fence `name`; 0 before any. */
+  fenceTerm(name: string): number {
+    return this.#fences.get(name) ?? 0;
+  }
+
   #claim(name: string, term: number): CommandResult {
-    const newest = this.#fences.get(name) ?? 0;
+    const newest = this.fenceTerm(name);
     if (term < newest) return { kind: 'fenced', newestTerm: newest };
     this.#fences.set(name, term);
     return { kind: 'claimed', revision: this.#revision };

@@ -9,9 +9,10 @@ import {
   checkSocketPath,
   serveControl,
 } from '../control/server.ts';
-import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
+import type { WitnessReport } from '../control/witness-types.ts';
 import { dataPaths, takeDataDir } from '../data-directory/data-dir.ts';
-import type { UpgradeRelay } from '../features/maintenance/witness/relay.ts';
+import type { Feature } from '../extension/feature.ts';
+import { loadAll } from '../extension/load.ts';
 import { keepIdleMemoryLow, releaseAfterStart } from '../host/idle-memory.ts';
 import { releaseMemory } from '../host/release-memory.ts';
 import { systemClock as clock } from '../lib/clock.ts';
@@ -23,13 +24,15 @@ import { entropyRandom } from '../lib/random.ts';
 import { VERSION } from '../lib/version.ts';
 import { parseToken } from '../mesh/join-token.ts';
 import { type GivenSettings, readSiteSettings } from './site-file.ts';
-import type { SiteComponents } from './site-run.ts';
 import { Sites } from './sites.ts';
 
 export type WitnessProcess = { stop(): Promise<void> };
 
-/** As many as a leader takes. */
-const FAULTS_MAX = 64;
+export type WitnessOptions = {
+  readonly log: Logger;
+  readonly features: readonly Feature[];
+  readonly settings?: GivenSettings;
+};
 
 /**
  * Starts the sites in `root`, with `settings` saved in each, and serves the control socket. Rejects with
@@ -37,13 +40,14 @@ const FAULTS_MAX = 64;
  */
 export async function startWitnessProcess(
   root: string,
-  { log, settings = {} }: { readonly log: Logger; readonly settings?: GivenSettings },
+  { log, features, settings = {} }: WitnessOptions,
 ): Promise<WitnessProcess> {
   checkSocketPath(controlSocketPath(root));
   await refuseForeign(root);
+  const extensions = await loadAll(features, 'witness');
   const lock = await takeDataDir(root);
-  const upgrades = upgradesOf(root, () => sites.list());
-  const sites: Sites = new Sites({ clock, random: entropyRandom(), logger: log, upgrades }, root);
+  const siteHooks = extensions.map((one) => one.start({ root, clock, sites: () => sites.list() }));
+  const sites: Sites = new Sites({ clock, random: entropyRandom(), logger: log, siteHooks }, root);
   const memory = { clock, log, releaseHeaps: () => releaseMemory({ clock, log }) };
   const endIdleMemory = keepIdleMemoryLow({
     ...memory,
@@ -70,24 +74,6 @@ export async function startWitnessProcess(
     await stop();
     throw error;
   }
-}
-
-function upgradesOf(root: string, sites: () => SiteReport[]): SiteComponents['upgrades'] {
-  let relay: UpgradeRelay | undefined;
-  return {
-    async obey(site, order, signal) {
-      const { UpgradeRelay, packagedInstaller } = await import(
-        '../features/maintenance/witness/relay.ts'
-      );
-      relay ??= new UpgradeRelay({ clock, sites, installer: packagedInstaller(root) });
-      return relay.obey(site, order, signal);
-    },
-    faults: () =>
-      sites()
-        .filter(({ state }) => state === 'failing' || state === 'starting')
-        .map(({ id }) => `site ${id}`)
-        .slice(0, FAULTS_MAX),
-  };
 }
 
 function routesOf(sites: Sites, onJoined: () => void): ControlRoutes {

@@ -2,11 +2,15 @@
 
 import { readdir } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { createActorSystem } from '../actors/system.ts';
+import type { ActorSystem } from '../actors/types.ts';
 import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
 import { StoredEntries } from '../consensus/wal/stored-entries.ts';
 import { createWitness, type Witness } from '../consensus/witness/witness.ts';
 import type { BlobRequest, OpenBlob } from '../contracts/blobs.ts';
 import type { SiteView } from '../control/witness-types.ts';
+import type { WitnessSite } from '../extension/host.ts';
+import { OrderReceiver } from '../extension/orders/receiver.ts';
 import { sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
@@ -19,9 +23,7 @@ import {
   PEERS_METHOD,
   parsePeerList,
   REMOVED_METHOD,
-  WITNESS_HEALTH_METHOD,
   WITNESS_LEAVE_METHOD,
-  WITNESS_ORDER_METHOD,
 } from '../membership/witness-protocol.ts';
 import { checkClaim, nextStart, type Refusal } from '../mesh/introduction.ts';
 import { createMesh, type MeshComponents, type MeshNode } from '../mesh/mesh.ts';
@@ -29,12 +31,8 @@ import { GUARD_RUNTIME_DIR } from './service-paths.ts';
 import { meshOptionsOf, type SavedSite, sitePaths } from './site-file.ts';
 
 export type SiteComponents = MeshComponents & {
-  /** What the process, which all sites share, does for the upgrade of one. */
-  readonly upgrades: {
-    obey(site: string, order: unknown, signal: AbortSignal): Promise<unknown>;
-    /** A new version must add none. */
-    faults(): readonly string[];
-  };
+  /** Those of the features; each is called at every start of a site. */
+  readonly siteHooks: readonly ((site: WitnessSite) => void)[];
 };
 
 export type SiteEnd =
@@ -57,6 +55,7 @@ export class SiteRun {
   readonly #components: SiteComponents;
   readonly #options: SiteRunOptions;
   readonly #mesh: MeshNode;
+  readonly #actors: ActorSystem;
   readonly #stopping = new AbortController();
   readonly #startMs: number;
   readonly #start: number;
@@ -67,6 +66,8 @@ export class SiteRun {
     this.#components = components;
     this.#options = options;
     this.#mesh = mesh;
+    const { clock, random, logger } = components;
+    this.#actors = createActorSystem({ clock, random, logger }, { node: mesh.self });
     this.#start = nextStart(options.saved.file);
     this.#startMs = components.clock.monotonicMs();
   }
@@ -116,6 +117,7 @@ export class SiteRun {
   async stop(): Promise<void> {
     this.#stopping.abort(new SkeinError('aborted', 'the witness is stopping'));
     try {
+      await this.#actors.shutdown();
       await this.#witness?.stop();
     } finally {
       await this.#mesh.stop();
@@ -164,8 +166,10 @@ export class SiteRun {
 
   #serve(): void {
     const { saved, onEnd } = this.#options;
+    const isReplica = (from: string) =>
+      saved.file.peers.some(({ peer, witness }) => peer === from && !witness);
     const fromReplica = (from: string): void => {
-      if (saved.file.peers.some(({ peer, witness }) => peer === from && !witness)) return;
+      if (isReplica(from)) return;
       throw new SkeinError('not-admitted', 'only a replica may send this');
     };
     this.#mesh.serve(PEERS_METHOD, async (body, from) => {
@@ -177,15 +181,10 @@ export class SiteRun {
       await written.catch((error: unknown) => onEnd({ kind: 'failed', error }));
       return {};
     });
-    const { upgrades } = this.#components;
-    this.#mesh.serve(WITNESS_ORDER_METHOD, async (order, from, signal) => {
-      fromReplica(from);
-      return upgrades.obey(basename(this.#options.directory), order, signal);
-    });
-    this.#mesh.serve(WITNESS_HEALTH_METHOD, async (_body, from) => {
-      fromReplica(from);
-      return { incarnation: String(this.#mesh.incarnation), faults: upgrades.faults() };
-    });
+    const mesh = this.#mesh;
+    const orders = new OrderReceiver({ mesh, actors: this.#actors, isReplica }, 'witness');
+    for (const hook of this.#components.siteHooks)
+      hook({ id: basename(this.#options.directory), mesh, orders });
     this.#mesh.serve(REMOVED_METHOD, async (_body, from) => {
       fromReplica(from);
       onEnd({ kind: 'removed' });

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import t from 'tap';
 import { createProgram } from '../../src/cli/program.ts';
+import { FEATURES } from '../../src/features/index.ts';
 
 /** `skein backup`, `skein backup --local`, ...: the command, its flags, and those below it. */
 function* linesOf(command: Command, above = ''): Generator<string> {
@@ -17,7 +18,7 @@ for (const release of ['0.2.0', '0.4.0']) {
   t.test(`released: the commands and flags of ${release} exist`, async (t) => {
     const url = new URL(`../fixtures/released/${release}/cli.txt`, import.meta.url);
     const released = (await readFile(url, 'utf8')).trim().split('\n');
-    const present = new Set(linesOf(createProgram()));
+    const present = new Set(linesOf(createProgram(FEATURES)));
     t.ok(released.length > 100);
     t.strictSame(
       released.filter((line) => !present.has(line)),

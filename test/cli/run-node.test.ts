@@ -11,7 +11,7 @@ const CONFIG = resolveConfig({ flags: { nodeName: 'node1' }, environment: {} }).
 
 /** Runs a node with simulated signals, start and exit; records the calls. */
 function begin(
-  start: (options: Omit<StartOptions, 'role'>) => Promise<RunningNode>,
+  start: (options: Omit<StartOptions, 'role' | 'features'>) => Promise<RunningNode>,
   given: ReadonlySet<SettingKey> = new Set(),
 ) {
   let signal: (name: string) => void = () => {};

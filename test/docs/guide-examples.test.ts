@@ -4,15 +4,17 @@ import { globSync, readFileSync } from 'node:fs';
 import t from 'tap';
 import { parse, parseAllDocuments } from 'yaml';
 import { definitionOf } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
-import { DEFINITIONS as OWN_DEFINITIONS } from '../../agents/cluster/skein-definitions/definitions.ts';
+import { definitionsOf, DEFINITIONS as OWN_DEFINITIONS } from '../../scripts/lib/definitions.ts';
 import { INJECT_ANNOTATION } from '../../src/features/chaos/kinds/kinds.ts';
-import { CHART_DEFINITIONS } from '../../src/features/charts/kinds/definitions.ts';
+import { CHART_KINDS } from '../../src/features/charts/kinds/index.ts';
 import { definitionOf as multiclusterDefinitionOf } from '../../src/features/fleet/cluster/services/cluster/definitions.ts';
 import { definitionOf as snapshotDefinitionOf } from '../../src/features/volumes/cluster/snapshots/definitions.ts';
 import { SNAPSHOT_KINDS, type SnapshotKind } from '../../src/resources/storage/volume-snapshot.ts';
 import { ALL_GATEWAY_KINDS } from '../agents/cluster/gateway-definitions/install.ts';
 import { startServer } from '../api/http/harness.ts';
 import { ALL_CHAOS_KINDS, preinstalled } from '../features/chaos/cluster/definitions/install.ts';
+
+const CHART_DEFINITIONS = await definitionsOf(CHART_KINDS);
 
 const ROOT = new URL('../../', import.meta.url).pathname;
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';

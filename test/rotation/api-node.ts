@@ -31,6 +31,7 @@ import { StopList } from '../../src/node/stop-list.ts';
 import { openGateway, serveWorkerRequests, watchWorkers } from '../../src/node/worker-gateway.ts';
 import { SecretsAtRest } from '../../src/rotation/secrets-at-rest.ts';
 import { resolveConfig } from '../../src/settings/config.ts';
+import { OF_FEATURES } from '../support/features.ts';
 
 export type ApiNodeSettings = {
   readonly nodeName: string;
@@ -105,7 +106,7 @@ async function startServices(context: NodeContext): Promise<Client> {
   const secrets = new SecretsAtRest({ ...shared, ...core, encryption }, { takeOver: true });
   stops.add('secrets at rest', () => secrets.stop());
   const journal = startNodeJournal(context);
-  const local = await openLocalApi(context, journal);
+  const local = await openLocalApi(context, journal, OF_FEATURES);
   const { client, usage, permissions } = local;
   const actors = createActorSystem({ ...shared, logger: shared.log, remote: core.mesh });
   stops.add('actors', () => actors.shutdown());
@@ -118,8 +119,15 @@ async function startServices(context: NodeContext): Promise<Client> {
   stops.add('liveness', async () => replicas.stop());
   const liveness = watchWorkers(context, gateway, replicas);
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };
-  const objects = { verbs: local.ownVerbs, kinds: local.kinds, store: core.store };
-  startControllers(context, { ...api, ...sources, actors, client, authorizer, objects });
+  startControllers(context, {
+    ...api,
+    ...sources,
+    actors,
+    client,
+    authorizer,
+    features: { kinds: {}, roles: OF_FEATURES.roles },
+    featureParts: [],
+  });
   const diagnostics = { checkForWorker: () => Promise.reject(new Error('it has no diagnostics')) };
   serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });

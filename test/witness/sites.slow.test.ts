@@ -7,6 +7,7 @@ import { asIndex, asTerm } from '../../raft/types.ts';
 import { Transport } from '../../src/consensus/transport.ts';
 import { callControl, controlSocketPath } from '../../src/control/client.ts';
 import type { SiteReport, WitnessReport } from '../../src/control/witness-types.ts';
+import { FEATURES } from '../../src/features/index.ts';
 import { waitUntil } from '../../src/lab/wait.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
@@ -87,7 +88,7 @@ async function startCluster(t: Test, clusterId: string, { leads = true } = {}) {
 
 async function startWitness(t: Test) {
   const root = await mkdtemp(`${tmpdir()}/skein-witness-`);
-  let running = await startWitnessProcess(root, { log });
+  let running = await startWitnessProcess(root, { features: FEATURES, log });
   t.teardown(() => running.stop().then(() => rm(root, { recursive: true })));
   const post = (path: string, body: object) =>
     callControl<SiteReport>(controlSocketPath(root), {
@@ -110,7 +111,7 @@ async function startWitness(t: Test) {
     async restart(meanwhile: () => Promise<unknown> = async () => {}) {
       await running.stop();
       await meanwhile();
-      running = await startWitnessProcess(root, { log });
+      running = await startWitnessProcess(root, { features: FEATURES, log });
     },
     until: (what: string, is: (site: SiteReport) => boolean) =>
       waitUntil(what, async () => (await list()).find(is)),

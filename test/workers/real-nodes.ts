@@ -66,7 +66,7 @@ async function startWorker(settings: ApiNodeSettings) {
         priorityProblem: undefined,
         links: new EventEmitter(),
       },
-      ...{ signal: new AbortController().signal, begin: async () => {} },
+      ...{ signal: new AbortController().signal, begin: async () => {}, features: [] },
       ...{ onRemoved: ended.resolve, onFatal: ended.resolve },
     },
     () => ({ kind: 'running' }),

@@ -25,6 +25,7 @@ import { Gateway } from '../../src/workers/replica/gateway.ts';
 import { type Copy, createCopy } from '../../src/workers/worker/copy.ts';
 import { createRemoteClient } from '../../src/workers/worker/remote-client.ts';
 import { Uplink } from '../../src/workers/worker/uplink.ts';
+import { OF_FEATURES } from '../support/features.ts';
 import { applyAtOnce } from '../support/local-store.ts';
 import { MemoryNetwork } from '../support/memory-mesh.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
@@ -171,7 +172,7 @@ export class World {
     };
     const verbs = createVerbs(
       { ...common, permissions, tokens },
-      { mountServiceAccountTokens: true },
+      { mountServiceAccountTokens: true, admission: OF_FEATURES.admission },
     );
     return { ...common, verbs, authorizer: memberAuthorizer(this.store, permissions) };
   }

@@ -7,6 +7,7 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, InformerEvent, KindMap, KindName } from '../../../src/client/types.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
+import type { KindLoaders } from '../../../src/resources/declared/kind.ts';
 import type { CustomResourceDefinition } from '../../common/kinds.ts';
 import type { ControllerContext } from './controller.ts';
 
@@ -16,15 +17,13 @@ export type PreinstallOptions = {
 };
 
 /** Definitions that are installed together. */
-export type Bundle<Kind extends string> = PreinstallOptions & {
+export type Bundle = PreinstallOptions & {
   /** Of the controller. */
   readonly name: string;
   /** Counts the changes of the definitions: only those of a lower revision are replaced. */
   readonly revision: number;
-  /** The name of each kind's definition. */
-  readonly kinds: Readonly<Record<Kind, string>>;
-  /** Called only for a write, so that it can import the definition. */
-  load(kind: Kind): Promise<CustomResourceDefinition>;
+  /** Each is loaded only for a write. */
+  readonly kinds: KindLoaders;
   /** An object that is installed too: after each change of it or of any definition. Default: none. */
   readonly object?: { readonly kind: KindName; readonly name: string; ensure(): Promise<void> };
 };
@@ -38,15 +37,10 @@ const LEVEL_RECHECK_MS = 5_000;
 const RESTORE_DELAY_MS = 5_000;
 
 /** Keeps the bundle installed until the context's signal fires. */
-export async function preinstall<Kind extends string>(
-  context: ControllerContext,
-  bundle: Bundle<Kind>,
-): Promise<void> {
+export async function preinstall(context: ControllerContext, bundle: Bundle): Promise<void> {
   const { client, clock } = context;
   const { mayInstall = () => true, object } = bundle;
-  const kinds = new Map(
-    Object.entries<string>(bundle.kinds).map(([kind, name]) => [name, kind as Kind]),
-  );
+  const kinds = new Map(Object.entries(bundle.kinds));
   const outlines = client.definitionOutlines();
   const objects = object && client.informer(object.kind);
   const restoreAtMs = new Map<string, number>();
@@ -61,8 +55,8 @@ export async function preinstall<Kind extends string>(
       for (const informer of [outlines, objects]) await informer?.whenSynced(signal);
       const afterMs = (restoreAtMs.get(key) ?? 0) - clock.monotonicMs();
       if (afterMs > 0) return { kind: 'again', afterMs };
-      const kind = kinds.get(key);
-      await (kind === undefined ? object?.ensure() : ensureDefinition(client, bundle, kind));
+      const load = kinds.get(key);
+      await (load ? ensureDefinition(client, bundle, [key, load]) : object?.ensure());
       return { kind: 'done' };
     },
   });
@@ -79,6 +73,20 @@ export async function preinstall<Kind extends string>(
   });
   for (const name of kinds.keys()) reconciler.add(name);
   await reconciler.stopped.finally(stopObjects).finally(stopOutlines);
+}
+
+/** The loaders of kinds whose definitions `load` builds. `names` has the name of each definition. */
+export function loadersOf<Kind extends string>(
+  names: Readonly<Record<Kind, string>>,
+  load: (kind: Kind) => Promise<CustomResourceDefinition>,
+): KindLoaders {
+  const loaderOf = (kind: string) => async () => {
+    const loaded = await load(kind as Kind);
+    return { definition: () => loaded };
+  };
+  return Object.fromEntries(
+    Object.entries<string>(names).map(([kind, name]) => [name, loaderOf(kind)]),
+  );
 }
 
 /** Creates the object; one of that name is no error. */
@@ -99,13 +107,12 @@ export function storedApiVersion(client: Client, kind: KindName): string {
 }
 
 /** Takes one step; its write queues the key for the next. */
-async function ensureDefinition<Kind extends string>(
+async function ensureDefinition(
   client: Client,
-  bundle: Bundle<Kind>,
-  kind: Kind,
+  bundle: Bundle,
+  [name, loadKind]: readonly [string, KindLoaders[string]],
 ): Promise<void> {
-  const name = bundle.kinds[kind];
-  const load = async () => labelled(await bundle.load(kind), bundle.revision);
+  const load = async () => labelled((await loadKind()).definition(), bundle.revision);
   const outline = client.definitionOutlines().get({ name });
   if (outline === undefined) return createUnlessPresent(client, KIND, await load());
   const { labels, deletionTimestamp, resourceVersion } = outline.metadata;

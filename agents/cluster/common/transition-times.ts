@@ -4,11 +4,24 @@ import { identityOf } from '../../../src/resources/common/equality.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** A status in which each of the `conditions` has its time. */
+type Timed<S> = {
+  [K in keyof S]: K extends 'conditions'
+    ? S[K] extends readonly (infer C)[]
+      ? (C & { lastTransitionTime: string })[]
+      : S[K]
+    : S[K];
+};
+
 /** The fields that identify an entry of a status's list: a condition, listener, parent or ancestor. */
 const KEY_FIELDS = ['type', 'name', 'controllerName', 'parentRef', 'ancestorRef'];
 
 /** `status` with the times of `before` where a condition's status is the same, and otherwise `now`. */
-export function withTransitionTimes(status: object, before: unknown, now: string): object {
+export function withTransitionTimes<S extends object>(
+  status: S,
+  before: unknown,
+  now: string,
+): Timed<S> {
   const completed = Object.entries(status).map(([field, value]) => {
     if (!Array.isArray(value)) return [field, value];
     const former = (before as Fields | undefined)?.[field];

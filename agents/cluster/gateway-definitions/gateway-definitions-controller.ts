@@ -16,6 +16,7 @@ import { untilIngressEnabled } from '../../common/routing/needed.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import {
   createUnlessPresent,
+  loadersOf,
   type PreinstallOptions,
   preinstall,
   storedApiVersion,
@@ -38,9 +39,9 @@ export function createGatewayDefinitionsController(
       ...options,
       name: NAME,
       revision: REVISION,
-      kinds: GATEWAY_KINDS,
-      load: async (kind: GatewayKind) =>
+      kinds: loadersOf(GATEWAY_KINDS, async (kind: GatewayKind) =>
         (await import('./definitions/index.ts')).definitionOf(kind),
+      ),
       object: {
         kind: GATEWAY_KINDS.GatewayClass,
         name: CLASS_NAME,

@@ -4,17 +4,8 @@
  * permissions; further ones are in OWN_ROLES.
  */
 
-const EVENTS = 'create,patch,update core,events.k8s.io events';
-/** For Services across sites. A site creates Services with the account that it has granted. */
-const FLEET_SERVICES = `list,watch core configmaps,namespaces,nodes,pods,services
-    create core configmaps
-    update core configmaps skein-fleet-services
-    delete core services
-    list,watch,create,delete,update discovery.k8s.io endpointslices
-    list,watch networking.k8s.io networkpolicies
-    list,watch multicluster.x-k8s.io serviceexports
-    list,watch,create,delete,update multicluster.x-k8s.io serviceimports
-    update multicluster.x-k8s.io serviceexports/status,serviceimports/status`;
+/** The rule of an account that records events. */
+export const EVENTS = 'create,patch,update core,events.k8s.io events';
 
 /** Rules by the controller's name. */
 export const CONTROLLER_ROLES: Readonly<Record<string, string>> = {
@@ -298,44 +289,13 @@ const ASKS_FOR_PODS = 'get core pods';
  * account in kube-system, or by the user.
  */
 export const OWN_ROLES: Readonly<Record<string, string>> = {
-  'restore-controller': `
-    list,watch skein.io restores
-    update skein.io restores/status
-    list,watch,patch skein.io replicatedvolumes,backupschedules
-    list,watch,patch core persistentvolumeclaims
-    list,watch core nodes,persistentvolumes,pods
-    list,watch apps statefulsets
-    list,watch storage.k8s.io storageclasses
-    ${EVENTS}`,
   'certificate-controller': `
     patch certificates.k8s.io certificatesigningrequests/approval`,
-  'chaos-controller': `
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    read,write chaos-mesh.org *
-    read,write skein.io nodechaos,gamedays,injections,experimentrecords
-    patch,update skein.io nodechaos/status,gamedays/status
-    read core namespaces,nodes,services
-    patch core nodes
-    read,create,delete core pods
-    create core pods/eviction,serviceaccounts
-    create core serviceaccounts/token chaos-stand-in
-    read apps daemonsets,deployments,replicasets,statefulsets
-    read custom.metrics.k8s.io,external.metrics.k8s.io *
-    read discovery.k8s.io endpointslices
-    read policy poddisruptionbudgets
-    ${EVENTS}`,
-  // The companion that keeps the lease of a NodeChaos. Its token leaves the replicas.
-  'chaos-stand-in': 'get skein.io injections',
   'daemon-set-controller': ASKS_FOR_PODS,
   'deployment-controller': `
     patch apps deployments`,
   'disruption-controller': `
     list,watch core pods`,
-  'alerts-controller': `
-    read skein.io alertreceivers
-    patch skein.io alertreceivers/status
-    read core secrets
-    ${EVENTS}`,
   'external-dns-controller': `
     read core configmaps,namespaces,nodes,secrets,services
     read discovery.k8s.io endpointslices
@@ -383,76 +343,6 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     list,watch,patch core persistentvolumes
     list,watch,patch storage.k8s.io volumeattributesclasses`,
   'replicaset-controller': ASKS_FOR_PODS,
-  'upgrade-controller': `
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    list,watch,patch skein.io upgrades
-    update skein.io upgrades/status
-    list,watch skein.io upgradekeys
-    list,watch,patch core nodes
-    list,watch core pods
-    ${EVENTS}`,
-  'fleet-hub-controller': `
-    list,watch,patch skein.io bundles
-    update skein.io bundles/status
-    list,watch,create,delete skein.io bundlerevisions
-    ${FLEET_SERVICES}
-    create,update core services
-    list,watch skein.io hubs
-    read,create,patch,delete skein.io sites
-    update,patch skein.io sites/status
-    list,watch core secrets
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    ${EVENTS}`,
-  'fleet-site-controller': `
-    read,create,patch,delete skein.io sitebundles
-    patch skein.io sitebundles/status
-    list,watch skein.io manifests
-    list,watch apps daemonsets,deployments,statefulsets
-    ${FLEET_SERVICES}
-    list,watch skein.io backupschedules
-    list,watch core secrets,serviceaccounts
-    read skein.io hubs
-    update skein.io hubs/status
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    ${EVENTS}`,
-  'reboot-controller': `
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    list,watch skein.io rebootpolicies,replicatedvolumes,upgrades
-    update skein.io rebootpolicies/status
-    list,watch,patch core nodes
-    list,watch core pods
-    create core pods/eviction
-    ${EVENTS}`,
-  'backup-controller': `
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    list,watch core namespaces,nodes,pods,persistentvolumes,persistentvolumeclaims
-    get core secrets
-    list,watch skein.io backupschedules,restores
-    list,watch,create,delete,patch skein.io backupruns,replicatedvolumes
-    update skein.io backupschedules/status,backupschedules/finalizers,backupruns/status,backupruns/finalizers
-    ${EVENTS}`,
-  'replicated-snapshot-controller': `
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    list,watch core persistentvolumes,persistentvolumeclaims
-    list,watch storage.k8s.io storageclasses
-    list,watch snapshot.storage.k8s.io volumesnapshotclasses
-    list,watch,update snapshot.storage.k8s.io volumesnapshots,volumesnapshotcontents
-    create,delete snapshot.storage.k8s.io volumesnapshotcontents
-    update snapshot.storage.k8s.io volumesnapshots/status,volumesnapshotcontents/status
-    list,watch,create,delete skein.io replicatedvolumes
-    ${EVENTS}`,
-  'replicated-volume-controller': `
-    list,watch apiextensions.k8s.io customresourcedefinitions
-    read,create,delete,patch skein.io replicatedvolumes
-    update skein.io replicatedvolumes/status
-    list,watch,create,delete,patch core persistentvolumes
-    list,watch,patch core persistentvolumeclaims
-    patch core persistentvolumeclaims/status
-    list,watch core nodes
-    list,watch,delete core pods
-    list,watch storage.k8s.io storageclasses
-    list,watch snapshot.storage.k8s.io volumesnapshots,volumesnapshotcontents
-    ${EVENTS}`,
   'replication-controller': ASKS_FOR_PODS,
   'resource-claim-controller': `
     list,watch resource.k8s.io resourceclaimtemplates`,
@@ -466,20 +356,6 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     list,watch skein.io addresspools`,
   'statefulset-controller': `
     patch core persistentvolumeclaims`,
-  // Repeats the ingress controller's translation. Deployments and bindings show a cert-manager.
-  'tls-certificate-controller': `
-    list,watch core configmaps,endpoints,namespaces,nodes,resourcequotas,services
-    list,watch,create,delete,update core secrets
-    list,watch apps deployments
-    list,watch cert-manager.io certificates
-    list,watch discovery.k8s.io endpointslices
-    list,watch networking.k8s.io ingressclasses,ingresses
-    list,watch gateway.networking.k8s.io *
-    list,watch rbac.authorization.k8s.io clusterrolebindings
-    list,watch skein.io addresspools,certificateissuers
-    list,watch,create,delete,update skein.io tlscertificates
-    update skein.io certificateissuers/status,tlscertificates/status
-    ${EVENTS}`,
   // Type-checks policies against the schemas of custom resources.
   'validatingadmissionpolicy-status-controller': `
     read apiextensions.k8s.io customresourcedefinitions`,

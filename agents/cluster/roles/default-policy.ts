@@ -22,6 +22,9 @@ export type DefaultPolicy = {
   readonly RoleBinding: readonly RoleBinding[];
 };
 
+/** Further rules by account, as in `OWN_ROLES`. */
+export type FeatureRoles = Readonly<Record<string, string>>;
+
 const GROUP = 'rbac.authorization.k8s.io';
 const API_VERSION = `${GROUP}/v1`;
 const CONTROLLER = 'system:controller:';
@@ -36,13 +39,14 @@ const TOGETHER: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The default policy. Aggregated roles already have their final rules. */
-export function defaultPolicy(): DefaultPolicy {
+export function defaultPolicy(ofFeatures: FeatureRoles): DefaultPolicy {
+  const own = { ...OWN_ROLES, ...ofFeatures };
   const roles = [
     ...Object.entries(CLUSTER_ROLES).map(([name, role]) => clusterRole(name, role)),
     ...Object.entries(CONTROLLER_ROLES).map(([name, rules]) =>
       clusterRole(`${CONTROLLER}${name}`, { rules }),
     ),
-    ...Object.entries(OWN_ROLES).map(([name, rules]) => clusterRole(`${OWN}${name}`, { rules })),
+    ...Object.entries(own).map(([name, rules]) => clusterRole(`${OWN}${name}`, { rules })),
   ];
   // `edit` includes `view`, and `admin` includes `edit`.
   for (const name of ['view', 'edit', 'admin']) {
@@ -56,7 +60,7 @@ export function defaultPolicy(): DefaultPolicy {
       ...Object.keys(CONTROLLER_ROLES).map((name) =>
         clusterBinding(`${CONTROLLER}${name}`, [`kube-system/${name}`]),
       ),
-      ...Object.keys(OWN_ROLES).map((name) =>
+      ...Object.keys(own).map((name) =>
         clusterBinding(`${OWN}${name}`, [
           name.startsWith('system:') ? `User:${name}` : `kube-system/${name}`,
         ]),

@@ -11,7 +11,7 @@ import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { aggregatedRules, completeBinding, completeRole } from './decide-roles.ts';
-import { type DefaultPolicy, defaultPolicy } from './default-policy.ts';
+import { type DefaultPolicy, defaultPolicy, type FeatureRoles } from './default-policy.ts';
 
 const NAME = 'roles';
 /** The reconciler's key for all aggregated roles; no default object has this name. */
@@ -20,7 +20,7 @@ const AGGREGATION = 'aggregation';
 type PolicyKind = keyof DefaultPolicy;
 
 /** Creates the controller of default and aggregated roles. */
-export function createRolesController(deps: ControllerDeps) {
+export function createRolesController(deps: ControllerDeps, ofFeatures: FeatureRoles = {}) {
   const names = {
     name: NAME,
     component: 'clusterrole-aggregation-controller',
@@ -28,7 +28,7 @@ export function createRolesController(deps: ControllerDeps) {
   };
   return controller(deps, names, (context) => {
     const { client } = context;
-    const defaults = defaultsByKey();
+    const defaults = defaultsByKey(defaultPolicy(ofFeatures));
     // While roles are missing, the roles that aggregate them would get too few rules.
     const missing = new Set(
       [...defaults].flatMap(([key, { kind }]) => (kind === 'ClusterRole' ? key : [])),
@@ -57,8 +57,7 @@ export function createRolesController(deps: ControllerDeps) {
 
 type Default = { [K in PolicyKind]: { readonly kind: K; readonly wanted: KindMap[K] } }[PolicyKind];
 
-function defaultsByKey(): ReadonlyMap<string, Default> {
-  const policy = defaultPolicy();
+function defaultsByKey(policy: DefaultPolicy): ReadonlyMap<string, Default> {
   const all: Default[] = [
     ...policy.ClusterRole.map((wanted) => ({ kind: 'ClusterRole' as const, wanted })),
     ...policy.ClusterRoleBinding.map((wanted) => ({ kind: 'ClusterRoleBinding' as const, wanted })),

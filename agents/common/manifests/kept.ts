@@ -1,7 +1,7 @@
 /** What is never pruned: data, the owners of data, and objects that ask to be kept. */
 
-import { UNINSTALL_FINALIZER } from '../../../src/features/charts/kinds/helm-chart.ts';
 import type { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
+import { UNINSTALL_FINALIZER } from '../../../src/resources/foreign/helm-releases.ts';
 import type { StatefulSet } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { ObjectApi } from './object-api.ts';

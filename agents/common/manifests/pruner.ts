@@ -1,10 +1,5 @@
 /** Decides on the objects that a file, a Bundle or a chart has dropped, and deletes them in waves. */
 
-import {
-  type HelmChart,
-  PRUNED_ANNOTATION,
-  targetNamespaceOf,
-} from '../../../src/features/charts/kinds/helm-chart.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import {
   confirmCommand,
@@ -12,6 +7,11 @@ import {
   REMOVAL_HELD,
   removalToken,
 } from '../../../src/resources/common/removal.ts';
+import type { ChartOutline } from '../../../src/resources/foreign/helm-releases.ts';
+import {
+  PRUNED_ANNOTATION,
+  targetNamespaceOf,
+} from '../../../src/resources/foreign/helm-releases.ts';
 import type { Owner } from './applier.ts';
 import type { ManifestObject } from './documents.ts';
 import { asksToBeKept, CHARTS_PREFIX, holdersOfData, objectAt, type Reader } from './kept.ts';
@@ -135,7 +135,8 @@ async function remove(reader: Reader, key: string, signal: AbortSignal): Promise
 
 /** True for a HelmChart whose release passes to one in another namespace. */
 function isMovedChart(reader: Reader, key: string, after: NonNullable<Change['after']>): boolean {
-  const chart = key.startsWith(CHARTS_PREFIX) && (objectAt(reader, key) as HelmChart | undefined);
+  const chart =
+    key.startsWith(CHARTS_PREFIX) && (objectAt(reader, key) as ChartOutline | undefined);
   if (!chart) return false;
   return after
     .values()

@@ -1,5 +1,8 @@
 /** How the pod agent gets the file systems that the volume agents mount. */
 
+import type { NodeAgent, NodeAgentDeps } from './node-agent.ts';
+import type { VolumeDisk } from './volume-disk.ts';
+
 export type ManagedMount =
   /** `path` exists only while the file system is mounted. */
   | { readonly kind: 'mounted'; readonly path: string }
@@ -15,3 +18,8 @@ export interface ReplicatedMounts {
    */
   follow(changed: (name: string, event: 'mounted' | 'lost') => void): () => void;
 }
+
+export type VolumeDriverDeps = NodeAgentDeps & { readonly disk: VolumeDisk };
+
+/** Keeps and mounts the copies of replicated volumes on this node. */
+export type VolumeDriver = { readonly agent: NodeAgent; readonly mounts: ReplicatedMounts };

@@ -3,7 +3,8 @@
 import { readFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
-import { build, type Metafile } from 'esbuild';
+import { build, type Metafile, type Plugin } from 'esbuild';
+import { FEATURES } from '../../../src/features/index.ts';
 import { licensesOf } from './licenses.ts';
 
 export type BuiltConsole = {
@@ -40,6 +41,7 @@ export async function buildConsole(
     preserveSymlinks: true,
     metafile: true,
     logLevel: 'silent',
+    plugins: [featureViews(root)],
   });
   const { styles, tags } = firstView(metafile);
   const params = { [constants.BROTLI_PARAM_QUALITY]: QUALITY[compression] };
@@ -58,6 +60,25 @@ export async function buildConsole(
   const inputs = Object.keys(metafile.inputs);
   files['licenses.txt'] = await licensesOf(root, inputs);
   return { files, inputs };
+}
+
+/** Makes the module with the views of the listed features, since a browser cannot load the list. */
+function featureViews(root: string): Plugin {
+  const namespace = 'feature-views';
+  const names = FEATURES.filter(({ hasConsole }) => hasConsole).map(({ name }) => name);
+  const contents = [
+    ...names.map(
+      (name, at) => `import { views as v${at} } from './src/features/${name}/console/views.ts';`,
+    ),
+    `export const FEATURE_VIEWS = [${names.map((_, at) => `v${at}`).join(', ')}];`,
+  ].join('\n');
+  return {
+    name: namespace,
+    setup({ onResolve, onLoad }) {
+      onResolve({ filter: /^skein:feature-views$/ }, ({ path }) => ({ path, namespace }));
+      onLoad({ filter: /./, namespace }, () => ({ contents, resolveDir: root }));
+    },
+  };
 }
 
 /** The tags that load the entry with all its static imports in one round trip. */

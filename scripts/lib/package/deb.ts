@@ -13,6 +13,7 @@ import {
   witnessUnit,
 } from '../../../src/cli/service-unit.ts';
 import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
+import { FEATURES } from '../../../src/features/index.ts';
 import { SCOPE_DROP_IN } from '../../../src/host/node-process.ts';
 import { LEVELS_FIELD } from '../../../src/lib/package-fields.ts';
 import { VERSION } from '../../../src/lib/version.ts';
@@ -115,7 +116,7 @@ async function addDocuments(
   stage: string,
   { licenses, date }: { readonly licenses: string; readonly date: Date },
 ): Promise<void> {
-  const program = createProgram();
+  const program = createProgram(FEATURES);
   const bundled = join(stage, PRODUCT, 'THIRD-PARTY-LICENSES');
   const gzip = (text: string): Buffer => gzipSync(text, { level: 9 });
   const DATE = date.toUTCString().replace('GMT', '+0000');

@@ -4,10 +4,6 @@
  * kube-apiserver mean the same here.
  */
 
-import { backupSchedules } from '../../features/backups/api/admission.ts';
-import { chaosExperiments } from '../../features/chaos/api/plugin.ts';
-import { FLEET_PLUGINS } from '../../features/fleet/api/admission.ts';
-import { REPLICATED_VOLUME_PLUGINS } from '../../features/volumes/api/admission.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
 import { nowIso } from '../objects/context.ts';
@@ -95,15 +91,15 @@ const ALWAYS: readonly AdmissionPlugin[] = [
   hostPorts,
   podRanges,
   podRangeDefinition,
-  ...REPLICATED_VOLUME_PLUGINS,
-  backupSchedules,
-  ...FLEET_PLUGINS,
   unservedIngress,
   ingressAnnotations,
   foreignSettings,
   granting,
   deviceAdminAccess,
-  chaosExperiments,
+];
+
+/** They follow the plugins of features, and always run too. */
+const LAST: readonly AdmissionPlugin[] = [
   definitionsAhead,
   definitionNames,
   customResourceLifecycle,
@@ -122,6 +118,7 @@ invariant(
 export function choosePlugins(
   enabled: readonly string[],
   disabled: readonly string[],
+  ofFeatures: readonly AdmissionPlugin[] = [],
 ): readonly AdmissionPlugin[] {
   for (const name of [...enabled, ...disabled]) {
     if (ADMISSION_PLUGINS.includes(name)) continue;
@@ -136,7 +133,7 @@ export function choosePlugins(
   const chosen = PLUGINS.filter(([{ name }, preset]) =>
     preset === 'on' ? !disabled.includes(name) : enabled.includes(name),
   );
-  return [...chosen.map(([plugin]) => plugin), ...ALWAYS];
+  return [...chosen.map(([plugin]) => plugin), ...ALWAYS, ...ofFeatures, ...LAST];
 }
 
 /**

@@ -16,6 +16,7 @@ import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { compressInto } from '../http/gzip.ts';
 import { commonHeaders, GZIP_HEADERS } from '../http/respond.ts';
+import type { StateResource } from '../state-metrics/families.ts';
 import { badRequest } from '../status.ts';
 
 export type MetricsPagesComponents = {
@@ -25,6 +26,8 @@ export type MetricsPagesComponents = {
   readonly clock: Clock;
   readonly leads?: () => boolean;
   readonly volumeContext?: SummaryContext;
+  /** Loads the features' part of /state-metrics. Default: none. */
+  readonly stateResources?: () => Promise<readonly StateResource[]>;
   readonly leaseReaders?: NodeLeaseReaders | undefined;
 };
 
@@ -102,10 +105,11 @@ export class MetricsPages {
       await stream(exchange, await metrics.page(componentOf(exchange)), clock);
     } else if (path === '/state-metrics') {
       const { stateMetrics } = await import('../state-metrics/page.ts');
-      const { volumeContext = { cluster: '' } } = this.#components;
+      const { volumeContext = { cluster: '' }, stateResources } = this.#components;
+      const context = { ...volumeContext, ofFeatures: (await stateResources?.()) ?? [] };
       const isSilent = exchange.query.flag('leaderOnly') && !leads?.();
       const read = () =>
-        stream(exchange, isSilent ? [] : stateMetrics(store, exchange.query, volumeContext), clock);
+        stream(exchange, isSilent ? [] : stateMetrics(store, exchange.query, context), clock);
       // The page has kube_lease_renew_time.
       await (leaseReaders === undefined || isSilent ? read() : leaseReaders.serve(read));
     } else return false;

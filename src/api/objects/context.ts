@@ -49,8 +49,8 @@ export type VerbsOptions = {
   readonly clusterAddresses?: () => ClusterAddresses;
   /** Why the cluster's feature level allows no PodRange. Default: it allows them. */
   readonly whyNoPodRanges?: () => string | undefined;
-  /** Whether the cluster's feature level allows a Schedule of GameDays. Default: it does. */
-  readonly mayScheduleGameDays?: () => boolean;
+  /** The cluster's feature level. Default: every level is reached. */
+  readonly featureLevel?: () => number;
   /** A ReplicatedVolume with another id is in doubt. Default: none is. */
   readonly clusterId?: string;
   /** True for the name of an untrusted worker. Default: there are none. */
@@ -90,7 +90,7 @@ export function settingsOf(options: VerbsOptions): VerbsSettings {
     serviceCidrs: options.serviceCidrs ?? ['10.96.0.0/16'],
     clusterAddresses: options.clusterAddresses ?? (() => NO_ADDRESSES),
     whyNoPodRanges: options.whyNoPodRanges ?? (() => undefined),
-    mayScheduleGameDays: options.mayScheduleGameDays ?? (() => true),
+    featureLevel: options.featureLevel ?? (() => Number.POSITIVE_INFINITY),
     clusterId: options.clusterId ?? '',
     isUntrusted: options.isUntrusted ?? (() => false),
     nodePorts: options.nodePorts ?? NODE_PORTS,

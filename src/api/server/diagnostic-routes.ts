@@ -15,12 +15,14 @@ export type ServerParts = {
   readonly health: readonly HealthCheck[];
 };
 
+/** Serves a path below /skein/v1. The server has not authorized the request. */
+export type ServePath = (server: ServerParts, exchange: Exchange) => Promise<void>;
+
 export type WhyTarget = { readonly path: ResourcePath; readonly serving: Serving };
 
 /** Requests arrive authenticated and admitted by flow control. Both reject with ApiError. */
 export type DiagnosticRoutes = {
   /** Serves `<object>/why`. The server has authorized the request as one for the object. */
   serveWhy(server: ServerParts, exchange: Exchange, target: WhyTarget): Promise<void>;
-  /** Serves a path below /skein/v1. The server has not authorized the request. */
-  servePath(server: ServerParts, exchange: Exchange): Promise<void>;
+  readonly servePath: ServePath;
 };

@@ -36,6 +36,7 @@ import { RequestMetrics } from '../metrics/request-metrics.ts';
 import type { EndpointComponents } from '../objects/pick-endpoint.ts';
 import { OpenApiDocuments } from '../openapi/documents.ts';
 import { ProxyEndpoints } from '../proxy/endpoints.ts';
+import type { StateResource } from '../state-metrics/families.ts';
 import { StreamEndpoints, type StreamsFor } from '../streams/endpoints.ts';
 import type { ApiVerbs } from '../types.ts';
 import type { DiagnosticRoutes } from './diagnostic-routes.ts';
@@ -67,6 +68,8 @@ export type ApiServerComponents = {
   readonly leads?: () => boolean;
   /** For the metrics of replicated volumes. Default: the cluster's id is empty, and all nodes are up. */
   readonly volumeContext?: SummaryContext;
+  /** Loads the features' part of /state-metrics. Default: none. */
+  readonly stateResources?: () => Promise<readonly StateResource[]>;
   /** Checks behind /livez and /readyz. Default none. */
   readonly health?: readonly HealthCheck[];
   /** Default: APIServices have no effect. */

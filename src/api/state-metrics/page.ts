@@ -1,7 +1,5 @@
 /** Renders the page of kube-state-metrics from the local replica. */
 
-import { BACKUPS } from '../../features/backups/api/state-metrics.ts';
-import { REPLICATED } from '../../features/volumes/api/state-metrics.ts';
 import { headerText, joinPieces, labelPair, sampleText } from '../../lib/instruments.ts';
 import type { SummaryContext } from '../../resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -16,14 +14,12 @@ import { PODS } from './pods.ts';
 import { STORAGE } from './storage.ts';
 import { WORKLOADS } from './workloads.ts';
 
-/** The resources that have metrics. */
+/** The core's resources that have metrics. */
 export const RESOURCES: readonly StateResource[] = [
   ...CLUSTER,
   PODS,
   ...WORKLOADS,
   ...STORAGE,
-  REPLICATED,
-  BACKUPS,
   ...NETWORKING,
 ];
 
@@ -44,15 +40,21 @@ const LARGE_OBJECT_BYTES = 32 * 1024;
 export function stateMetrics(
   store: Pick<StoreReader, 'view'>,
   query: Query,
-  context: SummaryContext,
+  { ofFeatures, ...context }: SummaryContext & { readonly ofFeatures: readonly StateResource[] },
 ): Iterable<string> {
   const listOf = (name: string) => query.text(name)?.split(',');
   const labelKeys = new Set(listOf('labels'));
-  const pages = chooseResources(listOf('resources')).map((resource) => {
-    const labels = (object: KubeObject) => labelRows(object, labelKeys);
-    const view = store.view(resourcePrefix(resource.group, resource.plural));
-    return resourceText({ ...resource, families: { ...resource.families, labels } }, view, context);
-  });
+  const pages = chooseResources([...RESOURCES, ...ofFeatures], listOf('resources')).map(
+    (resource) => {
+      const labels = (object: KubeObject) => labelRows(object, labelKeys);
+      const view = store.view(resourcePrefix(resource.group, resource.plural));
+      return resourceText(
+        { ...resource, families: { ...resource.families, labels } },
+        view,
+        context,
+      );
+    },
+  );
   return joinPieces(pages);
 }
 
@@ -61,11 +63,14 @@ export function familyName(resource: string, suffix: string): string {
   return suffix === '' ? `kube_${resource}` : `kube_${resource}_${suffix}`;
 }
 
-function chooseResources(plurals: readonly string[] | undefined): readonly StateResource[] {
-  if (plurals === undefined) return RESOURCES;
-  const known = RESOURCES.map(({ plural }) => plural);
+function chooseResources(
+  all: readonly StateResource[],
+  plurals: readonly string[] | undefined,
+): readonly StateResource[] {
+  if (plurals === undefined) return all;
+  const known = all.map(({ plural }) => plural);
   const unknown = plurals.find((plural) => !known.includes(plural));
-  if (unknown === undefined) return RESOURCES.filter(({ plural }) => plurals.includes(plural));
+  if (unknown === undefined) return all.filter(({ plural }) => plurals.includes(plural));
   throw badRequest(`resources: "${unknown}" has no metrics; use any of ${known.sort().join(', ')}`);
 }
 

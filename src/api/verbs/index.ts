@@ -5,10 +5,14 @@
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { addressPool } from '../admission/allocator.ts';
 import { choosePlugins } from '../admission/chain.ts';
-import type { VerbRequest } from '../admission/types.ts';
+import type { AdmissionPlugin, VerbRequest } from '../admission/types.ts';
 import { admitConnection } from '../admission/webhooks/ask.ts';
 import { convertAhead, convertingWatch } from '../custom/conversion.ts';
-import { settingsOf, type VerbsComponents, type VerbsOptions } from '../objects/context.ts';
+import {
+  settingsOf,
+  type VerbsOptions as VerbSettings,
+  type VerbsComponents,
+} from '../objects/context.ts';
 import { bytesOf } from '../objects/versions.ts';
 import { methodNotSupported, subjectOf, toApiError, writeRefused } from '../status.ts';
 import type {
@@ -39,7 +43,12 @@ import { updateObject, writtenPart } from './update.ts';
 import { WakeQueue } from './wake-queue.ts';
 import { type WatchRequest, watchObjects } from './watch.ts';
 
-export type { VerbsComponents, VerbsOptions };
+export type { VerbsComponents };
+
+export type VerbsOptions = VerbSettings & {
+  /** The admission plugins of features. Default: none. */
+  readonly admission?: readonly AdmissionPlugin[];
+};
 
 /** Creates the verbs of one process over its store. Throws config-invalid for invalid options. */
 export function createVerbs(components: VerbsComponents, options: VerbsOptions = {}): ApiVerbs {
@@ -50,7 +59,11 @@ export function createVerbs(components: VerbsComponents, options: VerbsOptions =
     settings,
     wakeQueue: new WakeQueue(components.clock),
     bookmarks: new BookmarkSchedule(components),
-    plugins: choosePlugins(settings.enableAdmissionPlugins, settings.disableAdmissionPlugins),
+    plugins: choosePlugins(
+      settings.enableAdmissionPlugins,
+      settings.disableAdmissionPlugins,
+      options.admission,
+    ),
     quotaMutex: new KeyedMutex(),
     ...kindLookups(components),
   };

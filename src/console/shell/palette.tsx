@@ -3,10 +3,11 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { kinds } from '../api/discovery.ts';
 import { titleOf } from '../api/refs.ts';
+import type { PageEntry } from '../extension.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { listHref, navigate, pageHref } from '../ui/location.ts';
 import { useObjectDestinations } from './object-destinations.ts';
-import { type PageEntry, useOfferedPages } from './pages.ts';
+import { useOfferedPages } from './pages.ts';
 import { matching, topicsOf } from './topics.ts';
 
 /** A shorter text matches most names. */

@@ -80,7 +80,7 @@ function* diagnoseObject(ref: ObjectRef, world: World): Steps<Diagnosis | undefi
 /** An object that breaks its explainer must not hide the problems of all others. */
 function* runExplainer(kind: KindName, object: KubeObject, world: World): Steps<Diagnosis> {
   try {
-    return yield* explainerOf(kind).explain(object, world);
+    return yield* explainerOf(kind, world).explain(object, world);
   } catch (error) {
     const cause = `${titleOf(object)} could not be explained: ${messageOf(error)}`;
     return diagnose(object, { severity: 'warning', reason: 'NotExplained', cause });

@@ -1,22 +1,8 @@
 /** The explainer of each kind. */
 
 import { MANIFEST_KIND } from '../../../agents/common/manifests/claims.ts';
-import type { KindMap, KindName } from '../../client/types.ts';
 import { MANIFEST_ANNOTATION } from '../../contracts/manifests.ts';
-import { EXPERIMENT_EXPLAINERS } from '../../features/chaos/why/experiment.ts';
-import { withNodeChaos, withPodChaos, withServiceChaos } from '../../features/chaos/why/targets.ts';
-import { VERDICT_EXPLAINERS } from '../../features/chaos/why/verdict.ts';
-import { CHART_KINDS, RELEASE_NAME } from '../../features/charts/kinds/helm-chart.ts';
-import { SITES } from '../../features/fleet/kinds/site.ts';
-import { BUNDLE_ANNOTATION, SITE_BUNDLES } from '../../features/fleet/kinds/site-bundle.ts';
-import { siteExplainer } from '../../features/fleet/why/fleet.ts';
-import {
-  persistentVolumeExplainer,
-  replicatedVolumeExplainer,
-} from '../../features/volumes/why/replicated-volume.ts';
-import { snapshotExplainer } from '../../features/volumes/why/snapshot.ts';
-import { REPLICATED_VOLUMES } from '../../resources/storage/replicated/replicated-volume.ts';
-import { SNAPSHOT_KINDS } from '../../resources/storage/volume-snapshot.ts';
+import { persistentVolumeExplainer } from '../../features/volumes/why/replicated-volume.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { autoscalerExplainer } from './cluster/autoscaler.ts';
 import { budgetExplainer } from './cluster/budget.ts';
@@ -26,7 +12,7 @@ import { withExternalDns } from './cluster/external-dns.ts';
 import { namespaceExplainer } from './cluster/namespace.ts';
 import { networkPolicyExplainer } from './cluster/network-policy.ts';
 import { nodeExplainer } from './cluster/node.ts';
-import type { Explainer } from './common/explainer.ts';
+import type { Explainer, Explainers, WhyExtension, World } from './common/explainer.ts';
 import { genericExplainer } from './generic.ts';
 import { withMissingEntries } from './missing-entries.ts';
 import { secretExplainer } from './network/certificate.ts';
@@ -45,12 +31,10 @@ import {
   statefulSetExplainer,
 } from './workloads/replicas.ts';
 
-type Table = { readonly [K in KindName]?: Explainer<KindMap[K]> };
-
 /** Kinds that others depend on come first: among equally severe problems, theirs are listed first. */
-const BUILT_IN: Table = {
+const BUILT_IN: Explainers = {
   // The cluster.
-  Node: withNodeChaos(nodeExplainer),
+  Node: nodeExplainer,
   APIService: apiServiceExplainer,
   MutatingWebhookConfiguration: webhookExplainer,
   ValidatingWebhookConfiguration: webhookExplainer,
@@ -65,9 +49,9 @@ const BUILT_IN: Table = {
   ReplicationController: replicaSetExplainer,
   CronJob: cronJobExplainer,
   Job: jobExplainer,
-  Pod: withPodChaos(podExplainer),
+  Pod: podExplainer,
   // Users of workloads.
-  Service: withServiceChaos(serviceExplainer),
+  Service: serviceExplainer,
   Ingress: ingressExplainer,
   HorizontalPodAutoscaler: autoscalerExplainer,
   PodDisruptionBudget: budgetExplainer,
@@ -75,29 +59,23 @@ const BUILT_IN: Table = {
   Namespace: namespaceExplainer,
 };
 
-/** By the kind's name in the client; that of a custom resource is the name of its definition. */
-export const EXPLAINERS = new Map<string, unknown>([
-  ...EXPERIMENT_EXPLAINERS,
-  ...VERDICT_EXPLAINERS,
-  ...Object.entries(BUILT_IN),
-  [REPLICATED_VOLUMES, replicatedVolumeExplainer],
-  [SNAPSHOT_KINDS.VolumeSnapshot, snapshotExplainer],
-  ...GATEWAY_EXPLAINERS,
-  ...MULTICLUSTER_EXPLAINERS,
-  [
-    MANIFEST_KIND,
-    withMissingEntries(manifestExplainer, { field: 'objects', annotation: MANIFEST_ANNOTATION }),
-  ],
-  [
-    CHART_KINDS.HelmChart,
-    withMissingEntries(healthExplainer, { field: 'missing', annotation: RELEASE_NAME }),
-  ],
-  [
-    SITE_BUNDLES,
-    withMissingEntries(healthExplainer, { field: 'objects', annotation: BUNDLE_ANNOTATION }),
-  ],
-  [SITES, siteExplainer],
-]) as ReadonlyMap<string, Explainer<KubeObject>>;
+/** The explainers of the core and of the features, for `World.explainers`. */
+export function explainersWith(features: readonly WhyExtension[]): World['explainers'] {
+  const all = new Map<string, unknown>([
+    ...features.flatMap(({ causes = {} }) => Object.entries(causes)),
+    ...Object.entries(BUILT_IN),
+    ...GATEWAY_EXPLAINERS,
+    ...MULTICLUSTER_EXPLAINERS,
+    [
+      MANIFEST_KIND,
+      withMissingEntries(manifestExplainer, { field: 'objects', annotation: MANIFEST_ANNOTATION }),
+    ],
+    ...features.flatMap(({ explainers = {} }) => Object.entries(explainers)),
+  ]);
+  for (const [kind, wrap] of features.flatMap(({ wrappers = {} }) => Object.entries(wrappers)))
+    all.set(kind, wrap((all.get(kind) ?? genericExplainer) as never));
+  return all as World['explainers'];
+}
 
 /** The kinds that clients connect to. An error of one is an outage. */
 export const SERVING_KINDS: ReadonlySet<string> = new Set([
@@ -109,6 +87,6 @@ export const SERVING_KINDS: ReadonlySet<string> = new Set([
 const OWN_KIND = /^\w+\.(skein\.io|helm\.cattle\.io)$/;
 
 /** The explainer of any kind, by its name in the client. */
-export function explainerOf(kind: string): Explainer<KubeObject> {
-  return EXPLAINERS.get(kind) ?? (OWN_KIND.test(kind) ? healthExplainer : genericExplainer);
+export function explainerOf(kind: string, { explainers }: World): Explainer<KubeObject> {
+  return explainers.get(kind) ?? (OWN_KIND.test(kind) ? healthExplainer : genericExplainer);
 }

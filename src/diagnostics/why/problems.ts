@@ -8,7 +8,7 @@ import { isFault } from './common/diagnosis.ts';
 import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { identityOf, refOf } from './common/refs.ts';
 import { createWorld } from './explain.ts';
-import { EXPLAINERS, explainerOf, SERVING_KINDS } from './explainers.ts';
+import { explainerOf, SERVING_KINDS } from './explainers.ts';
 import { openCondition, outdatedStatus } from './generic.ts';
 import { INGRESS_SERVICE_REASON } from './network/probed/path.ts';
 import { NO_CLIENTS_REASON } from './network/probed/resolvers.ts';
@@ -37,12 +37,12 @@ const URGENCY: readonly Severity[] = ['critical', 'error', 'warning'];
 
 /**
  * The problems of the objects that the user may get: the most severe first, and among equals the
- * outages, then in the order of `EXPLAINERS`. A cause is as severe as its worst effect.
+ * outages, then in the order of the explainers. A cause is as severe as its worst effect.
  */
 export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): Steps<Found> {
   const world = createWorld(context);
   const definitions = world.client.definitionOutlines().keys();
-  const kinds = new Set([...EXPLAINERS.keys(), ...definitions.map(({ name }) => name)]);
+  const kinds = new Set([...world.explainers.keys(), ...definitions.map(({ name }) => name)]);
   const groups = new Map<string, Group>();
   let unobserved: Unobserved | undefined;
   for (const kind of kinds) {
@@ -105,7 +105,7 @@ function foldAlike(groups: readonly Group[]): Group[] {
 function* findSuspects(kind: string, world: World): Steps<Suspect[]> {
   const isUndefined = kind.includes('.') && !world.client.definitionOutlines().get({ name: kind });
   if (isUndefined) return [];
-  const explainer = explainerOf(kind);
+  const explainer = explainerOf(kind, world);
   const suspects: Suspect[] = [];
   for (const object of explainer.candidates?.(world) ?? objectsOf(kind, world)) {
     const isDeleted = object.metadata.deletionTimestamp !== undefined;

@@ -14,6 +14,7 @@ import { imageDisk } from '../../../agents/node/pods/images/store.ts';
 import { createDockerImages } from '../../../agents/node/pods/runtime/docker-images.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
+import type { ImagesOfNode, NodeImages } from '../../extension/host.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { listOf, type Shape, withFields } from '../../lib/shapes.ts';
 import { memberOfNode, readAllNodes } from '../../membership/members.ts';
@@ -23,11 +24,6 @@ import { FIND, imagesOfReplicas } from './image-sources.ts';
 
 /** Its `id` is the same on all nodes, whatever their image store. */
 type ListedImage = Omit<StoredImage, 'configId'> & { readonly pinned?: boolean };
-
-/** The images of one node; `error` is set if they are unknown. */
-export type ImagesOfNode =
-  | { readonly node: string; readonly images: readonly ListedImage[] }
-  | { readonly node: string; readonly error: string };
 
 /** What a removal did on one node; `error` is set if that is unknown. */
 export type RemovalOnNode =
@@ -65,7 +61,7 @@ export function startClusterImages(
   return images;
 }
 
-export class ClusterImages {
+export class ClusterImages implements NodeImages {
   readonly imageStore: ImageStore;
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
   /** For the pod agent: images of other nodes. */

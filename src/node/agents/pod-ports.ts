@@ -75,7 +75,6 @@ export async function openPodPorts(
   const collector = new DetailsCollector({ runtime, clock }, { nodeName, root, volumesRoot });
   return {
     runtime: fencing.runtime,
-    readBarrier,
     imageStore: images.imageStore,
     imagePins: images.nodes.pins,
     ...(config.peerImages === 'on' && { peerImages: images.nodes }),

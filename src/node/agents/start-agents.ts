@@ -2,7 +2,7 @@
 
 import type { NodeAgents } from '../../../agents/node/index.ts';
 import type { Client } from '../../client/types.ts';
-import { serveReboots } from '../../features/maintenance/wiring/reboots.ts';
+import type { NodeParts } from '../../extension/feature.ts';
 import { serveContainerStreams } from '../../mesh/container-server.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import { announceStop } from './announce-stop.ts';
@@ -16,13 +16,20 @@ export async function startAgents(
     pods,
     images,
     client,
+    features,
   }: Pick<NodeAgents, 'agents' | 'pods'> & {
     readonly images: ClusterImages;
     readonly client: Client;
+    readonly features: readonly NodeParts[];
   },
 ): Promise<void> {
   await begin('network');
-  for (const agent of agents) {
+  const early = features.flatMap(({ agentsBeforePods = [] }) => agentsBeforePods);
+  const all = [
+    ...agents.toSpliced(agents.indexOf(pods), 0, ...early),
+    ...features.flatMap((parts) => parts.agents ?? []),
+  ];
+  for (const agent of all) {
     if (agent === pods) await begin('pods');
     signal.throwIfAborted();
     stops.add(agent.name, () => agent.stop());
@@ -31,5 +38,4 @@ export async function startAgents(
   stops.add('notice of the stop', () => announceStop({ ...shared, client }, config.nodeName));
   images.whenArrived((names) => pods.imagesArrived(names));
   serveContainerStreams(core.mesh, pods.streams);
-  serveReboots({ core, shared });
 }

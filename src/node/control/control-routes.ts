@@ -9,7 +9,7 @@ import type { Client } from '../../client/types.ts';
 import { requireLevel, WITNESS_LEVEL, WORKERS_LEVEL } from '../../consensus/versions.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
-import { volumeRoutes, volumesAtRisk } from '../../features/volumes/wiring/volume-routes.ts';
+import { volumesAtRisk } from '../../features/volumes/wiring/volume-routes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -135,7 +135,6 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
     ...rotationRoutes(components.rotation, core),
     ...imageRoutes(images),
     ...deletedVolumeRoutes({ store, client, clock }),
-    ...volumeRoutes({ store, cluster, client, clock }),
     ...removalRoutes(components),
   };
 }

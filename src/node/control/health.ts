@@ -11,7 +11,7 @@ import { hasQuorum } from './status-report.ts';
 /** A node's checks. */
 export class NodeHealthChecks {
   readonly #core: ClusterCore;
-  readonly #sources: HealthSources;
+  #sources: HealthSources;
 
   constructor(core: ClusterCore, sources: HealthSources) {
     this.#core = core;
@@ -23,6 +23,11 @@ export class NodeHealthChecks {
     { name: 'quorum', of: 'ready', check: () => this.#quorumProblem() },
     { name: 'runtime', of: 'ready', check: () => this.#sources.pods.runtimeProblem() },
   ];
+
+  /** Adds checks that only warn, by their names. */
+  addWarnings(problems: HealthSources['problems']): void {
+    this.#sources = { ...this.#sources, problems: { ...this.#sources.problems, ...problems } };
+  }
 
   report(): readonly NodeHealth[] {
     const { quota, freeSpace, votersFreeSpace } = this.#core;

@@ -13,6 +13,7 @@ import type { Listener } from '../../api/http/listener.ts';
 import { startKubeletServer } from '../../api/kubelet/server.ts';
 import type { DiagnosticRoutes } from '../../api/server/diagnostic-routes.ts';
 import { createApiServer } from '../../api/server/server.ts';
+import type { StateResource } from '../../api/state-metrics/families.ts';
 import type { StreamsFor } from '../../api/streams/endpoints.ts';
 import type { NodeInternals } from '../../contracts/node-details.ts';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
@@ -21,8 +22,6 @@ import type { CustomMetrics } from '../../contracts/usage.ts';
 import type { ClusterKeys } from '../../encryption/key-set.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import { SITES_DOMAIN } from '../../features/fleet/kinds/access.ts';
-import type { SiteRouter } from '../../features/fleet/wiring/site-router.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { VERSION } from '../../lib/version.ts';
 import { certificateNames } from '../../membership/api-names.ts';
 import { allKinds } from '../../resources/registry.ts';
@@ -44,6 +43,8 @@ export type ApiSources = {
   readonly diagnostics: DiagnosticRoutes;
   readonly leaseReaders: NodeLeaseReaders;
   readonly volumeContext: SummaryContext;
+  readonly stateResources?: () => Promise<readonly StateResource[]>;
+  readonly openSite?: OpenSite<Duplex>;
 };
 
 export type NodeApi = {
@@ -52,8 +53,7 @@ export type NodeApi = {
   /** 0 if the kubelet API is off; another port than `--kubelet-port` if that was taken. */
   readonly kubeletPort: number;
   readonly workerKubelets: Pick<WorkerKubelets, 'accept'>;
-  /** Loads its code at the first call. */
-  readonly siteRouter: () => Promise<SiteRouter>;
+  readonly server: Listener;
   /** The keys of the first serving certificate. */
   readonly firstKeys: ClusterKeys;
   /** Uses a fresh serving certificate for new connections. */
@@ -92,11 +92,9 @@ export async function startApi(
   const served = { ...common, kinds, aggregator, builtInMetrics: new BuiltInMetrics(components) };
   const firstKeys = keyring.keys;
   const listening = { host: listenAddress(config, nodeAddresses), tls: await issueTls() };
-  const { siteRouter, openSite } = routeSites(core, components.clock, () => server);
-  const server: Listener = createApiServer(
+  const server = createApiServer(
     {
       ...served,
-      openSite,
       console: gate,
       issuer: tokens.issuer,
       logger: log.child({ part: 'api' }),
@@ -133,30 +131,13 @@ export async function startApi(
     customMetrics: createMetricsClient(served),
     kubeletPort: kubelet?.address.port ?? 0,
     workerKubelets,
-    siteRouter,
+    server,
     firstKeys,
     async renewCertificate() {
       const tls = await issueTls();
       for (const listener of listeners) listener.renew(tls);
     },
   };
-}
-
-/** The way between the API server and a fleet. */
-function routeSites({ mesh, consensus }: NodeContext['core'], clock: Clock, api: () => Listener) {
-  const otherLeader = () => {
-    const { role, leader } = consensus.status();
-    return role === 'leader' ? undefined : leader;
-  };
-  let loaded: Promise<SiteRouter> | undefined;
-  const siteRouter = () => {
-    loaded ??= import('../../features/fleet/wiring/site-router.ts').then(
-      ({ SiteRouter }) => new SiteRouter({ mesh, otherLeader, clock, api: api() }),
-    );
-    return loaded;
-  };
-  const openSite: OpenSite<Duplex> = async (...call) => (await siteRouter()).open(...call);
-  return { siteRouter, openSite };
 }
 
 /**

@@ -11,8 +11,8 @@ import { OutlineReader } from '../../api/custom/outline.ts';
 import { usageKinds } from '../../api/usage/kinds.ts';
 import { createVerbs } from '../../api/verbs/index.ts';
 import { createLocalClient } from '../../client/local-client.ts';
-import { SCHEDULED_GAME_DAYS_LEVEL } from '../../consensus/versions.ts';
 import type { Journal } from '../../contracts/journal.ts';
+import type { ReplicaFeatures } from '../../extension/load.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { memberAuthorizer } from '../../membership/member-permissions.ts';
 import { memberOfNode } from '../../membership/members.ts';
@@ -29,7 +29,11 @@ import { serveUsage } from './cluster-usage.ts';
 export type LocalApi = Awaited<ReturnType<typeof openLocalApi>>;
 
 /** Creates the verbs and the client, with the token issuer and the permissions behind them. */
-export async function openLocalApi({ core, config, shared, stops }: NodeContext, journal: Journal) {
+export async function openLocalApi(
+  { core, config, shared, stops }: NodeContext,
+  journal: Journal,
+  features: Pick<ReplicaFeatures, 'admission' | 'roles'>,
+) {
   const { cluster, keyring, mesh, store, nodeAddresses, site } = core;
   const { clock, random, log, metrics } = shared;
   const audit = await auditLogOf(shared, config);
@@ -67,7 +71,8 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
       serviceCidrs: cidrsOf(cluster).serviceCidrs,
       clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
       whyNoPodRanges: () => whyNoPodRanges(core.consensus),
-      mayScheduleGameDays: () => core.consensus.levels().level >= SCHEDULED_GAME_DAYS_LEVEL,
+      featureLevel: () => core.consensus.levels().level,
+      admission: features.admission,
       clusterId: cluster.clusterId,
       isUntrusted: (node) => {
         const worker = workerOfNode(store, node);
@@ -80,7 +85,7 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
     },
   );
   const ownVerbs = audit === undefined ? verbs : auditedVerbs(verbs, audit);
-  const authorizer = memberAuthorizer(store, permissions);
+  const authorizer = memberAuthorizer(store, permissions, features.roles);
   const client = createLocalClient(
     {
       verbs: ownVerbs,

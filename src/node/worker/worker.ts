@@ -12,11 +12,8 @@ import { serveControl } from '../../control/server.ts';
 import { startOwnHistory } from '../../diagnostics/history/own-history.ts';
 import { serveOwnPaths } from '../../diagnostics/paths/own-paths.ts';
 import { serveProbes } from '../../diagnostics/traffic/serve.ts';
-import { startBackups } from '../../features/backups/wiring/backup-ports.ts';
-import { serveRestorer } from '../../features/backups/wiring/restorers.ts';
-import { serveOwnStop } from '../../features/chaos/wiring/serve-stop.ts';
-import { serveInstaller } from '../../features/maintenance/wiring/installers.ts';
-import { serveUpgradeHealth } from '../../features/maintenance/wiring/upgrade-ports.ts';
+import type { WorkerExtension } from '../../extension/feature.ts';
+import { loadAll } from '../../extension/load.ts';
 import { recordHostChanges } from '../../host/host-changes.ts';
 import { keepIdleMemoryLow } from '../../host/idle-memory.ts';
 import { releaseMemory } from '../../host/release-memory.ts';
@@ -37,6 +34,7 @@ import { createRemoteClient } from '../../workers/worker/remote-client.ts';
 import { savedTokens } from '../../workers/worker/saved-tokens.ts';
 import { agentOptions } from '../agents/agent-options.ts';
 import { type ClusterImages, startClusterImages } from '../agents/cluster-images.ts';
+import { nodeHost, volumeDriverOf } from '../agents/feature-host.ts';
 import { imagesOfReplicas } from '../agents/image-sources.ts';
 import { membersPort } from '../agents/members-port.ts';
 import { openPodPorts } from '../agents/pod-ports.ts';
@@ -52,6 +50,12 @@ import { workerRoutes } from './worker-control.ts';
 import { openWorker, type WorkerCore } from './worker-core.ts';
 
 type Context = NodeContext<WorkerCore>;
+
+type AgentParts = {
+  readonly actors: ActorSystem;
+  readonly images: ClusterImages;
+  readonly extensions: readonly WorkerExtension[];
+};
 
 export function workerRole(log: Logger): NodeRole {
   const releaseHeaps = () => releaseMemory({ clock: systemClock, log });
@@ -86,9 +90,13 @@ async function startWorker(
   const kubeletPort = await openPorts(context);
   const actors = createActorSystem({ clock, random, logger: log, metrics }, { node: mesh.self });
   stops.add('actors', () => actors.shutdown());
-  serveInstaller(context);
   const images = startClusterImages(context, imagesOfReplicas({ mesh, store, clock }, 'worker'));
-  const { ruleHealth, ...agents } = await createAgents(context, actors, images);
+  const extensions = await loadAll(starting.features, 'worker');
+  const { agents, ruleHealth, ...forFeatures } = await createAgents(context, {
+    actors,
+    images,
+    extensions,
+  });
   const { pods, addresses } = agents;
   pods.advertisePort(kubeletPort);
   pods.onReadiness(() => core.uplink.reportChanged());
@@ -100,25 +108,31 @@ async function startWorker(
       .join('; ') || undefined;
   const problems = { priority: () => shared.priorityProblem, settings };
   health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
-  await startAgents(context, { ...agents, images });
-  await startBackups(context, { ...agents, actors, images, streams: pods.streams });
+  const sources = health;
+  const host = nodeHost(context, {
+    ...forFeatures,
+    actors,
+    images,
+    created: agents,
+    health: () => agentFindings(core, sources),
+  });
+  const features = extensions.map((one) => one.start?.(host) ?? {});
+  await startAgents(context, { ...agents, images, client: host.client, features });
   serveUsage({ mesh, store, clock, random }, config);
   serveNodeInternals({ mesh, store, metrics, details: pods.details }, config);
   serveHistory(context, actors);
   serveOwnPaths({ mesh, podPaths: agents.podPaths });
   const own = { ...config, nodeAddresses: core.nodeAddresses, site: core.site };
   serveProbes(mesh, { clock, clusterAddresses: clusterAddressesOf(store, own, core.cluster) });
-  serveRestorer(context);
-  serveOwnStop(mesh);
   const routes = workerRoutes({ core, config, clock, actors, images, health });
   const control = await serveControl(paths.socket, routes, log);
   stops.add('control socket', () => control.close());
-  serveUpgradeHealth(core, () => agentFindings(core, health));
+  for (const parts of features) parts.onStarted?.();
   const { detectedAddresses } = core;
   return { pods, addresses, detectedAddresses, transferLeadership: async () => {} };
 }
 
-async function createAgents(context: Context, actors: ActorSystem, images: ClusterImages) {
+async function createAgents(context: Context, { actors, images, extensions }: AgentParts) {
   const { core, config, paths, shared, stops } = context;
   const { clock, random, log, metrics } = shared;
   const { store, uplink, vault } = core;
@@ -149,10 +163,11 @@ async function createAgents(context: Context, actors: ActorSystem, images: Clust
         ...{ client, images, vault },
         tokens: (client, log) => savedTokens({ client, log, vault, directoryOf, copy: store }),
       }),
+      volumeDriver: volumeDriverOf(extensions, context),
     },
     { ...options, announcer: { ...options.announcer, defaultPool: [] } },
   );
-  return { ...agents, ruleHealth, client };
+  return { agents, ruleHealth, agentDeps: basics };
 }
 
 /** Listens on the API port and the kubelet port. Resolves with the latter; 0 if it is turned off. */

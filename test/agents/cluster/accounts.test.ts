@@ -5,6 +5,7 @@ import { defaultPolicy } from '../../../agents/cluster/roles/default-policy.ts';
 import { identityOf } from '../../../agents/common/identity.ts';
 import { isForbidden } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
+import { OF_FEATURES } from '../../support/features.ts';
 import { pod, TestCluster } from './support.ts';
 
 const SECRET = { namespace: 'default', name: 's' };
@@ -47,7 +48,7 @@ t.test('accounts: a role removed by an administrator takes effect', async (t) =>
   const controller = as(client, 'job-controller');
   t.equal(await outcome(controller.create('Pod', pod('a'))), 'done', 'before there are roles');
   await cluster.lead('roles', 'namespace');
-  const policy = defaultPolicy();
+  const policy = defaultPolicy(OF_FEATURES.roles);
   const kinds = Object.keys(policy) as (keyof typeof policy)[];
   await cluster.until('the whole policy', () =>
     kinds.every((kind) => cluster.list(kind).length >= policy[kind].length),

@@ -4,7 +4,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Controller } from '../../../agents/cluster/common/controller.ts';
+import type { Controller, ControllerDeps } from '../../../agents/cluster/common/controller.ts';
 import { CLUSTER_FENCE } from '../../../agents/cluster/common/controller.ts';
 import {
   type ControllersOptions,
@@ -31,6 +31,7 @@ import { memberAuthorizer } from '../../../src/membership/member-permissions.ts'
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { OF_FEATURES } from '../../support/features.ts';
 import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
@@ -42,6 +43,8 @@ export type TestClusterOptions = {
   readonly seed?: number;
   readonly logger?: Logger;
   readonly agents?: Partial<ControllersOptions>;
+  /** Creates the controllers of features that `lead` may start. Default: none. */
+  readonly features?: (deps: ControllerDeps) => readonly Controller[];
   /** Further options of the API. Default: none. */
   readonly verbs?: (store: Store) => VerbsOptions;
   /** How long pods tolerate silence and unreadiness when they do not say. Default 300. */
@@ -78,7 +81,7 @@ export class TestCluster {
       {
         ...common,
         authorizer: agentsOnly(
-          memberAuthorizer(this.store, createPermissions(this.store, ['RBAC'])),
+          memberAuthorizer(this.store, createPermissions(this.store, ['RBAC']), OF_FEATURES.roles),
         ),
         verbs: createVerbs(
           { ...common, ...(options.tokens && { tokens: options.tokens }) },
@@ -86,6 +89,7 @@ export class TestCluster {
             evictionTolerationSeconds: options.tolerationSeconds ?? 300,
             // Fake nodes are ready at once, also where the agent that would lift the taint does not run.
             disableAdmissionPlugins: ['TaintNodesByCondition'],
+            admission: OF_FEATURES.admission,
             ...options.verbs?.(this.store),
           },
         ),
@@ -120,8 +124,14 @@ export class TestCluster {
       ...(journal ? [createJournalController(deps, journal)] : []),
       ...createControllers(
         { ...deps, ...(journal && { journal }) },
-        { kinds: allKinds, authority: fixedAuthority(CA), ...this.#options.agents },
+        {
+          kinds: allKinds,
+          authority: fixedAuthority(CA),
+          featureRoles: OF_FEATURES.roles,
+          ...this.#options.agents,
+        },
       ),
+      ...(this.#options.features?.({ ...deps, ...(journal && { journal }) }) ?? []),
     ];
     const started = new Map<string, ActorRef<never>>();
     for (const name of names) {

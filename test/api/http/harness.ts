@@ -60,6 +60,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { putDefaultPolicy } from '../../support/default-policy.ts';
+import { OF_FEATURES } from '../../support/features.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { until } from '../../support/until.ts';
 import { type Http2Client, http2Client } from './http2-client.ts';
@@ -204,7 +205,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
       permissions,
       metrics,
     },
-    { mountServiceAccountTokens: true, ...verbsOptions },
+    { mountServiceAccountTokens: true, admission: OF_FEATURES.admission, ...verbsOptions },
   );
   if (beside === undefined) await putDefaultPolicy(store);
   const verbs = wrap === undefined ? base : wrap(base);
@@ -237,6 +238,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
   const server = createApiServer(
     {
       console: gate,
+      stateResources: OF_FEATURES.stateResources,
       aggregator,
       verbs,
       kinds: new LiveKinds({

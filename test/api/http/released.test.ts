@@ -6,13 +6,15 @@ import {
   type GatewayKind,
   definitionOf as gatewayDefinition,
 } from '../../../agents/cluster/gateway-definitions/definitions/index.ts';
-import { DEFINITIONS } from '../../../agents/cluster/skein-definitions/definitions.ts';
 import { GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
+import { DEFINITIONS, definitionsOf } from '../../../scripts/lib/definitions.ts';
 import { CHAOS_KINDS, type ChaosKind } from '../../../src/features/chaos/kinds/kinds.ts';
 import { definitionOf as chaosDefinition } from '../../../src/features/chaos/kinds/schemas/index.ts';
-import { CHART_DEFINITIONS } from '../../../src/features/charts/kinds/definitions.ts';
+import { CHART_KINDS } from '../../../src/features/charts/kinds/index.ts';
 import { putDefinitions } from '../../support/stored-definitions.ts';
 import { startServer } from './harness.ts';
+
+const CHART_DEFINITIONS = await definitionsOf(CHART_KINDS);
 
 /** What a leader installs in every cluster. */
 const PREINSTALLED = [

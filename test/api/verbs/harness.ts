@@ -11,6 +11,7 @@ import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { createKindRegistry } from '../../resources/kind-registry.ts';
+import { OF_FEATURES } from '../../support/features.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
@@ -40,7 +41,10 @@ export async function setUp(
   const store = extra.store ?? createLocalStore();
   const clock = new VirtualClock(Date.parse(NOW_ISO));
   const components = { kinds: allKinds, clock, random: seededRandom(1), logger: silentLogger };
-  const verbs = createVerbs({ ...components, ...extra, store }, options);
+  const verbs = createVerbs(
+    { ...components, ...extra, store },
+    { admission: OF_FEATURES.admission, ...options },
+  );
   const harness = createHarness(store, verbs, clock);
   await harness.create('namespaces', undefined, { metadata: { name: 'default' } });
   await harness.create('serviceaccounts', 'default', { metadata: { name: 'default' } });

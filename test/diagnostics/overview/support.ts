@@ -10,6 +10,7 @@ import type { Answers } from '../../../src/diagnostics/types.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Deployment } from '../../../src/resources/generated/kinds.ts';
+import { WHY } from '../../support/features.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 
 const VOTERS = ['a', 'b', 'c'];
@@ -54,14 +55,24 @@ export class FakeMember {
 
   answers(client: Client, store: { revision(): number }): Answers {
     const consensus = { status: () => ({ commit: 0, progress: [] }) as unknown as ConsensusStatus };
-    return createAnswers({
-      ...{ client, store, consensus, mesh: this.#mesh, journal: this.journal, clock: this.#clock },
-      network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
-      apiAddress: () => undefined,
-      linkOf: () => ({ apiPort: 6443, isMetered: false }),
-      streamsFor: () => this.streams,
-      status: () => this.#status(),
-    });
+    return createAnswers(
+      {
+        ...{
+          client,
+          store,
+          consensus,
+          mesh: this.#mesh,
+          journal: this.journal,
+          clock: this.#clock,
+        },
+        network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
+        apiAddress: () => undefined,
+        linkOf: () => ({ apiPort: 6443, isMetered: false }),
+        streamsFor: () => this.streams,
+        status: () => this.#status(),
+      },
+      WHY,
+    );
   }
 
   #status(): NodeStatusReport {

@@ -1,13 +1,11 @@
 /** The first tab of an object: facts, labels, conditions, and its containers, rules, data or pods. */
 
-import { BundleFailures, SiteReports } from '../../../features/fleet/console/summary.tsx';
-import type { Bundle } from '../../../features/fleet/kinds/bundle.ts';
-import type { ReportedSite } from '../../../features/fleet/kinds/site-facts.ts';
+import { FEATURE_VIEWS } from 'skein:feature-views';
 import type { Ingress, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject, Selection } from '../../api/types.ts';
+import type { SummaryPart } from '../../extension.ts';
 import { LiveTable } from '../../tables/live-table.tsx';
 import { Age } from '../../ui/age.tsx';
-import { lazy } from '../../ui/lazy.tsx';
 import { listHref } from '../../ui/location.ts';
 import { ObjectLink } from '../../ui/object-link.tsx';
 import { Card, PlainTable } from '../common/card.tsx';
@@ -27,9 +25,7 @@ import { IngressRules } from './ingress-rules.tsx';
 
 type Props = { readonly object: KubeObject };
 
-const GameDays = lazy(() =>
-  import('../../../features/chaos/console/game-day-summary.tsx').then((module) => module.GameDays),
-);
+const PARTS = FEATURE_VIEWS.flatMap(({ summaries }) => summaries);
 
 const SELECT_PODS = new Set([
   ...['Service', 'ReplicationController', 'Job.batch', 'PodDisruptionBudget.policy'],
@@ -39,11 +35,14 @@ const SELECT_PODS = new Set([
 export function Summary({ object }: Props) {
   const kind = groupKindOf(object);
   const pods = podsOf(object);
-  const schedulesGameDays =
-    kind === 'Schedule.chaos-mesh.org' && valueAt(object, 'spec.type') === 'GameDay';
+  const partsAt = (place: SummaryPart['place']) =>
+    PARTS.map(
+      ({ View, ...part }, index) =>
+        part.place === place && part.isFor(kind, object) && <View key={index} object={object} />,
+    );
   return (
     <>
-      {(kind === 'GameDay.skein.io' || schedulesGameDays) && <GameDays object={object} />}
+      {partsAt('above')}
       <div class="columns">
         <Facts object={object} />
         <Labels object={object} />
@@ -51,8 +50,7 @@ export function Summary({ object }: Props) {
       {kind === 'Pod' && <Containers pod={object as Pod} />}
       {kind === 'Ingress.networking.k8s.io' && <IngressRules ingress={object as Ingress} />}
       {(kind === 'Secret' || kind === 'ConfigMap') && <Data object={object} />}
-      {kind === 'Site.skein.io' && <SiteReports site={object as ReportedSite} />}
-      {kind === 'Bundle.skein.io' && <BundleFailures bundle={object as Bundle} />}
+      {partsAt('below')}
       <Copies object={object} />
       {pods && (
         <Card title="Pods">

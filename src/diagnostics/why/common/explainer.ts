@@ -1,6 +1,6 @@
 /** The shape of the functions that explain one kind. */
 
-import type { Client } from '../../../client/types.ts';
+import type { Client, KindMap, KindName } from '../../../client/types.ts';
 import type { Explanation, ObjectRef } from '../../../contracts/diagnostics.ts';
 import type { Journal } from '../../../contracts/journal.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
@@ -31,6 +31,8 @@ export type World = {
   /** The last lines of a run; undefined if they are not at hand, or the user may not read logs. */
   outputOf(run: EndedRun): string | undefined;
   readonly traffic: Traffic;
+  /** By the kind's name in the client, in the order in which problems are listed. */
+  readonly explainers: ReadonlyMap<string, Explainer<KubeObject>>;
   /** Explains another object, such as a pod of a Deployment. Undefined if it is missing or hidden. */
   explain(object: ObjectRef): Steps<Diagnosis | undefined>;
 };
@@ -60,4 +62,20 @@ export type Explainer<T extends KubeObject> = {
   /** A cheap test by which the overview skips healthy objects; it may err towards true. */
   mayHaveProblem(object: T, world: World): boolean;
   explain(object: T, world: World): Steps<Diagnosis>;
+};
+
+/** Explainers by the kind's name in the client. */
+export type Explainers = {
+  readonly [K in KindName]?: Explainer<KindMap[K]> | Explainer<KubeObject>;
+} & Readonly<Record<string, unknown>>;
+
+/** What a feature adds to `skein why` and the overview. Each part is optional. */
+export type WhyExtension = {
+  /** For kinds that can cause the problems of the core's. Their own problems are listed first. */
+  readonly causes?: Explainers;
+  readonly explainers?: Explainers;
+  /** Each gets the explainer of a kind of the core, and returns one that knows the feature too. */
+  readonly wrappers?: {
+    readonly [K in KindName]?: (core: Explainer<KindMap[K]>) => Explainer<KindMap[K]>;
+  };
 };

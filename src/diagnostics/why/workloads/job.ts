@@ -1,8 +1,7 @@
 /** Explains a Job. */
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
-import { MANIFEST_ANNOTATION } from '../../../contracts/manifests.ts';
-import { BUNDLE_ANNOTATION } from '../../../features/fleet/kinds/site-bundle.ts';
+import { BUNDLE_ANNOTATION, MANIFEST_ANNOTATION } from '../../../contracts/manifests.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';

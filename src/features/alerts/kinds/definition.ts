@@ -1,11 +1,14 @@
 /** The CustomResourceDefinition of AlertReceiver. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
 } from '../../../resources/apiextensions/own-definition.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import { ALERT_SEVERITIES } from './alert-receiver.ts';
 
 const TEXT = { type: 'string' };

@@ -1,6 +1,10 @@
 /** The CustomResourceDefinition of Restore. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -17,7 +21,6 @@ import {
   type Schema,
   text,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import { PART, REPOSITORY } from './definitions.ts';
 import { VOLUME_STATES } from './restore.ts';
 

@@ -1,14 +1,11 @@
 /** Starts the backup agent in either role, and connects it with the leader and with other nodes. */
 
-import type { ActorSystem } from '../../../actors/types.ts';
-import type { Client } from '../../../client/types.ts';
-import type { ContainerStreams } from '../../../contracts/container-streams.ts';
+import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import type { ImagesOfNode, NodeHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { isText, optional, shaped } from '../../../lib/shapes.ts';
 import { peerOfNode, readMembers } from '../../../membership/members.ts';
 import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
-import type { ClusterImages, ImagesOfNode } from '../../../node/agents/cluster-images.ts';
-import type { CommonCore, NodeContext } from '../../../node/context.ts';
 import { createBackupsAgent } from '../node/backups/backups-agent.ts';
 import type { BackupHost, ClusterState } from '../node/backups/ports.ts';
 import type {
@@ -18,16 +15,6 @@ import type {
   BackupSource,
   LoadedImages,
 } from '../protocol/backup-orders.ts';
-
-export type BackupParts = {
-  readonly actors: ActorSystem;
-  readonly client: Client;
-  readonly images: ClusterImages;
-  readonly streams: ContainerStreams;
-  readonly backupHost: BackupHost;
-  /** Absent on a worker. */
-  readonly state?: ClusterState;
-};
 
 /** Neither name begins with `worker`, so only replicas can use them. */
 const ORDER = 'backups.order';
@@ -41,42 +28,38 @@ const isHookReport = shaped({
   isFinal: optional((value) => typeof value === 'boolean'),
 });
 
-/** Resolves with the port for the controller. */
-export async function startBackups(
-  { core: { mesh, store }, config: { nodeName }, paths, shared, stops }: NodeContext<CommonCore>,
-  { actors, client, images, streams, backupHost, state }: BackupParts,
-): Promise<BackupNodes> {
+/** Creates the agent, and the port for the controller. A worker has no `state`. */
+export function startBackups(
+  { core: { mesh, store }, config: { nodeName }, paths, shared, agentDeps, images, pods }: NodeHost,
+  state?: ClusterState,
+): { readonly agent: NodeAgent; readonly nodes: BackupNodes } {
   const { clock } = shared;
   const replicas = () => readMembers(store).map(({ node }) => node);
-  const { agent, obey, archive } = createBackupsAgent(
-    { ...shared, actors, client, nodeName },
-    {
-      ...backupHost,
-      directory: `${paths.root}/backups`,
-      volumesDir: paths.volumes,
-      streams,
-      state,
-      async *saveImage(id, signal) {
-        const image = await images.imageStore.find(id, signal);
-        if (image === undefined) throw new SkeinError('runtime-failed', 'it has been removed');
-        yield* await images.imageStore.save(image.id, signal);
-      },
-      archiveFrom: (node, request, signal): AsyncIterable<Uint8Array> =>
-        node === nodeName
-          ? archive(request, signal)
-          : readBytes(mesh, peerOfNode(store, node), {
-              protocol: ARCHIVES,
-              request,
-              clock,
-              signal,
-            }),
+  const { agent, obey, archive } = createBackupsAgent(agentDeps, {
+    freeBytes: pods.spareBytes,
+    containersOf: containerFinder(pods),
+    directory: `${paths.root}/backups`,
+    volumesDir: paths.volumes,
+    streams: pods.streams,
+    state,
+    async *saveImage(id, signal) {
+      const image = await images.imageStore.find(id, signal);
+      if (image === undefined) throw new SkeinError('runtime-failed', 'it has been removed');
+      yield* await images.imageStore.save(image.id, signal);
     },
-  );
-  stops.add(agent.name, () => agent.stop());
-  await agent.start();
+    archiveFrom: (node, request, signal): AsyncIterable<Uint8Array> =>
+      node === nodeName
+        ? archive(request, signal)
+        : readBytes(mesh, peerOfNode(store, node), {
+            protocol: ARCHIVES,
+            request,
+            clock,
+            signal,
+          }),
+  });
   mesh.serve(ORDER, (order, _from, signal) => obey(order as BackupOrder, signal));
   serveBytes(mesh, ARCHIVES, (source, _from, signal) => archive(source as BackupSource, signal));
-  return {
+  const nodes: BackupNodes = {
     replicas,
     loadedImages: async () => (await images.list()).map(pinnedOf),
     async send(node, order, signal) {
@@ -88,6 +71,16 @@ export async function startBackups(
       if (replicas().includes(node) || isHookReport(report)) return report as BackupReport;
       throw new SkeinError('data-damaged', 'its answer is malformed');
     },
+  };
+  return { agent, nodes };
+}
+
+function containerFinder({ running }: NodeHost['pods']): BackupHost['containersOf'] {
+  return async (pods, signal) => {
+    const asked = new AbortController();
+    const watched = (await running())(() => {}, asked.signal);
+    const found = await watched.find(pods, signal).finally(() => asked.abort());
+    return found.flatMap((pod) => pod?.containers ?? []);
   };
 }
 

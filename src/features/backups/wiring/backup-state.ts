@@ -2,9 +2,9 @@
 
 import type { Client, KindName } from '../../../client/types.ts';
 import type { ControlRoutes } from '../../../control/server.ts';
+import type { ReplicaHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { VERSION } from '../../../lib/version.ts';
-import type { NodeContext } from '../../../node/context.ts';
 import { Backups } from '../../../recovery/backup.ts';
 import { BACKUP_RUNS } from '../kinds/backup-run.ts';
 import { BACKUP_SCHEDULES } from '../kinds/backup-schedule.ts';
@@ -13,7 +13,7 @@ import type { ClusterState } from '../node/backups/ports.ts';
 const [SCHEDULES, RUNS] = [BACKUP_SCHEDULES as KindName, BACKUP_RUNS as KindName];
 
 /** The state of this replica, for the backup agent. */
-export function clusterStateOf({ core, shared: { clock } }: NodeContext): ClusterState {
+export function clusterStateOf({ core, shared: { clock } }: ReplicaHost): ClusterState {
   const backups = new Backups({ ...core, clock, product: VERSION });
   return {
     async *read(passphrase) {

@@ -3,12 +3,11 @@
 import { rm } from 'node:fs/promises';
 import type { Client, KindMap, KindName } from '../../../client/types.ts';
 import type { ControlRoutes } from '../../../control/server.ts';
+import type { NodeBasics, NodeImages } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { isAmount, isText, optional, type Shape, shaped, withFields } from '../../../lib/shapes.ts';
 import { peerOfNode, readAllNodes } from '../../../membership/members.ts';
 import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
-import type { ClusterImages } from '../../../node/agents/cluster-images.ts';
-import type { CommonCore, NodeContext } from '../../../node/context.ts';
 import { RESTORES, type RestoreSpec } from '../kinds/restore.ts';
 import type { Jobs } from '../node/restores/jobs.ts';
 import type { Reader } from '../node/restores/reader.ts';
@@ -20,8 +19,8 @@ import {
   repositoryOf,
 } from '../protocol/restore-orders.ts';
 
-type Context = NodeContext<Pick<CommonCore, 'mesh' | 'store'>>;
-type Replica = { readonly client: Client; readonly images: ClusterImages };
+type Context = NodeBasics;
+type Replica = { readonly client: Client; readonly images: NodeImages };
 
 /** The mesh lets workers call none of these. */
 const METHOD = { order: 'restores.order', cancel: 'restores.cancel', runs: 'restores.runs' };

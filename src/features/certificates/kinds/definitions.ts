@@ -1,6 +1,10 @@
 /** The CustomResourceDefinitions of CertificateIssuer and TLSCertificate. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -17,7 +21,6 @@ import {
   type Schema,
   text,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import { HOSTS_MAX } from './kinds.ts';
 
 const string: Schema = { type: 'string' };

@@ -5,6 +5,7 @@ import { nodeOf } from '../../../api/auth/nodes/authorizer.ts';
 import { outlineOf } from '../../../api/custom/outline.ts';
 import { warnOnce } from '../../../api/objects/context.ts';
 import { invalid, subjectOf } from '../../../api/status.ts';
+import { SCHEDULED_GAME_DAYS_LEVEL } from '../../../consensus/versions.ts';
 import { sameJson } from '../../../resources/common/equality.ts';
 import { forbidden } from '../../../resources/common/field-errors.ts';
 import type { KubeObject } from '../../../resources/types.ts';
@@ -88,7 +89,7 @@ async function admitSpec(
   }
   if (errors.length > 0) throw invalid(subjectOf(target), object.metadata.name, errors);
   const schedulesGameDays = kind === 'Schedule' && (object as Schedule).spec.type === 'GameDay';
-  if (schedulesGameDays && !request.verbs.settings.mayScheduleGameDays()) {
+  if (schedulesGameDays && request.verbs.settings.featureLevel() < SCHEDULED_GAME_DAYS_LEVEL) {
     refuse(request, 'spec.type: GameDay needs feature level 5: upgrade every node to release 0.5');
   }
   // What a controller creates was admitted with its parent, whose author it names.

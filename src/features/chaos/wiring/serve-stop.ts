@@ -1,10 +1,9 @@
 /** The ways to `skein chaos stop`: mesh, control socket and API. Its code is loaded at the first call. */
 
-import type { DiagnosticRoutes } from '../../../api/server/diagnostic-routes.ts';
+import type { ReplicaHost } from '../../../extension/host.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import type { Mesh } from '../../../mesh/types.ts';
 import { CHAOS_STOP_METHOD } from '../../../workers/protocol.ts';
-import type { Gateway } from '../../../workers/replica/gateway.ts';
 import type { ChaosStopReport, EndedFault } from '../protocol/chaos-stop.ts';
 import type { StopComponents } from './stop-chaos.ts';
 
@@ -23,7 +22,7 @@ export function serveOwnStop(mesh: Pick<Mesh, 'serve'>): void {
 /** Serves other replicas and trusted workers, and returns the function that stops all chaos. */
 export function serveStop(
   components: Omit<StopComponents, 'endFaultsOf'> & { readonly mesh: Mesh },
-  gateway: Pick<Gateway, 'workerOf'>,
+  gateway: Pick<ReplicaHost, 'workerOf'>,
 ): StopChaos {
   const { mesh } = components;
   const endFaultsOf = async (peer: string) => {
@@ -38,17 +37,6 @@ export function serveStop(
     throw new SkeinError('not-admitted', 'an untrusted worker can end only its own faults');
   });
   return stop;
-}
-
-/** Adds `POST /skein/v1/chaos/stop`. */
-export function withStopRoute(routes: DiagnosticRoutes, stop: StopChaos): DiagnosticRoutes {
-  return {
-    ...routes,
-    async servePath(server, exchange) {
-      if (exchange.path !== '/skein/v1/chaos/stop') return routes.servePath(server, exchange);
-      return (await import('./stop-route.ts')).serveStopRoute(server, exchange, stop);
-    },
-  };
 }
 
 /** Never rejects with remote-failed, which is the answer of a node that cannot have faults. */

@@ -5,7 +5,8 @@ import type { Writer } from '../../../../agents/common/manifests/object-api.ts';
 import { deleteIfPresent } from '../../../../agents/common/writes.ts';
 import { isNamespaceTerminating } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';
-import { ACCOUNTS_NAMESPACE, type HelmChart } from '../kinds/helm-chart.ts';
+import { ACCOUNTS_NAMESPACE } from '../../../resources/foreign/helm-releases.ts';
+import type { HelmChart } from '../kinds/helm-chart.ts';
 
 /** Its charts have all rights. */
 export const TRUSTED_NAMESPACE = 'kube-system';

@@ -4,18 +4,11 @@ import type { ControllerContext } from '../../../../agents/cluster/common/contro
 import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
 import { sameStatus } from '../../../../agents/common/writes.ts';
 import { isNotFound } from '../../../client/errors.ts';
-import type { KindName } from '../../../client/types.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
-import {
-  CHART_KINDS,
-  type HelmChart,
-  type HelmChartStatus,
-  UNINSTALL_FINALIZER,
-} from '../kinds/helm-chart.ts';
+import { UNINSTALL_FINALIZER } from '../../../resources/foreign/helm-releases.ts';
+import { HELM_CHARTS, type HelmChart, type HelmChartStatus } from '../kinds/helm-chart.ts';
 import { type Health, withConditions } from './status.ts';
-
-export const CHARTS = CHART_KINDS.HelmChart as KindName;
 
 /** Writes only what has changed, and nothing to a successor of the same name. */
 export class ChartWriter {
@@ -41,7 +34,7 @@ export class ChartWriter {
     const others = metadata.finalizers?.filter((one) => one !== UNINSTALL_FINALIZER) ?? [];
     const finalizers = isWanted ? [...others, UNINSTALL_FINALIZER] : others;
     const body = { metadata: { resourceVersion: metadata.resourceVersion, finalizers } };
-    await this.#context.client.patch(CHARTS, metadata, { type: 'merge', body });
+    await this.#context.client.patch(HELM_CHARTS.name, metadata, { type: 'merge', body });
   }
 
   /** Writes `changes` and the conditions. A new message is also an event. */
@@ -81,7 +74,7 @@ export class ChartWriter {
       { op: 'add', path: '/status', value: JSON.parse(JSON.stringify(status)) },
     ];
     await this.#context.client.patch(
-      CHARTS,
+      HELM_CHARTS.name,
       metadata,
       { type: 'json', body },
       { subresource: 'status' },

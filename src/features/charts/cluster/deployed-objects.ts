@@ -1,19 +1,15 @@
 /** The objects of one revision of a release in the cluster: their repair and their health. */
 
-import {
-  findTrouble,
-  type Trouble,
-  whyUnready,
-} from '../../../../agents/cluster/common/releases/health.ts';
 import { Applier, type ApplierComponents } from '../../../../agents/common/manifests/applier.ts';
 import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
 import { holdersOfData, isDataKind, objectAt } from '../../../../agents/common/manifests/kept.ts';
 import type { ObjectName } from '../../../../agents/common/manifests/object-api.ts';
 import { ApiError, isConflict, isForbidden, isTransient } from '../../../client/errors.ts';
+import { findTrouble, type Trouble, whyUnready } from '../../../extension/releases/health.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { RELEASE_NAME, RELEASE_NAMESPACE } from '../../../resources/foreign/helm-releases.ts';
 import type { Job, Pod, StatefulSet } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import { RELEASE_NAME, RELEASE_NAMESPACE } from '../kinds/helm-chart.ts';
 import type { Fights } from './fights.ts';
 import { documentsOf, nameOf } from './record-documents.ts';
 import { dropCededFields, isEditedByHand, isStoppedWithClaims } from './repair-body.ts';

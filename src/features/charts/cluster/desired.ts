@@ -3,13 +3,8 @@
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../../../agents/common/writes.ts';
 import { goDurationMs } from '../../../resources/common/go-duration.ts';
-import {
-  type ChartFault,
-  type ChartSettings,
-  type HelmChart,
-  type HelmChartSpec,
-  targetNamespaceOf,
-} from '../kinds/helm-chart.ts';
+import { targetNamespaceOf } from '../../../resources/foreign/helm-releases.ts';
+import type { ChartFault, ChartSettings, HelmChart, HelmChartSpec } from '../kinds/helm-chart.ts';
 
 export type ChartSource =
   | { readonly kind: 'content'; readonly base64: string }

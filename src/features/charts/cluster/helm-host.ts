@@ -2,12 +2,12 @@
 
 import { kubeconfigText } from '../../../api/auth/kubeconfig.ts';
 import { trustBundle } from '../../../encryption/key-set.ts';
-import type { NodeContext } from '../../../node/context.ts';
+import type { ReplicaHost } from '../../../extension/host.ts';
 import { apiEndpoint } from '../../../settings/own-addresses.ts';
 import type { HelmHost } from './helm/helm.ts';
 
 /** Helm uses this node's own API, so it needs neither the pod network nor a Service. */
-export function helmHost({ core, config }: Pick<NodeContext, 'core' | 'config'>): HelmHost {
+export function helmHost({ core, config }: Pick<ReplicaHost, 'core' | 'config'>): HelmHost {
   return {
     nodeName: config.nodeName,
     chartsDir: config.chartsDir,

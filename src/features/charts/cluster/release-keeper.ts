@@ -1,17 +1,15 @@
 /** Keeps the objects of a deployed release as helm has made them, and says whether they work. */
 
-import { DriftList } from '../../../../agents/cluster/common/releases/drift-list.ts';
-import {
-  DEGRADED_AFTER_MS,
-  type Trouble,
-} from '../../../../agents/cluster/common/releases/health.ts';
-import { Stopwatch } from '../../../../agents/cluster/common/releases/stopwatch.ts';
 import type { ApplierComponents } from '../../../../agents/common/manifests/applier.ts';
 import { objectAt } from '../../../../agents/common/manifests/kept.ts';
+import { DriftList } from '../../../extension/releases/drift-list.ts';
+import { DEGRADED_AFTER_MS, type Trouble } from '../../../extension/releases/health.ts';
+import { ANY_PLACEHOLDER } from '../../../extension/releases/placeholders.ts';
+import { Stopwatch } from '../../../extension/releases/stopwatch.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
-import { ANY_PLACEHOLDER } from '../../fleet/kinds/bundle-content.ts';
-import { type HelmChartStatus, UNMANAGED_ANNOTATION } from '../kinds/helm-chart.ts';
+import { UNMANAGED_ANNOTATION } from '../../../resources/foreign/helm-releases.ts';
+import type { HelmChartStatus } from '../kinds/helm-chart.ts';
 import type { ChartWriter } from './chart-writer.ts';
 import type { ChartFacts } from './decide-chart.ts';
 import { DeployedObjects, type Repair } from './deployed-objects.ts';

@@ -2,9 +2,9 @@
 
 import { keyOf } from '../../../client/keys.ts';
 import type { Client } from '../../../client/types.ts';
-import { type ChartFault, type HelmChart, targetNamespaceOf } from '../kinds/helm-chart.ts';
+import { targetNamespaceOf } from '../../../resources/foreign/helm-releases.ts';
+import { type ChartFault, HELM_CHARTS, type HelmChart } from '../kinds/helm-chart.ts';
 import { ChartAccount, TRUSTED_NAMESPACE } from './account.ts';
-import { CHARTS } from './chart-writer.ts';
 import type { Desired } from './desired.ts';
 import { History } from './history.ts';
 
@@ -17,7 +17,7 @@ export async function findRival(
   chart: HelmChart,
   release: Desired,
 ): Promise<ChartFault | undefined> {
-  for (const other of client.informer(CHARTS).list() as HelmChart[]) {
+  for (const other of client.informer(HELM_CHARTS.name).list()) {
     const { namespace, name, deletionTimestamp } = other.metadata;
     if (name !== release.name || targetNamespaceOf(other) !== release.namespace) continue;
     if (namespace === chart.metadata.namespace) continue;

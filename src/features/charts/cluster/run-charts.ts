@@ -15,22 +15,25 @@ import {
   runReconciler,
 } from '../../../client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../client/types.ts';
+import { BUNDLE_ANNOTATION } from '../../../contracts/manifests.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
 import { PREINSTALLED_LABEL } from '../../../resources/apiextensions/preinstalled.ts';
 import { confirmationsOf } from '../../../resources/common/removal.ts';
-import { BUNDLE_ANNOTATION } from '../../fleet/kinds/site-bundle.ts';
 import {
-  CHART_KINDS,
-  type ChartFault,
-  type HelmChart,
-  type HelmChartConfig,
   PRUNED_ANNOTATION,
   targetNamespaceOf,
   UNMANAGED_ANNOTATION,
+} from '../../../resources/foreign/helm-releases.ts';
+import {
+  type ChartFault,
+  HELM_CHART_CONFIGS,
+  HELM_CHARTS,
+  type HelmChart,
+  type HelmChartConfig,
 } from '../kinds/helm-chart.ts';
 import { ChartAccount } from './account.ts';
-import { CHARTS, ChartWriter } from './chart-writer.ts';
+import { ChartWriter } from './chart-writer.ts';
 import { type ChartStep, decideChart } from './decide-chart.ts';
 import { type Desired, desiredOf } from './desired.ts';
 import { findHelm, type HelmHost } from './helm/helm.ts';
@@ -60,7 +63,6 @@ type Pass = ControllerContext & {
   readonly running: Set<Memory>;
 };
 
-const CONFIGS = CHART_KINDS.HelmChartConfig as KindName;
 const MANAGED_BY = 'helmcharts.cattle.io/managed-by';
 const HELM_RUNS_MAX = 3;
 const HELM_STEPS: readonly ChartStep['kind'][] = [
@@ -76,7 +78,7 @@ const RECHECK_MS = 10_000;
 const CONFIG_WAIT_MS = 5_000;
 const NO_CONFIGS: ChartFault = {
   reason: 'DefinitionMissing',
-  problem: `the definition ${CONFIGS} is absent or being deleted, so the values may be incomplete`,
+  problem: `the definition ${HELM_CHART_CONFIGS.name} is absent or being deleted, so the values may be incomplete`,
   remedy: 'apply the HelmChartConfigs again as soon as it is back',
 };
 const DONE: ReconcileResult = { kind: 'done' };
@@ -100,7 +102,9 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
     // Runs of helm take minutes, for which the health of the other charts must not stand still.
     concurrency: HELM_RUNS_MAX + 1,
     timeoutMs: 'none',
-    watches: [CHARTS, CONFIGS].map((kind) => ({ kind, keys: OWN_KEY }) as ReconcilerWatch),
+    watches: [HELM_CHARTS.name, HELM_CHART_CONFIGS.name].map(
+      (kind) => ({ kind, keys: OWN_KEY }) as ReconcilerWatch,
+    ),
     async reconcile(key, signal) {
       const memory = memories.get(key) ?? {
         reads: new Set(),
@@ -119,7 +123,7 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
     for (const [key, memory] of memories) if (isConcerned(memory)) reconciler.add(key);
   };
   const stops = [
-    outlines.subscribe(({ key }) => queue(() => key.name === CHARTS)),
+    outlines.subscribe(({ key }) => queue(() => key.name === HELM_CHARTS.name)),
     ...read.map((informer) =>
       informer.subscribe(({ key }) => queue(({ reads }) => reads.has(readKey(key))), undefined, {
         changesOnly: true,
@@ -133,9 +137,9 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
 
 /** Not from the informer: a status that lags behind would repeat a step. */
 async function getChart(client: Client, key: ObjectKey): Promise<HelmChart | undefined> {
-  if (client.informer(CHARTS).get(key) === undefined) return undefined;
+  if (client.informer(HELM_CHARTS.name).get(key) === undefined) return undefined;
   try {
-    return (await client.get(CHARTS, key)) as HelmChart;
+    return await client.get(HELM_CHARTS.name, key);
   } catch (error) {
     if (isNotFound(error)) return undefined;
     throw error;
@@ -147,7 +151,7 @@ async function reconcileAbsent(
   { namespace = '', name }: ObjectKey,
 ): Promise<ReconcileResult> {
   await new ChartAccount(pass.client, { namespace, name }).remove();
-  const config = pass.client.informer(CONFIGS).get({ namespace, name }) as
+  const config = pass.client.informer(HELM_CHART_CONFIGS.name).get({ namespace, name }) as
     | HelmChartConfig
     | undefined;
   if (config === undefined) return DONE;
@@ -188,10 +192,10 @@ function whyNotOurs(
 ): string | undefined {
   const annotation = [UNMANAGED_ANNOTATION, MANAGED_BY].find((name) => name in annotations);
   if (annotation !== undefined) return `the HelmChart has the annotation ${annotation}`;
-  const definition = definitionOf(client, CHARTS);
+  const definition = definitionOf(client, HELM_CHARTS.name);
   if (definition === undefined) return 'the definition of HelmChart is being deleted';
   if (definition.labels?.[PREINSTALLED_LABEL] !== undefined) return undefined;
-  return `the definition ${CHARTS} is another controller's; if none runs, delete the definition and apply the HelmCharts again`;
+  return `the definition ${HELM_CHARTS.name} is another controller's; if none runs, delete the definition and apply the HelmCharts again`;
 }
 
 /** The metadata of the kind's definition, unless that is absent or being deleted. */
@@ -205,7 +209,11 @@ function definitionOf(client: Client, name: KindName) {
  * enables, or create some whose size and class no upgrade can change.
  */
 function configWaitMs(pass: Pass, { metadata, status }: HelmChart): number {
-  if (status !== undefined || pass.client.informer(CONFIGS).get(metadata) !== undefined) return 0;
+  if (
+    status !== undefined ||
+    pass.client.informer(HELM_CHART_CONFIGS.name).get(metadata) !== undefined
+  )
+    return 0;
   return remainingMs(pass, 'its HelmChartConfig', CONFIG_WAIT_MS);
 }
 
@@ -219,7 +227,8 @@ async function reconcileRelease(
   const namespaces = client.informer('Namespace');
   const isDeleted = chart.metadata.deletionTimestamp !== undefined;
   if (!isDeleted) {
-    if (definitionOf(client, CONFIGS) === undefined) return blocked(writer, NO_CONFIGS);
+    if (definitionOf(client, HELM_CHART_CONFIGS.name) === undefined)
+      return blocked(writer, NO_CONFIGS);
     const afterMs = configWaitMs(pass, chart);
     if (afterMs > 0) return { kind: 'again', afterMs };
   }
@@ -295,7 +304,7 @@ async function performIfDue(
 
 function observeDesired({ client, memory }: Pass, chart: HelmChart): Desired {
   const { namespace, name } = chart.metadata;
-  const config = client.informer(CONFIGS).get({ namespace, name }) as HelmChartConfig | undefined;
+  const config = client.informer(HELM_CHART_CONFIGS.name).get({ namespace, name });
   const reads = new Set([`${targetNamespaceOf(chart)}/sh.helm.release.v1.${name}`]);
   memory.reads = reads;
   return desiredOf(chart, config?.spec ?? {}, (kind, name) => {

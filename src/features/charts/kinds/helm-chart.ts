@@ -1,139 +1,209 @@
-/** The kinds HelmChart and HelmChartConfig of k3s. */
+/** The kinds HelmChart and HelmChartConfig: k3s' fields, with rules and a status of our own. */
 
-import type { HeldRemoval } from '../../../resources/common/removal.ts';
-import type { KubeObject } from '../../../resources/types.ts';
+import { DRIFT_CHARACTERS_MAX } from '../../../extension/releases/drift-list.ts';
+import type { Infer } from '../../../lib/schema.ts';
+import { CONDITION, HEALTHY_COLUMN, HEALTHY_PATH } from '../../../resources/declared/conditions.ts';
+import {
+  AGE_COLUMN,
+  declareCustomKind,
+  type Stored,
+  type Written,
+} from '../../../resources/declared/kind.ts';
+import {
+  about,
+  anyObject,
+  checked,
+  choice,
+  flag,
+  int32,
+  intOrString,
+  keyedBy,
+  list,
+  map,
+  object,
+  orElse,
+  rule,
+  text,
+} from '../../../resources/declared/schema.ts';
 
-type Reference = { readonly name?: string };
+/** k3s' own definition may be the one in the cluster, and has no defaults. */
+export type HelmChart = Written<typeof HELM_CHARTS> & {
+  readonly metadata: { readonly namespace: string };
+};
+export type HelmChartConfig = Stored<typeof HELM_CHART_CONFIGS>;
+export type HelmChartSpec = HelmChart['spec'];
+export type HelmChartStatus = Infer<typeof STATUS>;
+export type ChartSettings = NonNullable<HelmChartConfig['spec']>;
+export type ChartAttempt = Infer<typeof ATTEMPT>;
+export type ChartFault = Infer<typeof FAULT>;
 
-/** The fields that both kinds have. */
-export type ChartSettings = {
-  readonly valuesContent?: string;
-  readonly values?: object;
-  readonly valuesSecrets?: readonly {
-    readonly name: string;
-    readonly keys?: readonly string[];
-    readonly ignoreUpdates?: boolean;
-  }[];
-  readonly failurePolicy?: 'abort' | 'reinstall' | 'retry';
-  readonly serverSide?: 'true' | 'false' | 'auto';
-  readonly forceConflicts?: boolean;
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [HELM_CHARTS.name]: HelmChart;
+    [HELM_CHART_CONFIGS.name]: HelmChartConfig;
+  }
+}
+
+const REFERENCE = object({ name: text(0, 253) });
+const NO_POD = 'Without effect: helm runs in no pod.';
+
+const SETTINGS = {
+  valuesContent: about('Values as YAML text.', text()),
+  values: about('Values that override valuesContent.', anyObject<object>()),
+  valuesSecrets: about(
+    'Keys of Secrets in this namespace, whose YAML overrides values.',
+    list(
+      object({
+        'name!': text(1, 253),
+        keys: list(text(1, 253), 64),
+        ignoreUpdates: about('The Secret is optional, and its changes start no upgrade.', flag),
+      }),
+      64,
+    ),
+  ),
+  failurePolicy: about(
+    'abort leaves a failed release as it is. Otherwise it is rolled back and tried again.',
+    choice('abort', 'reinstall', 'retry'),
+  ),
+  serverSide: about('Whether Helm 4 uses server-side apply.', choice('true', 'false', 'auto')),
+  forceConflicts: about('Helm 4 takes over fields of other managers. Default: true.', flag),
+};
+
+const SOURCE = {
+  chart: about('A name in repo, or a URL with https://, http:// or oci://.', text(0, 2048)),
+  chartContent: about('The archive in base64. It overrides chart.', text()),
+  chartSecret: about(
+    'A Secret whose key chart overrides chartContent.',
+    object({ 'name!': text(1, 253) }),
+  ),
+  repo: checked(
+    about('The URL of the repository.', text(0, 2048)),
+    rule('must begin with https://, http:// or oci://', "self.matches('^$|^(https?|oci)://')"),
+  ),
+  version: about('A version or a range. Default: the newest.', text(0, 256)),
+  repoCA: about('Certificates to trust for the download, as PEM.', text()),
+  repoCAConfigMap: about('A ConfigMap with further certificates.', REFERENCE),
+  authSecret: about('A Secret with username and password, or tls.crt and tls.key.', REFERENCE),
+  authPassCredentials: about('Send the password to other hosts that the index names.', flag),
+  dockerRegistrySecret: about('A Secret with .dockerconfigjson, for oci://.', REFERENCE),
+  insecureSkipTLSVerify: about('Accept any certificate for the download.', flag),
+  plainHTTP: about('Reach the OCI registry without TLS.', flag),
 };
 
 /** As in Go, an empty string means that the field is not set. */
-export type HelmChartSpec = ChartSettings & {
-  readonly chart?: string;
-  readonly chartContent?: string;
-  readonly chartSecret?: { readonly name: string };
-  readonly repo?: string;
-  readonly version?: string;
-  readonly set?: Readonly<Record<string, string | number | bigint>>;
-  readonly targetNamespace?: string;
-  readonly createNamespace?: boolean;
-  readonly takeOwnership?: boolean;
-  readonly timeout?: string;
-  readonly backOffLimit?: number;
-  readonly driver?: 'secret' | 'configmap';
-  readonly repoCA?: string;
-  readonly repoCAConfigMap?: Reference;
-  readonly authSecret?: Reference;
-  readonly authPassCredentials?: boolean;
-  readonly dockerRegistrySecret?: Reference;
-  readonly insecureSkipTLSVerify?: boolean;
-  readonly plainHTTP?: boolean;
-  readonly helmVersion?: string;
-  readonly jobImage?: string;
-  readonly podSecurityContext?: object;
-  readonly securityContext?: object;
-};
+const SPEC = checked(
+  object({
+    ...SOURCE,
+    ...SETTINGS,
+    set: about('Single values, which override all others.', map(intOrString, 1024)),
+    targetNamespace: about(
+      'Of the release. Default: that of this object.',
+      text(0, 63, '^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$'),
+    ),
+    createNamespace: about('Create targetNamespace if it is missing.', flag),
+    takeOwnership: about('Adopt objects that exist already.', flag),
+    timeout: checked(
+      about('For each hook, and for an upgrade to become ready. Default: 5m.', text(2, 32)),
+      rule(
+        'must be from 1s to 24h, such as 10m',
+        "duration(self) >= duration('1s') && duration(self) <= duration('24h')",
+      ),
+    ),
+    backOffLimit: about('How often a failure is tried again. Default: until it ends.', int32(0)),
+    driver: checked(
+      about('Where helm stores the release.', orElse('secret', choice('secret', 'configmap'))),
+      rule(
+        'cannot change; undo the change, or delete the HelmChart, which deletes the claims of its release with their data, and create it again',
+        'self == oldSelf',
+      ),
+    ),
+    helmVersion: about('v3 stands for Helm 3 and 4.', choice('', 'v3')),
+    bootstrap: about('Every chart is installed without waiting for a ready node.', flag),
+    jobImage: about(NO_POD, text()),
+    podSecurityContext: about(NO_POD, anyObject<object>()),
+    securityContext: about(NO_POD, anyObject<object>()),
+  }),
+  rule(
+    'set chartContent, or repo and the name of a chart, or chart to a URL; a file in the charts folder is https://%{KUBERNETES_API}%/static/charts/<file>',
+    `has(self.chartSecret) || has(self.chartContent) && self.chartContent != '' || has(self.chart) && (self.chart.matches('^((https?|oci)://|stable/).') || has(self.repo) && self.repo != '' && self.chart.matches('^[a-zA-Z0-9]'))`,
+  ),
+);
 
 /** What is wrong with a chart, and what a person can do about it. */
-export type ChartFault = {
-  readonly reason: string;
-  readonly problem: string;
-  readonly remedy: string;
-};
+const FAULT = object({ 'reason!': text(), 'problem!': text(), 'remedy!': text() });
 
-/** A change of the release that has not succeeded yet. */
-export type ChartAttempt = {
-  /** The digest of all that can decide on its success. With another, counting starts again. */
-  readonly inputs: string;
-  readonly phase: 'Running' | 'RollingBack' | 'RolledBack' | 'Failed';
-  readonly failures: number;
-  /** Runs of helm in a row that ended without a verdict. */
-  readonly interruptions?: number | undefined;
-  /** The revision to return to; absent if a failure is not rolled back. */
-  readonly rollbackTo?: number | undefined;
-  readonly rollbackFailures?: number | undefined;
-  readonly rollbackError?: string | undefined;
-  /** Of the last failure. */
-  readonly fault?: ChartFault | undefined;
-  /** What the upgrade would delete, while that waits for its confirmation. */
-  readonly held?: HeldRemoval | undefined;
-};
+const ATTEMPT = object({
+  // The digest of all that can decide on its success. With another, counting starts again.
+  'inputs!': text(),
+  'phase!': choice('Running', 'RollingBack', 'RolledBack', 'Failed'),
+  'failures!': int32(0),
+  // Runs of helm in a row that ended without a verdict.
+  interruptions: int32(0),
+  // Absent if a failure is not rolled back.
+  rollbackTo: int32(1),
+  rollbackFailures: int32(0),
+  rollbackError: text(),
+  held: about(
+    'What the upgrade would delete, until that is confirmed.',
+    object({ 'token!': text(), 'objects!': list(text()) }),
+  ),
+  fault: FAULT,
+});
 
-export type HelmChartStatus = {
-  /** The release's newest. */
-  readonly revision?: number | undefined;
-  /** Of the chart and values that were deployed last. */
-  readonly digest?: string | undefined;
-  /** `digest`, a colon, and the digest of the manifest that helm has made for it. */
-  readonly manifestDigest?: string | undefined;
-  /** The keys of the objects of the release that do not exist. */
-  readonly missing?: readonly string[] | undefined;
-  /** The keys of the Jobs and pods whose absence would be no success. */
-  readonly unfinished?: readonly string[] | undefined;
-  /** The keys of the objects that have never been seen to match that manifest. */
-  readonly unrepaired?: readonly string[] | undefined;
-  /** Kind and name of some objects that were repaired lately. */
-  readonly drift?: readonly string[] | undefined;
-  readonly attempt?: ChartAttempt | undefined;
-  readonly conditions?: readonly {
-    readonly type: string;
-    readonly status: string;
-    readonly reason?: string;
-    readonly message?: string;
-    readonly observedGeneration?: number | undefined;
-  }[];
-};
+const STATUS = object({
+  revision: about('The newest revision of the release.', int32()),
+  digest: about('Of the chart and values that were deployed last.', text()),
+  manifestDigest: about('Of the only manifest from which objects are repaired.', text()),
+  missing: about('Objects of the release that do not exist.', list(text())),
+  unfinished: about('Jobs and pods that have yet to succeed.', list(text())),
+  unrepaired: about('Objects that are left as they were found.', list(text())),
+  drift: about('Objects that were repaired lately.', list(text(0, DRIFT_CHARACTERS_MAX))),
+  attempt: about('A change of the release that has not succeeded yet.', ATTEMPT),
+  jobName: about("Set only by k3s' helm-controller.", text()),
+  // Laxer than Kubernetes' conditions, since those of helm-controller have no time.
+  conditions: keyedBy('type', list(CONDITION)),
+});
 
-export type HelmChart = KubeObject & {
-  readonly metadata: { readonly namespace: string };
-  readonly spec: HelmChartSpec;
-  readonly status?: HelmChartStatus;
-};
+const CHART = checked(
+  about(
+    'A Helm release that the cluster installs and keeps up to date.',
+    object({ 'spec!': SPEC, status: STATUS }),
+  ),
+  rule(
+    'metadata.name names the release, so it may have 53 characters',
+    'size(self.metadata.name) <= 53',
+  ),
+  rule(
+    'spec.targetNamespace cannot change, since helm cannot move a release; undo the change, or delete the HelmChart, which deletes the claims of its release with their data, and create it again',
+    "!has(oldSelf.status) || !has(oldSelf.status.revision) || (has(self.spec.targetNamespace) ? self.spec.targetNamespace : '') == (has(oldSelf.spec.targetNamespace) ? oldSelf.spec.targetNamespace : '')",
+  ),
+);
 
-export type HelmChartConfig = KubeObject & { readonly spec?: ChartSettings };
+export const HELM_CHARTS = declareCustomKind({
+  name: 'helmcharts.helm.cattle.io',
+  kind: 'HelmChart',
+  scope: 'Namespaced',
+  shortNames: ['hc'],
+  schema: CHART,
+  columns: [
+    { name: 'Repo', type: 'string', jsonPath: '.spec.repo', priority: 1 },
+    { name: 'Chart', type: 'string', jsonPath: '.spec.chart' },
+    { name: 'Version', type: 'string', jsonPath: '.spec.version' },
+    { name: 'TargetNamespace', type: 'string', jsonPath: '.spec.targetNamespace' },
+    { name: 'Revision', type: 'integer', jsonPath: '.status.revision' },
+    HEALTHY_COLUMN,
+    { name: 'Reason', type: 'string', jsonPath: `${HEALTHY_PATH}.reason` },
+    AGE_COLUMN,
+  ],
+});
 
-/** The name of each kind's definition. */
-export const CHART_KINDS = {
-  HelmChart: 'helmcharts.helm.cattle.io',
-  HelmChartConfig: 'helmchartconfigs.helm.cattle.io',
-} as const;
-
-/** The annotations by which helm knows the objects of a release. */
-export const RELEASE_NAME = 'meta.helm.sh/release-name';
-export const RELEASE_NAMESPACE = 'meta.helm.sh/release-namespace';
-
-export const UNINSTALL_FINALIZER = 'skein.io/uninstall-chart';
-/** Skein leaves the release of a HelmChart with it alone. */
-export const UNMANAGED_ANNOTATION = 'helmcharts.helm.cattle.io/unmanaged';
-/** On a HelmChart that the pruner deletes. Its uninstall spares data. */
-export const PRUNED_ANNOTATION = 'skein.io/pruned';
-
-/** Holds the ServiceAccounts of charts, and begins the names of their bindings. */
-export const ACCOUNTS_NAMESPACE = 'skein-charts';
-
-/**
- * True for a HelmChart, its config, its binding, and helm's records. `resource` is `<plural>.<group>`.
- * In a copy of their namespace they still name the original's objects, which helm would delete.
- */
-export function managesRelease(resource: string, { metadata: { name } }: KubeObject): boolean {
-  if (['secrets', 'configmaps'].includes(resource)) return name.startsWith('sh.helm.release.v1.');
-  if (resource.startsWith('rolebindings.')) return name.startsWith(`${ACCOUNTS_NAMESPACE}:`);
-  return Object.values<string>(CHART_KINDS).includes(resource);
-}
-
-/** The namespace of the chart's release. */
-export function targetNamespaceOf({ metadata, spec }: HelmChart): string {
-  return spec.targetNamespace || metadata.namespace;
-}
+export const HELM_CHART_CONFIGS = declareCustomKind({
+  name: 'helmchartconfigs.helm.cattle.io',
+  kind: 'HelmChartConfig',
+  scope: 'Namespaced',
+  shortNames: ['hcc'],
+  schema: about(
+    'Overrides settings of the HelmChart with the same name and namespace.',
+    object({ spec: object(SETTINGS) }),
+  ),
+});

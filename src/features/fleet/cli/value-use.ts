@@ -1,7 +1,7 @@
 /** Compares the values of a Bundle with the places in its files that ask for values. */
 
+import { ANY_PLACEHOLDER } from '../../../extension/releases/placeholders.ts';
 import type { RevisionSettings } from '../kinds/bundle.ts';
-import { ANY_PLACEHOLDER } from '../kinds/bundle-content.ts';
 import { unpackEntries } from './pack-chart.ts';
 import type { Folder } from './read-folder.ts';
 

@@ -21,21 +21,21 @@ const TRIGGERS = {
 /** Creates `fleet-hub` and `fleet-site`. */
 export function createFleetControllers(
   deps: ControllerDeps,
-  loadPorts: () => Promise<FleetPorts>,
+  loadPorts: (term: number) => Promise<FleetPorts>,
 ): Controller[] {
   return [
     roleController(deps, 'hub', async (context) => {
       const { runHub } = await import('./sites/hub/run-hub.ts');
       const { hubParts } = await import('./parts.ts');
       const { withLateFailure } = await import('./sites/role-scope.ts');
-      const ports = await loadPorts();
+      const ports = await loadPorts(context.term);
       await runHub(context, ports, hubParts(ports).map(withLateFailure));
     }),
     roleController(deps, 'site', async (context) => {
       const { runSite } = await import('./sites/site/run-site.ts');
       const { siteParts } = await import('./parts.ts');
       const { withLateFailure } = await import('./sites/role-scope.ts');
-      const ports = await loadPorts();
+      const ports = await loadPorts(context.term);
       await runSite(context, ports, siteParts(ports).map(withLateFailure));
     }),
   ];

@@ -28,9 +28,6 @@ export type BundleContent = Artifacts & {
   readonly releaseName?: string;
 };
 
-/** Finds the placeholders in a text in which nothing has been filled. */
-export const ANY_PLACEHOLDER = /(?<!\$)\$\{fleet\.(?:values|site|replicas)\b[\w./| -]{0,128}\}/g;
-
 /** As canonical JSON. A site keeps that in one Secret. */
 export const CONTENT_BYTES_MAX = 1_000_000;
 /** Of all files together, also with a site's values in them. */

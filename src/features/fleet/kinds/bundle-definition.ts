@@ -1,6 +1,10 @@
 /** The CustomResourceDefinition of Bundle. It must not be modified. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -19,7 +23,6 @@ import {
   type Schema,
   text,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import { BUNDLE_PHASES, DEFAULT_POLICY, SITE_COUNTS } from './bundle.ts';
 import { CONTENT_SCHEMA } from './bundle-content.ts';
 import { BUNDLE_NAME_CHARACTERS_MAX } from './bundle-sections.ts';

@@ -1,6 +1,7 @@
 /** What a hub and a site tell each other about Bundles. Pure. */
 
 import { hash } from 'node:crypto';
+import { DRIFT_CHARACTERS_MAX, DRIFT_MAX } from '../../../extension/releases/drift-list.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { listOf, optional, type Shape, withFields } from '../../../lib/shapes.ts';
 import {
@@ -82,8 +83,6 @@ export const BUNDLES_PER_SITE_MAX = 64;
 /** That of a Helm release. */
 export const BUNDLE_NAME_CHARACTERS_MAX = 53;
 export const MESSAGE_CHARACTERS_MAX = 512;
-export const DRIFT_MAX = 3;
-export const DRIFT_CHARACTERS_MAX = 128;
 
 /** Differs for any two assignments that differ. */
 export const assignmentId = (assignment: BundleAssignment): string =>

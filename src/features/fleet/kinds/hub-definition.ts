@@ -1,6 +1,10 @@
 /** The CustomResourceDefinition of Hub. It must not be modified. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -15,7 +19,6 @@ import {
   type Schema,
   text,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import { WINDOW_SCHEMA } from '../../maintenance/kinds/upgrades/maintenance-window.ts';
 import { ADDRESS_PATTERN, ADDRESSES_MAX, HUB_NAME, LABELS_MAX } from './hub.ts';
 import { SERVICE_SHARING_SCHEMA } from './services.ts';

@@ -1,6 +1,10 @@
 /** The CustomResourceDefinition of SiteBundle. It must not be modified. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -13,7 +17,6 @@ import {
   orElse,
   type Schema,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import { BUNDLE_REPORT_SCHEMA } from './bundle-sections.ts';
 
 const string: Schema = { type: 'string' };

@@ -53,9 +53,6 @@ export type SiteBundle = KubeObject & {
   readonly status?: SiteBundleStatus;
 };
 
-/** On each object of a Bundle, with the Bundle's name. */
-export const BUNDLE_ANNOTATION = 'skein.io/bundle';
-
 /** The names of the definitions. */
 export const SITE_BUNDLES = 'sitebundles.skein.io';
 export const BUNDLE_REVISIONS = 'bundlerevisions.skein.io';

@@ -1,6 +1,10 @@
 /** The CustomResourceDefinition of Site. It must not be modified. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -18,7 +22,6 @@ import {
   type Schema,
   text,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../../../resources/common/condition-schema.ts';
 import {
   CONNECTED,
   OFFLINE_TOLERANCE_SECONDS,

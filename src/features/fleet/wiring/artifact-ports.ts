@@ -2,13 +2,13 @@
 
 import { levelIn, readThreshold } from '../../../../agents/node/pods/eviction/thresholds.ts';
 import { taggedName } from '../../../../agents/node/pods/images/names.ts';
+import type { NodeBasics, NodeImages } from '../../../extension/host.ts';
+import type { Ordering } from '../../../extension/orders/sender.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { peerOfNode, readMembers } from '../../../membership/members.ts';
 import { remoteBlobs, serveSiteBlobs } from '../../../mesh/blob-stream.ts';
-import type { ClusterImages } from '../../../node/agents/cluster-images.ts';
-import type { CommonCore, NodeContext } from '../../../node/context.ts';
 import { Refusal } from '../../maintenance/node/upgrades/machine.ts';
 import { PackageStore } from '../../maintenance/node/upgrades/package-store.ts';
 import { installersOf } from '../../maintenance/wiring/installers.ts';
@@ -21,24 +21,24 @@ import type {
 import { HUB } from '../cluster/common/context.ts';
 import { ImageReceiver } from './image-receiver.ts';
 
-type Context = NodeContext<Pick<CommonCore, 'mesh' | 'store'>>;
+type Context = NodeBasics;
 
 const DOCKER_DEADLINE_MS = 60_000;
 
 /** Builds the ports, for a hub or a site. */
-export function artifactPorts(node: Context, images: ClusterImages): ArtifactPorts {
+export function artifactPorts(node: Context, images: NodeImages, leader: Ordering): ArtifactPorts {
   const { clock } = node.shared;
   return {
     nodeName: node.config.nodeName,
     replicas: () => readMembers(node.core.store).map((member) => member.node),
     images: imagePorts(node, images),
-    packages: packagePorts(node),
+    packages: packagePorts(node, leader),
     serveBlobs: (channels, sourceFor) => serveSiteBlobs(channels, sourceFor, clock),
     blobsOfHub: (channels) => remoteBlobs(channels, HUB, clock, 'site'),
   };
 }
 
-function imagePorts({ core, config, shared }: Context, images: ClusterImages): ImagePorts {
+function imagePorts({ core, config, shared }: Context, images: NodeImages): ImagePorts {
   const { imageStore: store, nodes: peerImages, disk } = images;
   const { clock } = shared;
   const levels = [...config.evictionHard, ...config.evictionSoft]
@@ -78,13 +78,16 @@ function imagePorts({ core, config, shared }: Context, images: ClusterImages): I
   };
 }
 
-function packagePorts({ core, config, paths, shared: { clock } }: Context): PackagePorts {
+function packagePorts(
+  { core, config, paths, shared: { clock } }: Context,
+  leader: Ordering,
+): PackagePorts {
   const directory = `${paths.root}/packages`;
   const packagesOf = (node: string) =>
     remoteBlobs(core.mesh, peerOfNode(core.store, node), clock, 'packages');
   const own = new PackageStore({ clock, packagesOf }, directory);
   return {
-    installers: installersOf({ core }),
+    installers: installersOf(core.store, leader),
     blobsOf: (node) => (node === config.nodeName ? own : packagesOf(node)),
     receive: (digest, receipt) => receivePackage({ clock, directory }, digest, receipt),
   };

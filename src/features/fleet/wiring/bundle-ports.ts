@@ -1,7 +1,7 @@
 /** Lets a site apply its Bundles with the rights that it has granted. */
 
 import type { Authorizer } from '../../../api/auth/authorizer.ts';
-import { type ObjectApiComponents, objectApiPort } from '../../../node/agents/object-api-port.ts';
+import { type ObjectApiComponents, objectApiPort } from '../../../extension/object-api-port.ts';
 import type { BundlePorts } from '../cluster/bundles/grant.ts';
 
 export type BundleComponents = ObjectApiComponents & { readonly authorizer: Authorizer };

@@ -8,11 +8,11 @@ import {
 import type { ObjectName } from '../../../../agents/common/manifests/object-api.ts';
 import { kustomize } from '../../../../agents/node/manifests/builder.ts';
 import { KUSTOMIZATION, MANIFEST } from '../../../../agents/node/manifests/folder-file.ts';
+import { decodeDocument as decode } from '../../../extension/object-api-port.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
 import { parseJson } from '../../../lib/exact-json.ts';
-import { decodeDocument as decode } from '../../../node/agents/object-api-port.ts';
 import { checkStructure } from '../../../resources/common/decode.ts';
 import { allKinds } from '../../../resources/registry.ts';
 import type { KubeObject } from '../../../resources/types.ts';

@@ -1,36 +1,37 @@
 /** Connects the fleet's controllers with the rest of the node. */
 
 import { FLEET_ROTATION_LEVEL } from '../../../consensus/versions.ts';
+import type { ReplicaHost } from '../../../extension/host.ts';
+import type { Ordering } from '../../../extension/orders/sender.ts';
 import type { FleetPort } from '../../../mesh/fleet/fleet-port.ts';
 import { createFleetTransport } from '../../../mesh/fleet/transport.ts';
-import type { ClusterImages } from '../../../node/agents/cluster-images.ts';
-import type { NodeContext } from '../../../node/context.ts';
 import type { FleetPorts } from '../cluster/ports.ts';
 import { artifactPorts } from './artifact-ports.ts';
-import { type BundleComponents, bundlePorts } from './bundle-ports.ts';
+import { bundlePorts } from './bundle-ports.ts';
 import { objectNamesOf } from './bundle-preview.ts';
 import { servicePorts } from './service-ports.ts';
-import { type SummaryComponents, summaryPorts } from './summary-ports.ts';
+import { summaryPorts } from './summary-ports.ts';
 
 export type FleetComponents = {
   readonly port: FleetPort;
-  readonly images: ClusterImages;
   readonly access: FleetPorts['access'];
-  readonly summary: SummaryComponents;
-  readonly bundles: BundleComponents;
+  readonly leader: Ordering;
 };
 
 /** Builds the ports, for a hub or a site. */
-export function fleetPorts(node: NodeContext, components: FleetComponents): FleetPorts {
+export function fleetPorts(node: ReplicaHost, components: FleetComponents): FleetPorts {
   return {
     transport: createFleetTransport({ ...node.shared, logger: node.shared.log }, components.port),
-    artifacts: artifactPorts(node, components.images),
+    artifacts: artifactPorts(node, node.images, components.leader),
     access: components.access,
     clusterId: node.core.cluster.clusterId,
     canRotate: () => node.core.consensus.levels().level >= FLEET_ROTATION_LEVEL,
-    summary: { ...summaryPorts(components.summary), instruments: node.shared.metrics.own },
+    summary: {
+      ...summaryPorts({ ...node, kinds: node.objects.kinds, findings: node.diagnostics.findings }),
+      instruments: node.shared.metrics.own,
+    },
     services: servicePorts(node.config),
-    bundles: bundlePorts(components.bundles),
+    bundles: bundlePorts({ ...node.objects, authorizer: node.authorizer }),
     rollout: { objectNamesOf },
   };
 }

@@ -7,9 +7,9 @@ import {
   requireLevel,
 } from '../../../consensus/versions.ts';
 import type { ControlRoutes } from '../../../control/server.ts';
+import type { ReplicaHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { readMembers } from '../../../membership/members.ts';
-import type { NodeContext } from '../../../node/context.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import { HUBS } from '../kinds/hub.ts';
 import { MEMBERSHIP_PATH, type MembershipCommands } from '../kinds/membership.ts';
@@ -19,7 +19,7 @@ import { SITES } from '../kinds/site.ts';
 const DEFINITIONS_WAIT_MS = 30_000;
 
 /** Returns the route. It needs a quorum. */
-export function membershipRoutes(node: NodeContext, client: Client): ControlRoutes {
+export function membershipRoutes(node: ReplicaHost, client: Client): ControlRoutes {
   return {
     [`POST ${MEMBERSHIP_PATH}`]: async (order, path) => {
       const commands = await loadCommands(node, client);
@@ -31,7 +31,7 @@ export function membershipRoutes(node: NodeContext, client: Client): ControlRout
 }
 
 async function loadCommands(
-  { core, config, shared }: NodeContext,
+  { core, config, shared }: ReplicaHost,
   client: Client,
 ): Promise<MembershipCommands> {
   const { membershipCommands } = await import('../cluster/sites/commands/membership-commands.ts');

@@ -6,14 +6,14 @@ import { KindCatalog } from '../../../api/discovery/catalog.ts';
 import type { ObjectRef } from '../../../contracts/diagnostics.ts';
 import type { NodeStatusReport } from '../../../control/types.ts';
 import { accessOf, type Diagnostics } from '../../../diagnostics/index.ts';
-import type { LocalApi } from '../../../node/serving/local-api.ts';
+import type { ReplicaHost } from '../../../extension/host.ts';
 import type { SummarySitePorts } from '../cluster/summary/summary-site.ts';
 
 export type SummaryComponents = {
   readonly status: () => NodeStatusReport;
   readonly findings: Diagnostics['findings'];
   readonly authorizer: Authorizer;
-  readonly kinds: LocalApi['kinds'];
+  readonly kinds: ReplicaHost['objects']['kinds'];
 };
 
 /** What a summary is about: machines, releases, backups, and the hub's own Bundles. */

@@ -4,88 +4,17 @@
  * an order until the report shows its result, and a new leader simply repeats it too.
  */
 
-/** What a node needs to accept a package. */
-export type PackageTerms = {
-  /** Names one attempt, such as the uid of an Upgrade: `[a-z0-9-]{1,64}`. A node installs once for each. */
-  readonly id: string;
-  /** sha256:... of the whole signed file. */
-  readonly digest: string;
-  /** The cluster's trusted Ed25519 public keys, as PEM. */
-  readonly keys: readonly string[];
-  /** The cluster's feature level, which the package must understand. */
-  readonly level: number;
-};
+import * as v from 'valibot';
+import { declareOrder } from '../../../extension/orders/order.ts';
+import { amount, type Infer, listOf, matching } from '../../../lib/schema.ts';
 
-/** Where a node that lacks a package gets it: from one of `from`, or else from `url`. */
-export type PackageSources = {
-  /** Names of replicas whose report lists the digest. A witness gets their peer ids. */
-  readonly from: readonly string[];
-  readonly url?: string;
-};
-
-export type InstallerOrder =
-  | { readonly action: 'report' }
-  /** Only gets the file, for other nodes: it may be of another architecture. */
-  | ({ readonly action: 'fetch'; readonly digest: string } & PackageSources)
-  /** Gets the file, verifies it and checks the machine. Changes nothing. */
-  | ({ readonly action: 'prepare' } & PackageTerms & PackageSources)
-  /** Checks again and installs. Unless confirmed so long after its start, the new version is undone. */
-  | ({ readonly action: 'install'; readonly confirmSeconds: number } & PackageTerms)
-  | { readonly action: 'confirm'; readonly id: string }
-  /** Returns to the version before, or cancels an `install` that has not begun. */
-  | { readonly action: 'undo'; readonly id: string }
-  /** Deletes the way back of this attempt, and these packages. Has no effect before the attempt has ended. */
-  | { readonly action: 'release'; readonly id: string; readonly digests: readonly string[] };
-
-/** What a verified package says of itself. */
-export type PackageFacts = {
-  readonly version: string;
-  /** As dpkg and Kubernetes name it: amd64 or arm64. */
-  readonly architecture: string;
-  readonly levels: { readonly min: number; readonly max: number };
-};
-
-/** The work on a `fetch`, `prepare` or `install`. A repeated order retries a failure, with back-off. */
-export type Preparation =
-  | { readonly phase: 'Working'; readonly message: string }
-  /** `facts` is absent after a `fetch`. */
-  | { readonly phase: 'Ready'; readonly facts?: PackageFacts }
-  | {
-      readonly phase: 'Failed';
-      /** For a condition, such as `UntrustedSignature`. */
-      readonly reason: string;
-      /** With the remedy. */
-      readonly message: string;
-    };
-
-/**
- * The node's last attempt, which is durable. `Confirmed`, `RolledBack` and `Aborted` (nothing was
- * changed) are its ends.
- */
-export type Installation = {
-  readonly id: string;
-  readonly phase: 'Installing' | 'Trial' | 'Confirmed' | 'RollingBack' | 'RolledBack' | 'Aborted';
-  readonly fromVersion: string;
-  readonly toVersion: string;
-  /** Why it was rolled back or aborted; otherwise empty. */
-  readonly message: string;
-  readonly canUndo: boolean;
-};
-
-/** True until the attempt has reached one of its ends. */
-export const isUnderWay = (installation: Installation | undefined): boolean =>
-  ['Installing', 'Trial', 'RollingBack'].includes(installation?.phase ?? '');
-
-export type InstallerReport = {
-  /** Of the running process. */
-  readonly version: string;
-  readonly architecture: string;
-  /** Digests of the whole packages that the node holds. */
-  readonly packages: readonly string[];
-  /** Of the order that this report answers; absent once its installation has begun. */
-  readonly preparation?: Preparation;
-  readonly installation?: Installation;
-};
+export type InstallerOrder = Infer<typeof ORDER>;
+export type InstallerReport = Infer<typeof REPORT>;
+export type PackageTerms = Infer<typeof TERMS>;
+export type PackageSources = Infer<typeof SOURCES>;
+export type PackageFacts = Infer<typeof FACTS>;
+export type Preparation = Infer<typeof PREPARATION>;
+export type Installation = Infer<typeof INSTALLATION>;
 
 export interface Installers {
   /**
@@ -95,3 +24,98 @@ export interface Installers {
    */
   send(node: string, order: InstallerOrder, signal: AbortSignal): Promise<InstallerReport>;
 }
+
+const DIGESTS_MAX = 64;
+
+/** Names one attempt, such as the uid of an Upgrade. A node installs once for each. */
+const id = matching(/^[a-z0-9-]{1,64}$/);
+/** Of the whole signed file. */
+const digest = matching(/^sha256:[0-9a-f]{64}$/);
+const digests = listOf(digest, DIGESTS_MAX);
+const word = matching(/^[!-~]{1,128}$/);
+const message = matching(/^\P{Cc}{0,2048}$/u);
+
+/** What a node needs to accept a package. */
+const TERMS = v.object({
+  id,
+  digest,
+  /** The cluster's trusted Ed25519 public keys, as PEM. */
+  keys: v.array(v.string()),
+  /** The cluster's feature level, which the package must understand. */
+  level: amount,
+});
+
+/** Where a node that lacks a package gets it: from one of `from`, or else from `url`. */
+const SOURCES = v.object({
+  /** Names of replicas whose report lists the digest. A witness gets their peer ids. */
+  from: v.array(v.string()),
+  url: v.optional(v.string()),
+});
+
+const ORDER = v.variant('action', [
+  v.object({ action: v.literal('report') }),
+  // Only gets the file, for other nodes: it may be of another architecture.
+  v.object({ action: v.literal('fetch'), digest, ...SOURCES.entries }),
+  // Gets the file, verifies it and checks the machine. Changes nothing.
+  v.object({ action: v.literal('prepare'), ...TERMS.entries, ...SOURCES.entries }),
+  // Checks again and installs. Unless confirmed so long after its start, the new version is undone.
+  v.object({ action: v.literal('install'), confirmSeconds: amount, ...TERMS.entries }),
+  v.object({ action: v.literal('confirm'), id }),
+  // Returns to the version before, or cancels an `install` that has not begun.
+  v.object({ action: v.literal('undo'), id }),
+  // Deletes what an undo needs, and these packages. Has no effect before the attempt has ended.
+  v.object({ action: v.literal('release'), id, digests }),
+]);
+
+/** What a verified package says of itself. */
+const FACTS = v.object({
+  version: word,
+  /** As dpkg and Kubernetes name it: amd64 or arm64. */
+  architecture: word,
+  levels: v.object({ min: amount, max: amount }),
+});
+
+/** The work on a `fetch`, `prepare` or `install`. A repeated order retries a failure, with back-off. */
+const PREPARATION = v.variant('phase', [
+  v.object({ phase: v.literal('Working'), message }),
+  // `facts` is absent after a `fetch`.
+  v.object({ phase: v.literal('Ready'), facts: v.optional(FACTS) }),
+  // `reason` is for a condition, such as `UntrustedSignature`; `message` has the remedy.
+  v.object({ phase: v.literal('Failed'), reason: word, message }),
+]);
+
+/** The node's last attempt, which is durable. */
+const INSTALLATION = v.object({
+  id,
+  /** `Confirmed`, `RolledBack` and `Aborted` (nothing was changed) are its ends. */
+  phase: v.picklist(['Installing', 'Trial', 'Confirmed', 'RollingBack', 'RolledBack', 'Aborted']),
+  fromVersion: word,
+  toVersion: word,
+  /** Why it was rolled back or aborted; otherwise empty. */
+  message,
+  canUndo: v.boolean(),
+});
+
+const REPORT = v.object({
+  /** Of the running process. */
+  version: word,
+  architecture: word,
+  /** The whole packages that the node holds. */
+  packages: digests,
+  /** Of the order that this report answers; absent once its installation has begun. */
+  preparation: v.optional(PREPARATION),
+  installation: v.optional(INSTALLATION),
+});
+
+export const INSTALLER_ORDER = declareOrder({
+  actor: 'installer',
+  message: ORDER,
+  report: REPORT,
+  deadlineMs: 15_000,
+  reachesWitnesses: true,
+  formerly: { method: 'installer.order', witnessMethod: 'witness.installer' },
+});
+
+/** True until the attempt has reached one of its ends. */
+export const isUnderWay = (installation: Installation | undefined): boolean =>
+  ['Installing', 'Trial', 'RollingBack'].includes(installation?.phase ?? '');

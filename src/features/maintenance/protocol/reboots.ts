@@ -1,12 +1,27 @@
 /** What the leader and a node say to each other about a reboot. */
 
-export type RebootReport = {
-  readonly bootId: string;
-  /** True while /run/reboot-required exists. */
-  readonly isRequired: boolean;
-  /** Why the node cannot reboot its machine. */
-  readonly refusal?: string;
-};
+import * as v from 'valibot';
+import { declareOrder } from '../../../extension/orders/order.ts';
+import type { Infer } from '../../../lib/schema.ts';
+
+export type RebootOrder = Infer<typeof REBOOT_ORDER.message>;
+export type RebootReport = Infer<typeof REBOOT_ORDER.report>;
+
+export const REFUSAL_CHARACTERS_MAX = 500;
+
+const shortText = v.pipe(v.string(), v.maxLength(REFUSAL_CHARACTERS_MAX));
 
 /** Only asks for the report, unless the machine is still in the boot `endBoot`. It may be repeated. */
-export type RebootOrder = { readonly endBoot?: string };
+export const REBOOT_ORDER = declareOrder({
+  actor: 'rebooter',
+  message: v.object({ endBoot: v.optional(shortText) }),
+  report: v.object({
+    bootId: shortText,
+    /** True while /run/reboot-required exists. */
+    isRequired: v.boolean(),
+    /** Why the node cannot reboot its machine. */
+    refusal: v.optional(shortText),
+  }),
+  deadlineMs: 10_000,
+  formerly: { method: 'reboot.order' },
+});

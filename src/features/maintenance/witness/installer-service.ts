@@ -9,11 +9,12 @@ import { systemClock as clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { entropyRandom } from '../../../lib/random.ts';
+import { expectValid } from '../../../lib/schema.ts';
 import { INSTALLER, WITNESS_DATA_DIR, WITNESS_UNIT } from '../../../witness/service-paths.ts';
 import { Installer } from '../node/upgrades/installer.ts';
 import { type Machine, Refusal, THIS_MACHINE } from '../node/upgrades/machine.ts';
-import { parseOrder } from '../node/upgrades/messages.ts';
 import type { InstallerOrder, InstallerReport } from '../protocol/installer.ts';
+import { INSTALLER_ORDER } from '../protocol/installer.ts';
 import { readTrustedKeys, TRUST_REMEDY } from './trusted-keys.ts';
 
 type Components = { readonly log: Logger; readonly packagesOf: (source: string) => BlobSource };
@@ -60,7 +61,10 @@ export function witnessInstaller(
     { ...machine, service: 'skein-witness' },
   );
   return async (body) => {
-    const order = restricted(parseOrder(body), await readTrustedKeys(machine.root, components.log));
+    const order = restricted(
+      expectValid(INSTALLER_ORDER.message, body, 'the order'),
+      await readTrustedKeys(machine.root, components.log),
+    );
     const report = await installer.obey(order, AbortSignal.timeout(ORDER_DEADLINE_MS));
     const { preparation } = report;
     if (preparation?.phase !== 'Failed' || preparation.reason !== 'UntrustedSignature')

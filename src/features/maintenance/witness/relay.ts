@@ -6,7 +6,6 @@ import type { Clock } from '../../../lib/clock.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import { INSTALLER_SOCKET, WITNESS_DATA_DIR } from '../../../witness/service-paths.ts';
 import { THIS_MACHINE } from '../node/upgrades/machine.ts';
-import { parseOrder } from '../node/upgrades/messages.ts';
 import { isPackaged } from '../node/upgrades/preflight.ts';
 import {
   type InstallerOrder,
@@ -50,8 +49,7 @@ export class UpgradeRelay {
   }
 
   /** As `Installers.send`, for an order from a replica of `site`. */
-  async obey(site: string, body: unknown, signal: AbortSignal): Promise<InstallerReport> {
-    const order = parseOrder(body);
+  async obey(site: string, order: InstallerOrder, signal: AbortSignal): Promise<InstallerReport> {
     const { architecture, node } = THIS_MACHINE;
     const preparation = await this.#components.installer.absence();
     if (preparation) return { version: node.version, architecture, packages: [], preparation };

@@ -4,6 +4,7 @@ import t from 'tap';
 import { defaultPolicy } from '../../../../agents/cluster/roles/default-policy.ts';
 import type { ClusterRole } from '../../../../src/resources/generated/kinds.ts';
 import { uncoveredRules } from '../../../../src/resources/rbac/policy-rules.ts';
+import { OF_FEATURES } from '../../../support/features.ts';
 import { TestCluster } from '../support.ts';
 
 const rule = (resource: string, ...verbs: string[]) => ({
@@ -13,7 +14,7 @@ const rule = (resource: string, ...verbs: string[]) => ({
 });
 
 const wholePolicy = (cluster: TestCluster) => {
-  const { ClusterRole, ClusterRoleBinding, Role, RoleBinding } = defaultPolicy();
+  const { ClusterRole, ClusterRoleBinding, Role, RoleBinding } = defaultPolicy(OF_FEATURES.roles);
   return (
     cluster.list('ClusterRole').length >= ClusterRole.length &&
     cluster.list('ClusterRoleBinding').length >= ClusterRoleBinding.length &&

@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
-import { DEFINITIONS } from '../../../../agents/cluster/skein-definitions/definitions.ts';
 import {
   createSkeinDefinitionsController,
   REVISION,
 } from '../../../../agents/cluster/skein-definitions/skein-definitions-controller.ts';
+import { canonicalJson } from '../../../../agents/common/writes.ts';
+import { DEFINITIONS } from '../../../../scripts/lib/definitions.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { until } from '../../../support/dockerd.ts';
+import { OF_FEATURES } from '../../../support/features.ts';
 import { TestCluster } from '../support.ts';
 
 const KIND = 'CustomResourceDefinition';
@@ -26,7 +28,10 @@ t.test('skein definitions: the leader installs them once the level allows it', a
   let mayInstall = false;
   await cluster.lead('custom-resources');
   const deps = { client, clock, random, logger: silentLogger };
-  const created = createSkeinDefinitionsController(deps, { mayInstall: () => mayInstall });
+  const created = createSkeinDefinitionsController(deps, {
+    kinds: OF_FEATURES.kinds,
+    mayInstall: () => mayInstall,
+  });
   cluster.spawn('skein-definitions', created, cluster.term);
   await cluster.pass(200);
   t.same(cluster.list(KIND), []);
@@ -44,7 +49,7 @@ t.test('skein definitions: the leader installs them once the level allows it', a
 });
 
 t.test('skein definitions: a change after a release needs a new revision', async (t) => {
-  const text = JSON.stringify(DEFINITIONS);
+  const text = canonicalJson(DEFINITIONS);
   const digest = createHash('sha256').update(text).digest('hex').slice(0, 12);
-  t.same([REVISION, digest], [2, '4532ae5377c6'], 'or existing clusters keep the old one');
+  t.same([REVISION, digest], [2, '7ee32f7bc368'], 'or existing clusters keep the old one');
 });

@@ -8,9 +8,9 @@ import { isLargeRemoval } from '../../../../agents/common/manifests/large-remova
 import { prune } from '../../../../agents/common/manifests/pruner.ts';
 import { LiveKinds } from '../../../../src/api/custom/live-kinds.ts';
 import { createVerbs } from '../../../../src/api/verbs/index.ts';
+import { objectApiPort } from '../../../../src/extension/object-api-port.ts';
 import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
-import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { TestCluster } from '../../cluster/support.ts';
 

@@ -10,9 +10,9 @@ import type { FolderFile } from '../../../../agents/node/manifests/folder-file.t
 import { createManifestsAgent } from '../../../../agents/node/manifests/manifests-agent.ts';
 import { LiveKinds } from '../../../../src/api/custom/live-kinds.ts';
 import { createVerbs } from '../../../../src/api/verbs/index.ts';
+import { objectApiPort } from '../../../../src/extension/object-api-port.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
-import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { CONFIRM_REMOVAL } from '../../../../src/resources/common/removal.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { testdir } from '../../../support/testdir.ts';

@@ -3,9 +3,9 @@
 import t from 'tap';
 import { parseManifest } from '../../../../agents/common/manifests/documents.ts';
 import { manifestName } from '../../../../agents/node/manifests/record.ts';
+import { decodeDocument as decode } from '../../../../src/extension/object-api-port.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
-import { decodeDocument as decode } from '../../../../src/node/agents/object-api-port.ts';
 
 const yaml = (name: string, kind = 'ConfigMap') =>
   `apiVersion: v1\nkind: ${kind}\nmetadata: {name: ${name}}\n`;

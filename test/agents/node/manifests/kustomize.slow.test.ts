@@ -10,8 +10,8 @@ import { createManifestsAgent } from '../../../../agents/node/manifests/manifest
 import { manifestName } from '../../../../agents/node/manifests/record.ts';
 import { LiveKinds } from '../../../../src/api/custom/live-kinds.ts';
 import { createVerbs } from '../../../../src/api/verbs/index.ts';
+import { objectApiPort } from '../../../../src/extension/object-api-port.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
-import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { testdir } from '../../../support/testdir.ts';
 import { until } from '../../../support/until.ts';

@@ -18,6 +18,7 @@ import { kubectlPatch } from '../../../../src/diagnostics/why/common/commands.ts
 import type { WhyContext } from '../../../../src/diagnostics/why/common/explainer.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import { explain } from '../../../../src/diagnostics/why/explain.ts';
+import { explainersWith } from '../../../../src/diagnostics/why/explainers.ts';
 import { findProblems } from '../../../../src/diagnostics/why/problems.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import {
@@ -26,6 +27,7 @@ import {
   TestCluster,
   type TestClusterOptions,
 } from '../../../agents/cluster/support.ts';
+import { WHY } from '../../../support/features.ts';
 import { FakeTraffic } from './fake-traffic.ts';
 
 export type Situation = {
@@ -77,12 +79,13 @@ export class Scene {
   static async start(
     test: Test,
     options: Pick<Situation, 'controllers' | 'agents' | 'nodes'> &
-      Pick<TestClusterOptions, 'tokens'> = {},
+      Pick<TestClusterOptions, 'tokens' | 'features'> = {},
   ): Promise<Scene> {
     const journal = memoryJournal(() => cluster.clock.nowMs());
     const cluster: TestCluster = await TestCluster.start({
       journal,
       agents: options.agents ?? {},
+      ...(options.features && { features: options.features }),
       ...(options.tokens && { tokens: options.tokens }),
     });
     const scene = new Scene(cluster, journal);
@@ -105,6 +108,7 @@ export class Scene {
       journal,
       mayRead,
       traffic,
+      explainers: explainersWith(WHY),
       nowMs,
       outputOf: () => this.output,
     };

@@ -247,7 +247,7 @@ t.test('chaos admission: the audit log has the author, the namespaces and refusa
 t.test('chaos admission: a scheduled GameDay needs its rights and feature level 5', async (t) => {
   let hasLevel = false;
   const { api, create, patch, grant } = await startChaosApi(t, {
-    verbs: { mayScheduleGameDays: () => hasLevel },
+    verbs: { featureLevel: () => (hasLevel ? 5 : 4) },
   });
   const steadyState = [{ name: 'web', http: { url: 'http://web/' } }];
   const daily = (kind: string, spec: object) => ({

@@ -3,6 +3,7 @@
 import type { Test } from 'tap';
 import { controller, type RunController } from '../../../../agents/cluster/common/controller.ts';
 import type { KindName } from '../../../../src/client/types.ts';
+import { createChaosController } from '../../../../src/features/chaos/cluster/chaos-controller.ts';
 import {
   apiVersionOf,
   CHAOS_ACCOUNT,
@@ -18,7 +19,7 @@ export const POD_KILL = { action: 'pod-kill', mode: 'one', selector: {} };
 export const POD_FAILURE = { ...POD_KILL, action: 'pod-failure' };
 
 export async function startParents(t: Test, run: RunController) {
-  const cluster = await TestCluster.start();
+  const cluster = await TestCluster.start({ features: (deps) => [createChaosController(deps)] });
   t.teardown(() => cluster.stop());
   const { client, clock, random } = cluster;
   await installChaosDefinitions(client);

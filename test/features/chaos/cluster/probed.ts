@@ -5,7 +5,6 @@ import type { ProbeOrder } from '../../../../src/features/chaos/kinds/probes.ts'
 import type { CheckResult } from '../../../../src/features/chaos/node/probes/checks.ts';
 import { Sampler } from '../../../../src/features/chaos/node/probes/sampler.ts';
 import { sleep } from '../../../../src/lib/async.ts';
-import type { TestClusterOptions } from '../../../agents/cluster/support.ts';
 import { ChaosCluster } from './support.ts';
 
 /** A number is a success after so many milliseconds, a text a failure. */
@@ -23,7 +22,7 @@ export type Probed = {
 /** The pods web-1 to web-3 and their Service `web` with port 80 exist, and the controller runs. */
 export async function startProbed(
   t: Parameters<typeof ChaosCluster.start>[0],
-  options: TestClusterOptions = {},
+  options: Parameters<typeof ChaosCluster.start>[1] = {},
 ): Promise<Probed> {
   const chaos = await ChaosCluster.start(t, options);
   const { cluster } = chaos;

@@ -1,8 +1,13 @@
 /** A cluster for the tests of the chaos controller, with nodes that answer Injections. */
 
+import type { ControllerDeps } from '../../../../agents/cluster/common/controller.ts';
 import type { Pod } from '../../../../agents/common/kinds.ts';
 import { isConflict, isNotFound } from '../../../../src/client/errors.ts';
 import type { KindMap, KindName } from '../../../../src/client/types.ts';
+import {
+  type ChaosOptions,
+  createChaosController,
+} from '../../../../src/features/chaos/cluster/chaos-controller.ts';
 import type { Injection, InjectionStatus } from '../../../../src/features/chaos/kinds/injection.ts';
 import {
   apiVersionOf,
@@ -33,6 +38,11 @@ const INJECTIONS = CHAOS_KINDS.Injection as KindName;
 const keyOf = (kind: ChaosKind, name: string) =>
   kind === 'NodeChaos' ? { name } : { namespace: 'default', name };
 
+/** For `TestClusterOptions.features`. */
+export const chaosWith = (options?: ChaosOptions) => (deps: ControllerDeps) => [
+  createChaosController(deps, options),
+];
+
 export class ChaosCluster {
   readonly cluster: TestCluster;
   readonly nodes: FakeNodes;
@@ -55,9 +65,9 @@ export class ChaosCluster {
   /** Three nodes and the namespace `default`, which has opted in. No controller runs yet. */
   static async start(
     t: { teardown(end: () => Promise<void>): void },
-    options: TestClusterOptions = {},
+    { chaos: ports, ...options }: TestClusterOptions & { readonly chaos?: ChaosOptions } = {},
   ): Promise<ChaosCluster> {
-    const cluster = await TestCluster.start(options);
+    const cluster = await TestCluster.start({ ...options, features: chaosWith(ports) });
     t.teardown(() => cluster.stop());
     const chaos = await ChaosCluster.around(cluster, new FakeNodes(cluster));
     await chaos.nodes.register(...NODES.map((name) => node(name)));

@@ -14,7 +14,7 @@ import {
   testSituations,
 } from '../../../diagnostics/why/situations/harness.ts';
 import { patch, serveWeb } from '../../../diagnostics/why/situations/steps.ts';
-import { ChaosCluster, WEB } from '../cluster/support.ts';
+import { ChaosCluster, chaosWith, WEB } from '../cluster/support.ts';
 // Loaded ahead: virtual time does not wait for an import.
 import '../../../../src/features/chaos/cluster/nodes/node-chaos-controller.ts';
 
@@ -187,10 +187,12 @@ const SITUATIONS: readonly Situation[] = [
   },
 ];
 
-testSituations(SITUATIONS.map((one) => ({ ...one, controllers: ['chaos'] })));
+const WITH_CHAOS = { controllers: ['chaos'], features: chaosWith() };
+
+testSituations(SITUATIONS.map((one) => ({ ...one, ...WITH_CHAOS })));
 
 t.test('why: a ready pod and its Service name the fault, to those who may read it', async (t) => {
-  const scene = await Scene.start(t, { controllers: ['chaos'] });
+  const scene = await Scene.start(t, WITH_CHAOS);
   await disturb(scene, 'NetworkChaos', LOSS);
   const service = inDefault('Service', 'web');
   t.match(
@@ -207,7 +209,7 @@ t.test('why: a ready pod and its Service name the fault, to those who may read i
 });
 
 t.test('why: a restart is blamed on a container-kill only if the times agree', async (t) => {
-  const scene = await Scene.start(t, { controllers: ['chaos'] });
+  const scene = await Scene.start(t, WITH_CHAOS);
   await disturb(scene, 'PodChaos', {
     ...FAILURE,
     action: 'container-kill',
@@ -248,11 +250,11 @@ t.test(
         audiences: [],
       }),
     };
-    const agents = { chaos: { nodes: async () => ports } };
+    const features = chaosWith({ nodes: async () => ports });
     const scene = await Scene.start(t, {
       controllers: ['chaos'],
       nodes: ['a', 'b', 'c'],
-      agents,
+      features,
       tokens,
     });
     await scene.client.create('Namespace', { metadata: { name: 'kube-system' } });
@@ -286,7 +288,7 @@ for (const [mode, severity] of [
   t.test(
     `why: a Service of whose pods a partition hits ${mode} has the severity ${severity}`,
     async (t) => {
-      const scene = await Scene.start(t, { controllers: ['chaos'] });
+      const scene = await Scene.start(t, WITH_CHAOS);
       await scene.client.create('Pod', pod('client', { nodeName: 'a' }));
       const target = { mode: 'all', selector: { pods: { default: ['client'] } } };
       await disturb(scene, 'NetworkChaos', { action: 'partition', mode, selector: WEB, target });
@@ -299,7 +301,7 @@ for (const [mode, severity] of [
 }
 
 t.test('why: a finished experiment is fine only with proof of its effect', async (t) => {
-  const scene = await Scene.start(t, { controllers: ['chaos'] });
+  const scene = await Scene.start(t, WITH_CHAOS);
   await disturb(scene, 'NetworkChaos', { ...LOSS, duration: '2s' });
   chaos.counters = { packetsDropped: 5 };
   await chaos.answer();
@@ -325,7 +327,7 @@ for (const [kind, spec, outcome, isBlamed] of [
   t.test(
     `why: a ${kind} is ${isBlamed ? 'a' : 'no'} suspect for the probe outcome ${outcome}`,
     async (t) => {
-      const scene = await Scene.start(t, { controllers: ['chaos'] });
+      const scene = await Scene.start(t, WITH_CHAOS);
       await disturb(scene, kind, spec);
       await chaos.reach(kind, 'x', 'Injected');
       scene.laterMs = 60_000;

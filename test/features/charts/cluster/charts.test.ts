@@ -2,17 +2,24 @@
 
 import { hash } from 'node:crypto';
 import t from 'tap';
+import { canonicalJson } from '../../../../agents/common/writes.ts';
+import { definitionsOf } from '../../../../scripts/lib/definitions.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
-import { CHARTS } from '../../../../src/features/charts/cluster/chart-writer.ts';
 import { REVISION } from '../../../../src/features/charts/cluster/charts-controller.ts';
 import { desiredOf } from '../../../../src/features/charts/cluster/desired.ts';
 import { DIGEST_LABEL } from '../../../../src/features/charts/cluster/history.ts';
-import { CHART_DEFINITIONS } from '../../../../src/features/charts/kinds/definitions.ts';
-import { CHART_KINDS, type HelmChart } from '../../../../src/features/charts/kinds/helm-chart.ts';
+import {
+  HELM_CHART_CONFIGS,
+  HELM_CHARTS,
+  type HelmChart,
+} from '../../../../src/features/charts/kinds/helm-chart.ts';
+import { CHART_KINDS } from '../../../../src/features/charts/kinds/index.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { TestCluster } from '../../../agents/cluster/support.ts';
 import { helmChart, ofRelease, recordOf } from './objects.ts';
 import { type Site, startSite } from './site.ts';
+
+const CHART_DEFINITIONS = await definitionsOf(CHART_KINDS);
 
 const SPEC = { repo: 'https://charts.invalid', chart: 'shop', targetNamespace: 'web' };
 const CRD = 'CustomResourceDefinition';
@@ -38,7 +45,7 @@ async function restored(site: Site, key: string): Promise<void> {
 /** Deletes the HelmChart; true if it then waits for helm. */
 async function wouldUninstall(site: Site, key: string): Promise<boolean> {
   const needsHelm = () => findCondition(site.chart(key) ?? {}, 'Healthy')?.reason === 'HelmMissing';
-  await site.client.delete(CHARTS, parseKey(key));
+  await site.client.delete(HELM_CHARTS.name, parseKey(key));
   await site.until(() => site.chart(key) === undefined || needsHelm());
   return needsHelm();
 }
@@ -51,8 +58,8 @@ t.test('charts: the definitions are valid, and a change needs a new revision', a
   for (const one of Object.values(CHART_DEFINITIONS))
     await t.resolves(cluster.client.create(CRD, structuredClone(one)));
   t.same(
-    [REVISION, hash('sha256', JSON.stringify(CHART_DEFINITIONS)).slice(0, 12)],
-    [2, 'b150441cb815'],
+    [REVISION, hash('sha256', canonicalJson(CHART_DEFINITIONS)).slice(0, 12)],
+    [2, 'b15d5f4934cd'],
   );
 });
 
@@ -70,7 +77,7 @@ t.test('charts without helm', async (t) => {
       [{ ...SPEC, targetNamespace: '-A' }, /spec.targetNamespace/],
       [{ ...SPEC, helmVersion: 'v2' }, /spec.helmVersion/],
     ] as const)
-      await t.rejects(site.create(helmChart('web/bad', spec)), message);
+      await t.rejects(site.create(helmChart('web/bad', spec as never)), message);
     await t.rejects(site.create(helmChart(`web/${'a'.repeat(54)}`, SPEC)), /53 characters/);
   });
 
@@ -95,7 +102,7 @@ t.test('charts without helm', async (t) => {
         site.patch(key, { spec: { targetNamespace: 'team' } }),
         /cannot move a release; undo the change, or .* deletes the claims/,
       );
-      await site.client.delete(CHARTS, parseKey(key));
+      await site.client.delete(HELM_CHARTS.name, parseKey(key));
       await site.reaches(key, 'HelmMissing');
       await site.patch(key, {
         metadata: { annotations: { 'helmcharts.helm.cattle.io/unmanaged': '' } },
@@ -158,7 +165,7 @@ t.test('charts without helm', async (t) => {
 
   await t.test('no upgrade starts while HelmChartConfigs have no definition', async (t) => {
     const reason = () => findCondition(site.chart('kube-system/late') ?? {}, 'Healthy')?.reason;
-    await site.client.delete(CRD, { name: CHART_KINDS.HelmChartConfig });
+    await site.client.delete(CRD, { name: HELM_CHART_CONFIGS.name });
     await site.until(() => reason() !== 'Deployed', 0);
     t.equal(reason(), 'DefinitionMissing');
     await site.reaches('kube-system/late', 'HelmMissing', 500);
@@ -176,9 +183,10 @@ t.test('charts without helm', async (t) => {
 
   await t.test('the loss of the definition uninstalls nothing', async (t) => {
     await restored(site, 'kube-system/orphan');
-    const definition = () => site.client.definitionOutlines().get({ name: CHARTS })?.metadata;
+    const definition = () =>
+      site.client.definitionOutlines().get({ name: HELM_CHARTS.name })?.metadata;
     const before = definition()?.uid;
-    await site.client.delete(CRD, { name: CHARTS });
+    await site.client.delete(CRD, { name: HELM_CHARTS.name });
     await site.until(() => (definition()?.uid ?? before) !== before, 500);
     await site.create(helmChart('kube-system/orphan', SPEC));
     t.match(await site.reaches('kube-system/orphan', 'Deployed'), 'revision 7');
@@ -187,7 +195,7 @@ t.test('charts without helm', async (t) => {
   await t.test("another controller's definition takes all charts", async (t) => {
     await restored(site, 'web/theirs');
     const body = [{ op: 'remove', path: '/spec/versions/0/additionalPrinterColumns' }];
-    await site.client.patch(CRD, { name: CHARTS }, { type: 'json', body });
+    await site.client.patch(CRD, { name: HELM_CHARTS.name }, { type: 'json', body });
     await site.until(() => site.chart('web/theirs')?.status?.conditions === undefined);
     const bindings = () => site.client.list('RoleBinding', { namespace: 'web' });
     await t.resolves(

@@ -1,13 +1,13 @@
 /** The health and the repair of deployed releases. Neither needs helm, so the records are made here. */
 
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 import t, { type Test } from 'tap';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindName } from '../../../../src/client/types.ts';
-import { CHARTS } from '../../../../src/features/charts/cluster/chart-writer.ts';
+import { BUNDLE_ANNOTATION } from '../../../../src/contracts/manifests.ts';
 import { desiredOf } from '../../../../src/features/charts/cluster/desired.ts';
 import { DIGEST_LABEL, digestOfManifest } from '../../../../src/features/charts/cluster/history.ts';
-import { BUNDLE_ANNOTATION } from '../../../../src/features/fleet/kinds/site-bundle.ts';
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
+import { HELM_CHARTS } from '../../../../src/features/charts/kinds/helm-chart.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { helmChart, manifestOf, ofRelease, recordOf } from './objects.ts';
 import { type Site, startSite } from './site.ts';
@@ -40,7 +40,7 @@ const claim = (storageClassName: string) =>
 
 const setStatus = ({ client }: Site, key: string, status: object) =>
   client.patch(
-    CHARTS,
+    HELM_CHARTS.name,
     parseKey(key),
     { type: 'merge', body: { status } },
     { subresource: 'status' },

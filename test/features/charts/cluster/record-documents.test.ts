@@ -1,6 +1,6 @@
 import t from 'tap';
+import { decodeDocument as decode } from '../../../../src/extension/object-api-port.ts';
 import { documentsOf } from '../../../../src/features/charts/cluster/record-documents.ts';
-import { decodeDocument as decode } from '../../../../src/node/agents/object-api-port.ts';
 
 const read = (manifest: string) => Array.fromAsync(documentsOf(manifest, { decode }));
 const HEAD = '---\n# Source: shop/templates/pod.yaml\napiVersion: v1\nkind: Pod\n';

@@ -2,8 +2,8 @@
 
 import { writeFile } from 'node:fs/promises';
 import type { Test } from 'tap';
-import { CHARTS } from '../../../../src/features/charts/cluster/chart-writer.ts';
-import { PRUNED_ANNOTATION } from '../../../../src/features/charts/kinds/helm-chart.ts';
+import { HELM_CHARTS } from '../../../../src/features/charts/kinds/helm-chart.ts';
+import { PRUNED_ANNOTATION } from '../../../../src/resources/foreign/helm-releases.ts';
 import { archiveOf, helmChart } from './objects.ts';
 import { type Site, startSite } from './site.ts';
 
@@ -54,7 +54,7 @@ export const REMOVAL_CASES: Record<string, (t: Test, helm: string) => Promise<vo
     await site.until(() => site.chart(SHOP)?.status?.attempt?.phase === 'RolledBack', 50);
     t.strictSame([await uidOf(site, 'sales'), await uidOf(site, 'new')], [before, undefined]);
     t.ok(await uidOf(site, 'renamed'));
-    await site.client.delete(CHARTS, { namespace: 'web', name: 'shop' });
+    await site.client.delete(HELM_CHARTS.name, { namespace: 'web', name: 'shop' });
     await t.resolves(site.until(async () => !(await uidOf(site, 'sales'))));
   },
 

@@ -12,14 +12,18 @@ import { LiveKinds } from '../../../../src/api/custom/live-kinds.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import { createLocalClient } from '../../../../src/client/local-client.ts';
 import type { KindMap, KindName } from '../../../../src/client/types.ts';
-import { CHARTS } from '../../../../src/features/charts/cluster/chart-writer.ts';
+import { objectApiPort } from '../../../../src/extension/object-api-port.ts';
 import { createChartsController } from '../../../../src/features/charts/cluster/charts-controller.ts';
-import { CHART_KINDS, type HelmChart } from '../../../../src/features/charts/kinds/helm-chart.ts';
+import {
+  HELM_CHART_CONFIGS,
+  HELM_CHARTS,
+  type HelmChart,
+} from '../../../../src/features/charts/kinds/helm-chart.ts';
+import { CHART_KINDS } from '../../../../src/features/charts/kinds/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
-import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { PREINSTALLED_LABEL } from '../../../../src/resources/apiextensions/preinstalled.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
@@ -65,7 +69,7 @@ export async function startSite(t: Test, helm?: string) {
     client.stop();
   });
 
-  const charts = () => client.informer(CHARTS).list() as HelmChart[];
+  const charts = () => client.informer(HELM_CHARTS.name).list();
   const site = {
     server,
     client,
@@ -105,15 +109,16 @@ export async function startSite(t: Test, helm?: string) {
     },
     create: (object: KubeObject & { spec?: unknown }) =>
       client.create(
-        CHART_KINDS[object.kind as 'HelmChart'] as KindName,
+        (object.kind === 'HelmChart' ? HELM_CHARTS : HELM_CHART_CONFIGS).name as KindName,
         object as KindMap[KindName],
       ),
     patch: (key: string, body: object) =>
-      client.patch(CHARTS, parseKey(key), { type: 'merge', body }),
-    chart: (key: string) => client.informer(CHARTS).get(parseKey(key)) as HelmChart | undefined,
+      client.patch(HELM_CHARTS.name, parseKey(key), { type: 'merge', body }),
+    chart: (key: string) =>
+      client.informer(HELM_CHARTS.name).get(parseKey(key)) as HelmChart | undefined,
     /** Waits until Healthy has this reason for the present spec; returns its message. */
     async reaches(key: string, reason: string, stepMs?: number): Promise<string> {
-      const { generation } = (await client.get(CHARTS, parseKey(key))).metadata;
+      const { generation } = (await client.get(HELM_CHARTS.name, parseKey(key))).metadata;
       const healthy = () => findCondition(site.chart(key) ?? {}, 'Healthy');
       await site.until(
         () => healthy()?.reason === reason && healthy()?.observedGeneration === generation,
@@ -122,7 +127,7 @@ export async function startSite(t: Test, helm?: string) {
       return healthy()?.message ?? '';
     },
     async remove(key: string): Promise<void> {
-      await client.delete(CHARTS, parseKey(key));
+      await client.delete(HELM_CHARTS.name, parseKey(key));
       await site.until(() => site.chart(key) === undefined);
     },
     /** The values that the release of objects.ts has deployed. */
@@ -140,7 +145,7 @@ export async function startSite(t: Test, helm?: string) {
   await site.lead();
   const labelOf = (name: string) =>
     client.definitionOutlines().get({ name })?.metadata.labels?.[PREINSTALLED_LABEL];
-  await site.until(() => Object.values(CHART_KINDS).every((name) => Number(labelOf(name)) > 0));
+  await site.until(() => Object.keys(CHART_KINDS).every((name) => Number(labelOf(name)) > 0));
   await site.until(() =>
     client
       .informer('ClusterRole')

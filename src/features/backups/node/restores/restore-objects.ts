@@ -4,9 +4,12 @@ import { ApiError, isAlreadyExists, isNotFound, isTransient } from '../../../../
 import type { Client, KindMap, KindName } from '../../../../client/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
+import {
+  managesRelease,
+  UNMANAGED_ANNOTATION,
+} from '../../../../resources/foreign/helm-releases.ts';
 import { allKinds } from '../../../../resources/registry.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import { managesRelease, UNMANAGED_ANNOTATION } from '../../../charts/kinds/helm-chart.ts';
 import {
   awaitedRestore,
   RESTORING,

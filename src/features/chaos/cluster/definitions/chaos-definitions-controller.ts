@@ -5,6 +5,7 @@ import {
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
 import {
+  loadersOf,
   type PreinstallOptions,
   preinstall,
 } from '../../../../../agents/cluster/common/preinstall.ts';
@@ -26,8 +27,7 @@ export function createChaosDefinitionsController(deps: ControllerDeps, options: 
       ...options,
       name: NAME,
       revision: REVISION,
-      kinds: CHAOS_KINDS,
-      load,
+      kinds: loadersOf(CHAOS_KINDS, load),
       object: {
         kind: 'ClusterRole',
         name: EDIT_ROLE,

@@ -1,18 +1,17 @@
 /** Reconciles one SiteBundle: keeps its applied release, and begins the assigned one when it may. */
 
-import { DriftList } from '../../../../../agents/cluster/common/releases/drift-list.ts';
-import type { Trouble } from '../../../../../agents/cluster/common/releases/health.ts';
-import { Stopwatch } from '../../../../../agents/cluster/common/releases/stopwatch.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import { manifestsOf } from '../../../../../agents/common/manifests/claims.ts';
 import { namesOf } from '../../../../../agents/common/manifests/large-removal.ts';
 import { canonicalJson, sameStatus } from '../../../../../agents/common/writes.ts';
 import { isTransient } from '../../../../client/errors.ts';
+import { DRIFT_MAX, DriftList } from '../../../../extension/releases/drift-list.ts';
+import type { Trouble } from '../../../../extension/releases/health.ts';
+import { Stopwatch } from '../../../../extension/releases/stopwatch.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import type { TimeBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import { DRIFT_MAX } from '../../kinds/bundle-sections.ts';
 import type {
   BundleProgress,
   Release,

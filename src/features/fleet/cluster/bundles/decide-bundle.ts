@@ -1,9 +1,6 @@
 /** When a site begins a release, when that is good, and when the site returns from it. Pure. */
 
-import {
-  DEGRADED_AFTER_MS,
-  type Trouble,
-} from '../../../../../agents/cluster/common/releases/health.ts';
+import { DEGRADED_AFTER_MS, type Trouble } from '../../../../extension/releases/health.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
 import {
   describeWindow,

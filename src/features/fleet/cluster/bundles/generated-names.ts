@@ -6,10 +6,10 @@
 import { hash } from 'node:crypto';
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
 import type { ObjectApi } from '../../../../../agents/common/manifests/object-api.ts';
+import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
 import type { ConfigMap } from '../../../../resources/generated/kinds.ts';
 import { canonicalText } from '../../kinds/bundle-content.ts';
-import { BUNDLE_ANNOTATION } from '../../kinds/site-bundle.ts';
 
 type Site = Pick<ObjectApi, 'stored'> & { readonly bundle: string; readonly namespace: string };
 

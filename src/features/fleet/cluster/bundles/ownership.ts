@@ -3,7 +3,8 @@
 import type { Owner } from '../../../../../agents/common/manifests/applier.ts';
 import { claims, type Manifest } from '../../../../../agents/common/manifests/claims.ts';
 import type { Informer } from '../../../../client/types.ts';
-import { BUNDLE_ANNOTATION, type SiteBundle } from '../../kinds/site-bundle.ts';
+import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
+import type { SiteBundle } from '../../kinds/site-bundle.ts';
 
 /** A file always wins. Of two Bundles, the first to apply an object keeps it. */
 export function bundleOwner(

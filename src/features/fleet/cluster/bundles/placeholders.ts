@@ -1,7 +1,8 @@
 /** Replaces placeholders in the strings of a parsed document, so that no value is read as YAML. Pure. */
 
+import { ANY_PLACEHOLDER } from '../../../../extension/releases/placeholders.ts';
 import { isRecord } from '../../../../lib/is-record.ts';
-import { ANY_PLACEHOLDER, UNPACKED_BYTES_MAX } from '../../kinds/bundle-content.ts';
+import { UNPACKED_BYTES_MAX } from '../../kinds/bundle-content.ts';
 
 export const PLACEHOLDER_START = '${fleet.';
 

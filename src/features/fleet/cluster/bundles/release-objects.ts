@@ -1,8 +1,6 @@
 /** The objects of one release in the cluster: their dry run, their apply and their health. */
 
 import { isPodReady } from '../../../../../agents/cluster/common/pods.ts';
-import { findTrouble, type Trouble } from '../../../../../agents/cluster/common/releases/health.ts';
-import { omissionOf } from '../../../../../agents/cluster/common/releases/upgrade-health.ts';
 import { REVISION_LABEL } from '../../../../../agents/cluster/common/revisions.ts';
 import {
   Applier,
@@ -20,15 +18,14 @@ import {
 import { controllerOf } from '../../../../../agents/common/owners.ts';
 import { ApiError, isForbidden, isNotFound, isTransient } from '../../../../client/errors.ts';
 import type { Client } from '../../../../client/types.ts';
+import { findTrouble, type Trouble } from '../../../../extension/releases/health.ts';
+import { omissionOf } from '../../../../extension/releases/upgrade-health.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
+import { RELEASE_NAME, targetNamespaceOf } from '../../../../resources/foreign/helm-releases.ts';
 import type { Job, Pod, StatefulSet } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import {
-  type HelmChart,
-  RELEASE_NAME,
-  targetNamespaceOf,
-} from '../../../charts/kinds/helm-chart.ts';
+import type { HelmChart } from '../../../charts/index.ts';
 import type { Upgrade } from '../../../maintenance/kinds/upgrades/upgrade.ts';
 import { manifestOf, type Rendered } from './render.ts';
 

@@ -20,7 +20,7 @@ import {
   isConfirmed,
   removalToken,
 } from '../../../../resources/common/removal.ts';
-import type { HelmChart } from '../../../charts/kinds/helm-chart.ts';
+import type { HelmChart } from '../../../charts/index.ts';
 import type { BundleProgress, Release, SiteBundle } from '../../kinds/site-bundle.ts';
 import type { BundleStore } from './bundle-store.ts';
 import { isSameVersion, type Verdict } from './decide-bundle.ts';

@@ -22,11 +22,14 @@ const FIRST_USE: readonly Trigger[] = [
 ];
 
 /** Creates the controller. */
-export function createRebootsController(deps: ControllerDeps, ports: RebootPorts): Controller {
+export function createRebootsController(
+  deps: ControllerDeps,
+  loadPorts: (term: number) => Promise<RebootPorts>,
+): Controller {
   return controller(deps, { name: 'reboots', component: 'reboot-controller' }, async (context) => {
     await untilAny(context.client, FIRST_USE, context.signal);
     if (context.signal.aborted) return;
     const { runReboots } = await import('./reconcile-reboots.ts');
-    await runReboots(context, ports);
+    await runReboots(context, await loadPorts(context.term));
   });
 }

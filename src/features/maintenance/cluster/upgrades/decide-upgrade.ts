@@ -1,9 +1,9 @@
 /** The phases of an Upgrade: one round's status and orders. Pure. */
 
 import { deadlineStartMs } from '../../../../../agents/common/times.ts';
+import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import { BUNDLE_ANNOTATION } from '../../../fleet/kinds/site-bundle.ts';
 import {
   isChangingNodes,
   isInPhase,

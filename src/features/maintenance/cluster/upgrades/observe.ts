@@ -10,6 +10,7 @@ import {
   NETWORK_UNAVAILABLE,
 } from '../../../../../agents/common/host-state.ts';
 import type { KindName } from '../../../../client/types.ts';
+import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { REBOOT_ANNOTATION } from '../../kinds/reboots/reboot-note.ts';
 import {
@@ -19,7 +20,7 @@ import {
   type UpgradeKey,
 } from '../../kinds/upgrades/upgrade.ts';
 import { needsReports } from './decide-upgrade.ts';
-import type { UpgradePorts, Voters } from './ports.ts';
+import type { UpgradePorts } from './ports.ts';
 import { type Answer, idOf, type NodeView, type Order, type World } from './round.ts';
 
 export type Context = ControllerContext & { readonly ports: UpgradePorts };

@@ -1,5 +1,7 @@
 /** What an upgrade needs of the cluster beyond the API's objects. */
 
+import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
+import type { OwnHealth } from '../../protocol/health.ts';
 import type { Installers } from '../../protocol/installer.ts';
 
 export type Member = { readonly name: string; readonly isReplica: boolean };
@@ -10,22 +12,6 @@ export type WitnessMember = {
   readonly version: string | undefined;
   /** Its release takes no orders. */
   readonly isTooOld: boolean;
-};
-
-/** By the names of nodes and witnesses. */
-export type Voters = {
-  readonly leader: string;
-  /** Two while the membership changes. */
-  readonly groups: readonly (readonly string[])[];
-  /** Those that acknowledge no writes. */
-  readonly down: readonly string[];
-};
-
-export type OwnHealth = {
-  /** Differs after each start of the process. */
-  readonly incarnation: string;
-  /** The names of the checks of `skein status` that fail or warn. */
-  readonly faults: readonly string[];
 };
 
 export type UpgradePorts = {

@@ -1,8 +1,10 @@
 /** What goes into one round of decision, and what comes out. Pure. */
 
+import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
 import type { NodeProgress, Upgrade, UpgradeStatus } from '../../kinds/upgrades/upgrade.ts';
+import type { OwnHealth } from '../../protocol/health.ts';
 import type { InstallerOrder, InstallerReport, PackageTerms } from '../../protocol/installer.ts';
-import type { Member, OwnHealth, Voters, WitnessMember } from './ports.ts';
+import type { Member, WitnessMember } from './ports.ts';
 
 export type Order = { readonly node: string; readonly order: InstallerOrder };
 export type Answer = Order & { readonly report: InstallerReport };

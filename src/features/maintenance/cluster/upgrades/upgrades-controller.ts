@@ -15,8 +15,6 @@ import {
 } from '../../kinds/upgrades/upgrade.ts';
 import type { UpgradePorts } from './ports.ts';
 
-export type UpgradesOptions = { readonly ports: () => Promise<UpgradePorts> };
-
 const FIRST_USE: readonly Trigger[] = [
   {
     kind: UPGRADES as KindName,
@@ -33,7 +31,7 @@ const FIRST_USE: readonly Trigger[] = [
 /** Creates the controller. */
 export function createUpgradesController(
   deps: ControllerDeps,
-  options: UpgradesOptions,
+  loadPorts: (term: number) => Promise<UpgradePorts>,
 ): Controller {
   return controller(
     deps,
@@ -42,7 +40,7 @@ export function createUpgradesController(
       await untilAny(context.client, FIRST_USE, context.signal);
       if (context.signal.aborted) return;
       const { reconcileUpgrades } = await import('./reconcile-upgrades.ts');
-      await reconcileUpgrades({ ...context, ports: await options.ports() });
+      await reconcileUpgrades({ ...context, ports: await loadPorts(context.term) });
     },
   );
 }

@@ -1,6 +1,10 @@
 /** The CustomResourceDefinition of RebootPolicy. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -13,10 +17,6 @@ import {
   orElse,
   text,
 } from '../../../../resources/apiextensions/schema-builders.ts';
-import {
-  CONDITIONS_SCHEMA,
-  HEALTHY_COLUMN,
-} from '../../../../resources/common/condition-schema.ts';
 import { WINDOW_SCHEMA } from '../upgrades/maintenance-window.ts';
 
 const seconds = (fallback: number, minimum: number) => orElse(fallback, int32(minimum, 86_400));

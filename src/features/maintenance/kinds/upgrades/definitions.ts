@@ -1,6 +1,10 @@
 /** The CustomResourceDefinitions of Upgrade and UpgradeKey. They must not be modified. */
 
 import {
+  CONDITIONS_SCHEMA,
+  HEALTHY_COLUMN,
+} from '../../../../resources/apiextensions/condition-schema.ts';
+import {
   AGE_COLUMN,
   ownDefinition,
   rootSchema,
@@ -18,10 +22,6 @@ import {
   type Schema,
   text,
 } from '../../../../resources/apiextensions/schema-builders.ts';
-import {
-  CONDITIONS_SCHEMA,
-  HEALTHY_COLUMN,
-} from '../../../../resources/common/condition-schema.ts';
 import { WINDOW_SCHEMA } from './maintenance-window.ts';
 import { DEFAULT_SECONDS, END_PHASES, NODE_STATES, PHASES } from './upgrade.ts';
 

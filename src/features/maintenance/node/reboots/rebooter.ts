@@ -7,6 +7,7 @@ import { messageOf } from '../../../../lib/errors.ts';
 import type { Logger } from '../../../../lib/logger.ts';
 import { exists } from '../../../../lib/missing-files.ts';
 import type { RebootOrder, RebootReport } from '../../protocol/reboots.ts';
+import { REFUSAL_CHARACTERS_MAX } from '../../protocol/reboots.ts';
 
 export interface Machine {
   bootId(): Promise<string>;
@@ -27,7 +28,6 @@ export const THIS_MACHINE: Machine = {
 
 /** The leader repeats its order every few seconds; the system is asked again only after this long. */
 const ATTEMPT_MS = 5 * 60_000;
-const REFUSAL_CHARS_MAX = 500;
 
 export class Rebooter {
   readonly #components: { readonly machine: Machine; readonly clock: Clock; readonly log: Logger };
@@ -56,7 +56,7 @@ export class Rebooter {
       await this.#attempt?.outcome;
       return report;
     } catch (error) {
-      return { ...report, refusal: messageOf(error).slice(0, REFUSAL_CHARS_MAX) };
+      return { ...report, refusal: messageOf(error).slice(0, REFUSAL_CHARACTERS_MAX) };
     }
   }
 }

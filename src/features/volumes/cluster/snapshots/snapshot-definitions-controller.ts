@@ -10,6 +10,7 @@ import {
 } from '../../../../../agents/cluster/common/controller.ts';
 import {
   createUnlessPresent,
+  loadersOf,
   type PreinstallOptions,
   preinstall,
   storedApiVersion,
@@ -54,8 +55,9 @@ export function createSnapshotDefinitionsController(
       ...options,
       name: NAME,
       revision: REVISION,
-      kinds: SNAPSHOT_KINDS,
-      load: async (kind: SnapshotKind) => (await import('./definitions.ts')).definitionOf(kind),
+      kinds: loadersOf(SNAPSHOT_KINDS, async (kind: SnapshotKind) =>
+        (await import('./definitions.ts')).definitionOf(kind),
+      ),
       object: {
         kind: SNAPSHOT_CLASSES,
         name: CLASS_NAME,

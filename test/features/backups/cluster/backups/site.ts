@@ -11,6 +11,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
 import { volumeFor } from '../../../../../agents/node/volumes/local/provisioning.ts';
+import { createBackupsController } from '../../../../../src/features/backups/cluster/backups/backups-controller.ts';
 import {
   RUNS,
   runsOf,
@@ -69,7 +70,7 @@ export class Site {
     await mkdir(site.url);
     const cluster = await TestCluster.start({
       namespaces: ['default', 'kube-system'],
-      agents: { backups: site.#port() },
+      features: (deps) => [createBackupsController(deps, site.#port())],
     });
     site.cluster = cluster;
     t.teardown(() => cluster.stop());

@@ -6,6 +6,7 @@ import {
 import type { KindMap, KindName } from '../../../../../src/client/types.ts';
 import { describeStatus } from '../../../../../src/features/backups/cluster/restores/describe-status.ts';
 import { consumerOf } from '../../../../../src/features/backups/cluster/restores/place-claim.ts';
+import { createRestoresController } from '../../../../../src/features/backups/cluster/restores/restores-controller.ts';
 import { awaitedRestore, type Restore } from '../../../../../src/features/backups/kinds/restore.ts';
 import { Jobs } from '../../../../../src/features/backups/node/restores/jobs.ts';
 import { Reader } from '../../../../../src/features/backups/node/restores/reader.ts';
@@ -54,7 +55,9 @@ async function setUp(t: Test, claims = ['data']) {
     send: async (_node, order) => jobs.obey(order),
     cancel: async (_node, id) => jobs.cancel(id),
   };
-  const cluster = await startCluster(t, { agents: { restorers } });
+  const cluster = await startCluster(t, {
+    features: (deps) => [createRestoresController(deps, restorers)],
+  });
   const { client, clock, random } = cluster;
   const current = () => cluster.list(KIND)[0] as Restore;
   const work = async (order: Order, signal: AbortSignal) => {

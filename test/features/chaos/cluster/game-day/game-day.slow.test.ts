@@ -20,7 +20,7 @@ const failure = (name: string, spec: object = {}) => ({
 const BASE = { steadyState: [HOME], faults: [failure('one')], steadyFor: '2s', recovery: '6s' };
 
 const start = (test: Parameters<typeof startProbed>[0], gameDay: GameDayPorts = {}) =>
-  startProbed(test, { agents: { chaos: { gameDay } } });
+  startProbed(test, { chaos: { gameDay } });
 const statusOf = ({ chaos }: Probed, name = 'day') =>
   chaos.status('GameDay', name) as unknown as GameDayStatus | undefined;
 const faults = ({ chaos }: Probed) =>
@@ -349,7 +349,7 @@ const NODE_PORTS: NodeChaosPorts = {
 const startWithNodes = (test: Parameters<typeof startProbed>[0]) =>
   startProbed(test, {
     namespaces: ['default', 'kube-system'],
-    agents: { chaos: { nodes: async () => NODE_PORTS } },
+    chaos: { nodes: async () => NODE_PORTS },
     tokens: {
       issue: async () => ({
         token: '',

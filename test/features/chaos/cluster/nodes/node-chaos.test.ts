@@ -35,7 +35,7 @@ async function start(t: Test) {
   const hooks = { beforeToken: async () => {} };
   const chaos = await ChaosCluster.start(t, {
     namespaces: ['default', 'kube-system'],
-    agents: { chaos: { nodes: async () => nodes } },
+    chaos: { nodes: async () => nodes },
     tokens: {
       issue: async ({ serviceAccount }) => {
         await hooks.beforeToken();

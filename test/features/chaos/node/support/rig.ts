@@ -20,6 +20,7 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
 import { processAgentDeps } from '../../../../agents/node/common/agent-deps.ts';
+import { OF_FEATURES } from '../../../../support/features.ts';
 import { createLocalStore } from '../../../../support/local-store.ts';
 import { installChaosDefinitions } from '../../cluster/definitions/install.ts';
 import { NO_MEMBERS } from './context.ts';
@@ -32,7 +33,7 @@ export async function chaosApi(): Promise<LocalClient> {
   const common = { store, kinds: allKinds, clock, logger: silentLogger, random: seededRandom(1) };
   const authorizer = createPermissions(store, ['Node', 'RBAC']).members;
   const client = createLocalClient(
-    { ...common, verbs: createVerbs(common, {}), authorizer },
+    { ...common, verbs: createVerbs(common, { admission: OF_FEATURES.admission }), authorizer },
     { user: 'system:apiserver', groups: ['system:masters'] },
   );
   await installChaosDefinitions(client, ['Injection']);

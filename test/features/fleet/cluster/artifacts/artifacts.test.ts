@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
-import { upgradeHealth } from '../../../../../agents/cluster/common/releases/upgrade-health.ts';
 import type { BlobSource } from '../../../../../src/contracts/blobs.ts';
+import { upgradeHealth } from '../../../../../src/extension/releases/upgrade-health.ts';
 import {
   decideCopies,
   decideReleases,

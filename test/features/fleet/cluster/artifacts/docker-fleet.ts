@@ -20,12 +20,14 @@ import { Instruments } from '../../../../../src/lib/instruments.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { MEMBERS_PREFIX } from '../../../../../src/membership/members.ts';
+import type { Mesh } from '../../../../../src/mesh/types.ts';
 import { startClusterImages } from '../../../../../src/node/agents/cluster-images.ts';
 import type { NodeContext } from '../../../../../src/node/context.ts';
 import { startCluster } from '../../../../mesh/support.ts';
 import { type DaemonName, startDockerd } from '../../../../support/dockerd.ts';
 import { ARCHITECTURE, layeredImage } from '../../../../support/layered-image.ts';
 import { createLocalStore } from '../../../../support/local-store.ts';
+import { leaderOn, receiverOn } from '../../../../support/orders.ts';
 import { put } from '../../../../support/store-values.ts';
 
 export type TestNode = Awaited<ReturnType<typeof startNode>>;
@@ -41,11 +43,11 @@ export async function startNodes(t: Test): Promise<[TestNode, TestNode]> {
     put(`${MEMBERS_PREFIX}/${peer}`, { node: daemons[at], peer, addresses: [] }),
   );
   await store.transact({ checks: [], operations });
-  const start = (at: 0 | 1) => startNode(t, daemons[at], { mesh: meshes[at], store });
+  const start = (at: 0 | 1) => startNode(t, daemons[at], { mesh: meshes[at] as Mesh, store });
   return [await start(0), await start(1)];
 }
 
-async function startNode(t: Test, daemon: DaemonName, core: object) {
+async function startNode(t: Test, daemon: DaemonName, core: Parameters<typeof leaderOn>[0]) {
   const dockerd = await startDockerd({ daemon });
   t.teardown(() => dockerd.stop());
   const context = {
@@ -56,7 +58,10 @@ async function startNode(t: Test, daemon: DaemonName, core: object) {
     stops: { add: (_name: string, stop: () => Promise<void>) => t.teardown(stop) },
   } as unknown as NodeContext;
   const images = startClusterImages(context);
-  const upload = serveInstaller(context)['POST /packages'] as ControlUpload;
+  const leader = leaderOn(core);
+  const upload = serveInstaller({ ...context, ...receiverOn(t, core) })[
+    'POST /packages'
+  ] as ControlUpload;
   return {
     daemon,
     images,
@@ -64,6 +69,7 @@ async function startNode(t: Test, daemon: DaemonName, core: object) {
       artifactPorts(
         { ...context, config: { ...context.config, evictionHard, evictionSoft: [] } },
         images,
+        leader,
       ),
     async load(...[name, ...rest]: Parameters<typeof layeredImage>) {
       const { id, archive } = await layeredImage(name, ...rest);

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 import t from 'tap';
-import { whyUnready } from '../../../../../agents/cluster/common/releases/health.ts';
 import type { Channels, RequestHandler } from '../../../../../src/contracts/channels.ts';
+import { whyUnready } from '../../../../../src/extension/releases/health.ts';
 import { Placeholders } from '../../../../../src/features/fleet/cluster/bundles/placeholders.ts';
 import { reportsOf, shorten } from '../../../../../src/features/fleet/cluster/bundles/reports.ts';
 import {

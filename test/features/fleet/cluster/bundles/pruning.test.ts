@@ -2,8 +2,8 @@
 
 import t from 'tap';
 import { prune } from '../../../../../agents/common/manifests/pruner.ts';
+import { BUNDLE_ANNOTATION } from '../../../../../src/contracts/manifests.ts';
 import { bundleOwner } from '../../../../../src/features/fleet/cluster/bundles/ownership.ts';
-import { BUNDLE_ANNOTATION } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 
 /** Differences from a ConfigMap that only `shop` has applied. */
 type Case = {

@@ -40,6 +40,7 @@ import type { Random } from '../../../../../src/lib/random.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
 import type { Store } from '../../../../../src/store/types.ts';
 import { FakeNodes, node } from '../../../../agents/cluster/support.ts';
+import { OF_FEATURES } from '../../../../support/features.ts';
 import { LATE_CLASS } from '../../../charts/cluster/objects.ts';
 import { noArtifacts } from '../artifacts/support.ts';
 import { TestFleet } from '../support.ts';
@@ -74,7 +75,10 @@ export function bundlesPart({
   random: Random;
 }): FleetPart<SiteContext> {
   const permissions = createPermissions(store, ['RBAC']);
-  const verbs = createVerbs({ store, kinds: allKinds, clock, random, logger, permissions }, {});
+  const verbs = createVerbs(
+    { store, kinds: allKinds, clock, random, logger, permissions },
+    { admission: OF_FEATURES.admission },
+  );
   const kinds = new LiveKinds({ store, builtIn: allKinds, logger });
   const bundles = bundlePorts({ verbs, kinds, store, authorizer: permissions.authorizer });
   return (context) => runBundlesSite(context, { bundles, artifacts: noArtifacts });

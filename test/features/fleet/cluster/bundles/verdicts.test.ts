@@ -1,7 +1,7 @@
 /** When an object of a Bundle is ready, and when a site keeps a release or returns from it. */
 
 import t from 'tap';
-import { whyUnready } from '../../../../../agents/cluster/common/releases/health.ts';
+import { whyUnready } from '../../../../../src/extension/releases/health.ts';
 import {
   assess,
   type Observation,

@@ -123,7 +123,7 @@ export class Site {
     await store.claimFence(CLUSTER_FENCE, term);
     const controller = createRebootsController(
       { client, clock, random, logger: silentLogger },
-      ports,
+      async () => ports,
     );
     this.#leader = this.cluster.spawn(`reboots-${term}`, controller, term);
   }

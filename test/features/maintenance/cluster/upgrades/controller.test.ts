@@ -6,6 +6,7 @@ import { restartGraceLeftMs } from '../../../../../agents/cluster/node-lifecycle
 import { SKEIN_DOWN_MESSAGE } from '../../../../../agents/common/host-state.ts';
 import type { KindName } from '../../../../../src/client/types.ts';
 import type { UpgradePorts } from '../../../../../src/features/maintenance/cluster/upgrades/ports.ts';
+import { createUpgradesController } from '../../../../../src/features/maintenance/cluster/upgrades/upgrades-controller.ts';
 import {
   UPGRADE_DEFINITION,
   UPGRADE_KEY_DEFINITION,
@@ -15,7 +16,7 @@ import {
   UPGRADES,
   type Upgrade,
 } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
-import { isLevelHeld } from '../../../../../src/node/level-hold.ts';
+import { isLevelHeld } from '../../../../../src/features/maintenance/wiring/level-hold.ts';
 import { node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 import { until } from '../../../../support/until.ts';
 import { FakeSite, packagesOf } from './fake-site.ts';
@@ -35,7 +36,9 @@ async function start(t: Test) {
     healthOf: async (name) => site.get(name).health() ?? down(),
     transferLeadership: async () => void Object.assign(site, { leader: 'n2' }),
   };
-  const cluster = await TestCluster.start({ agents: { upgrades: { ports: async () => ports } } });
+  const cluster = await TestCluster.start({
+    features: (deps) => [createUpgradesController(deps, async () => ports)],
+  });
   t.teardown(() => cluster.stop());
   const { client, clock } = cluster;
   await cluster.lead('custom-resources', 'upgrades');

@@ -1,7 +1,7 @@
 /** The course of an Upgrade, and what it tells, case by case. */
 
 import t from 'tap';
-import { BUNDLE_ANNOTATION } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
+import { BUNDLE_ANNOTATION } from '../../../../../src/contracts/manifests.ts';
 import { isWindowOpen } from '../../../../../src/features/maintenance/kinds/upgrades/maintenance-window.ts';
 import { Machine, packagesOf } from './fake-site.ts';
 import { Rollout } from './rollout.ts';

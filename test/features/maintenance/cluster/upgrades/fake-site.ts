@@ -1,6 +1,6 @@
 /** Machines that obey the installer's contract, a second at a time. */
 
-import type { Voters } from '../../../../../src/features/maintenance/cluster/upgrades/ports.ts';
+import type { Voters } from '../../../../../src/extension/disruption/observe-voters.ts';
 import type { UpgradePackage } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
 import type {
   Installation,

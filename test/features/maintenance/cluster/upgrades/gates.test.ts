@@ -1,7 +1,7 @@
 /** Single rounds of an Upgrade, each of which differs from a healthy one in one fact. */
 
 import t from 'tap';
-import { BUNDLE_ANNOTATION } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
+import { BUNDLE_ANNOTATION } from '../../../../../src/contracts/manifests.ts';
 import { decideUpgrade } from '../../../../../src/features/maintenance/cluster/upgrades/decide-upgrade.ts';
 import {
   inOrder,

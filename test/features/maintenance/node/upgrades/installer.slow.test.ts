@@ -6,15 +6,13 @@ import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import { Installer } from '../../../../../src/features/maintenance/node/upgrades/installer.ts';
 import type { Machine } from '../../../../../src/features/maintenance/node/upgrades/machine.ts';
-import {
-  parseOrder,
-  parseReport,
-} from '../../../../../src/features/maintenance/node/upgrades/messages.ts';
 import type { InstallerOrder } from '../../../../../src/features/maintenance/protocol/installer.ts';
+import { INSTALLER_ORDER } from '../../../../../src/features/maintenance/protocol/installer.ts';
 import { witnessInstaller } from '../../../../../src/features/maintenance/witness/installer-service.ts';
 import { trustKey } from '../../../../../src/features/maintenance/witness/trusted-keys.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
+import { expectValid } from '../../../../../src/lib/schema.ts';
 import { checkConfigFile } from '../../../../../src/settings/find-config-file.ts';
 import { testdir } from '../../../../support/testdir.ts';
 import { until } from '../../../../support/until.ts';
@@ -39,6 +37,9 @@ const test = (name: string, body: (t: Test, machine: SmallMachine) => Promise<vo
   );
 
 /** One run of a node's process. */
+const parseOrder = (value: unknown) => expectValid(INSTALLER_ORDER.message, value, 'the order');
+const parseReport = (value: unknown) => expectValid(INSTALLER_ORDER.report, value, 'the report');
+
 function startNode(machine: SmallMachine, node: Partial<Machine['node']> = {}) {
   const clock = new VirtualClock();
   const seen = machine.seenBy('1');

@@ -14,6 +14,7 @@ import {
   VOLUMES,
   volumesOf,
 } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
+import { createReplicatedVolumesController } from '../../../../../src/features/volumes/cluster/replicated/replicated-volumes-controller.ts';
 import { isoSeconds } from '../../../../../src/lib/iso-seconds.ts';
 import {
   type Copy,
@@ -53,7 +54,7 @@ export class Site {
     storageClass: Partial<StorageClass> = {},
   ): Promise<Site> {
     const cluster = await TestCluster.start({
-      agents: { replicatedVolumes: { clusterId: CLUSTER } },
+      features: (deps) => [createReplicatedVolumesController(deps, { clusterId: CLUSTER })],
     });
     const site = new Site(cluster);
     t.teardown(() => cluster.stop());

@@ -5,7 +5,10 @@ import {
   SNAPSHOTS,
 } from '../../../../../agents/cluster/common/snapshot-source.ts';
 import { definitionOf } from '../../../../../src/features/volumes/cluster/snapshots/definitions.ts';
-import { REVISION } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
+import {
+  createSnapshotDefinitionsController,
+  REVISION,
+} from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
 import { PREINSTALLED_LABEL } from '../../../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../../../src/resources/generated/kinds.ts';
 import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
@@ -22,8 +25,10 @@ const DEFINITIONS = (Object.keys(SNAPSHOT_KINDS) as SnapshotKind[]).map(definiti
 
 /** A cluster without volumes, whose class `replicated` has this provisioner. */
 async function unusedCluster(t: Test, provisioner: string) {
-  const agents = { skeinDefinitions: {} };
-  const cluster = await TestCluster.start({ namespaces: ['default'], agents });
+  const cluster = await TestCluster.start({
+    namespaces: ['default'],
+    features: (deps) => [createSnapshotDefinitionsController(deps, {})],
+  });
   t.teardown(() => cluster.stop());
   const { client } = cluster;
   await client.create('StorageClass', { metadata: { name: 'replicated' }, provisioner });

@@ -8,6 +8,8 @@ import {
   SNAPSHOTS,
   snapshotsOf,
 } from '../../../../../agents/cluster/common/snapshot-source.ts';
+import { createSnapshotDefinitionsController } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
+import { createVolumeSnapshotsController } from '../../../../../src/features/volumes/cluster/snapshots/volume-snapshots-controller.ts';
 // Loaded here, the controllers' own imports take no real time.
 import '../../../../../src/features/volumes/cluster/snapshots/definitions.ts';
 import '../../../../../src/features/volumes/cluster/snapshots/run-snapshots.ts';
@@ -42,7 +44,10 @@ const namespace = 'default';
 export async function snapshotCluster(t: Test, controllers = ['volume-snapshots']) {
   const cluster = await TestCluster.start({
     namespaces: [namespace, 'other'],
-    agents: { skeinDefinitions: {} },
+    features: (deps) => [
+      createSnapshotDefinitionsController(deps, {}),
+      createVolumeSnapshotsController(deps),
+    ],
   });
   t.teardown(() => cluster.stop());
   const { client } = cluster;

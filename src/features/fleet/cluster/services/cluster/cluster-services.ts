@@ -1,7 +1,7 @@
 /** One cluster's share in the Services of the fleet: the watches and queues of exports and imports. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
-import { preinstall } from '../../../../../../agents/cluster/common/preinstall.ts';
+import { loadersOf, preinstall } from '../../../../../../agents/cluster/common/preinstall.ts';
 import { API_SERVER, identityOf } from '../../../../../../agents/common/identity.ts';
 import type { Node } from '../../../../../../agents/common/kinds.ts';
 import { formatKey, keyOf, parseKey } from '../../../../../client/keys.ts';
@@ -204,9 +204,10 @@ function installDefinitions(context: ControllerContext): Promise<void> {
     {
       name,
       revision: REVISION,
-      kinds: MULTICLUSTER_KINDS,
+      kinds: loadersOf(MULTICLUSTER_KINDS, async (kind) =>
+        (await import('./definitions.ts')).definitionOf(kind),
+      ),
       mayInstall: () => hubOf(client)?.spec.services !== 'None' && !standsAside(client),
-      load: async (kind) => (await import('./definitions.ts')).definitionOf(kind),
     },
   );
 }

@@ -1,6 +1,7 @@
 /** The definitions of ServiceExport and ServiceImport, with the fields of mcs-api 0.5. */
 
 import type { CustomResourceDefinition } from '../../../../../../agents/common/kinds.ts';
+import { CONDITIONS_SCHEMA } from '../../../../../resources/apiextensions/condition-schema.ts';
 import { AGE_COLUMN, rootSchema } from '../../../../../resources/apiextensions/own-definition.ts';
 import {
   about,
@@ -11,7 +12,6 @@ import {
   map,
   object,
 } from '../../../../../resources/apiextensions/schema-builders.ts';
-import { CONDITIONS_SCHEMA } from '../../../../../resources/common/condition-schema.ts';
 import {
   MULTICLUSTER_GROUP,
   MULTICLUSTER_KINDS,

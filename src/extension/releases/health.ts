@@ -1,8 +1,12 @@
 /** Whether the objects of a Bundle or chart do what their current specs ask for. */
 
-import { UNMANAGED_ANNOTATION } from '../../../../src/features/charts/kinds/helm-chart.ts';
-import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
-import { SELECTED_NODE, storageClassOf } from '../../../../src/resources/core/volumes/storage.ts';
+import { isComplete } from '../../../agents/cluster/common/deployments.ts';
+import { isPodReady } from '../../../agents/cluster/common/pods.ts';
+import { objectAt, type Reader } from '../../../agents/common/manifests/kept.ts';
+import { isDelayed } from '../../../agents/common/volume-matching.ts';
+import { findCondition, isConditionTrue } from '../../resources/common/conditions.ts';
+import { SELECTED_NODE, storageClassOf } from '../../resources/core/volumes/storage.ts';
+import { UNMANAGED_ANNOTATION } from '../../resources/foreign/helm-releases.ts';
 import type {
   Condition,
   DaemonSet,
@@ -13,12 +17,8 @@ import type {
   ReplicaSet,
   StatefulSet,
   StorageClass,
-} from '../../../../src/resources/generated/kinds.ts';
-import type { KubeObject } from '../../../../src/resources/types.ts';
-import { objectAt, type Reader } from '../../../common/manifests/kept.ts';
-import { isDelayed } from '../../../common/volume-matching.ts';
-import { isComplete } from '../deployments.ts';
-import { isPodReady } from '../pods.ts';
+} from '../../resources/generated/kinds.ts';
+import type { KubeObject } from '../../resources/types.ts';
 import { upgradeHealth } from './upgrade-health.ts';
 
 /** `isFinal`: waiting will not help. */

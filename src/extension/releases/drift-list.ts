@@ -1,11 +1,9 @@
 /** The objects of a Bundle or chart that were repaired lately. */
 
-import {
-  DRIFT_CHARACTERS_MAX,
-  DRIFT_MAX,
-} from '../../../../src/features/fleet/kinds/bundle-sections.ts';
-import type { Clock } from '../../../../src/lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
+export const DRIFT_MAX = 3;
+export const DRIFT_CHARACTERS_MAX = 128;
 const SHOWN_MS = 3_600_000;
 
 /** It has neither times nor counts, so that a fight with another writer causes no reports. */

@@ -1,16 +1,16 @@
 /** The port through which the manifests agent and Bundles reach the API's verbs and the store. */
 
-import { identityOf, MANIFESTS } from '../../../agents/common/identity.ts';
-import { clashingLists } from '../../../agents/common/manifests/clashing-lists.ts';
-import type { ApiObject, ObjectApi, Writer } from '../../../agents/common/manifests/object-api.ts';
-import { type Authorizer, refusal } from '../../api/auth/authorizer.ts';
-import { KindCatalog, type KindSource } from '../../api/discovery/catalog.ts';
-import { decodePatch } from '../../api/http/decode-patch.ts';
-import type { ApiVerbs, RequestContext, Target } from '../../api/types.ts';
-import { sameJson } from '../../resources/common/equality.ts';
-import type { KubeObject } from '../../resources/types.ts';
-import { objectKey, parseKey, resourcePrefixOf } from '../../store/keys.ts';
-import type { Store, StoredObject } from '../../store/types.ts';
+import { identityOf, MANIFESTS } from '../../agents/common/identity.ts';
+import { clashingLists } from '../../agents/common/manifests/clashing-lists.ts';
+import type { ApiObject, ObjectApi, Writer } from '../../agents/common/manifests/object-api.ts';
+import { type Authorizer, refusal } from '../api/auth/authorizer.ts';
+import { KindCatalog, type KindSource } from '../api/discovery/catalog.ts';
+import { decodePatch } from '../api/http/decode-patch.ts';
+import type { ApiVerbs, RequestContext, Target } from '../api/types.ts';
+import { sameJson } from '../resources/common/equality.ts';
+import type { KubeObject } from '../resources/types.ts';
+import { objectKey, parseKey, resourcePrefixOf } from '../store/keys.ts';
+import type { Store, StoredObject } from '../store/types.ts';
 
 export type ObjectApiComponents = {
   readonly verbs: ApiVerbs;

@@ -1,14 +1,14 @@
 /** The health of an Upgrade, as the gate of a roll-out sees it. Pure. */
 
-import { HUB_UNDO_ANNOTATION } from '../../../../src/features/fleet/kinds/artifacts.ts';
+import { HUB_UNDO_ANNOTATION } from '../../features/fleet/kinds/artifacts.ts';
 import {
   hasEnded,
   isInPhase,
   type Upgrade,
   WITNESS_NOT_UPGRADED,
-} from '../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
-import { findCondition } from '../../../../src/resources/common/conditions.ts';
-import type { KubeObject } from '../../../../src/resources/types.ts';
+} from '../../features/maintenance/kinds/upgrades/upgrade.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
+import type { KubeObject } from '../../resources/types.ts';
 
 type Health = {
   readonly state: 'Ready' | 'Progressing' | 'Failed';

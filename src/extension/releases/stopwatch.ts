@@ -1,6 +1,6 @@
 /** Measures for how long something has been true without a break, in monotonic time. */
 
-import type { Clock } from '../../../../src/lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 export class Stopwatch {
   readonly #clock: Clock;

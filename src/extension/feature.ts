@@ -1,0 +1,91 @@
+/** The declaration of a feature: all that the core knows of it. README.md has the rules. */
+
+import type { Duplex } from 'node:stream';
+import type { Command } from 'commander';
+import type { Controller } from '../../agents/cluster/common/controller.ts';
+import type { VolumeDriver, VolumeDriverDeps } from '../../agents/node/common/managed-volumes.ts';
+import type { NodeAgent } from '../../agents/node/common/node-agent.ts';
+import type { AdmissionPlugin } from '../api/admission/types.ts';
+import type { ServePath } from '../api/server/diagnostic-routes.ts';
+import type { StateResource } from '../api/state-metrics/families.ts';
+import type { OpenSite } from '../contracts/site-access.ts';
+import type { ControlRoutes } from '../control/server.ts';
+import type { WhyExtension } from '../diagnostics/why/common/explainer.ts';
+import type { KindLoaders } from '../resources/declared/kind.ts';
+import type { StoreReader } from '../store/types.ts';
+import type {
+  LeaderHost,
+  NodeBasics,
+  NodeHost,
+  ReplicaHost,
+  WitnessHost,
+  WitnessSite,
+} from './host.ts';
+
+/** Every command loads this, so it imports the rest on demand. Each part is optional. */
+export type Feature = {
+  /** That of its folder. */
+  readonly name: string;
+  /** The features whose index.ts it imports. */
+  readonly needs?: readonly string[];
+  /** Its kinds in `skein.io`, which the leader installs. */
+  readonly kinds?: KindLoaders;
+  /** Adds its commands to `skein`. */
+  commands?(program: Command): void;
+  /** Loaded when a process starts in that role. */
+  replica?(): Promise<ReplicaExtension>;
+  worker?(): Promise<WorkerExtension>;
+  witness?(): Promise<WitnessExtension>;
+  /** Loaded for the first `skein why` or overview. */
+  why?(): Promise<WhyExtension>;
+  /** Its folder has console/views.ts, which the console's build includes. Default false. */
+  readonly hasConsole?: boolean;
+};
+
+/** What a feature adds to a node that runs pods. */
+export type NodeExtension<Host, Parts> = {
+  /** Called once, before the API listens. It serves orders, and starts no work itself. */
+  start?(host: Host): Parts;
+  /** Creates the agent that mounts its volumes for the pod agent. One feature may have it. */
+  volumeDriver?(deps: VolumeDriverDeps, node: NodeBasics): VolumeDriver;
+};
+
+export type WorkerExtension = NodeExtension<NodeHost, NodeParts>;
+
+export type ReplicaExtension = NodeExtension<ReplicaHost, ReplicaParts> & {
+  /** The RBAC rules of its controllers by account, written as in controller-roles.ts. */
+  readonly roles?: Readonly<Record<string, string>>;
+  /** They run whatever `--disable-admission-plugins` says. */
+  readonly admission?: readonly AdmissionPlugin[];
+  /** Its part of /state-metrics. */
+  stateResources?(): Promise<readonly StateResource[]>;
+  /** True while the cluster's feature level must not rise. */
+  holdsLevel?(state: StoreReader): boolean;
+};
+
+export type WitnessExtension = {
+  /** Called once in the process. The result is called at each start of a site. */
+  start(host: WitnessHost): (site: WitnessSite) => void;
+};
+
+/** What the node starts, serves and stops for a feature. */
+export type NodeParts = {
+  /** They start before the pod agent, and stop after it. */
+  readonly agentsBeforePods?: readonly NodeAgent[];
+  /** They start after the core's agents. */
+  readonly agents?: readonly NodeAgent[];
+  /** Called when the node's start is complete. */
+  onStarted?(): void;
+};
+
+export type ReplicaParts = NodeParts & {
+  /** They run while this node leads. */
+  controllers?(leader: LeaderHost): readonly Controller[];
+  readonly controlRoutes?: ControlRoutes;
+  /** By their path below /skein/v1. Each must authorize the request. */
+  readonly apiPaths?: Readonly<Record<string, ServePath>>;
+  /** Warnings of `skein status`, by the name of the check. */
+  readonly problems?: Readonly<Record<string, () => string | undefined>>;
+  /** Connects the API's /sites with another cluster. One feature may have it. */
+  readonly openSite?: OpenSite<Duplex>;
+};

@@ -1,0 +1,145 @@
+/** What a node offers to features. A feature reaches the node's parts through these types alone. */
+
+import type { ControllerDeps } from '../../agents/cluster/common/controller.ts';
+import type { Members } from '../../agents/node/common/members.ts';
+import type { NodeAgentDeps } from '../../agents/node/common/node-agent.ts';
+import type { WatchRunningPods } from '../../agents/node/common/running-pods.ts';
+import type { DiskUse } from '../../agents/node/pods/images/gc-policy.ts';
+import type { PeerImages } from '../../agents/node/pods/images/peer-images.ts';
+import type { Removal } from '../../agents/node/pods/images/removal.ts';
+import type { ImageStore, StoredImage } from '../../agents/node/pods/images/store.ts';
+import type { Authorizer } from '../api/auth/authorizer.ts';
+import type { LiveKinds } from '../api/custom/live-kinds.ts';
+import type { Listener } from '../api/http/listener.ts';
+import type { Client } from '../client/types.ts';
+import type { Consensus } from '../consensus/types.ts';
+import type { ContainerStreams } from '../contracts/container-streams.ts';
+import type { Journal } from '../contracts/journal.ts';
+import type { CustomMetrics } from '../contracts/usage.ts';
+import type { NodeStatusReport } from '../control/types.ts';
+import type { SiteReport } from '../control/witness-types.ts';
+import type { ClusterFile, ClusterSettings, DataPaths } from '../data-directory/data-dir.ts';
+import type { Diagnostics } from '../diagnostics/index.ts';
+import type { Keyring } from '../encryption/keyring.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { Registry } from '../lib/metrics.ts';
+import type { Random } from '../lib/random.ts';
+import type { WorkerRecord } from '../membership/worker-records.ts';
+import type { Mesh } from '../mesh/types.ts';
+import type { NodeConfig } from '../settings/settings.ts';
+import type { StoreState } from '../store/state.ts';
+import type { Store, StoreReader } from '../store/types.ts';
+import type { ObjectApiComponents } from './object-api-port.ts';
+import type { OrderReceiver } from './orders/receiver.ts';
+import type { OrderSender } from './orders/sender.ts';
+
+/** `incarnation` differs after each start of the process. */
+type Incarnate = { readonly incarnation: string };
+
+/** A replica or worker before it has agents. */
+export type NodeBasics = {
+  readonly core: {
+    readonly mesh: Mesh & Incarnate;
+    /** On a worker, a partial copy. */
+    readonly store: StoreReader & Pick<Store, 'readBarrier'>;
+    readonly cluster: ClusterSettings;
+  };
+  readonly config: NodeConfig;
+  readonly paths: DataPaths;
+  readonly shared: {
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly log: Logger;
+    readonly metrics: Registry;
+  };
+  /** What is added is stopped with the node, in reverse order. */
+  readonly stops: { add(name: string, stop: () => Promise<void>): void };
+};
+
+/** A replica or worker. */
+export type NodeHost = NodeBasics & {
+  /** Unrestricted on a replica. */
+  readonly client: Client;
+  readonly agentDeps: NodeAgentDeps & { readonly members: Members };
+  readonly orders: Pick<OrderReceiver, 'serve'>;
+  readonly images: NodeImages;
+  readonly pods: NodePods;
+  /** The checks of `skein status`. One with `why` fails, one with `note` warns. */
+  health(): readonly { readonly check: string; readonly why: unknown; readonly note?: unknown }[];
+};
+
+export type ReplicaHost = NodeHost & {
+  readonly core: {
+    readonly store: Store;
+    readonly state: StoreState;
+ readonly cluster: ClusterFile;
+    readonly consensus: Consensus;
+    readonly keyring: Keyring;
+  };
+  readonly objects: ObjectApiComponents & { readonly kinds: LiveKinds };
+  readonly authorizer: Authorizer;
+  readonly journal: Journal;
+  readonly diagnostics: Pick<Diagnostics, 'explain' | 'findings' | 'quorumFindings'>;
+  /** Resolves when it listens. */
+  readonly apiServer: Promise<Pick<Listener, 'acceptPlain'>>;
+  status(): NodeStatusReport;
+  /** The logs, exec and ports of the pods of any node. */
+  streamsOf(nodeName: string): ContainerStreams | undefined;
+  /** Throws not-admitted if the peer is no worker. */
+  workerOf(peer: string): WorkerRecord;
+};
+
+/** What controllers are created with. */
+export type LeaderHost = {
+  readonly deps: ControllerDeps;
+  readonly orders: Pick<OrderSender, 'send'>;
+  readonly customMetrics: CustomMetrics;
+};
+
+/** The pods of this node. */
+export type NodePods = {
+  readonly streams: ContainerStreams;
+  /** Resolves when the informers show every write that was committed before the call. */
+  readBarrier(options: { readonly deadlineMs: number }): Promise<void>;
+  /** Names all sandboxes whose pods count as not Ready, and are not probed. */
+  holdDown(sandboxIds: ReadonlySet<string>): void;
+  /** Loads the code that finds their processes and network namespaces. */
+  running(): Promise<WatchRunningPods>;
+  /** What can be written to the disk of the volumes without giving up a deleted volume. */
+  spareBytes(): Promise<number>;
+};
+
+/** The images of one node; `error` is set if they are unknown. An `id` is the same on all nodes. */
+export type ImagesOfNode =
+  | {
+      readonly node: string;
+      readonly images: readonly (Omit<StoredImage, 'configId'> & { readonly pinned?: boolean })[];
+    }
+  | { readonly node: string; readonly error: string };
+
+/** The images of this node and of the others. `ClusterImages` has the contracts. */
+export interface NodeImages {
+  readonly imageStore: ImageStore;
+  readonly nodes: PeerImages;
+  readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
+  list(): Promise<readonly ImagesOfNode[]>;
+  announce(names: readonly string[], signal: AbortSignal): Promise<void>;
+  spread(name: string, node: string): Promise<void>;
+  removeAt(peer: string | undefined, name: string): Promise<Removal>;
+}
+
+/** The process of a witness, which all its sites share. */
+export type WitnessHost = {
+  /** Its data directory. */
+  readonly root: string;
+  readonly clock: Clock;
+  sites(): readonly SiteReport[];
+};
+
+/** One run of a witness for one cluster. */
+export type WitnessSite = {
+  readonly id: string;
+  readonly mesh: Incarnate;
+  readonly orders: Pick<OrderReceiver, 'serve'>;
+};

@@ -1,0 +1,52 @@
+/** The actor that obeys one kind of order. Orders run side by side, since one may wait for seconds. */
+
+import type { Behaviour, ReplyRef } from '../../actors/types.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+
+export type Obey = (message: unknown, signal: AbortSignal) => Promise<unknown>;
+
+export type Outcome =
+  | { readonly kind: 'obeyed'; readonly report: unknown }
+  | { readonly kind: 'refused'; readonly error: SkeinError };
+
+type Delivery = {
+  readonly kind: 'order';
+  readonly message: unknown;
+  /** Fires when the sender withdraws. */
+  readonly signal: AbortSignal;
+  readonly replyTo: ReplyRef<Outcome>;
+};
+
+export type OrderMessage = Delivery | { readonly kind: 'answered' };
+
+const MAILBOX_CAPACITY = 256;
+
+/** An operational error of `obey` is its answer. Any other is a failure of the actor as well. */
+export function orderActor(obey: Obey): Behaviour<OrderMessage, undefined> {
+  return {
+    mailbox: { capacity: MAILBOX_CAPACITY },
+    init: () => undefined,
+    receive(_state, message, context) {
+      if (message.kind === 'order')
+        context.pipe(
+          () => answer(obey, message),
+          () => ({ kind: 'answered' }),
+        );
+      return undefined;
+    },
+  };
+}
+
+async function answer(obey: Obey, { message, signal, replyTo }: Delivery): Promise<void> {
+  try {
+    replyTo.tell({ kind: 'obeyed', report: await obey(message, signal) });
+  } catch (cause) {
+    // The sender takes remote-failed to mean that nothing here has seen the order.
+    const isPassedOn = cause instanceof SkeinError && cause.code !== 'remote-failed';
+    const error = isPassedOn
+      ? cause
+      : new SkeinError('command-failed', messageOf(cause), { cause });
+    replyTo.tell({ kind: 'refused', error });
+    if (!(cause instanceof SkeinError) && !signal.aborted) throw cause;
+  }
+}

@@ -1,0 +1,54 @@
+/** The declaration of an order, and its form between two nodes. README.md has the protocol. */
+
+import * as v from 'valibot';
+import { amount, type Infer } from '../../lib/schema.ts';
+
+/** What the leader may tell one actor on another node, and what that answers. */
+export type Order<
+  M extends v.GenericSchema = v.GenericSchema,
+  R extends v.GenericSchema = v.GenericSchema,
+> = {
+  /** The name of the actor, as `skein actors` shows it. */
+  readonly actor: string;
+  readonly message: M;
+  readonly report: R;
+  /** For the whole exchange. Longer work goes on in the background, and the leader asks again. */
+  readonly deadlineMs: number;
+  /** Default false: it is never sent to a witness. */
+  readonly reachesWitnesses?: boolean;
+  /** The mesh methods by which release 0.4.0 sends and takes it. Default: none. */
+  readonly formerly?: {
+    readonly method: string;
+    readonly witnessMethod?: string;
+    /** The body of such a request. Default: the message. */
+    body?(message: Infer<M>, term: number): unknown;
+  };
+};
+
+/** Declares an order. */
+export function declareOrder<M extends v.GenericSchema, R extends v.GenericSchema>(
+  order: Order<M, R>,
+): Order<M, R> {
+  return order;
+}
+
+/**
+ * The mesh methods by the receiver's role; the mesh opens methods to workers and witnesses by their
+ * prefix. `deliver` takes an envelope. `confirm` takes its term, and answers whether that still leads.
+ */
+export const METHODS = {
+  node: { deliver: 'orders.deliver', confirm: 'worker.confirm-term' },
+  witness: { deliver: 'witness.order', confirm: 'witness.confirm-term' },
+} as const;
+
+export type Role = keyof typeof METHODS;
+
+export const ENVELOPE = v.object({ actor: v.string(), term: amount, message: v.unknown() });
+
+/** The method of release 0.4.0 for a receiver in that role, if there is one. */
+export function formerMethodOf(
+  { formerly }: Pick<Order, 'formerly'>,
+  role: Role,
+): string | undefined {
+  return role === 'node' ? formerly?.method : formerly?.witnessMethod;
+}

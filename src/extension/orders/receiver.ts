@@ -1,0 +1,99 @@
+/** Takes the leader's orders on a replica, worker or witness: the one place where they are checked. */
+
+import type * as v from 'valibot';
+import type { ActorRef, ActorSystem } from '../../actors/types.ts';
+import { hasCode, SkeinError } from '../../lib/errors.ts';
+import { expectValid, type Infer } from '../../lib/schema.ts';
+import type { Mesh, PeerId } from '../../mesh/types.ts';
+import { ENVELOPE, formerMethodOf, METHODS, type Order, type Role } from './order.ts';
+import { type Obey, type OrderMessage, type Outcome, orderActor } from './order-actor.ts';
+
+export type ReceiverComponents = {
+  readonly mesh: Pick<Mesh, 'serve' | 'request'>;
+  readonly actors: Pick<ActorSystem, 'spawn'>;
+  readonly isReplica: (peer: PeerId) => boolean;
+};
+
+type Served = { readonly order: Order; readonly actor: ActorRef<OrderMessage> };
+
+/** `term` is null for an order that came by a method of release 0.4.0. */
+type Arrival = {
+  readonly from: PeerId;
+  readonly term: number | null;
+  readonly signal: AbortSignal;
+};
+
+export class OrderReceiver {
+  readonly #components: ReceiverComponents;
+  readonly #role: Role;
+  readonly #served = new Map<string, Served>();
+  /** The last term that its sender has confirmed. */
+  #confirmed: { readonly term: number } | undefined;
+
+  constructor(components: ReceiverComponents, role: Role) {
+    this.#components = components;
+    this.#role = role;
+    components.mesh.serve(METHODS[role].deliver, async (body, from, signal) => {
+      const { actor, term, message } = expectValid(ENVELOPE, body, 'the order');
+      const served = this.#served.get(actor);
+      if (served !== undefined) return this.#deliver(served, message, { from, term, signal });
+      throw new SkeinError('remote-failed', `the node has no actor ${actor}`);
+    });
+  }
+
+  /** Spawns the order's actor, which calls `obey` for each message that passes the checks. */
+  serve<M extends v.GenericSchema, R extends v.GenericSchema>(
+    order: Order<M, R>,
+    obey: (message: Infer<M>, signal: AbortSignal) => Promise<Infer<R>>,
+  ): void {
+    const { mesh, actors } = this.#components;
+    const actor = actors.spawn(orderActor(obey as Obey), { name: order.actor });
+    const served = { order, actor };
+    this.#served.set(order.actor, served);
+    const former = formerMethodOf(order, this.#role);
+    if (former === undefined) return;
+    mesh.serve(former, (message, from, signal) =>
+      this.#deliver(served, message, { from, term: null, signal }),
+    );
+  }
+
+  async #deliver({ order, actor }: Served, body: unknown, arrival: Arrival): Promise<unknown> {
+    if (!this.#components.isReplica(arrival.from))
+      throw new SkeinError('not-admitted', 'only a replica may give orders');
+    const message = expectValid(order.message, body, `the order for ${order.actor}`);
+    const { deadlineMs } = order;
+    const { term, signal } = arrival;
+    const before = this.#confirmed;
+    const isConfirmed = await this.#confirm(arrival, deadlineMs);
+    // A successor's order may have overtaken the confirmation. Older memories do not count: the
+    // terms of a cluster that was rolled back are lower than they were.
+    const newest = this.#confirmed === before ? undefined : this.#confirmed;
+    if (!isConfirmed || (term !== null && term < (newest?.term ?? 0)))
+      throw new SkeinError('fenced', 'the sender of the order does not lead the cluster');
+    if (term !== null) this.#confirmed = { term };
+    const answer = await actor.ask<Outcome>(
+      (replyTo) => ({ kind: 'order', message, signal, replyTo }),
+      { deadlineMs, signal },
+    );
+    if (answer.kind === 'failed') {
+      const code = answer.reason === 'rejected' ? 'mailbox-full' : 'deadline-exceeded';
+      throw new SkeinError(code, `the actor ${order.actor} gave no answer (${answer.reason})`);
+    }
+    if (answer.value.kind === 'refused') throw answer.value.error;
+    return answer.value.report;
+  }
+
+  /** Asks the sender after the order has arrived, so that no delay can carry one into a later term. */
+  async #confirm({ from, term, signal }: Arrival, deadlineMs: number): Promise<boolean> {
+    const { confirm } = METHODS[this.#role];
+    try {
+      return (
+        (await this.#components.mesh.request(from, confirm, term, { deadlineMs, signal })) === true
+      );
+    } catch (error) {
+      // Only release 0.4.0 lacks the method, and no replica runs that from feature level 5 on.
+      if (hasCode(error, 'remote-failed')) return term === null;
+      throw error;
+    }
+  }
+}

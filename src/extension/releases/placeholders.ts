@@ -1,0 +1,4 @@
+/** The placeholders that a site fills in a Bundle. A chart reports those that are left. */
+
+/** Finds the placeholders in a text in which nothing has been filled. */
+export const ANY_PLACEHOLDER = /(?<!\$)\$\{fleet\.(?:values|site|replicas)\b[\w./| -]{0,128}\}/g;

@@ -1,0 +1,11 @@
+/** The RBAC rules of this feature's controllers, by their accounts. */
+
+import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+
+export const ROLES = {
+  'alerts-controller': `
+    read skein.io alertreceivers
+    patch skein.io alertreceivers/status
+    read core secrets
+    ${EVENTS}`,
+};

@@ -1,0 +1,28 @@
+/** What backups add to a replica. */
+
+import type { ReplicaExtension } from '../../extension/feature.ts';
+import { backupSchedules } from './api/admission.ts';
+import { createBackupsController } from './cluster/backups/backups-controller.ts';
+import { createRestoresController } from './cluster/restores/restores-controller.ts';
+import { ROLES } from './roles.ts';
+import { startBackups } from './wiring/backup-ports.ts';
+import { backupRoutes, clusterStateOf } from './wiring/backup-state.ts';
+import { restoreRoutes, restorersOf, serveRestorer } from './wiring/restorers.ts';
+
+export const replica: ReplicaExtension = {
+  roles: ROLES,
+  admission: [backupSchedules],
+  stateResources: async () => [(await import('./api/state-metrics.ts')).BACKUPS],
+  start(host) {
+    serveRestorer(host, host);
+    const { agent, nodes } = startBackups(host, clusterStateOf(host));
+    return {
+      agents: [agent],
+      controlRoutes: { ...backupRoutes(host.client), ...restoreRoutes(host, host.client) },
+      controllers: ({ deps }) => [
+        createRestoresController(deps, restorersOf(host)),
+        createBackupsController(deps, nodes),
+      ],
+    };
+  },
+};

@@ -1,0 +1,20 @@
+/** The RBAC rules of this feature's controllers, by their accounts. */
+
+import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+
+export const ROLES = {
+  // Repeats the ingress controller's translation. Deployments and bindings show a cert-manager.
+  'tls-certificate-controller': `
+    list,watch core configmaps,endpoints,namespaces,nodes,resourcequotas,services
+    list,watch,create,delete,update core secrets
+    list,watch apps deployments
+    list,watch cert-manager.io certificates
+    list,watch discovery.k8s.io endpointslices
+    list,watch networking.k8s.io ingressclasses,ingresses
+    list,watch gateway.networking.k8s.io *
+    list,watch rbac.authorization.k8s.io clusterrolebindings
+    list,watch skein.io addresspools,certificateissuers
+    list,watch,create,delete,update skein.io tlscertificates
+    update skein.io certificateissuers/status,tlscertificates/status
+    ${EVENTS}`,
+};

@@ -1,0 +1,23 @@
+/** The RBAC rules of this feature's controllers, by their accounts. */
+
+import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+
+export const ROLES = {
+  'chaos-controller': `
+    list,watch apiextensions.k8s.io customresourcedefinitions
+    read,write chaos-mesh.org *
+    read,write skein.io nodechaos,gamedays,injections,experimentrecords
+    patch,update skein.io nodechaos/status,gamedays/status
+    read core namespaces,nodes,services
+    patch core nodes
+    read,create,delete core pods
+    create core pods/eviction,serviceaccounts
+    create core serviceaccounts/token chaos-stand-in
+    read apps daemonsets,deployments,replicasets,statefulsets
+    read custom.metrics.k8s.io,external.metrics.k8s.io *
+    read discovery.k8s.io endpointslices
+    read policy poddisruptionbudgets
+    ${EVENTS}`,
+  // The companion that keeps the lease of a NodeChaos. Its token leaves the replicas.
+  'chaos-stand-in': 'get skein.io injections',
+};

@@ -1,0 +1,17 @@
+/** Connects the chaos agent with its node, in either role. */
+
+import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import type { NodeHost } from '../../../extension/host.ts';
+import { createChaosAgent } from '../node/chaos-agent.ts';
+
+/** Creates the agent. It must start before the pod agent, which then knows the pods that are held down. */
+export function chaosAgentOf({ agentDeps, pods, config }: NodeHost): NodeAgent {
+  const openPorts = async () => ({
+    readBarrier: pods.readBarrier,
+    holdDown: pods.holdDown,
+    watchPods: await pods.running(),
+    members: agentDeps.members,
+    dataDirectory: config.dataDir,
+  });
+  return createChaosAgent({ ...agentDeps, openPorts });
+}

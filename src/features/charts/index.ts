@@ -1,0 +1,3 @@
+/** What other features may import. */
+
+export type { HelmChart } from './kinds/helm-chart.ts';

@@ -1,0 +1,47 @@
+/** What a fleet adds to the console. */
+
+import { h } from 'preact';
+import { useCan } from '../../../console/api/access.ts';
+import { collectionPath, kindOf } from '../../../console/api/discovery.ts';
+import { useRequest } from '../../../console/api/live.ts';
+import type { FeatureViews } from '../../../console/extension.ts';
+import { lazy } from '../../../console/ui/lazy.tsx';
+import type { Bundle } from '../kinds/bundle.ts';
+import type { ReportedSite } from '../kinds/site-facts.ts';
+import { BundleFailures, SiteReports } from './summary.tsx';
+
+const SITE = { apiVersion: 'skein.io/v1', kind: 'Site' };
+/** A watch would bring every change of every site to every page. */
+const HUB_CHECK_MS = 60_000;
+
+export const views: FeatureViews = {
+  pages: [
+    {
+      name: 'fleet',
+      View: lazy(() => import('./fleet-page.tsx').then((module) => module.FleetPage)),
+      link: { label: 'Fleet', icon: 'node' },
+      useIsOffered: useSeesSite,
+    },
+  ],
+  summaries: [
+    {
+      isFor: (kind) => kind === 'Site.skein.io',
+      place: 'below',
+      View: ({ object }) => h(SiteReports, { site: object as ReportedSite }),
+    },
+    {
+      isFor: (kind) => kind === 'Bundle.skein.io',
+      place: 'below',
+      View: ({ object }) => h(BundleFailures, { bundle: object as Bundle }),
+    },
+  ],
+};
+
+function useSeesSite(): boolean {
+  const mayList = useCan('list', SITE) === true && kindOf(SITE) !== undefined;
+  const { data } = useRequest<{ items: readonly object[] }>(
+    mayList ? `${collectionPath(SITE)}?limit=1` : undefined,
+    { refreshMs: HUB_CHECK_MS },
+  );
+  return Boolean(data?.items.length);
+}

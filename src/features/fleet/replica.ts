@@ -1,0 +1,47 @@
+/** What a fleet adds to a replica of a hub or of a site. */
+
+import type { ReplicaExtension } from '../../extension/feature.ts';
+import type { ReplicaHost } from '../../extension/host.ts';
+import { FLEET_PLUGINS } from './api/admission.ts';
+import { createFleetControllers } from './cluster/fleet-controllers.ts';
+import { ROLES } from './roles.ts';
+import { HubEntrance } from './wiring/hub-entrance.ts';
+import { membershipRoutes } from './wiring/membership-routes.ts';
+import type { SiteRouter } from './wiring/site-router.ts';
+
+export const replica: ReplicaExtension = {
+  roles: ROLES,
+  admission: FLEET_PLUGINS,
+  start(host) {
+    const entrance = new HubEntrance({ ...host.core, ...host.shared }, host.config);
+    host.stops.add('fleet port', () => entrance.stop());
+    let router: Promise<SiteRouter> | undefined;
+    const siteRouter = () => (router ??= loadSiteRouter(host));
+    return {
+      problems: { fleet: () => entrance.problem() },
+      openSite: async (...call) => (await siteRouter()).open(...call),
+      controlRoutes: membershipRoutes(host, host.client),
+      controllers: ({ deps, orders }) =>
+        createFleetControllers(deps, async (term) =>
+          (await import('./wiring/fleet-ports.ts')).fleetPorts(host, {
+            port: entrance.port,
+            access: await siteRouter(),
+            leader: { orders, term },
+          }),
+        ),
+    };
+  },
+};
+
+async function loadSiteRouter({
+  core: { mesh, consensus },
+  shared,
+  apiServer,
+}: ReplicaHost): Promise<SiteRouter> {
+  const { SiteRouter } = await import('./wiring/site-router.ts');
+  const otherLeader = () => {
+    const { role, leader } = consensus.status();
+    return role === 'leader' ? undefined : leader;
+  };
+  return new SiteRouter({ mesh, otherLeader, clock: shared.clock, api: await apiServer });
+}

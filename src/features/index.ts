@@ -1,0 +1,22 @@
+/** The features of Skein. No other file outside their folders imports one, and the list may be empty. */
+
+import type { Feature } from '../extension/feature.ts';
+import { alerts } from './alerts/feature.ts';
+import { backups } from './backups/feature.ts';
+import { certificates } from './certificates/feature.ts';
+import { chaos } from './chaos/feature.ts';
+import { charts } from './charts/feature.ts';
+import { fleet } from './fleet/feature.ts';
+import { maintenance } from './maintenance/feature.ts';
+import { volumes } from './volumes/feature.ts';
+
+export const FEATURES: readonly Feature[] = [
+  charts,
+  certificates,
+  alerts,
+  backups,
+  maintenance,
+  fleet,
+  chaos,
+  volumes,
+];

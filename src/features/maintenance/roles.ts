@@ -1,0 +1,22 @@
+/** The RBAC rules of this feature's controllers, by their accounts. */
+
+import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+
+export const ROLES = {
+  'upgrade-controller': `
+    list,watch apiextensions.k8s.io customresourcedefinitions
+    list,watch,patch skein.io upgrades
+    update skein.io upgrades/status
+    list,watch skein.io upgradekeys
+    list,watch,patch core nodes
+    list,watch core pods
+    ${EVENTS}`,
+  'reboot-controller': `
+    list,watch apiextensions.k8s.io customresourcedefinitions
+    list,watch skein.io rebootpolicies,replicatedvolumes,upgrades
+    update skein.io rebootpolicies/status
+    list,watch,patch core nodes
+    list,watch core pods
+    create core pods/eviction
+    ${EVENTS}`,
+};

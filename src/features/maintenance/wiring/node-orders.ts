@@ -1,0 +1,33 @@
+/** The orders of upgrades and reboots that a replica or worker takes. Their code is loaded at first use. */
+
+import type { NodeHost } from '../../../extension/host.ts';
+import type { Rebooter } from '../node/reboots/rebooter.ts';
+import { HEALTH_ORDER } from '../protocol/health.ts';
+import { REBOOT_ORDER } from '../protocol/reboots.ts';
+import { serveInstaller } from './installers.ts';
+
+/** A sound release may warn here, as of a setting that it no longer needs. */
+const ADVISORY_CHECKS = ['priority', 'settings'];
+
+/** Health is served from `onStarted` on, so that an answer means a complete start. */
+export function serveMaintenance(host: NodeHost) {
+  let rebooter: Rebooter | undefined;
+  host.orders.serve(REBOOT_ORDER, async (order) => {
+    const { Rebooter, THIS_MACHINE } = await import('../node/reboots/rebooter.ts');
+    rebooter ??= new Rebooter({ ...host.shared, machine: THIS_MACHINE });
+    return rebooter.obey(order);
+  });
+  return { packageRoutes: serveInstaller(host), onStarted: () => serveHealth(host) };
+}
+
+function serveHealth({ core: { mesh, store }, orders, health }: NodeHost): void {
+  orders.serve(HEALTH_ORDER, async (_question, signal) => {
+    await store.readBarrier({ signal });
+    const faults = health()
+      .filter(
+        ({ check, why, note }) => (why ?? note) !== undefined && !ADVISORY_CHECKS.includes(check),
+      )
+      .map(({ check }) => check);
+    return { incarnation: String(mesh.incarnation), faults };
+  });
+}

@@ -1,0 +1,20 @@
+/** Volumes with copies on several nodes, and their snapshots. */
+
+import type { Feature } from '../../extension/feature.ts';
+import { addVolumeCommands } from './cli/volume-commands.ts';
+
+export const volumes: Feature = {
+  name: 'volumes',
+  kinds: {
+    'replicatedvolumes.skein.io': async () => {
+      const { REPLICATED_VOLUME_DEFINITION } = await import(
+        '../../resources/storage/replicated/definition.ts'
+      );
+      return { definition: () => REPLICATED_VOLUME_DEFINITION };
+    },
+  },
+  commands: addVolumeCommands,
+  replica: async () => (await import('./replica.ts')).replica,
+  worker: async () => (await import('./worker.ts')).worker,
+  why: async () => (await import('./why/index.ts')).why,
+};

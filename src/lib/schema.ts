@@ -1,0 +1,47 @@
+/** Checks messages from other nodes, which may be untrusted or of another release, with Valibot. Pure. */
+
+import * as v from 'valibot';
+import { SkeinError } from './errors.ts';
+
+/** The type of the values that fit a schema. */
+export type Infer<S extends v.GenericSchema> = Frozen<v.InferOutput<S>>;
+
+/** Read-only at every depth. */
+export type Frozen<T> = T extends Uint8Array | string | number | boolean | bigint
+  ? T
+  : T extends object
+    ? { readonly [K in keyof T]: Frozen<T[K]> }
+    : T;
+
+const PATH_CHARACTERS_MAX = 100;
+
+/** A finite number that is not negative. */
+export const amount = v.pipe(v.number(), v.finite(), v.minValue(0));
+
+/** A string that matches `pattern`. */
+export const matching = (pattern: RegExp) => v.pipe(v.string(), v.regex(pattern));
+
+/** A list whose length is checked before its items, so that a long one costs no time. */
+export function listOf<S extends v.GenericSchema>(item: S, lengthMax: number) {
+  const isShort = (value: unknown) => Array.isArray(value) && value.length <= lengthMax;
+  return v.pipe(v.custom<v.InferInput<S>[]>(isShort), v.array(item));
+}
+
+/**
+ * Returns `value` itself, with the fields that a later release may have added. Throws data-damaged,
+ * which names `what` and the first field that does not fit.
+ */
+export function expectValid<S extends v.GenericSchema>(
+  schema: S,
+  value: unknown,
+  what: string,
+): Infer<S> {
+  const { issues } = v.safeParse(schema, value, { abortEarly: true });
+  if (issues === undefined) return value as Infer<S>;
+  // The sender has chosen the keys, and the message may reach a terminal.
+  const path = v
+    .getDotPath(issues[0])
+    ?.slice(0, PATH_CHARACTERS_MAX)
+    .replace(/[^ -~]/g, '?');
+  throw new SkeinError('data-damaged', `${what} is malformed${path ? ` at ${path}` : ''}`);
+}

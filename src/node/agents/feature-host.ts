@@ -1,0 +1,41 @@
+/** Offers a node to the features, in either role. */
+
+import type { NodeAgents } from '../../../agents/node/index.ts';
+import type { ActorSystem } from '../../actors/types.ts';
+import type { NodeExtension } from '../../extension/feature.ts';
+import type { NodeBasics, NodeHost } from '../../extension/host.ts';
+import { OrderReceiver } from '../../extension/orders/receiver.ts';
+import { readMembers } from '../../membership/members.ts';
+
+type Sources = Pick<NodeHost, 'agentDeps' | 'images' | 'health'> & {
+  readonly actors: ActorSystem;
+  readonly created: NodeAgents;
+};
+
+/** Returns the host, which takes the leader's orders from now on. */
+export function nodeHost<Context extends NodeBasics>(
+  context: Context,
+  { actors, created, ...parts }: Sources,
+): Context & NodeHost {
+  const { mesh, store } = context.core;
+  const isReplica = (from: string) => readMembers(store).some(({ peer }) => peer === from);
+  const readBarrier: NodeHost['pods']['readBarrier'] = async (options) =>
+    void (await store.readBarrier(options));
+  const { pods, runningPods: running, spareBytes } = created;
+  return {
+    ...context,
+    ...parts,
+    client: parts.agentDeps.client,
+    orders: new OrderReceiver({ mesh, actors, isReplica }, 'node'),
+    pods: { streams: pods.streams, holdDown: pods.holdDown, readBarrier, running, spareBytes },
+  };
+}
+
+/** The `volumeDriver` for `createNodeAgents`. */
+export function volumeDriverOf(
+  extensions: readonly Pick<NodeExtension<never, unknown>, 'volumeDriver'>[],
+  node: NodeBasics,
+) {
+  const create = extensions.find(({ volumeDriver }) => volumeDriver)?.volumeDriver;
+  return create && ((deps: Parameters<typeof create>[0]) => create(deps, node));
+}

@@ -1,0 +1,109 @@
+/** The one declaration of a kind that Skein installs as a CustomResourceDefinition. Pure. */
+
+import * as v from 'valibot';
+import type { Frozen, Infer } from '../../lib/schema.ts';
+import type {
+  CustomResourceColumnDefinition,
+  CustomResourceDefinition,
+} from '../generated/kinds.ts';
+import type { KubeObject } from '../types.ts';
+import {
+  about,
+  annotated,
+  type Fields,
+  type ObjectOf,
+  object,
+  type Schema,
+  toOpenApi,
+} from './schema.ts';
+
+/**
+ * The types of declared kinds by the names of their definitions. The client takes these names as it
+ * takes 'Pod'. Each declaration adds its own:
+ *
+ *     declare module '../../../resources/declared/kind.ts' {
+ *       interface DeclaredKinds { [SITES.name]: Site }
+ *     }
+ */
+// biome-ignore lint/suspicious/noEmptyInterface: declarations extend it.
+export interface DeclaredKinds {}
+
+export type KindOptions<Name extends string, S extends Schema> = {
+  /** Of the definition: `<plural>.<group>`. */
+  readonly name: Name;
+  readonly kind: string;
+  /** Default: v1. */
+  readonly version?: string;
+  /** Default: Cluster. */
+  readonly scope?: 'Cluster' | 'Namespaced';
+  /** Default: none. */
+  readonly shortNames?: readonly string[];
+  /** Of the whole object. If it has `status`, that is a subresource. */
+  readonly schema: S;
+  /** For `kubectl get`. Default: name and age. */
+  readonly columns?: readonly CustomResourceColumnDefinition[];
+};
+
+export type DeclaredKind<Name extends string = string, S extends Schema = Schema> = KindOptions<
+  Name,
+  S
+> & {
+  readonly apiVersion: string;
+  /** Builds the definition by which the API validates the objects. */
+  definition(): CustomResourceDefinition;
+};
+
+/** Kinds by the names of their definitions. A node that has no object of one never loads its schema. */
+export type KindLoaders = Readonly<Record<string, () => Promise<Pick<DeclaredKind, 'definition'>>>>;
+
+/** The type of the objects of a kind, as the API returns them. */
+export type Stored<K extends DeclaredKind> = KubeObject &
+  Omit<Infer<K['schema']>, keyof KubeObject>;
+
+/** The same without the API's defaults: as a client writes it, or as a user's own definition keeps it. */
+export type Written<K extends DeclaredKind> = KubeObject &
+  Omit<Frozen<v.InferInput<K['schema']>>, keyof KubeObject>;
+
+export const AGE_COLUMN = { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' };
+
+const OBJECT_FIELDS = {
+  apiVersion: v.string(),
+  kind: v.string(),
+  metadata: annotated({ type: 'object' }, v.unknown()),
+};
+
+/** The schema of a whole object with these fields. */
+export function rootSchema<const F extends Fields>(description: string, fields: F): ObjectOf<F> {
+  return about(
+    description,
+    object<Fields>({ ...OBJECT_FIELDS, ...fields }),
+  ) as unknown as ObjectOf<F>;
+}
+
+/** Declares a kind. */
+export function declareCustomKind<const Name extends string, S extends Schema>(
+  options: KindOptions<Name, S>,
+): DeclaredKind<Name, S> {
+  const { name, kind, version = 'v1', scope = 'Cluster', shortNames, columns } = options;
+  const [plural = '', ...domain] = name.split('.');
+  const group = domain.join('.');
+  const definition = (): CustomResourceDefinition => {
+    const openAPIV3Schema = toOpenApi(options.schema);
+    const served = {
+      name: version,
+      served: true,
+      storage: true,
+      ...(columns && { additionalPrinterColumns: [...columns] }),
+      schema: { openAPIV3Schema },
+      ...(openAPIV3Schema.properties?.['status'] && { subresources: { status: {} } }),
+    };
+    const names = { kind, plural, ...(shortNames && { shortNames: [...shortNames] }) };
+    return {
+      apiVersion: 'apiextensions.k8s.io/v1',
+      kind: 'CustomResourceDefinition',
+      metadata: { name },
+      spec: { group, scope, names, versions: [served] },
+    };
+  };
+  return { ...options, apiVersion: `${group}/${version}`, definition };
+}
