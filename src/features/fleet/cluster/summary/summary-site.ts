@@ -3,7 +3,7 @@
 import type { Client, KindName } from '../../../../client/types.ts';
 import { sleep } from '../../../../lib/async.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { BACKUP_SCHEDULES, type BackupSchedule } from '../../../backups/kinds/backup-schedule.ts';
+import { BACKUP_SCHEDULES, type BackupSchedule } from '../../../backups/index.ts';
 import type { HubSpec } from '../../kinds/hub.ts';
 import { SUMMARY_REPORT } from '../../kinds/summary.ts';
 import type { SiteContext } from '../common/context.ts';
