@@ -11,6 +11,7 @@ import { isNodeName, NODE_NAME_RULE } from '../../settings/setting-readers.ts';
 import { checkUnchanged, objectKey } from '../../store/keys.ts';
 import type { Store } from '../../store/types.ts';
 import {
+  CONFLICTS_MAX,
   MEMBERS_PREFIX,
   memberKey,
   memberOfNode,
@@ -138,7 +139,7 @@ async function putNode(
   { trusted, ...record }: WorkerRecord,
   tokenId: string,
 ): Promise<PutMemberOutcome> {
-  for (;;) {
+  for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
     requireToken(store, tokenId);
     refuseSecondName(store, record, trusted);
     refuseWitness(store, record);
@@ -164,9 +165,10 @@ async function putNode(
       const operations = [putRecord(joinKey, { peer: record.peer })];
       outcome = await putWorker(store, written, { along: { checks, operations } });
     }
-    // Each refusal means that another write has succeeded.
     if (outcome.kind !== 'refused') return outcome;
   }
+  const text = `the record of ${record.node} changes too fast to be written`;
+  throw new SkeinError('overloaded', text, { retryable: true });
 }
 
 function requireToken(store: Store, id: string): TokenInfo {

@@ -12,6 +12,7 @@ import { isNodeName, NODE_NAME_RULE } from '../../settings/setting-readers.ts';
 import { checkUnchanged } from '../../store/keys.ts';
 import type { Store } from '../../store/types.ts';
 import {
+  CONFLICTS_MAX,
   memberKey,
   memberNameKey,
   memberOfNode,
@@ -111,11 +112,10 @@ export async function inviteWitness(
   return name;
 }
 
-/** A witness that repeats its join keeps its record. */
+/** A witness that repeats its join keeps its record. Throws overloaded after CONFLICTS_MAX. */
 async function putWitness(store: Store, record: WitnessRecord, tokenId: string): Promise<void> {
   const { node, peer } = record;
-  // Each conflict means that another write has succeeded.
-  for (;;) {
+  for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
     refuseToken(store, tokenId);
     refuseClash(store, record);
     const joinKey = workerJoinKey(peer);
@@ -129,6 +129,8 @@ async function putWitness(store: Store, record: WitnessRecord, tokenId: string):
     });
     if (result.kind === 'committed') return;
   }
+  const text = `the record of ${node} changes too fast to be written`;
+  throw new SkeinError('overloaded', text, { retryable: true });
 }
 
 function refuseToken(store: Store, tokenId: string): void {

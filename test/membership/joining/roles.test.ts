@@ -7,7 +7,13 @@ import type { ClusterFile } from '../../../src/data-directory/data-dir.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { clusterAddressesOf } from '../../../src/membership/cluster-addresses.ts';
 import { acceptJoin } from '../../../src/membership/joining/accept-join.ts';
-import { deleteMember, putMember, readAllNodes } from '../../../src/membership/members.ts';
+import { workerJoinKey } from '../../../src/membership/joining/join-tokens.ts';
+import {
+  CONFLICTS_MAX,
+  deleteMember,
+  putMember,
+  readAllNodes,
+} from '../../../src/membership/members.ts';
 import { nodeRoles } from '../../../src/membership/node-roles.ts';
 import { removeNode } from '../../../src/membership/removal.ts';
 import type { Store } from '../../../src/store/types.ts';
@@ -180,6 +186,27 @@ t.test(
     await t.rejects(join('any', 'r'), { code: 'not-admitted', message: /removed as it joined/ });
   },
 );
+
+t.test('roles: a join whose every write meets a conflict is given up', async (t) => {
+  for (const role of ['any', 'worker', 'witness']) {
+    const { store, direct, join } = await setUp();
+    const write = (key: string, value: object) =>
+      direct.transact({ checks: [], operations: [put(key, value)] });
+    await write('/skein/join-tokens//witness', { role: 'witness' });
+    let attempts = 0;
+    const transact: Store['transact'] = async (...args) => {
+      if (++attempts <= CONFLICTS_MAX) await write(workerJoinKey('n'), { attempts });
+      return direct.transact(...args);
+    };
+    Object.assign(store, { transact });
+    await t.rejects(
+      join(role, 'n', role === 'witness' ? { role } : {}),
+      { code: 'overloaded', retryable: true, message: /record of n changes too fast/ },
+      role,
+    );
+    t.equal(attempts, CONFLICTS_MAX);
+  }
+});
 
 /** Runs `race` with 200 orders of its transactions and barriers. */
 function inAnyOrder(race: (options: Options) => Promise<void>): Promise<void> {
