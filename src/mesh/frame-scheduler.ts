@@ -71,7 +71,7 @@ export class FrameScheduler {
     const nowMs = this.#clock.monotonicMs();
     const rttMs = this.#window.answered(pingId, nowMs);
     if (rttMs === undefined || this.#queues.size === 0) return rttMs;
-    this.#ping(this.#window.maybeMeasureBase(nowMs));
+    this.ping(this.#window.maybeMeasureBase(nowMs));
     this.#fillWindow();
     return rttMs;
   }
@@ -81,6 +81,7 @@ export class FrameScheduler {
     for (const queue of this.#queues.values()) for (const frame of queue) this.#sink.send(frame);
     this.#queues.clear();
     this.#queuedBytes = 0;
+    this.#sink.flush();
   }
 
   #enqueue(stream: number, frame: YamuxFrame): void {
@@ -101,7 +102,7 @@ export class FrameScheduler {
     // A Map's iterator also visits the entries that are set again meanwhile.
     for (const [stream, queue] of this.#queues) {
       if (!this.#window.hasRoom) {
-        this.#ping(this.#window.maybeUnblock(this.#clock.monotonicMs()));
+        this.ping(this.#window.maybeUnblock(this.#clock.monotonicMs()));
         return;
       }
       const slice = takeSlice(queue, this.#window.sliceBytes);
@@ -117,10 +118,11 @@ export class FrameScheduler {
   #transmit(stream: number, frame: YamuxFrame, isWaiting: boolean): void {
     const bytes = frame.byteLength;
     this.#sink.send(frame);
-    this.#ping(this.#window.sent(stream, bytes, this.#clock.monotonicMs(), isWaiting));
+    this.ping(this.#window.sent(stream, bytes, this.#clock.monotonicMs(), isWaiting));
   }
 
-  #ping(id: number | undefined): void {
+  /** Sends a ping at once, if `id` is given. */
+  ping(id: number | undefined): void {
     if (id === undefined) return;
     this.#sink.send(
       encodeHeader({ type: FRAME_TYPE.ping, flags: FLAG_SYN, stream: 0, length: id }),

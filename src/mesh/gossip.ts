@@ -8,22 +8,24 @@
  */
 
 import { gossipsub } from '@libp2p/gossipsub';
-import {
-  type Connection,
-  type PeerId as Libp2pPeerId,
-  type StreamHandler,
-  type StreamHandlerOptions,
-  serviceCapabilities,
-  type Topology,
+import type {
+  Connection,
+  PeerId as Libp2pPeerId,
+  Startable,
+  StreamHandler,
+  Topology,
 } from '@libp2p/interface';
 import type { Libp2pOptions } from 'libp2p';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { decorate } from './libp2p-adapters.ts';
+import { withCleanStop } from './libp2p-internals.ts';
 import type { MeshLimits } from './limits.ts';
 import type { PeerId } from './types.ts';
 
-type Components = Parameters<NonNullable<Libp2pOptions['services']>[string]>[0];
+/** What libp2p passes to the factory of a service. */
+export type Components = Parameters<NonNullable<Libp2pOptions['services']>[string]>[0];
 type GossipSub = ReturnType<ReturnType<typeof gossipsub>>;
 type Handler = (data: Uint8Array, from: PeerId) => void;
 type Neighbour = {
@@ -33,9 +35,6 @@ type Neighbour = {
   /** True until `repair` fires: the outgoing gossip stream may still be opening. */
   isOpening: boolean;
 };
-
-/** Satisfies libp2p's dependency check for identify: our handshake replaces it. */
-export const identifyCapability = () => ({ [serviceCapabilities]: ['@libp2p/identify'] });
 
 /** Most topics one node may be subscribed to. */
 const TOPICS_MAX = 256;
@@ -76,7 +75,7 @@ export class Gossip {
   }
 
   /** The libp2p service; called once by the host. */
-  service(components: Components): GossipSub {
+  service(components: Components): Startable {
     const service = gossipsub({
       emitSelf: false,
       doPX: false,
@@ -111,9 +110,8 @@ export class Gossip {
     service.addEventListener('gossipsub:heartbeat', () => {
       for (const neighbour of [...this.#active.values()]) this.#repair(neighbour);
     });
-    clearTimerAtStop(service);
     this.#gossipsub = service;
-    return service;
+    return withCleanStop(service);
   }
 
   /** Adds a peer to gossipsub on `connection`. */
@@ -194,34 +192,13 @@ export class Gossip {
         stream.abort(new SkeinError('not-admitted', 'gossip is for members'));
       };
     };
-    return {
-      getProtocols: () => registrar.getProtocols(),
-      getHandler: (protocol) => registrar.getHandler(protocol),
-      handle: (protocol: string, handler: StreamHandler, options?: StreamHandlerOptions) =>
-        registrar.handle(protocol, gated(handler), options),
-      unhandle: (protocol) => registrar.unhandle(protocol),
-      use: (protocol, middleware) => registrar.use(protocol, middleware),
-      unuse: (protocol) => registrar.unuse(protocol),
-      getMiddleware: (protocol) => registrar.getMiddleware(protocol),
-      register: async (protocol: string, topology: Topology) => {
+    return decorate(registrar, {
+      handle: (protocol, handler, options) => registrar.handle(protocol, gated(handler), options),
+      register: async (protocol, topology) => {
         this.#topologies.add(topology);
         return protocol;
       },
       unregister: () => this.#topologies.clear(),
-      getTopologies: () => [...this.#topologies],
-    };
+    });
   }
-}
-
-/** Gossipsub leaves the timer of its next upkeep running, which would keep the process alive. */
-function clearTimerAtStop(service: GossipSub): void {
-  const inside = service as unknown as {
-    readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout };
-    stop(): Promise<void>;
-  };
-  const stop = inside.stop.bind(inside);
-  inside.stop = () => {
-    clearTimeout(inside.status.heartbeatTimeout);
-    return stop();
-  };
 }

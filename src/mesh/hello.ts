@@ -1,7 +1,8 @@
 /** The first message of each side of a link, and what it says about the way between them. */
 
-import { isIP, type Socket } from 'node:net';
+import { isIP } from 'node:net';
 import type { Connection } from '@libp2p/interface';
+import { socketOf } from './libp2p-internals.ts';
 import type { PeerId } from './types.ts';
 
 /** The IP addresses of a TCP connection as one side sees them; neither for a relayed connection. */
@@ -49,7 +50,7 @@ export function parseHello(value: unknown): Hello | undefined {
 
 /** Returns the ends of a connection at this side. */
 export function endsOf(connection: Connection): Ends {
-  const { socket } = (connection as unknown as { maConn: { socket?: Socket } }).maConn;
+  const socket = socketOf(connection);
   return parseEnds({ local: socket?.localAddress, remote: socket?.remoteAddress });
 }
 

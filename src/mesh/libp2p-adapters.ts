@@ -1,31 +1,18 @@
-/** Adapts libp2p's encrypter and logger, for the mesh's host and for fleet/. */
+/** Adapts objects to libp2p's public interfaces. */
 
-import type {
-  ComponentLogger,
-  ConnectionEncrypter,
-  Logger as Libp2pLogger,
-  MessageStream,
-} from '@libp2p/interface';
+import type { ComponentLogger, Logger as Libp2pLogger } from '@libp2p/interface';
 import type { Logger } from '../lib/logger.ts';
-import { prepareKeys } from './noise-ciphers.ts';
 
-/**
- * Noise sends each encrypted message in pieces (length, cipher text, tag), each of which would be a
- * system call and a packet.
- */
-export function adaptEncrypter(encrypter: ConnectionEncrypter): ConnectionEncrypter {
-  prepareKeys(encrypter);
-  const secureInbound = encrypter.secureInbound.bind(encrypter);
-  const secureOutbound = encrypter.secureOutbound.bind(encrypter);
-  encrypter.secureInbound = (connection, options) => secureInbound(flat(connection), options);
-  encrypter.secureOutbound = (connection, options) => secureOutbound(flat(connection), options);
-  return encrypter;
-}
-
-function flat<C extends MessageStream>(connection: C): C {
-  const send = connection.send.bind(connection);
-  connection.send = (data) => send(data.subarray());
-  return connection;
+/** Returns a view of `target` with other `members`. `target` is unchanged, and calls its own. */
+export function decorate<T extends object>(target: T, members: Partial<NoInfer<T>>): T {
+  return new Proxy(target, {
+    get(_, key) {
+      if (Object.hasOwn(members, key)) return members[key as keyof T];
+      const value = target[key as keyof T];
+      const isMethod = typeof value === 'function' && !Object.hasOwn(target, key);
+      return isMethod ? value.bind(target) : value;
+    },
+  });
 }
 
 /** libp2p formats a log line for every frame; only its errors reach our log, at debug level. */

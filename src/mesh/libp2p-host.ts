@@ -4,18 +4,22 @@
  * connection replaces identify, and our own heartbeat detects a dead peer sooner.
  */
 
-import { noise } from '@chainsafe/libp2p-noise';
-import type { Libp2p } from '@libp2p/interface';
+import { type NoiseComponents, noise } from '@chainsafe/libp2p-noise';
+import type { ConnectionEncrypter, Libp2p, MessageStream } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { createLibp2p } from 'libp2p';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Admission } from './admission.ts';
-import { type Gossip, identifyCapability } from './gossip.ts';
+import type { Components, Gossip } from './gossip.ts';
 import type { Identity } from './identity.ts';
-import { adaptEncrypter, adaptLogger } from './libp2p-adapters.ts';
+import { adaptLogger, decorate } from './libp2p-adapters.ts';
 import type { MeshLimits } from './limits.ts';
-import { createMuxerFactory } from './muxer.ts';
+import { Muxer } from './muxer.ts';
+import { NOISE_CRYPTO } from './noise-ciphers.ts';
+
+/** The service `parts` keeps what libp2p gives to every service, for circuit/, which loads later. */
+export type Host = Libp2p<{ parts: { readonly components: Components } }>;
 
 export type HostOptions = {
   readonly identity: Identity;
@@ -30,8 +34,9 @@ export type HostOptions = {
 };
 
 /** Creates and starts the libp2p node. Throws if it cannot listen. */
-export function createHost(options: HostOptions): Promise<Libp2p> {
+export function createHost(options: HostOptions): Promise<Host> {
   const { limits, identity, admission, dialFrom } = options;
+  const createStreamMuxer = (encrypted: MessageStream) => new Muxer(encrypted, options.clock).yamux;
   return createLibp2p({
     privateKey: identity.privateKey,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
@@ -46,8 +51,8 @@ export function createHost(options: HostOptions): Promise<Libp2p> {
         listenOpts: { noDelay: true, keepAlive: false },
       }),
     ],
-    connectionEncrypters: [(components) => adaptEncrypter(noise()(components))],
-    streamMuxers: [() => createMuxerFactory(options.clock)],
+    connectionEncrypters: [createEncrypter],
+    streamMuxers: [() => ({ protocol: '/yamux/1.0.0', createStreamMuxer })],
     connectionGater: admission.gater(),
     connectionManager: {
       maxConnections: limits.connectionsMax,
@@ -66,8 +71,20 @@ export function createHost(options: HostOptions): Promise<Libp2p> {
     },
     connectionMonitor: { enabled: false },
     services: {
-      identifyCapability,
-      gossip: (components) => options.gossip.service(components),
+      parts: (components: Components) => ({ components }),
+      gossip: (components: Components) => options.gossip.service(components),
     },
   });
+}
+
+/** Noise sends a message's length and text as pieces, and TCP makes a packet of each piece. */
+function createEncrypter(components: NoiseComponents): ConnectionEncrypter {
+  const encrypter = noise({ crypto: NOISE_CRYPTO })(components);
+  const joining = (tcp: MessageStream) =>
+    decorate(tcp, { send: (pieces) => tcp.send(pieces.subarray()) });
+  return {
+    protocol: encrypter.protocol,
+    secureInbound: (tcp, options) => encrypter.secureInbound(joining(tcp), options),
+    secureOutbound: (tcp, options) => encrypter.secureOutbound(joining(tcp), options),
+  };
 }

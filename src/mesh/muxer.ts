@@ -1,113 +1,132 @@
 /**
- * Configures yamux, and puts our layers between it and noise:
+ * Configures yamux, and puts our layers between it and Noise:
  *
- *   yamux -> frame-scheduler.ts -> frame-merger.ts -> noise, or noise-shortcut.ts
+ *   yamux -> frame-scheduler.ts -> frame-merger.ts -> Noise
+ *   yamux <- whole frames, without the answers to pings <- Noise
  */
 
 import { yamux } from '@chainsafe/libp2p-yamux';
-import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
-import type { Uint8ArrayList } from 'uint8arraylist';
+import type { MessageStream } from '@libp2p/interface';
 import type { Clock } from '../lib/clock.ts';
+import { BUFFER_OVERHEAD_BYTES } from './frame-decoder.ts';
 import { mergeFrames } from './frame-merger.ts';
 import { FrameScheduler } from './frame-scheduler.ts';
-import { maybeSendDirectly, receiveDirectly } from './noise-shortcut.ts';
-import type { YamuxFrame } from './yamux-frames.ts';
+import { decorate } from './libp2p-adapters.ts';
+import { spareExceptions, supplyRoundTrip } from './libp2p-internals.ts';
+import {
+  decodeHeader,
+  frameBytesOf,
+  isPingAnswer,
+  type YamuxFrame,
+  type YamuxHeader,
+} from './yamux-frames.ts';
 
-/** Yamux's muxer with the private members for its input and its own pings. */
-export type YamuxMuxer = StreamMuxer & {
-  /** Ours. */
-  scheduler: FrameScheduler;
-  sendPing(id: number): void;
-  onData(bytes: YamuxFrame): void;
-  rtt: number;
-  handlePingResponse(id: number): void;
+export type MuxerOptions = {
+  /** Open streams in each direction. Default 4096. */
+  readonly streamsMax?: number;
+  /** Bytes in flight per stream; must fit the read buffer. Default 1 MiB. */
+  readonly windowBytesMax?: number;
+  /** Copies the input, since a view keeps its whole packet in memory, uncounted. Default false. */
+  readonly copiesInput?: boolean;
+  /** Called for each received frame; false drops it. Default: all are accepted. */
+  readonly accepts?: (header: YamuxHeader) => boolean;
 };
 
-/** Yamux's limit of bytes in flight per stream; must fit the read buffer. */
-const STREAM_WINDOW_BYTES_MAX = 1024 * 1024;
 const READ_BUFFER_BYTES_MAX = 4 * 1024 * 1024;
-/** Open streams per connection and direction. */
-const STREAMS_MAX = 4096;
-/**
- * The longest message of noise: returned as the length of one, it means that the message is
- * incomplete.
- */
-const NOISE_MESSAGE_BYTES_MAX = 65_535;
 
-/** Returns libp2p's stream multiplexer. */
-export function createMuxerFactory(
-  clock: Clock,
-  { streamsMax = STREAMS_MAX, windowBytesMax = STREAM_WINDOW_BYTES_MAX } = {},
-): StreamMuxerFactory {
-  const factory: StreamMuxerFactory = yamux({
-    // The link's probes detect a dead peer, and the scheduler's pings measure the round trip.
-    enableKeepAlive: false,
-    maxInboundStreams: streamsMax,
-    maxOutboundStreams: streamsMax,
-    maxEarlyStreams: 64,
-    streamOptions: {
-      maxStreamWindowSize: windowBytesMax,
-      maxReadBufferLength: READ_BUFFER_BYTES_MAX,
-    },
-  })();
-  const createStreamMuxer = factory.createStreamMuxer.bind(factory);
-  factory.createStreamMuxer = (connection) => {
-    const scheduler = scheduleWrites(connection, clock);
-    spareExceptions(connection);
-    const muxer = createStreamMuxer(connection) as YamuxMuxer;
-    muxer.scheduler = scheduler;
-    receiveDirectly(connection, (bytes) => {
+export class Muxer {
+  readonly yamux: ReturnType<ReturnType<ReturnType<typeof yamux>>['createStreamMuxer']>;
+  readonly scheduler: FrameScheduler;
+  readonly #encrypted: MessageStream;
+  readonly #options: MuxerOptions;
+  /** The start of an incomplete frame, its size, and the size at which to look at it again. */
+  #input: Uint8Array[] = [];
+  #inputBytes = 0;
+  #awaitedBytes = 0;
+  /** Buffers that Noise has got since its write buffer was empty. */
+  #outputBuffers = 0;
+  #roundTripMs = -1;
+
+  constructor(encrypted: MessageStream, clock: Clock, options: MuxerOptions = {}) {
+    const { streamsMax = 4096, windowBytesMax = 1024 * 1024 } = options;
+    this.#encrypted = encrypted;
+    this.#options = options;
+    const merger = mergeFrames((bytes) => this.#write(bytes));
+    this.scheduler = new FrameScheduler(merger, clock);
+    spareExceptions(encrypted);
+    encrypted.addEventListener('message', (event) => {
+      // Yamux's listener is added later, and so gets nothing.
+      event.stopImmediatePropagation();
       try {
-        muxer.onData(bytes);
+        this.#receive(event.data.subarray());
       } catch (error) {
-        // As yamux's own listener: the streams end with the error, and the peer is told.
-        muxer.abort(error as Error);
-        throw error;
+        this.yamux.abort(error as Error);
+        encrypted.abort(error as Error);
       }
     });
-    muxer.handlePingResponse = (id) => {
-      // Yamux widens the windows of its streams by the round trip.
-      muxer.rtt = scheduler.answered(id) ?? muxer.rtt;
+    const send = (frame: YamuxFrame): boolean => {
+      this.scheduler.send(frame);
+      // False promises a drain event, so only the connection's own state may say it.
+      return !encrypted.writableNeedsDrain;
     };
-    return muxer;
-  };
-  return factory;
-}
+    this.yamux = yamux({
+      // The link's probes detect a dead peer, and the scheduler's pings measure the round trip.
+      enableKeepAlive: false,
+      maxInboundStreams: streamsMax,
+      maxOutboundStreams: streamsMax,
+      maxEarlyStreams: 64,
+      streamOptions: {
+        maxStreamWindowSize: windowBytesMax,
+        maxReadBufferLength: READ_BUFFER_BYTES_MAX,
+      },
+    })().createStreamMuxer(decorate(encrypted, { send }));
+    supplyRoundTrip(this.yamux, () => this.#roundTripMs);
+  }
 
-/** Makes `connection.send` pass its frames through a scheduler, and returns that. */
-function scheduleWrites(connection: MessageStream, clock: Clock): FrameScheduler {
-  const send = connection.send.bind(connection);
-  const close = connection.close.bind(connection);
-  const merger = mergeFrames((bytes) => {
+  /** The memory of the incomplete frame, and of the frames that wait here or in Noise. */
+  get heldBytes(): number {
+    const unsentBytes = this.#encrypted.writeBufferLength;
+    const buffers = this.#input.length + (unsentBytes > 0 ? this.#outputBuffers : 0);
+    const bytes = this.#inputBytes + this.scheduler.queuedBytes + unsentBytes;
+    return bytes + buffers * BUFFER_OVERHEAD_BYTES;
+  }
+
+  #write(bytes: Uint8Array): void {
+    this.#outputBuffers = this.#encrypted.writeBufferLength > 0 ? this.#outputBuffers + 1 : 1;
     try {
-      if (!maybeSendDirectly(connection, bytes)) send(bytes);
+      this.#encrypted.send(bytes);
     } catch {
       // The connection just closed. Frames are written from microtasks and event listeners, where
       // the exception would end the process.
     }
-  });
-  const scheduler = new FrameScheduler(merger, clock);
-  connection.send = (frame) => {
-    scheduler.send(frame);
-    // False promises a drain event, so only the connection's own state may say it.
-    return !connection.writableNeedsDrain;
-  };
-  connection.close = (options) => {
-    scheduler.sendAll();
-    merger.flush();
-    return close(options);
-  };
-  return scheduler;
-}
+  }
 
-/**
- * Noise detects an incomplete message by an exception, once per packet, whose stack trace costs as
- * much as decrypting the packet. Returning an impossible length instead of throwing makes it wait
- * as well.
- */
-function spareExceptions(connection: MessageStream): void {
-  const { decoder } = connection as { decoder?: { lengthDecoder?: unknown } };
-  if (typeof decoder?.lengthDecoder !== 'function') return;
-  decoder.lengthDecoder = (received: Uint8ArrayList<ArrayBufferLike>) =>
-    received.byteLength < 2 ? NOISE_MESSAGE_BYTES_MAX : received.get(0) * 256 + received.get(1);
+  #receive(bytes: Uint8Array): void {
+    this.#inputBytes += bytes.byteLength;
+    if (this.#inputBytes < this.#awaitedBytes) {
+      this.#input.push(this.#maybeCopy(bytes));
+      return;
+    }
+    let rest = this.#input.length === 0 ? bytes : Buffer.concat([...this.#input, bytes]);
+    [this.#input, this.#inputBytes] = [[], 0];
+    let size = frameBytesOf(rest);
+    for (; size <= rest.byteLength; size = frameBytesOf(rest)) {
+      this.#onFrame(rest.subarray(0, size));
+      rest = rest.subarray(size);
+    }
+    if (rest.byteLength > 0) this.#input.push(this.#maybeCopy(rest));
+    [this.#inputBytes, this.#awaitedBytes] = [rest.byteLength, size];
+  }
+
+  #onFrame(frame: Uint8Array): void {
+    const header = decodeHeader(frame);
+    if (this.#options.accepts?.(header) === false) return;
+    // Yamux ends a connection that answers a ping which is not its own.
+    if (!isPingAnswer(header)) this.yamux.onData(this.#maybeCopy(frame));
+    else this.#roundTripMs = this.scheduler.answered(header.length) ?? this.#roundTripMs;
+  }
+
+  #maybeCopy(bytes: Uint8Array): Uint8Array {
+    return this.#options.copiesInput ? new Uint8Array(bytes) : bytes;
+  }
 }

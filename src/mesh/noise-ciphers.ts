@@ -1,43 +1,29 @@
 /**
  * Noise's ciphers with cached KeyObjects. Given a key as bytes, Node first tries it as an object
- * and finds out by an exception that it is none, for every packet: three quarters of the cost of
- * encrypting a packet of ordinary size.
+ * and finds out by an exception that it is none, for every packet.
  */
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';
-import type { ConnectionEncrypter } from '@libp2p/interface';
-import type { Uint8ArrayList } from 'uint8arraylist';
-
-type Bytes = Uint8Array | Uint8ArrayList<ArrayBufferLike>;
-type Encrypt = (text: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array) => Bytes;
-type Decrypt = (
-  ciphertext: Bytes,
-  nonce: Uint8Array,
-  data: Uint8Array,
-  key: Uint8Array,
-  target?: Bytes,
-) => Bytes;
-type Ciphers = { encrypt: Encrypt; decrypt: Decrypt };
+import type { ICryptoInterface } from '@chainsafe/libp2p-noise';
+import { asCrypto, defaultCrypto } from '@chainsafe/libp2p-noise/crypto';
 
 const ALGORITHM = 'chacha20-poly1305';
 const TAG_BYTES = 16;
 /** Below this size noise's own implementation in WebAssembly is faster. */
 const SHORT_BYTES = 600;
 
-/** Replaces the ciphers of noise's encrypter; leaves one of an unknown kind alone. */
-export function prepareKeys(encrypter: ConnectionEncrypter): void {
-  const { crypto } = encrypter as { crypto?: Partial<Ciphers> };
-  const { encrypt, decrypt } = crypto ?? {};
-  if (crypto === undefined || encrypt === undefined || decrypt === undefined) return;
-  crypto.encrypt = (text, nonce, data, key) =>
+/** The value of Noise's option `crypto`. */
+export const NOISE_CRYPTO: ICryptoInterface = {
+  ...defaultCrypto,
+  chaCha20Poly1305Encrypt: (text, nonce, data, key) =>
     text.byteLength < SHORT_BYTES
-      ? encrypt(text, nonce, data, key)
-      : encryptNatively(text.subarray(), nonce, data, key);
-  crypto.decrypt = (ciphertext, nonce, data, key, target) =>
+      ? asCrypto.chaCha20Poly1305Encrypt(text, nonce, data, key)
+      : encryptNatively(text.subarray(), nonce, data, key),
+  chaCha20Poly1305Decrypt: (ciphertext, nonce, data, key, target) =>
     ciphertext.byteLength < SHORT_BYTES
-      ? decrypt(ciphertext, nonce, data, key, target)
-      : decryptNatively(ciphertext.subarray(), nonce, data, key);
-}
+      ? asCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, data, key, target)
+      : decryptNatively(ciphertext.subarray(), nonce, data, key),
+};
 
 /** Keyed by noise's own byte array, which stays the same for the life of a connection. */
 const prepared = new WeakMap<Uint8Array, KeyObject>();

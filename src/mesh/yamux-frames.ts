@@ -18,6 +18,7 @@ export type YamuxHeader = {
 export const HEADER_BYTES = 12;
 export const FRAME_TYPE = { data: 0, windowUpdate: 1, ping: 2 } as const;
 export const FLAG_SYN = 1;
+const FLAG_ACK = 2;
 
 /** Reads the header at the start of `frame`. */
 export function decodeHeader(frame: YamuxFrame): YamuxHeader {
@@ -28,6 +29,12 @@ export function decodeHeader(frame: YamuxFrame): YamuxHeader {
     stream: readNumber(bytes, 4, 8),
     length: readNumber(bytes, 8, 12),
   };
+}
+
+/** Returns the size of the frame at the start of `bytes`; that of a header if this is incomplete. */
+export function frameBytesOf(bytes: Uint8Array): number {
+  const hasPayload = bytes.byteLength >= HEADER_BYTES && bytes[1] === FRAME_TYPE.data;
+  return HEADER_BYTES + (hasPayload ? readNumber(bytes, 8, 12) : 0);
 }
 
 /** Returns the bytes of a header; all but a data frame consist of nothing else. */
@@ -43,6 +50,11 @@ export function encodeHeader({ type, flags, stream, length }: YamuxHeader): Uint
 /** True for a frame that only extends a window: one with flags also opens or closes its stream. */
 export function isPlainWindowUpdate(header: YamuxHeader): boolean {
   return header.type === FRAME_TYPE.windowUpdate && header.flags === 0;
+}
+
+/** True for the answer to a ping. */
+export function isPingAnswer({ type, flags, stream }: YamuxHeader): boolean {
+  return type === FRAME_TYPE.ping && flags === FLAG_ACK && stream === 0;
 }
 
 /** Big endian. A DataView would make V8 move yamux's small header out of its heap, for each frame. */

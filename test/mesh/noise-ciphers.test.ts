@@ -1,37 +1,28 @@
 import { randomBytes } from 'node:crypto';
-import { noise } from '@chainsafe/libp2p-noise';
-import type { ConnectionEncrypter } from '@libp2p/interface';
+import { defaultCrypto, type pureJsCrypto } from '@chainsafe/libp2p-noise/crypto';
 import t from 'tap';
 import { Uint8ArrayList } from 'uint8arraylist';
-import { prepareKeys } from '../../src/mesh/noise-ciphers.ts';
+import { NOISE_CRYPTO } from '../../src/mesh/noise-ciphers.ts';
 
-type Bytes = Uint8Array | Uint8ArrayList;
-type Ciphers = {
-  encrypt(text: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array): Bytes;
-  decrypt(ciphertext: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array): Bytes;
-};
-
-function ciphers(prepare: boolean): Ciphers {
-  const logger = { forComponent: () => undefined };
-  const components = { logger } as unknown as Parameters<ReturnType<typeof noise>>[0];
-  const encrypter = noise()(components);
-  if (prepare) prepareKeys(encrypter as ConnectionEncrypter);
-  return (encrypter as unknown as { crypto: Ciphers }).crypto;
-}
+const ciphers = (crypto: typeof pureJsCrypto) => ({
+  encrypt: crypto.chaCha20Poly1305Encrypt,
+  decrypt: crypto.chaCha20Poly1305Decrypt,
+});
 
 const SIZES = [0, 1, 583, 584, 599, 600, 1199, 1200, 5000, 65_000];
 
 t.test(
   'noise: ciphers with cached keys are compatible with those of noise, in pieces too',
   async (t) => {
-    const [ours, theirs] = [ciphers(true), ciphers(false)];
-    t.not(ours.encrypt, theirs.encrypt, 'the ciphers are replaced in this version of noise');
+    const [ours, theirs] = [ciphers(NOISE_CRYPTO), ciphers(defaultCrypto)];
     const key = new Uint8Array(randomBytes(32));
     const data = new Uint8Array(randomBytes(32));
     for (const [number, size] of SIZES.entries()) {
       const nonce = new Uint8Array(12).fill(number);
       const text = new Uint8Array(randomBytes(size));
-      const pieces = () => new Uint8ArrayList(text.slice(0, size / 2), text.slice(size / 2));
+      // Noise has the types of an older release of the list.
+      const pieces = () =>
+        new Uint8ArrayList(text.slice(0, size / 2), text.slice(size / 2)) as never;
       const ciphertext = ours.encrypt(pieces(), nonce, data, key).subarray();
       t.ok(
         Buffer.from(theirs.encrypt(text, nonce, data, key).subarray()).equals(ciphertext),
@@ -45,7 +36,7 @@ t.test(
 );
 
 t.test('noise: a modified or truncated packet is not decrypted', async (t) => {
-  const { encrypt, decrypt } = ciphers(true);
+  const { encrypt, decrypt } = ciphers(NOISE_CRYPTO);
   const [key, nonce, data] = [new Uint8Array(32).fill(1), new Uint8Array(12), new Uint8Array(0)];
   for (const at of [0, 700, 1009]) {
     const ciphertext = Uint8Array.from(encrypt(new Uint8Array(1000), nonce, data, key).subarray());

@@ -1,6 +1,6 @@
 /**
  * Measures the mesh's throughput between two nodes of this process over loopback, so both ends
- * share one thread. Run by hand: `node test/mesh/throughput.ts`.
+ * share one thread. It counts CPU time. Run by hand: `node test/mesh/throughput.ts`.
  */
 
 import type { JoinableMesh } from '../../src/mesh/mesh.ts';
@@ -9,9 +9,10 @@ import { startCluster } from './support.ts';
 const within = { deadlineMs: 30_000 };
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
-  const started = performance.now();
+  const started = process.cpuUsage();
   await work();
-  return (performance.now() - started) / 1000;
+  const { user, system } = process.cpuUsage(started);
+  return (user + system) / 1e6;
 }
 
 async function requests(a: JoinableMesh, b: JoinableMesh, total: number, parallel: number) {

@@ -5,21 +5,18 @@
  */
 
 import { circuitRelayServer, circuitRelayTransport } from '@libp2p/circuit-relay-v2';
-import {
-  type Connection,
-  type Libp2p,
-  type PeerId as Libp2pPeerId,
-  type Stream,
-  start,
-  type Transport,
-} from '@libp2p/interface';
+import { type Connection, type Stream, type StreamHandler, start } from '@libp2p/interface';
 import { SkeinError } from '../../lib/errors.ts';
+import { invariant } from '../../lib/invariant.ts';
+import type { Components } from '../gossip.ts';
+import { decorate } from '../libp2p-adapters.ts';
+import type { Host } from '../libp2p-host.ts';
 import type { MeshLimits } from '../limits.ts';
 import type { Link } from '../link.ts';
 import type { PeerId } from '../types.ts';
 
 export type CircuitHostComponents = {
-  readonly host: Libp2p;
+  readonly host: Host;
   readonly limits: MeshLimits;
   readonly isAdmitted: (peer: PeerId) => boolean;
   /** Returns the direct link in use with `peer`, if it can carry circuits. */
@@ -38,87 +35,96 @@ export type CircuitHost = {
   relay(hop: Stream, source: Link, targetOf: CircuitHostComponents['carrierTo']): Promise<void>;
 };
 
-type TransportComponents = Parameters<ReturnType<typeof circuitRelayTransport>>[0];
-type ServerComponents = Parameters<ReturnType<typeof circuitRelayServer>>[0];
-type RawHandler = (stream: Stream, connection: Connection) => Promise<void>;
-
-/** The members of the library's server that its interface leaves out. */
-type Server = {
-  reservationStore: { get(peer: Libp2pPeerId): { readonly signal: AbortSignal } | undefined };
-  onHop: RawHandler;
-  stopHop(
-    request: { readonly connection: Connection },
-    options: unknown,
-  ): Promise<Stream | undefined>;
-};
-
 /** Bytes of one direction of a circuit that may wait in the relay before it pauses their sender. */
 const QUEUED_BYTES_MAX = 256 * 1024;
 
 /** Starts the library's transport. It keeps no timer and no connection of its own. */
 export async function createCircuitHost(components: CircuitHostComponents): Promise<CircuitHost> {
-  const { host, limits, isAdmitted, carrierTo } = components;
-  const { components: libp2p } = host as unknown as { components: TransportComponents };
-  const { peerId, logger, upgrader, addressManager, events } = libp2p;
-  const connectionManager = {
-    getConnections: (peer: Libp2pPeerId): Connection[] => {
-      const carrier = carrierTo(peer.toString());
-      if (carrier === undefined) throw new SkeinError('peer-unreachable', `no link with ${peer}`);
-      // A rarely probed link may have died unnoticed.
-      carrier.check();
-      return [carrier.connection];
-    },
-  };
-  const connectionGater = {
-    denyInboundRelayReservation: () => true,
-    denyInboundRelayedConnection: (_relay: Libp2pPeerId, from: Libp2pPeerId) =>
-      !isAdmitted(from.toString()),
-  };
-  const shared = { peerId, logger, connectionManager, connectionGater };
-  const transport = circuitRelayTransport()({
-    ...shared,
-    upgrader,
-    addressManager,
-    events,
-    // The mesh registers the protocols itself, behind its check of roles.
-    registrar: { handle: async () => {}, register: async () => '' },
-    transportManager: { listen: async () => {} },
-  } as unknown as TransportComponents) as Transport & { onStop: RawHandler };
-  await start(transport);
-
-  const createServer = (targetOf: typeof carrierTo): Server => {
-    const init = { hopTimeout: limits.dialMs, maxOutboundStopStreams: limits.circuitsMax };
-    const server = circuitRelayServer(init)(
-      shared as unknown as ServerComponents,
-    ) as unknown as Server;
-    const get = (peer: Libp2pPeerId) =>
-      targetOf(peer.toString()) && { signal: new AbortController().signal };
-    server.reservationStore = { get };
-    return server;
-  };
+  const { host, isAdmitted, carrierTo } = components;
+  const libp2p = host.services.parts.components;
+  const { part: transport, handler: onStop } = await startPart(libp2p, circuitRelayTransport(), {
+    connectionManager: decorate(libp2p.connectionManager, {
+      getConnections(peer) {
+        const carrier = checked(carrierTo(String(peer)));
+        if (carrier === undefined) throw new SkeinError('peer-unreachable', `no link with ${peer}`);
+        return [carrier];
+      },
+    }),
+    connectionGater: { denyInboundRelayedConnection: (_, from) => !isAdmitted(from.toString()) },
+    transportManager: decorate(libp2p.transportManager, { listen: async () => {} }),
+  });
   return {
     dial: (carrier, peer, signal) => {
       const address = carrier.connection.remoteAddr.encapsulate(`/p2p-circuit/p2p/${peer}`);
-      return transport.dial(address, { signal, upgrader });
+      return transport.dial(address, { signal, upgrader: libp2p.upgrader });
     },
-    accept: (stop, carrier) => transport.onStop(stop, carrier.connection),
-    relay: (hop, source, targetOf) => relayCircuit(createServer(targetOf), hop, source),
+    accept: async (stop, carrier) => onStop(stop, carrier.connection),
+    relay: (hop, source, carrierTo) => relayCircuit({ ...components, carrierTo }, hop, source),
   };
 }
 
-/** `server` is this circuit's own: so the stream that it opens is known to belong to `hop`. */
-async function relayCircuit(server: Server, hop: Stream, source: Link): Promise<void> {
+/** Starts a part of the library. The mesh calls its handler, behind its own check of roles. */
+async function startPart<Part>(
+  libp2p: Components,
+  create: (components: Components) => Part,
+  own: Partial<Components>,
+): Promise<{ part: Part; handler: StreamHandler }> {
+  let handler: StreamHandler | undefined;
+  const registrar = decorate(libp2p.registrar, {
+    async handle(_protocol, registered) {
+      handler = registered;
+    },
+    register: async () => '',
+  });
+  const part = create(decorate(libp2p, { ...own, registrar }));
+  await start(part);
+  invariant(handler !== undefined, 'the circuit relay registers a handler as it starts');
+  return { part, handler };
+}
+
+/** Probes a link before its use: a rarely probed one may have died unnoticed. */
+function checked(link: Link | undefined): Connection | undefined {
+  link?.check();
+  return link?.connection;
+}
+
+/** Each circuit has a server of its own, so the stream that it opens is known to belong to `hop`. */
+async function relayCircuit(components: CircuitHostComponents, hop: Stream, source: Link) {
+  const { host, limits, carrierTo } = components;
+  const libp2p = host.services.parts.components;
   let stop: Stream | undefined;
-  const stopHop = server.stopHop.bind(server);
-  server.stopHop = async (request, options) => {
-    stop = await stopHop(request, options);
-    return stop;
+  const onSend = new Map<Stream, (bytes: number) => void>();
+  const observed = (stream: Stream) =>
+    decorate(stream, {
+      send(data) {
+        onSend.get(stream)?.(data.byteLength);
+        return stream.send(data);
+      },
+    });
+  const getConnections = (peer: unknown): Connection[] => {
+    const target = checked(carrierTo(String(peer)));
+    if (target === undefined) return [];
+    const newStream: Connection['newStream'] = async (...args) => {
+      stop = await target.newStream(...args);
+      return observed(stop);
+    };
+    return [decorate(target, { newStream })];
   };
+  const init = { hopTimeout: limits.dialMs, maxOutboundStopStreams: limits.circuitsMax };
+  const { part: server, handler: onHop } = await startPart(libp2p, circuitRelayServer(init), {
+    connectionManager: decorate(libp2p.connectionManager, { getConnections }),
+    connectionGater: { denyInboundRelayReservation: () => true },
+  });
+  // The target is not known yet, so every peer gets a reservation. Only its signal would end one.
+  const signal = Object.assign(new AbortController().signal, { reset() {}, clear() {} });
+  const reservation = { addr: source.connection.remoteAddr, expiry: new Date(0), signal };
+  for (const { remotePeer } of host.getConnections())
+    server.reservations.set(remotePeer, reservation);
   try {
-    await server.onHop(hop, source.connection);
-    if (stop?.status !== 'open' || hop.status !== 'open') return;
-    throttle(hop, stop);
-    throttle(stop, hop);
+    await onHop(observed(hop), source.connection);
+    server.reservations.clear();
+    if (stop?.writeStatus !== 'writable' || hop.status !== 'open') return;
+    onSend.set(stop, throttle(hop)).set(hop, throttle(stop));
     const { promise, resolve } = Promise.withResolvers();
     for (const stream of [hop, stop]) stream.addEventListener('close', resolve);
     await promise;
@@ -128,8 +134,11 @@ async function relayCircuit(server: Server, hop: Stream, source: Link): Promise<
   }
 }
 
-/** The library's pipe reads whatever arrives. This makes the sender wait for a slow receiver. */
-function throttle(from: Stream, to: Stream): void {
+/**
+ * The library's pipe reads whatever arrives. This makes the sender wait for a slow receiver. Returns
+ * the function to call with the number of bytes that the pipe has passed on.
+ */
+function throttle(from: Stream): (bytes: number) => void {
   let queuedBytes = 0;
   const adjust = (): void => {
     const isFull = queuedBytes >= QUEUED_BYTES_MAX;
@@ -141,10 +150,8 @@ function throttle(from: Stream, to: Stream): void {
     queuedBytes += data.byteLength;
     if (queuedBytes >= QUEUED_BYTES_MAX) queueMicrotask(adjust);
   });
-  const send = to.send.bind(to);
-  to.send = (data) => {
-    queuedBytes -= data.byteLength;
+  return (bytes) => {
+    queuedBytes -= bytes;
     if (from.readStatus === 'paused') queueMicrotask(adjust);
-    return send(data);
   };
 }

@@ -3,16 +3,17 @@
  * Until the first circuit it is two protocol names and a request handler.
  */
 
-import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import type { Connection, Stream } from '@libp2p/interface';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { Host } from '../libp2p-host.ts';
 import type { MeshLimits } from '../limits.ts';
 import type { Link } from '../link.ts';
 import type { PeerId, RequestHandler } from '../types.ts';
 import type { CircuitHost } from './circuit-host.ts';
 
 export type CircuitsComponents = {
-  readonly host: Libp2p;
+  readonly host: Host;
   readonly log: Logger;
   readonly limits: MeshLimits;
   readonly isAdmitted: (peer: PeerId) => boolean;

@@ -26,7 +26,7 @@ import { FramedStream, type FramedStreamOptions } from '../framed-stream.ts';
 import { runHandler } from '../handlers.ts';
 import { RPC_PROTOCOL } from '../link.ts';
 import { LinkWatch } from '../link-watch.ts';
-import { createMuxerFactory, type YamuxMuxer } from '../muxer.ts';
+import { Muxer } from '../muxer.ts';
 import { RequestStream } from '../request-stream.ts';
 import { serveRequests } from '../rpc-server.ts';
 import type { Wire } from './handshake.ts';
@@ -55,8 +55,6 @@ type Phase =
   | { readonly kind: 'ended'; readonly reason: string };
 
 type FrameLimits = Pick<FramedStreamOptions, 'frameBytesMax' | 'receiveBytesMax'>;
-/** With the private method through which every frame of yamux passes. */
-type Muxer = YamuxMuxer & { handleFrame(frame: unknown): void };
 
 /** A stream's header is its protocol, or this and the reason why the connection ends. */
 const CLOSE_HEADER = 'close ';
@@ -97,8 +95,17 @@ export class Connection implements FleetConnection {
     this.#wire = wire;
     this.#owner = owner;
     this.#isHub = encrypted.direction === 'inbound';
-    this.#muxer = createMuxerFactory(clock, limits).createStreamMuxer(encrypted) as Muxer;
-    this.#memory = new HeldMemory(wire, this.#muxer, limits);
+    this.#muxer = new Muxer(encrypted, clock, {
+      streamsMax: limits.streamsMax,
+      windowBytesMax: limits.windowBytesMax,
+      copiesInput: true,
+      accepts: (header) => {
+        this.#throttle?.count('frame');
+        this.#memory.count(header);
+        return this.#phase.kind !== 'ended';
+      },
+    });
+    this.#memory = new HeldMemory(limits.streamsHeldBytesMax);
     this.#throttle = this.#isHub ? new ReadThrottle(components, socket) : undefined;
     this.#watch = this.#startWatch();
     this.#requests = new RequestStream({ clock, limits: STREAM_LIMITS }, () =>
@@ -153,16 +160,17 @@ export class Connection implements FleetConnection {
 
   /** The reason goes first: a peer that sees its streams reset may close without reading on. */
   async #tellReason(reason: string): Promise<void> {
-    const stream = await this.#muxer.createStream();
+    const stream = await this.#muxer.yamux.createStream();
     stream.send(Buffer.from(CLOSE_HEADER + reason).subarray(0, HEADER_BYTES_MAX));
-    this.#muxer.abort(new Error(reason));
+    this.#muxer.yamux.abort(new Error(reason));
+    this.#muxer.scheduler.sendAll();
     await this.#wire.encrypted.close();
   }
 
   #drop(end: ConnectionEnd): void {
     if (!this.#maybeEnd(end)) return;
     const error = new Error(end.reason);
-    this.#muxer.abort(error);
+    this.#muxer.yamux.abort(error);
     this.#wire.tcp.abort(error);
   }
 
@@ -183,7 +191,7 @@ export class Connection implements FleetConnection {
   #startWatch(): LinkWatch {
     const { clock, limits } = this.#components;
     const { hubIdleMs, siteIdleMs, reactionMs, answerMs } = limits;
-    const probe = () => this.#muxer.sendPing(PROBE_ID);
+    const probe = () => this.#muxer.scheduler.ping(PROBE_ID);
     const onDead = (silentMs: number) =>
       this.#drop({ by: 'network', reason: `nothing arrived for ${Math.round(silentMs / 1000)} s` });
     // Yamux answers by itself, also to the scheduler's pings in the midst of bulk data.
@@ -195,24 +203,22 @@ export class Connection implements FleetConnection {
 
   #listen(): void {
     const { socket, tcp } = this.#wire;
-    const muxer = this.#muxer;
+    const { yamux } = this.#muxer;
     const lose = (reason = 'the connection broke') => this.#drop({ by: 'network', reason });
-    const handleFrame = muxer.handleFrame.bind(muxer);
-    muxer.handleFrame = (frame) => {
-      this.#throttle?.count('frame');
-      if (this.#phase.kind !== 'ended') handleFrame(frame);
-    };
-    muxer.addEventListener('stream', ({ detail }) => this.#onStream(detail));
+    yamux.addEventListener('stream', ({ detail }) => this.#onStream(detail));
     // Any bytes count: on a slow link one encrypted message may take longer than a probe's time.
     socket.prependListener('data', () => this.#watch.heard());
-    socket.on('data', () => (muxer.status === 'open' ? this.#checkMemory() : lose()));
+    socket.on('data', () => (yamux.status === 'open' ? this.#checkMemory() : lose()));
     tcp.addEventListener('close', ({ error }) => lose(error?.message));
     if (tcp.status !== 'open') lose();
   }
 
   #checkMemory(): void {
     this.#memory.maybeShed();
-    if (this.#memory.isWireOverfull) this.#drop({ by: 'us', reason: 'too much data waits' });
+    // Only closing the connection frees what is held below the streams, such as a frame of 4 GiB.
+    const heldBytes = this.#muxer.heldBytes + this.#wire.tcp.writeBufferLength;
+    if (heldBytes > this.#components.limits.wireHeldBytesMax)
+      this.#drop({ by: 'us', reason: 'too much data waits' });
   }
 
   #bodyLimits(): FrameLimits {
@@ -225,7 +231,7 @@ export class Connection implements FleetConnection {
   async #open(protocol: string, frameLimits: FrameLimits): Promise<FramedStream> {
     this.#throwIfEnded();
     try {
-      const stream = await this.#muxer.createStream();
+      const stream = await this.#muxer.yamux.createStream();
       stream.send(Buffer.from(protocol));
       this.#watch.sent();
       return this.#frame(stream, protocol, frameLimits);

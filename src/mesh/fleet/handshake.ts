@@ -8,7 +8,8 @@ import { AbstractMessageStream, type MessageStreamInit, type SendResult } from '
 import type { Uint8ArrayList } from 'uint8arraylist';
 import type { Logger } from '../../lib/logger.ts';
 import type { Identity } from '../identity.ts';
-import { adaptEncrypter, adaptLogger } from '../libp2p-adapters.ts';
+import { adaptLogger } from '../libp2p-adapters.ts';
+import { NOISE_CRYPTO } from '../noise-ciphers.ts';
 import type { Turnstile } from './turnstile.ts';
 
 /** The layers of an authenticated connection, from the lowest. */
@@ -38,7 +39,7 @@ export function createHandshaker(
   const logger = adaptLogger(log);
   // Noise uses its other components only to negotiate a muxer.
   const components = { privateKey, logger } as NoiseComponents;
-  const encrypter = adaptEncrypter(noise({ prologueBytes: PROLOGUE })(components));
+  const encrypter = noise({ crypto: NOISE_CRYPTO, prologueBytes: PROLOGUE })(components);
   const streamLog = logger.forComponent('fleet');
   // Otherwise each layer and stream of each connection has a logger of its own.
   streamLog.newScope = () => streamLog;
@@ -61,12 +62,11 @@ export function createHandshaker(
 
 /** A socket as a stream of libp2p, whose TCP transport takes no socket that another has accepted. */
 class SocketStream extends AbstractMessageStream {
-  /** Read by noise-shortcut.ts. */
-  readonly socket: Socket;
+  readonly #socket: Socket;
 
   constructor(socket: Socket, turnstile: Turnstile, init: MessageStreamInit) {
     super(init);
-    this.socket = socket;
+    this.#socket = socket;
     socket.on('data', (packet: Buffer) => this.onData(packet));
     socket.on('drain', () => this.safeDispatchEvent('drain'));
     // An error also closes the socket.
@@ -78,22 +78,22 @@ class SocketStream extends AbstractMessageStream {
   }
 
   sendData(data: Uint8ArrayList): SendResult {
-    return { sentBytes: data.byteLength, canSendMore: this.socket.write(data.subarray()) };
+    return { sentBytes: data.byteLength, canSendMore: this.#socket.write(data.subarray()) };
   }
 
   sendReset(): void {
-    this.socket.destroy();
+    this.#socket.destroy();
   }
 
   sendPause(): void {
-    this.socket.pause();
+    this.#socket.pause();
   }
 
   sendResume(): void {
-    this.socket.resume();
+    this.#socket.resume();
   }
 
   async close(): Promise<void> {
-    this.socket.end(this.writeBuffer.subarray());
+    this.#socket.end(this.writeBuffer.subarray());
   }
 }

@@ -1,51 +1,39 @@
 /**
- * Bounds the memory of one connection. Yamux's windows do not: a peer can announce a frame of 4 GiB,
- * send single bytes that each keep a packet in memory, or ask for answers that it never reads.
+ * Bounds the memory of one connection's streams. Yamux's windows do not: a peer can send single bytes
+ * that each take a buffer, or ask for answers that it never reads.
  */
 
 import type { Stream } from '@libp2p/interface';
 import { SkeinError } from '../../lib/errors.ts';
 import { BUFFER_OVERHEAD_BYTES } from '../frame-decoder.ts';
 import type { FramedStream } from '../framed-stream.ts';
-import type { YamuxMuxer } from '../muxer.ts';
-import type { YamuxFrame } from '../yamux-frames.ts';
-import type { Wire } from './handshake.ts';
-import type { FleetLimits } from './limits.ts';
+import { FRAME_TYPE, type YamuxHeader } from '../yamux-frames.ts';
 
-/** The private members of libp2p's objects that are used here. */
-type BufferList = { readonly byteLength: number; readonly bufs: readonly unknown[] };
-type Receiver = { onData(bytes: YamuxFrame): void };
-type Buffering = Receiver & { readonly readBuffer: BufferList; readonly writeBuffer: BufferList };
-type DecodingMuxer = YamuxMuxer & { readonly decoder: { readonly buffer: BufferList } };
+/** `buffers` counts the frames in libp2p's read buffer, of which it tells only the bytes. */
+type Held = { readonly framed: FramedStream; readonly stream: Stream; buffers: number };
 
 export class HeldMemory {
-  readonly #layers: readonly Buffering[];
-  readonly #muxer: DecodingMuxer;
-  readonly #limits: FleetLimits;
-  readonly #streams = new Map<FramedStream, Buffering>();
+  readonly #bytesMax: number;
+  /** By `Stream.id`, which is yamux's number of the stream. */
+  readonly #streams = new Map<string, Held>();
 
-  constructor({ tcp, encrypted }: Wire, muxer: YamuxMuxer, limits: FleetLimits) {
-    this.#layers = [tcp, encrypted] as unknown as Buffering[];
-    this.#muxer = muxer as DecodingMuxer;
-    this.#limits = limits;
-    copyInput(muxer);
-  }
-
-  /** True if the layers below the streams hold too much, which only closing the connection frees. */
-  get isWireOverfull(): boolean {
-    const { decoder, scheduler } = this.#muxer;
-    let bytes = memoryOf(decoder.buffer) + scheduler.queuedBytes;
-    for (const { writeBuffer } of this.#layers) bytes += memoryOf(writeBuffer);
-    return bytes > this.#limits.wireHeldBytesMax;
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
   }
 
   /** Counts a stream until it closes. */
   add(framed: FramedStream, stream: Stream): void {
     if (framed.closed.aborted) return;
-    const buffering = stream as unknown as Buffering;
-    copyInput(buffering);
-    this.#streams.set(framed, buffering);
-    stream.addEventListener('close', () => this.#streams.delete(framed));
+    const held = { framed, stream, buffers: 0 };
+    this.#streams.set(stream.id, held);
+    stream.addEventListener('close', () => this.#streams.delete(stream.id));
+  }
+
+  /** Counts a frame before yamux gets it. */
+  count({ type, stream, length }: YamuxHeader): void {
+    const held = this.#streams.get(String(stream));
+    if (held === undefined || type !== FRAME_TYPE.data || length === 0) return;
+    held.buffers = held.stream.readBufferLength > 0 ? held.buffers + 1 : 1;
   }
 
   /** Resets the fullest stream if all together hold too much. */
@@ -53,24 +41,14 @@ export class HeldMemory {
     let totalBytes = 0;
     let mostBytes = 0;
     let fullest: FramedStream | undefined;
-    for (const [framed, { readBuffer }] of this.#streams) {
-      const bytes = framed.heldBytes + memoryOf(readBuffer);
+    for (const { framed, stream, buffers } of this.#streams.values()) {
+      const unread = stream.readBufferLength;
+      const bytes = framed.heldBytes + (unread > 0 ? unread + buffers * BUFFER_OVERHEAD_BYTES : 0);
       totalBytes += bytes;
       if (bytes > mostBytes) [mostBytes, fullest] = [bytes, framed];
     }
-    const bytesMax = this.#limits.streamsHeldBytesMax;
-    if (fullest === undefined || totalBytes <= bytesMax) return;
-    const text = `the streams with ${fullest.peer} hold more than ${bytesMax} unread bytes`;
+    if (fullest === undefined || totalBytes <= this.#bytesMax) return;
+    const text = `the streams with ${fullest.peer} hold more than ${this.#bytesMax} unread bytes`;
     fullest.abort(new SkeinError('stream-closed', text, { retryable: true }));
   }
-}
-
-function memoryOf({ byteLength, bufs }: BufferList): number {
-  return byteLength + bufs.length * BUFFER_OVERHEAD_BYTES;
-}
-
-/** A view would keep its whole packet in memory, uncounted. */
-function copyInput(receiver: Receiver): void {
-  const onData = receiver.onData.bind(receiver);
-  receiver.onData = (bytes) => onData(new Uint8Array(bytes.subarray()));
 }

@@ -25,7 +25,7 @@ const dataHeader = (length: number) =>
 
 /** An admitted site without yamux, which sends frames as they are and answers nothing. */
 async function startRawSite(t: Test) {
-  const hub = await startHub(t, { wireHeldBytesMax: MIB });
+  const hub = await startHub(t, { wireHeldBytesMax: MIB, streamsHeldBytesMax: MIB });
   const handshaker = createHandshaker(await createIdentity(), {
     log: silentLogger,
     turnstile: new Turnstile(hub.clock),
@@ -114,6 +114,27 @@ t.test('fleet limits: an endless frame ends the connection', async (t) => {
   const { send, ended } = await startRawSite(t);
   send(dataHeader(2 ** 31), Buffer.alloc(2 * MIB));
   t.match(await ended, { reason: 'too much data waits' });
+});
+
+t.test('fleet limits: single bytes of an endless frame count with their buffers', async (t) => {
+  const { send, ended } = await startRawSite(t);
+  send(dataHeader(2 ** 31));
+  for (let n = 0; n < 6000; n++) send(Buffer.of(0));
+  t.match(await ended, { reason: 'too much data waits' });
+});
+
+t.test('fleet limits: single bytes on a paused stream count with their buffers', async (t) => {
+  const { hub, send } = await startRawSite(t);
+  let unread: MeshStream | undefined;
+  hub.streams.set('/unread', (stream) => {
+    unread = stream;
+  });
+  const pausing = Buffer.alloc(4 + 100_000);
+  pausing.writeUInt32BE(100_000);
+  send(windowUpdate(1, FLAG_SYN), dataHeader(7), Buffer.from('/unread'));
+  send(dataHeader(pausing.length), pausing);
+  send(...Array.from({ length: 6000 }, () => [dataHeader(1), Buffer.of(0)]).flat());
+  await t.resolves(until(() => unread?.closed.aborted === true));
 });
 
 t.test('fleet limits: a huge window does not draw a download into memory', async (t) => {
