@@ -8,7 +8,7 @@ import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import t from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
-import { rebootResultOf } from '../../src/features/maintenance/kinds/reboots/reboot-note.ts';
+import { rebootResultOf } from '../../src/features/maintenance/cluster/reboots/reboot-result.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import type { Node } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

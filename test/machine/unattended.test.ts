@@ -3,7 +3,7 @@
 import { writeFile } from 'node:fs/promises';
 import type { V1Node } from '@kubernetes/client-node';
 import t, { type Test } from 'tap';
-import { RESULT_ANNOTATION } from '../../src/features/maintenance/kinds/reboots/reboot-note.ts';
+import { RESULT_ANNOTATION } from '../../src/features/maintenance/cluster/reboots/reboot-result.ts';
 import type { Upgrade } from '../../src/features/maintenance/kinds/upgrades/upgrade.ts';
 import { builtPackage } from '../e2e/support/built-package.ts';
 import { SignedPackages } from '../e2e/support/signed-packages.ts';

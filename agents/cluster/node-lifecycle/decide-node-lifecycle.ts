@@ -1,9 +1,9 @@
 /** Conditions, taints and evictions that follow from a node's liveness and reports. Pure. */
 
-import { UPGRADING_ANNOTATION } from '../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isHostUp, SKEIN_DOWN_MESSAGE, STOPPED_AT_ANNOTATION } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
+import { UPGRADING_ANNOTATION } from '../../common/node-maintenance.ts';
 import {
   TAINT_NOT_READY,
   TAINT_OUT_OF_SERVICE,

@@ -6,7 +6,7 @@ import {
   isInPhase,
   type Upgrade,
   WITNESS_NOT_UPGRADED,
-} from '../../features/maintenance/kinds/upgrades/upgrade.ts';
+} from '../../features/maintenance/index.ts';
 import { findCondition } from '../../resources/common/conditions.ts';
 import type { KubeObject } from '../../resources/types.ts';
 

@@ -1,11 +1,11 @@
 /** Explains why a node is not ready, or takes no new pods. */
 
 import { isHostUp } from '../../../../agents/common/host-state.ts';
+import { isCordonedForReboot } from '../../../../agents/common/node-maintenance.ts';
 import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
-import { isCordonedForReboot } from '../../../features/maintenance/kinds/reboots/reboot-note.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import {

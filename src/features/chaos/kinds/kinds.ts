@@ -70,9 +70,6 @@ export const INJECT_ANNOTATION = 'chaos-mesh.org/inject';
 /** The user with whose rights the spec was admitted. Only admission sets it. */
 export const AUTHOR_ANNOTATION = 'chaos.skein.io/author';
 
-/** On a Node while a NodeChaos drains it. */
-export const DRAIN_ANNOTATION = 'chaos.skein.io/drain';
-
 /** Chaos Mesh has this definition, and Skein does not. */
 export const CHAOS_MESH_MARKER = 'podnetworkchaos.chaos-mesh.org';
 

@@ -5,7 +5,7 @@ import { escapeControls } from '../../../cli/describe-why.ts';
 import { say, sayAside } from '../../../cli/output.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
-import { WITNESS_NOT_UPGRADED } from '../../maintenance/kinds/upgrades/upgrade.ts';
+import { WITNESS_NOT_UPGRADED } from '../../maintenance/index.ts';
 import { type Bundle, type BundleStatus, SITE_COUNTS, sourceOf } from '../kinds/bundle.ts';
 import { revisionName } from '../kinds/bundle-revision.ts';
 import type { ReportedSite } from '../kinds/site-facts.ts';

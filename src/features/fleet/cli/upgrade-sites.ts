@@ -5,12 +5,8 @@ import { createReadStream } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { askKubectl, kubectlFlagsOf, usesKubeconfig } from '../../../cli/cluster-access.ts';
-import {
-  checkPackages,
-  namePrefixOf,
-  uploadPackages,
-} from '../../maintenance/cli/package-files.ts';
-import type { Upgrade } from '../../maintenance/kinds/upgrades/upgrade.ts';
+import type { Upgrade } from '../../maintenance/index.ts';
+import { checkPackages, namePrefixOf, uploadPackages } from '../../maintenance/index.ts';
 import { HUB_UNDO_ANNOTATION } from '../kinds/artifacts.ts';
 import type { Bundle, RolloutPolicy } from '../kinds/bundle.ts';
 import type { BundleContent } from '../kinds/bundle-content.ts';

@@ -19,7 +19,8 @@ import {
   type Schema,
   text,
 } from '../../../resources/apiextensions/schema-builders.ts';
-import { WINDOW_SCHEMA } from '../../maintenance/kinds/upgrades/maintenance-window.ts';
+import { toOpenApi } from '../../../resources/declared/schema.ts';
+import { WINDOW_SCHEMA } from '../../maintenance/index.ts';
 import { ADDRESS_PATTERN, ADDRESSES_MAX, HUB_NAME, LABELS_MAX } from './hub.ts';
 import { SERVICE_SHARING_SCHEMA } from './services.ts';
 import { SITE_NAME_PATTERN } from './site.ts';
@@ -59,7 +60,7 @@ const SPEC = object({
   ),
   maintenanceWindows: about(
     'When a new revision of a Bundle may be applied. Default: at any time.',
-    list({ ...WINDOW_SCHEMA, description: 'Some hours of the week.' }, 16),
+    list({ ...toOpenApi(WINDOW_SCHEMA), description: 'Some hours of the week.' }, 16),
   ),
   services: SERVICE_SHARING_SCHEMA,
 });

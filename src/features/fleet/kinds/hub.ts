@@ -2,7 +2,7 @@
 
 import type { Condition } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import type { MaintenanceWindow } from '../../maintenance/kinds/upgrades/maintenance-window.ts';
+import type { MaintenanceWindow } from '../../maintenance/index.ts';
 import type { ServiceSharing } from './services.ts';
 
 export type HubSpec = {

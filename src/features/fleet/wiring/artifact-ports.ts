@@ -9,9 +9,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { peerOfNode, readMembers } from '../../../membership/members.ts';
 import { remoteBlobs, serveSiteBlobs } from '../../../mesh/blob-stream.ts';
-import { Refusal } from '../../maintenance/node/upgrades/machine.ts';
-import { PackageStore } from '../../maintenance/node/upgrades/package-store.ts';
-import { installersOf } from '../../maintenance/wiring/installers.ts';
+import { installersOf, PackageStore, Refusal } from '../../maintenance/index.ts';
 import type {
   ArtifactPorts,
   ImagePorts,

@@ -5,11 +5,12 @@ import { leavesInDrain, maybeEvict } from '../../../../../agents/cluster/common/
 import { addNodeIndex, podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
+import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
 import type { KindName, ReconcileResult } from '../../../../client/types.ts';
 import type { Injection } from '../../kinds/injection.ts';
-import { CHAOS_KINDS, DRAIN_ANNOTATION } from '../../kinds/kinds.ts';
+import { CHAOS_KINDS } from '../../kinds/kinds.ts';
 import {
   type DrainNote,
   drainNoteOf,

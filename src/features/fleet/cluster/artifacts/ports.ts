@@ -2,7 +2,7 @@
 
 import type { BlobSource } from '../../../../contracts/blobs.ts';
 import type { Channels } from '../../../../contracts/channels.ts';
-import type { Installers } from '../../../maintenance/protocol/installer.ts';
+import type { Installers } from '../../../maintenance/index.ts';
 
 export type NodeImages = {
   readonly node: string;

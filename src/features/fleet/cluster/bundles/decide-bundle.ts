@@ -6,7 +6,7 @@ import {
   describeWindow,
   isWindowOpen,
   type MaintenanceWindow,
-} from '../../../maintenance/kinds/upgrades/maintenance-window.ts';
+} from '../../../maintenance/index.ts';
 import type { BundleReport, ReplicaShare } from '../../kinds/bundle-sections.ts';
 import type { BundleProgress, Release, StoredAssignment } from '../../kinds/site-bundle.ts';
 

@@ -26,7 +26,7 @@ import { RELEASE_NAME, targetNamespaceOf } from '../../../../resources/foreign/h
 import type { Job, Pod, StatefulSet } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import type { HelmChart } from '../../../charts/index.ts';
-import type { Upgrade } from '../../../maintenance/kinds/upgrades/upgrade.ts';
+import type { Upgrade } from '../../../maintenance/index.ts';
 import { manifestOf, type Rendered } from './render.ts';
 
 export type ReleaseComponents = ApplierComponents & {

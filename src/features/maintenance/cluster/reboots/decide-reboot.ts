@@ -1,7 +1,8 @@
 /** Decides the next step of the cluster's reboots. Pure. */
 
-import type { RebootNote, RebootResult } from '../../kinds/reboots/reboot-note.ts';
+import type { RebootNote } from '../../../../../agents/common/node-maintenance.ts';
 import type { NodeFacts, PolicyFacts, World } from './facts.ts';
+import type { RebootResult } from './reboot-result.ts';
 
 export type Step = { readonly node: NodeFacts; readonly message: string } & (
   | { readonly kind: 'wait' | 'evict' }

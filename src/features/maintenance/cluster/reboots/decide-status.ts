@@ -1,8 +1,8 @@
 /** Says where a RebootPolicy stands. Pure. */
 
-import { RESULT_ANNOTATION, type RebootResult } from '../../kinds/reboots/reboot-note.ts';
 import { isOverdue, type Step, standingResult, whyPassedOver } from './decide-reboot.ts';
 import type { NodeFacts, PolicyFacts, World } from './facts.ts';
+import { RESULT_ANNOTATION, type RebootResult } from './reboot-result.ts';
 
 type Verdict = { readonly reason: string; readonly message: string };
 

@@ -1,8 +1,9 @@
 /** What the decisions about reboots are made from. */
 
-import type { RebootNote, RebootResult } from '../../kinds/reboots/reboot-note.ts';
+import type { RebootNote } from '../../../../../agents/common/node-maintenance.ts';
 import type { RebootPolicySpec } from '../../kinds/reboots/reboot-policy.ts';
 import type { RebootOrder, RebootReport } from '../../protocol/reboots.ts';
+import type { RebootResult } from './reboot-result.ts';
 
 /** By name. `down` has the voters, witnesses too, that do not follow the leader now. */
 export type Voters = { readonly leader: string; readonly down: readonly string[] };

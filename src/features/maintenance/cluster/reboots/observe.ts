@@ -5,6 +5,7 @@ import { leavesInDrain } from '../../../../../agents/cluster/common/drain.ts';
 import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
+import { DRAIN_ANNOTATION, rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
 import { TAINT_UNSCHEDULABLE, tolerates } from '../../../../../agents/common/taints.ts';
 import { sinceMs } from '../../../../../agents/common/times.ts';
 import { keyOf } from '../../../../client/keys.ts';
@@ -19,13 +20,12 @@ import {
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import { DRAIN_ANNOTATION } from '../../../chaos/kinds/kinds.ts';
-import { rebootNoteOf, rebootResultOf } from '../../kinds/reboots/reboot-note.ts';
+import { describeWindow, isWindowOpen } from '../../kinds/maintenance-window.ts';
 import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboots/reboot-policy.ts';
-import { describeWindow, isWindowOpen } from '../../kinds/upgrades/maintenance-window.ts';
 import { isChangingNodes, UPGRADES, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
 import type { RebootReport } from '../../protocol/reboots.ts';
 import type { NodeFacts, PolicyFacts, Voters, World } from './facts.ts';
+import { rebootResultOf } from './reboot-result.ts';
 
 type Answers = { readonly voters: Voters; reportOf(node: string): RebootReport | undefined };
 

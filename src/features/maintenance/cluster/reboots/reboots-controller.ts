@@ -5,9 +5,9 @@ import {
   type ControllerDeps,
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
+import { REBOOT_ANNOTATION, rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
 import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
 import type { KindName } from '../../../../client/types.ts';
-import { REBOOT_ANNOTATION, rebootNoteOf } from '../../kinds/reboots/reboot-note.ts';
 import { REBOOT_POLICIES } from '../../kinds/reboots/reboot-policy.ts';
 import type { RebootPorts } from './facts.ts';
 

@@ -6,6 +6,7 @@ import { addNodeIndex } from '../../../../../agents/cluster/common/pod-index.ts'
 import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
+import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { sameStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
@@ -13,16 +14,12 @@ import type { KindName, ReconcileResult } from '../../../../client/types.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import {
-  REBOOT_ANNOTATION,
-  RESULT_ANNOTATION,
-  type RebootResult,
-} from '../../kinds/reboots/reboot-note.ts';
 import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboots/reboot-policy.ts';
 import { decideReboot, type Step } from './decide-reboot.ts';
 import { decideStatus, REMEDIES, type Standing } from './decide-status.ts';
 import type { RebootPorts } from './facts.ts';
 import { observe, podsToDrain, policyOf, readPolicies } from './observe.ts';
+import { RESULT_ANNOTATION, type RebootResult } from './reboot-result.ts';
 import { Reports } from './reports.ts';
 
 type Context = ControllerContext & { readonly reports: Reports };

@@ -1,6 +1,6 @@
 /** When a node may be restarted, which one is next, and whether it has come back healthy. Pure. */
 
-import { describeWindow, isWindowOpen } from '../../kinds/upgrades/maintenance-window.ts';
+import { describeWindow, isWindowOpen } from '../../kinds/maintenance-window.ts';
 import { holdsLevel, type NodeProgress, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
 import { isUnderWay } from '../../protocol/installer.ts';
 import {

@@ -9,10 +9,10 @@ import {
   lacksPodNetwork,
   NETWORK_UNAVAILABLE,
 } from '../../../../../agents/common/host-state.ts';
+import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import type { KindName } from '../../../../client/types.ts';
 import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { REBOOT_ANNOTATION } from '../../kinds/reboots/reboot-note.ts';
 import {
   nodeInTurn,
   UPGRADE_KEYS,

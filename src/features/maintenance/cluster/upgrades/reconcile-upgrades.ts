@@ -2,6 +2,7 @@
 
 import { addNodeIndex } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isNodeReady } from '../../../../../agents/common/host-state.ts';
+import { UPGRADING_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { sameStatus } from '../../../../../agents/common/writes.ts';
 import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
 import type { KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
@@ -13,7 +14,6 @@ import {
   nodeInTurn,
   UPGRADE_KEYS,
   UPGRADES,
-  UPGRADING_ANNOTATION,
   type Upgrade,
 } from '../../kinds/upgrades/upgrade.ts';
 import { decideUpgrade } from './decide-upgrade.ts';

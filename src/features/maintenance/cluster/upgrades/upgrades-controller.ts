@@ -5,14 +5,10 @@ import {
   type ControllerDeps,
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
+import { UPGRADING_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
 import type { KindName } from '../../../../client/types.ts';
-import {
-  hasEnded,
-  UPGRADES,
-  UPGRADING_ANNOTATION,
-  type Upgrade,
-} from '../../kinds/upgrades/upgrade.ts';
+import { hasEnded, UPGRADES, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
 import type { UpgradePorts } from './ports.ts';
 
 const FIRST_USE: readonly Trigger[] = [

@@ -17,13 +17,14 @@ import {
   orElse,
   text,
 } from '../../../../resources/apiextensions/schema-builders.ts';
-import { WINDOW_SCHEMA } from '../upgrades/maintenance-window.ts';
+import { toOpenApi } from '../../../../resources/declared/schema.ts';
+import { WINDOW_SCHEMA } from '../maintenance-window.ts';
 
 const seconds = (fallback: number, minimum: number) => orElse(fallback, int32(minimum, 86_400));
 
 const SPEC = object({
   nodeSelector: about('The labels of its nodes. Default: all nodes.', map(text(0, 63), 64)),
-  window: WINDOW_SCHEMA,
+  window: toOpenApi(WINDOW_SCHEMA),
   suspend: about('Begins no reboot, and cancels a drain.', { type: 'boolean' }),
   periodSeconds: about('How often each node is asked whether it needs a reboot.', seconds(300, 1)),
   drainTimeoutSeconds: about('After this long a drain is given up.', seconds(900, 10)),

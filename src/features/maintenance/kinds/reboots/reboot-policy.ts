@@ -2,7 +2,7 @@
 
 import type { Condition } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import type { MaintenanceWindow } from '../upgrades/maintenance-window.ts';
+import type { MaintenanceWindow } from '../maintenance-window.ts';
 
 export type RebootPolicySpec = {
   readonly nodeSelector?: Readonly<Record<string, string>>;

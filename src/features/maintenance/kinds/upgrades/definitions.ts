@@ -22,7 +22,8 @@ import {
   type Schema,
   text,
 } from '../../../../resources/apiextensions/schema-builders.ts';
-import { WINDOW_SCHEMA } from './maintenance-window.ts';
+import { toOpenApi } from '../../../../resources/declared/schema.ts';
+import { WINDOW_SCHEMA } from '../maintenance-window.ts';
 import { DEFAULT_SECONDS, END_PHASES, NODE_STATES, PHASES } from './upgrade.ts';
 
 const string: Schema = { type: 'string' };
@@ -49,7 +50,7 @@ const SPEC = object({
       'self.map(p, p.digest) == oldSelf.map(p, p.digest)',
     ),
   ),
-  window: WINDOW_SCHEMA,
+  window: toOpenApi(WINDOW_SCHEMA),
   stableSeconds: about(
     'How long each node has to stay healthy.',
     orElse(DEFAULT_SECONDS.stable, int32(1, 900)),

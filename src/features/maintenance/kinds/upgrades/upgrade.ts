@@ -2,7 +2,7 @@
 
 import type { Condition } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import type { MaintenanceWindow } from './maintenance-window.ts';
+import type { MaintenanceWindow } from '../maintenance-window.ts';
 
 export type UpgradePackage = {
   readonly architecture: string;
@@ -51,9 +51,6 @@ export type UpgradeKey = KubeObject & { readonly spec: { readonly publicKey: str
 /** The names of the definitions. */
 export const UPGRADES = 'upgrades.skein.io';
 export const UPGRADE_KEYS = 'upgradekeys.skein.io';
-
-/** On the Node whose turn it is, until it is Ready again: the name of the Upgrade. */
-export const UPGRADING_ANNOTATION = 'skein.io/upgrading';
 
 /** The reason of Healthy while all nodes have the version, and a witness lacks it. */
 export const WITNESS_NOT_UPGRADED = 'WitnessNotUpgraded';

@@ -3,6 +3,7 @@
 import { allowsNode } from '../../../../../agents/cluster/common/provisioners.ts';
 import { isHostUp, isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
+import { isCordonedForReboot } from '../../../../../agents/common/node-maintenance.ts';
 import { ROLE_LABEL } from '../../../../../agents/common/node-role.ts';
 import { deadlineStartMs } from '../../../../../agents/common/times.ts';
 import { volumeSpaceOf } from '../../../../../agents/common/volume-space.ts';
@@ -12,7 +13,6 @@ import {
   type ReplicatedVolume,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
-import { isCordonedForReboot } from '../../../maintenance/kinds/reboots/reboot-note.ts';
 import type { NodeFacts, VolumeFacts } from './facts.ts';
 import { type Context, changingVolumesOn, classOf } from './objects.ts';
 

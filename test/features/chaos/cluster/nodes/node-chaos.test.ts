@@ -1,6 +1,7 @@
 /** NodeChaos through the chaos controller: its choice across leaders, its guards, and drains. */
 
 import t, { type Test } from 'tap';
+import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import type { KindName } from '../../../../../src/client/types.ts';
 import type { Voters } from '../../../../../src/features/chaos/cluster/nodes/choose-nodes.ts';
 import type { NodeChaosPorts } from '../../../../../src/features/chaos/cluster/nodes/ports.ts';
@@ -8,10 +9,7 @@ import {
   INJECTION_KIND,
   type Injection,
 } from '../../../../../src/features/chaos/kinds/injection.ts';
-import {
-  DRAIN_ANNOTATION,
-  PAUSE_ANNOTATION,
-} from '../../../../../src/features/chaos/kinds/kinds.ts';
+import { PAUSE_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
 import { pod } from '../../../../agents/cluster/support.ts';
 import { ChaosCluster, NODES } from '../support.ts';
 

@@ -1,7 +1,7 @@
 /** The objects of a cluster that keep node a from rebooting. */
 
 import t from 'tap';
-import { DRAIN_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
+import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { observe } from '../../../../../src/features/maintenance/cluster/reboots/observe.ts';
 import { REBOOT_POLICIES } from '../../../../../src/features/maintenance/kinds/reboots/reboot-policy.ts';
 import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';

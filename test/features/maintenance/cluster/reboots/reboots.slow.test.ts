@@ -1,5 +1,5 @@
 import t from 'tap';
-import { RESULT_ANNOTATION } from '../../../../../src/features/maintenance/kinds/reboots/reboot-note.ts';
+import { RESULT_ANNOTATION } from '../../../../../src/features/maintenance/cluster/reboots/reboot-result.ts';
 import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
 import { REPLICATED_VOLUMES } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { POLICIES, Site } from './site.ts';

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { BUNDLE_ANNOTATION } from '../../../../../src/contracts/manifests.ts';
-import { isWindowOpen } from '../../../../../src/features/maintenance/kinds/upgrades/maintenance-window.ts';
+import { isWindowOpen } from '../../../../../src/features/maintenance/kinds/maintenance-window.ts';
 import { Machine, packagesOf } from './fake-site.ts';
 import { Rollout } from './rollout.ts';
 

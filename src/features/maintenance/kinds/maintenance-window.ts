@@ -1,6 +1,7 @@
 /** The hours of the week in which work on a node may begin. Pure. */
 
-import { isClockSet } from '../../../../lib/unset-clock.ts';
+import type { Infer } from '../../../lib/schema.ts';
+import { isClockSet } from '../../../lib/unset-clock.ts';
 import {
   about,
   checked,
@@ -9,17 +10,9 @@ import {
   object,
   rule,
   text,
-} from '../../../../resources/apiextensions/schema-builders.ts';
+} from '../../../resources/declared/schema.ts';
 
-export type MaintenanceWindow = {
-  /** The days on which it opens. Default: all. */
-  readonly days?: readonly string[];
-  /** `HH:MM`. An end that is not after the start is on the next day. */
-  readonly start: string;
-  readonly end: string;
-  /** Default UTC. */
-  readonly timeZone?: string;
-};
+export type MaintenanceWindow = Infer<typeof WINDOW_SCHEMA>;
 
 const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 const TIME = checked(

@@ -1,0 +1,19 @@
+/** What other features may use of upgrades. It loads schemas, so import it only on first use. */
+
+export { checkPackages, namePrefixOf, uploadPackages } from './cli/package-files.ts';
+export {
+  describeWindow,
+  isWindowOpen,
+  type MaintenanceWindow,
+  WINDOW_SCHEMA,
+} from './kinds/maintenance-window.ts';
+export {
+  hasEnded,
+  isInPhase,
+  type Upgrade,
+  WITNESS_NOT_UPGRADED,
+} from './kinds/upgrades/upgrade.ts';
+export { Refusal } from './node/upgrades/machine.ts';
+export { PackageStore } from './node/upgrades/package-store.ts';
+export type { Installers } from './protocol/installer.ts';
+export { installersOf } from './wiring/installers.ts';
