@@ -98,6 +98,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/node/volumes/': VOLUMES,
 
   'src/extension/': [...EVERY_LAB, 'test/cli/'],
+  'src/extension/feature.ts': [...EVERY_LAB, ...labs('core-alone', 'extending')],
   'src/features/': [...EVERY_LAB, 'test/cli/'],
   'src/features/alerts/': labs('alerts'),
   'src/features/backups/': labs('scheduled-backups', 'restore', 'unattended', 'upgrade-last'),
@@ -132,6 +133,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'scripts/package': INSTALLED,
   'scripts/packaging/': [...INSTALLED, ...labs('rollout-last')],
   'scripts/skein': [...COMMANDS, ...INSTALLED],
+  'docs/dev/extending.md': labs('extending'),
   'docs/reference/roles.md': labs('roles'),
   'docs/start/reference-site/': labs('reference-site'),
   'test/fixtures/': [...CLIENTS, ...STORED],
