@@ -65,7 +65,7 @@ export function addSecretsCommands(program: Command): void {
   localCommand(
     secrets,
     'key',
-    'print the cluster key, which every node keeps in cluster.json; without it the encrypted objects in Raft logs, snapshots and backups cannot be read',
+    'print the cluster key, which every replica keeps in cluster.json; without it the encrypted objects in Raft logs, snapshots and backups cannot be read',
   )
     .option('--id <id>', 'print the former cluster key with this id, which an older backup names')
     .action(async ({ dataDir, id }: Reading & { readonly id?: string }) => {

@@ -148,7 +148,10 @@ const ANSWERS: readonly (readonly [keys: RegExp, meaning: Meaning])[] = [
     unused('containers run in Docker: see dockerSocket, and /etc/docker/daemon.json'),
   ],
   [/^(pause-image|system-default-registry)$/, unused('Skein pulls no image of its own')],
-  [/^disable-(apiserver|controller-manager|etcd|scheduler)$/, unused('all nodes are alike')],
+  [
+    /^disable-(apiserver|controller-manager|etcd|scheduler)$/,
+    unused('every replica runs the whole control plane, and a worker none of it'),
+  ],
   [/^(etcd-|flannel-|helm-(?!controller$)|kube-.*-arg$|supervisor-)/, NO_COUNTERPART],
   [
     /^(advertise-port|egress-selector-mode|enable-pprof|lb-server-port|nonroot-devices|prefer-bundled-bin|protect-kernel-defaults|secrets-encryption-provider|servicelb-namespace|tls-san-security|with-node-id)$/,
