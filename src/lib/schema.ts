@@ -2,6 +2,7 @@
 
 import * as v from 'valibot';
 import { SkeinError } from './errors.ts';
+import { isRecord } from './is-record.ts';
 
 /** The type of the values that fit a schema. */
 export type Infer<S extends v.GenericSchema> = Frozen<v.InferOutput<S>>;
@@ -15,11 +16,27 @@ export type Frozen<T> = T extends Uint8Array | string | number | boolean | bigin
 
 const PATH_CHARACTERS_MAX = 100;
 
+/** A number other than NaN and the infinities. */
+export const finite = v.pipe(v.number(), v.finite());
+
 /** A finite number that is not negative. */
 export const amount = v.pipe(v.number(), v.finite(), v.minValue(0));
 
 /** A string that matches `pattern`. */
 export const matching = (pattern: RegExp) => v.pipe(v.string(), v.regex(pattern));
+
+/** An object with these fields and no others. Unlike `v.strictObject`, it refuses an array. */
+export function exactObject<E extends v.ObjectEntries>(entries: E) {
+  const schema = v.strictObject(entries);
+  return v.pipe(v.custom<v.InferInput<typeof schema>>(isRecord), schema);
+}
+
+/** An object with any keys. Unlike `v.record`, it refuses an array, and checks a key `constructor`. */
+export function recordOf<S extends v.GenericSchema>(item: S) {
+  return v.custom<Record<string, v.InferOutput<S>>>(
+    (value) => isRecord(value) && Object.values(value).every((one) => v.is(item, one)),
+  );
+}
 
 /** A list whose length is checked before its items, so that a long one costs no time. */
 export function listOf<S extends v.GenericSchema>(item: S, lengthMax: number) {

@@ -73,6 +73,8 @@ t.test(
       [null],
       forged,
       [{ ...own, values: { cpu: 'x' } }],
+      [{ ...own, values: { constructor: 'x' } }],
+      [{ ...own, values: [] }],
       Array(7).fill(own),
     ]) {
       await t.rejects(answered(value, ask), { message: 'node w gave a malformed answer' });

@@ -3,24 +3,16 @@
 import type { Stats } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import * as v from 'valibot';
 import { writePrivateFile } from '../../../src/lib/private-file.ts';
-import { isText, listOf, withFields } from '../../../src/lib/shapes.ts';
+import type { Infer } from '../../../src/lib/schema.ts';
 
-export type LedgerEntry = {
-  readonly path: string;
-  readonly stamp: string;
-  readonly images: readonly { readonly name: string; readonly id: string }[];
-};
+export type LedgerEntry = Infer<typeof ENTRIES>[number];
 
 /** Those of absent files stay, since a disk may be mounted late. The oldest go first. */
 const ENTRIES_MAX = 4096;
-const ENTRIES = listOf(
-  withFields({
-    path: isText,
-    stamp: isText,
-    images: listOf(withFields({ name: isText, id: isText })),
-  }),
-);
+const IMAGE = v.object({ name: v.string(), id: v.string() });
+const ENTRIES = v.array(v.object({ path: v.string(), stamp: v.string(), images: v.array(IMAGE) }));
 
 /** Changes with a file's content. Two reproducible builds may differ in nothing but the ctime. */
 export const stampOf = ({ size, mtimeMs, ctimeMs }: Stats): string =>
@@ -30,7 +22,7 @@ export const stampOf = ({ size, mtimeMs, ctimeMs }: Stats): string =>
 export async function readLedger(ledgerPath: string): Promise<readonly LedgerEntry[]> {
   try {
     const entries: unknown = JSON.parse(await readFile(ledgerPath, 'utf8'));
-    return ENTRIES(entries) ? (entries as LedgerEntry[]) : [];
+    return v.is(ENTRIES, entries) ? entries : [];
   } catch {
     return [];
   }

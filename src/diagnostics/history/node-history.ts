@@ -1,9 +1,9 @@
 /** The tracks of one node and its pods, and the selection of some of them. Pure. */
 
+import * as v from 'valibot';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import type { HistoryRange, Metric, UsageSeries } from '../../contracts/views.ts';
-import { isRecord } from '../../lib/is-record.ts';
-import { isText, listOf, optional, withFields } from '../../lib/shapes.ts';
+import { finite, listOf, recordOf } from '../../lib/schema.ts';
 import { NODE_METRICS, POD_METRICS, type Reading, Track } from './track.ts';
 
 export type PodReading = {
@@ -98,12 +98,11 @@ export function isAnswerOf(
   { kind, namespace }: HistoryQuestion,
   value: unknown,
 ): value is WeighedSeries[] {
-  const subject = withFields({
-    kind: (given) => given === kind,
-    name: (given) => (kind === 'Node' ? given === node : isText(given)),
-    namespace: namespace === '' ? optional(isText) : (given) => given === namespace,
+  const subject = v.object({
+    kind: v.literal(kind),
+    name: kind === 'Node' ? v.literal(node) : v.string(),
+    namespace: namespace === '' ? v.optional(v.string()) : v.literal(namespace),
   });
-  const points = listOf((point) => point === null || Number.isFinite(point), POINTS_MAX);
-  const values = (given: unknown) => isRecord(given) && Object.values(given).every(points);
-  return listOf(withFields({ subject, values, weight: Number.isFinite }), SERIES_MAX)(value);
+  const values = recordOf(listOf(v.nullable(finite), POINTS_MAX));
+  return v.is(listOf(v.object({ subject, values, weight: finite }), SERIES_MAX), value);
 }

@@ -3,6 +3,7 @@
  * There is no replicated list: each node is asked when it is needed, so the answer is current.
  */
 
+import * as v from 'valibot';
 import { decompressed } from '../../../agents/node/common/decompressed.ts';
 import type { LoadedImages } from '../../../agents/node/image-folder/ports.ts';
 import type { DiskUse } from '../../../agents/node/pods/images/gc-policy.ts';
@@ -16,7 +17,7 @@ import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-ru
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { ImagesOfNode, NodeImages } from '../../extension/host.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { listOf, type Shape, withFields } from '../../lib/shapes.ts';
+import { finite, listOf, matching } from '../../lib/schema.ts';
 import { memberOfNode, readAllNodes } from '../../membership/members.ts';
 import { serveBlobs } from '../../mesh/blob-stream.ts';
 import type { CommonCore, NodeContext, Shared } from '../context.ts';
@@ -43,10 +44,9 @@ const NAMES_TOLD_MAX = 100;
 const IMAGES_SHOWN_MAX = 5_000;
 
 /** Names are shown in a terminal. */
-const isPrintable: Shape = (name) => typeof name === 'string' && /^[!-~]{1,4096}$/.test(name);
-const NAMES = listOf(isPrintable);
+const NAME = matching(/^[!-~]{1,4096}$/);
 const IMAGE_LIST = listOf(
-  withFields({ id: isPrintable, tags: NAMES, digests: NAMES, sizeBytes: Number.isFinite }),
+  v.object({ id: NAME, tags: v.array(NAME), digests: v.array(NAME), sizeBytes: finite }),
   IMAGES_SHOWN_MAX,
 );
 
@@ -132,8 +132,8 @@ export class ClusterImages implements NodeImages {
         peer === undefined
           ? await this.#own(AbortSignal.timeout(LIST_DEADLINE_MS))
           : await mesh.request(peer, LIST, {}, { deadlineMs: LIST_DEADLINE_MS });
-      if (!IMAGE_LIST(images)) throw new SkeinError('data-damaged', 'its answer is malformed');
-      return { images: images as readonly ListedImage[] };
+      if (v.is(IMAGE_LIST, images)) return { images };
+      throw new SkeinError('data-damaged', 'its answer is malformed');
     });
   }
 

@@ -3,14 +3,14 @@
  * request asks all of them.
  */
 
+import * as v from 'valibot';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { SkeinError } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
-import { isAmount, isText, listOf, withFields } from '../../lib/shapes.ts';
+import { amount, expectValid } from '../../lib/schema.ts';
 import { readAllNodes } from '../../membership/members.ts';
 import { workerOfNode } from '../../membership/worker-records.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
@@ -28,17 +28,17 @@ const USAGE_METHOD = 'node.usage';
 /** A node's first measurement takes a second. */
 const ASK_DEADLINE_MS = 3000;
 
+const below = (limit: number) => v.pipe(amount, v.ltValue(limit));
 /** Larger figures would be written with an exponent, which is no valid quantity or duration. */
-const isFigure = (value: unknown) => isAmount(value) && (value as number) < 2 ** 63;
-/** A later time would not have four digits for its year. */
-const isTime = (value: unknown) => isAmount(value) && (value as number) < Date.UTC(10_000, 0);
-const USAGE = { cpuNanocores: isFigure, cpuTotalNanoseconds: isFigure, memoryBytes: isFigure };
-const CONTAINERS = listOf(withFields({ ...USAGE, name: isText }));
-const NODE_USAGE = withFields({
+const FIGURE = below(2 ** 63);
+const USAGE = { cpuNanocores: FIGURE, cpuTotalNanoseconds: FIGURE, memoryBytes: FIGURE };
+const CONTAINERS = v.array(v.object({ ...USAGE, name: v.string() }));
+const NODE_USAGE = v.object({
   ...USAGE,
-  atMs: isTime,
-  windowMs: (value) => isAmount(value) && (value as number) < 2 ** 32,
-  pods: listOf(withFields({ namespace: isText, pod: isText, containers: CONTAINERS })),
+  // A later time would not have four digits for its year.
+  atMs: below(Date.UTC(10_000, 0)),
+  windowMs: below(2 ** 32),
+  pods: v.array(v.object({ namespace: v.string(), pod: v.string(), containers: CONTAINERS })),
 });
 
 /** Starts serving other nodes, and returns the client for their usage. */
@@ -66,7 +66,7 @@ export function serveUsage(
 
 /** An untrusted worker must not steer the autoscaling of other nodes' pods. Throws if it is malformed. */
 function confined(store: StoreReader, node: string, usage: NodeUsage): NodeUsage {
-  if (!NODE_USAGE(usage)) throw new SkeinError('data-damaged', `the usage of ${node} is malformed`);
+  expectValid(NODE_USAGE, usage, `the usage of ${node}`);
   const pods = usage.pods.filter(({ namespace, pod: name }) => {
     const pod = store.get(objectKey({ group: '', plural: 'pods', namespace, name }))?.object;
     return (pod as Pod | undefined)?.spec.nodeName === node;

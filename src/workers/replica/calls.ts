@@ -4,6 +4,7 @@
  * rights: those calls run as the provisioner, after a check that they concern this node alone.
  */
 
+import * as v from 'valibot';
 import { API_SERVER, identityOf } from '../../../agents/common/identity.ts';
 import { PORTS_ANNOTATION } from '../../../agents/common/load-balancers.ts';
 import { PROXY_ANNOTATION } from '../../../agents/common/routing/ingress-services.ts';
@@ -15,7 +16,7 @@ import {
 import { failure, notFound } from '../../api/status.ts';
 import type { Client, ObjectKey, PatchBody } from '../../client/types.ts';
 import { INJECTION_KIND } from '../../features/chaos/kinds/injection.ts';
-import { optional, shaped } from '../../lib/shapes.ts';
+import { exactObject } from '../../lib/schema.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import {
   nodeOfLocalVolume,
@@ -73,16 +74,16 @@ const PROVISIONER = 'local-volume-provisioner';
 /** They draw the traffic of Ingresses and load balancers to the worker. */
 const SERVING_ANNOTATIONS = [PROXY_ANNOTATION, PORTS_ANNOTATION];
 
-const anything = () => true;
-const PRECONDITIONS = { uid: anything, resourceVersion: anything };
+const ANY = v.optional(v.unknown());
+const metadataWith = (fields: v.ObjectEntries) =>
+  exactObject({ uid: ANY, resourceVersion: ANY, ...fields });
 /** Without its annotation a mirror pod would pass for one that a user has made. */
-const STATUS_PATCH = shaped({ metadata: optional(shaped(PRECONDITIONS)), status: anything });
-const FINALIZERS_PATCH = shaped({ metadata: shaped({ ...PRECONDITIONS, finalizers: anything }) });
-const CAPACITY_PATCH = shaped({ spec: shaped({ capacity: shaped({ storage: anything }) }) });
-const NO_SELECTED_NODE = shaped({ [SELECTED_NODE]: (value) => value === null });
-const HAND_BACK_PATCH = shaped({
-  metadata: shaped({ ...PRECONDITIONS, annotations: NO_SELECTED_NODE }),
-});
+const STATUS_PATCH = exactObject({ metadata: v.optional(metadataWith({})), status: ANY });
+const FINALIZERS_PATCH = exactObject({ metadata: metadataWith({ finalizers: ANY }) });
+const CAPACITY = exactObject({ storage: ANY });
+const CAPACITY_PATCH = exactObject({ spec: exactObject({ capacity: CAPACITY }) });
+const NO_SELECTED_NODE = exactObject({ [SELECTED_NODE]: v.null() });
+const HAND_BACK_PATCH = exactObject({ metadata: metadataWith({ annotations: NO_SELECTED_NODE }) });
 
 /** Resolves with the call's result. Rejects with an ApiError, as the client does. */
 export async function makeCall(
@@ -98,7 +99,7 @@ export async function makeCall(
   }
   if (method === 'list') return listOwnSlices(client, caller, args[1]);
   if (kind === 'Pod' && isObjectKey(target)) hideOthersPod(store, caller, target);
-  if (kind === 'Pod' && method === 'patch' && !STATUS_PATCH(writtenBy(parsed))) {
+  if (kind === 'Pod' && method === 'patch' && !v.is(STATUS_PATCH, writtenBy(parsed))) {
     throw forbidden(caller, 'change more of a pod than its status');
   }
   if (kind === 'Node' && method !== 'get') checkNodeWrite(caller, writtenBy(parsed));
@@ -152,14 +153,14 @@ function isOfOwnVolume(
   if (stored === undefined) return false;
   if (kind === 'PersistentVolumeClaim') {
     const waits = needsProvisioning(stored as PersistentVolumeClaim, node);
-    return waits && HAND_BACK_PATCH(writtenBy(call));
+    return waits && v.is(HAND_BACK_PATCH, writtenBy(call));
   }
   const volume = stored as PersistentVolume;
-  if (method === 'patch' && CAPACITY_PATCH(writtenBy(call))) {
+  if (method === 'patch' && v.is(CAPACITY_PATCH, writtenBy(call))) {
     return isSizedLocal(volume) && nodeOfLocalVolume(volume) === node;
   }
   if (decideReclaim(volume, node) === 'keep') return false;
-  return method === 'delete' || FINALIZERS_PATCH(writtenBy(call));
+  return method === 'delete' || v.is(FINALIZERS_PATCH, writtenBy(call));
 }
 
 /** True if `volume` is the one that the provisioner makes for a claim that waits for this node. */

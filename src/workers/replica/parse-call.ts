@@ -3,48 +3,50 @@
  * into the request, so nothing may pass here that the HTTPS API would not decode. Pure.
  */
 
+import * as v from 'valibot';
 import { failure } from '../../api/status.ts';
 import type { ObjectKey } from '../../client/types.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { isRecord } from '../../lib/is-record.ts';
-import { isText, listOf, optional, type Shape, shaped } from '../../lib/shapes.ts';
+import { exactObject } from '../../lib/schema.ts';
 import { CALLS, type Call } from '../protocol.ts';
 
 export type ParsedCall = Omit<Call, 'text'> & { readonly args: readonly unknown[] };
 
 const MANAGER = /^[\w.-]{1,128}$/;
 
-const isSegment: Shape = (value) => typeof value === 'string' && !value.includes('/');
-const isName: Shape = (value) => isSegment(value) && value !== '';
-const KEY = shaped({ name: isName, namespace: optional(isSegment) });
-const OBJECT: Shape = (value) => {
-  const metadata = isRecord(value) && value['metadata'];
-  return isRecord(metadata) && KEY({ name: metadata['name'], namespace: metadata['namespace'] });
-};
-const PATCH = shaped({ type: (type) => type === 'merge' || type === 'strategic', body: isRecord });
-const DELETE_OPTIONS = shaped({
-  gracePeriodSeconds: optional(Number.isSafeInteger),
-  preconditions: optional(shaped({ uid: optional(isText), resourceVersion: optional(isText) })),
+const TEXT = v.string();
+const INTEGER = v.pipe(v.number(), v.safeInteger());
+const SEGMENT = v.pipe(TEXT, v.excludes('/'));
+const NAME = v.pipe(SEGMENT, v.nonEmpty());
+const KEY_FIELDS = { name: NAME, namespace: v.optional(SEGMENT) };
+const KEY = exactObject(KEY_FIELDS);
+const OBJECT = v.object({ metadata: v.object(KEY_FIELDS) });
+const PATCH = exactObject({ type: v.picklist(['merge', 'strategic']), body: v.custom(isRecord) });
+const PRECONDITIONS = exactObject({ uid: v.optional(TEXT), resourceVersion: v.optional(TEXT) });
+const DELETE_OPTIONS = exactObject({
+  gracePeriodSeconds: v.optional(INTEGER),
+  preconditions: v.optional(PRECONDITIONS),
 });
-const TOKEN_REQUEST = shaped({
-  audiences: listOf(isText),
-  expirationSeconds: Number.isSafeInteger,
-  pod: shaped({ name: isName, uid: isText }),
+const TOKEN_REQUEST = exactObject({
+  audiences: v.array(TEXT),
+  expirationSeconds: INTEGER,
+  pod: exactObject({ name: NAME, uid: TEXT }),
 });
 
 /** The arguments of each method, as far as node agents use them. */
-const ARGUMENTS: Readonly<Record<Call['method'], readonly Shape[]>> = {
-  get: [isText, KEY, shaped({})],
-  list: [isText, shaped({ fieldSelector: optional(isText) })],
-  create: [isText, OBJECT],
-  update: [isText, OBJECT],
-  updateStatus: [isText, OBJECT],
-  patch: [isText, KEY, PATCH, shaped({ subresource: optional((name) => name === 'status') })],
-  delete: [isText, KEY, DELETE_OPTIONS],
+const ARGUMENTS: Readonly<Record<Call['method'], readonly v.GenericSchema[]>> = {
+  get: [TEXT, KEY, exactObject({})],
+  list: [TEXT, exactObject({ fieldSelector: v.optional(TEXT) })],
+  create: [TEXT, OBJECT],
+  update: [TEXT, OBJECT],
+  updateStatus: [TEXT, OBJECT],
+  patch: [TEXT, KEY, PATCH, exactObject({ subresource: v.optional(v.literal('status')) })],
+  delete: [TEXT, KEY, DELETE_OPTIONS],
   requestToken: [KEY, TOKEN_REQUEST],
 };
 
-export const isObjectKey = (value: unknown): value is ObjectKey => KEY(value);
+export const isObjectKey = (value: unknown): value is ObjectKey => v.is(KEY, value);
 
 /** Throws a 400 that names the fault. */
 export function parseCall(call: unknown): ParsedCall {
@@ -53,11 +55,11 @@ export function parseCall(call: unknown): ParsedCall {
   if (known === undefined) throw malformed(`method must be one of ${CALLS.join(', ')}`);
   if (typeof manager !== 'string' || !MANAGER.test(manager)) throw malformed('manager is invalid');
   const args = parseText(text);
-  const shapes = ARGUMENTS[known];
-  if (!Array.isArray(args) || args.length !== shapes.length) {
-    throw malformed(`text must be a list of ${shapes.length} arguments`);
+  const schemas = ARGUMENTS[known];
+  if (!Array.isArray(args) || args.length !== schemas.length) {
+    throw malformed(`text must be a list of ${schemas.length} arguments`);
   }
-  const wrong = shapes.findIndex((fits, at) => !fits(args[at]));
+  const wrong = schemas.findIndex((schema, at) => !v.is(schema, args[at]));
   if (wrong >= 0) throw malformed(`argument ${wrong + 1} of ${known} is invalid`);
   return { method: known, args, manager };
 }
