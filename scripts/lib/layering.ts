@@ -234,8 +234,6 @@ const OPEN_FEATURES: readonly string[] = [
   //
   'chaos',
   //
-  'fleet',
-  //
   'maintenance',
   //
   'volumes',

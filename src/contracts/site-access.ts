@@ -25,9 +25,15 @@ export type Vouched = {
   readonly refusal?: string;
 };
 
-export type AccessPorts = {
-  /** At a hub: makes `open` the way of all replicas to the sites, until `signal` fires. */
-  offer(open: OpenSite, signal: AbortSignal): void;
-  /** At a site: hands the stream to this node's API server. */
-  serve(stream: MeshStream, vouched: Vouched): void;
-};
+/** A DNS label. */
+export const SITE_NAME_PATTERN = '^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$';
+
+/** A TLS connection to a hub with the server name `<site>.<this>` reaches only that site. */
+export const SITES_DOMAIN = 'sites.skein.internal';
+
+/** The path below which a hub serves a site's API. */
+export const sitePath = (site: string): string => `/apis/skein.io/v1/sites/${site}/proxy`;
+
+/** True if a kubeconfig's `server` is a site at its hub. */
+export const isSiteServer = (url: string): boolean =>
+  new RegExp(`${sitePath('[^/]+')}/?$`).test(url);

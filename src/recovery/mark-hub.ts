@@ -1,8 +1,7 @@
 /** Tells the hub of a fleet that its state may lack revocations. */
 
 import { encodeObject } from '../api/objects/encode.ts';
-import { HUB_RESTORED } from '../features/fleet/kinds/site.ts';
-import { HUB_KEY } from '../membership/hub-key.ts';
+import { HUB_KEY, HUB_RESTORED } from '../membership/hub-key.ts';
 import { secretKind } from '../resources/core/secret.ts';
 import type { KubeObject } from '../resources/types.ts';
 import type { StoreState } from '../store/state.ts';

@@ -1,7 +1,6 @@
 import t from 'tap';
 import { describeDoubt } from '../../src/cli/describe-recovery.ts';
-import { HUB_KEY_SECRET, HUB_RESTORED } from '../../src/features/fleet/kinds/site.ts';
-import { HUB_KEY } from '../../src/membership/hub-key.ts';
+import { HUB_KEY, HUB_KEY_SECRET, HUB_RESTORED } from '../../src/membership/hub-key.ts';
 import { putRecord } from '../../src/membership/members.ts';
 import { planRecovery, recoverNode } from '../../src/recovery/recover.ts';
 import { restoreBackup } from '../../src/recovery/restore.ts';

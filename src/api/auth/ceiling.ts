@@ -3,9 +3,11 @@
  * so that it returns in the SubjectAccessReviews of aggregated APIs. It never grants anything.
  */
 
-import { CEILING_EXTRA } from '../../features/fleet/kinds/access.ts';
 import type { UserInfo } from '../types.ts';
 import { serviceAccountGroups } from './service-account-groups.ts';
+
+/** The extra of a user that names the service account whose permissions limit the user's own. */
+export const CEILING_EXTRA = 'skein.io/limited-to';
 
 /** The service account that limits the user, if any. */
 export function ceilingOf({ extra }: UserInfo): UserInfo | undefined {

@@ -3,8 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { OpenSite } from '../../contracts/site-access.ts';
-import { sitePath } from '../../features/fleet/kinds/access.ts';
+import { type OpenSite, sitePath } from '../../contracts/site-access.ts';
 import { withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';

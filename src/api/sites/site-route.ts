@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
-import { SITES_DOMAIN, sitePath } from '../../features/fleet/kinds/access.ts';
+import { SITES_DOMAIN, sitePath } from '../../contracts/site-access.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
 

@@ -18,7 +18,6 @@ import { withMissingEntries } from './missing-entries.ts';
 import { secretExplainer } from './network/certificate.ts';
 import { GATEWAY_EXPLAINERS } from './network/gateway.ts';
 import { ingressExplainer } from './network/ingress.ts';
-import { MULTICLUSTER_EXPLAINERS } from './network/multicluster.ts';
 import { serviceExplainer } from './network/service.ts';
 import { healthExplainer, manifestExplainer } from './own-kinds.ts';
 import { podExplainer } from './pods/pod.ts';
@@ -65,7 +64,6 @@ export function explainersWith(features: readonly WhyExtension[]): World['explai
     ...features.flatMap(({ causes = {} }) => Object.entries(causes)),
     ...Object.entries(BUILT_IN),
     ...GATEWAY_EXPLAINERS,
-    ...MULTICLUSTER_EXPLAINERS,
     [
       MANIFEST_KIND,
       withMissingEntries(manifestExplainer, { field: 'objects', annotation: MANIFEST_ANNOTATION }),

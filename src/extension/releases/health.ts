@@ -19,7 +19,6 @@ import type {
   StorageClass,
 } from '../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import { upgradeHealth } from './upgrade-health.ts';
 
 /** `isFinal`: waiting will not help. */
 export type Unready = {
@@ -32,6 +31,11 @@ export type Unready = {
 export type Trouble = Unready & { readonly reason: string; readonly remedy: string };
 
 type Lookup = (key: string) => KubeObject | undefined;
+
+/** Checks by the prefix of an object's key, `/group/resource/`. Undefined means ready. */
+export type ReadinessRules = Readonly<
+  Record<string, (object: never, lookUp: Lookup) => Unready | undefined>
+>;
 
 type Reporting = KubeObject & {
   readonly status?: { readonly observedGeneration?: number; readonly conditions?: Condition[] };
@@ -49,8 +53,7 @@ const HELM_FAILURES = [
   'PlaceholderUnfilled',
 ];
 
-/** By the prefix of an object's key. */
-const RULES: Readonly<Record<string, (object: never, lookUp: Lookup) => Unready | undefined>> = {
+const RULES: ReadinessRules = {
   '/apps/deployments/'(object: Deployment) {
     const { status = {}, spec } = object;
     if (isComplete(object, status)) return undefined;
@@ -116,16 +119,16 @@ const RULES: Readonly<Record<string, (object: never, lookUp: Lookup) => Unready 
   '/skein.io/alertreceivers/': checkSetting,
   '/skein.io/backupschedules/': checkSetting,
   '/skein.io/rebootpolicies/': checkSetting,
-  '/skein.io/upgrades/'(upgrade: KubeObject) {
-    const { state, ...said } = upgradeHealth(upgrade);
-    return state === 'Ready' ? undefined : { ...said, isFinal: state === 'Failed' };
-  },
 };
 
-/** The first of these objects that has failed, or else the first that is missing or not ready. */
+/**
+ * The first of these objects that has failed, or else the first that is missing or not ready.
+ * `ownRules` are for further kinds. Default: none.
+ */
 export async function findTrouble(
   reader: Reader,
   keys: Iterable<string>,
+  ownRules: ReadinessRules = {},
 ): Promise<Trouble | undefined> {
   const { objectApi, timeBudget } = reader;
   const lookUp = (key: string) => objectAt(reader, key);
@@ -134,7 +137,7 @@ export async function findTrouble(
     if (timeBudget.isSpent) await timeBudget.yieldNow();
     const object = lookUp(key);
     const unready = object
-      ? whyUnready(objectApi.prefixOf(key), object, lookUp)
+      ? whyUnready(objectApi.prefixOf(key), object, { lookUp, ownRules })
       : { message: 'it is missing' };
     if (unready === undefined) continue;
     const [, , resource, namespace, name] = key.split('/');
@@ -151,14 +154,14 @@ export async function findTrouble(
 export function whyUnready(
   prefix: string,
   object: KubeObject,
-  lookUp: Lookup = () => undefined,
+  { lookUp = () => undefined, ownRules }: { lookUp?: Lookup; ownRules?: ReadinessRules } = {},
 ): Unready | undefined {
   const { metadata, status } = object as Reporting;
   if (metadata.deletionTimestamp !== undefined) return { message: 'it is being deleted' };
   // A new DaemonSet has the counts of one that is done.
   const observed = status?.observedGeneration ?? (prefix.startsWith('/apps/') ? 0 : undefined);
   if (isBehind(observed, object)) return UNSEEN;
-  return (RULES[prefix] ?? checkConditions)(object as never, lookUp);
+  return (ownRules?.[prefix] ?? RULES[prefix] ?? checkConditions)(object as never, lookUp);
 }
 
 const isBehind = (observed: unknown, { metadata }: KubeObject): boolean =>

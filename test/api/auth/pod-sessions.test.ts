@@ -4,8 +4,8 @@ import type { IncomingMessage } from 'node:http';
 import t, { type Test } from 'tap';
 import WebSocket from 'ws';
 import { readPolicyFile } from '../../../src/api/auth/abac.ts';
+import { CEILING_EXTRA } from '../../../src/api/auth/ceiling.ts';
 import { combineAuthorizers } from '../../../src/api/auth/combine-authorizers.ts';
-import { CEILING_EXTRA } from '../../../src/features/fleet/kinds/access.ts';
 import { startServer } from '../http/harness.ts';
 import { fakeContainers } from '../streams/fake-container.ts';
 

@@ -4,7 +4,6 @@
  */
 
 import type { BlobSource } from '../../../../src/contracts/blobs.ts';
-import { prefixOfTag } from '../../../../src/features/fleet/kinds/carried-tags.ts';
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
@@ -80,6 +79,9 @@ export type FetchOutcome =
   | { readonly kind: 'none' }
   | { readonly kind: 'failed'; readonly message: string };
 
+/** The tag of an image that a Bundle carries: a prefix, the image's id, and perhaps its own tag. */
+export const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
+
 const ASK_DEADLINE_MS = 3_000;
 const FIND_DEADLINE_MS = 10_000;
 export const LOAD_DEADLINE_MS = 30 * 60_000;
@@ -146,7 +148,7 @@ export class PeerImages {
     const isPinned = (await this.pins.read())(image);
     const origin = await this.#originOf(image, signal);
     // No registry knows the tag of a Bundle's image, wherever the image came from.
-    const isHandmade = origin.isHandmade || prefixOfTag(name) !== undefined;
+    const isHandmade = origin.isHandmade || CARRIED_TAG.test(name);
     return { id, sizeBytes, ...origin, isHandmade, isPinned, sinceMs };
   }
 

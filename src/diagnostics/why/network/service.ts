@@ -13,7 +13,6 @@ import { readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
 import { groupPods } from '../common/selected-pods.ts';
 import { evaluateEndpoints, selectionOf } from './endpoints.ts';
-import { evaluateImport } from './multicluster.ts';
 import { evaluateApiAddress } from './probed/addresses.ts';
 import { probeService } from './probed/path.ts';
 
@@ -28,8 +27,7 @@ const WITH_ENDPOINTS = [
 export const serviceExplainer: Explainer<Service> = {
   mayHaveProblem: ({ spec }) => spec.type !== 'ExternalName',
   *explain(service, world) {
-    const endpoints =
-      (yield* evaluateImport(service, world)) ?? (yield* evaluateEndpoints(service, world));
+    const endpoints = yield* evaluateEndpoints(service, world);
     const address = evaluateAddress(service, world);
     // With externalTrafficPolicy Local an address waits for endpoints, not the other way round.
     const isEffect = address?.reason === 'LoadBalancerPending' && isFault(endpoints);

@@ -2,9 +2,9 @@
 
 import { type AdmissionPlugin, refuse, writing } from '../../../api/admission/types.ts';
 import { barrier } from '../../../api/objects/freshness.ts';
+import { HUB_KEY_SECRET } from '../../../membership/hub-key.ts';
 import { resourcePrefix } from '../../../store/keys.ts';
 import { SITE_KEY_SECRET } from '../kinds/hub.ts';
-import { HUB_KEY_SECRET } from '../kinds/site.ts';
 
 const GROUP = 'skein.io';
 /** What the loss of all objects would do, by their plural. */

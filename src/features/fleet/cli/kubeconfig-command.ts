@@ -11,8 +11,8 @@ import {
   siteName,
   withKubeconfig,
 } from '../../../cli/cluster-access.ts';
+import { isSiteServer, SITES_DOMAIN, sitePath } from '../../../contracts/site-access.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { isSiteServer, SITES_DOMAIN, sitePath } from '../kinds/access.ts';
 import { SITES } from '../kinds/site.ts';
 
 type Flags = KubeconfigFlags & { readonly selector?: string; readonly prefix?: string };

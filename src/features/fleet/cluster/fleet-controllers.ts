@@ -9,8 +9,8 @@ import {
 import { type Trigger, untilAny } from '../../../../agents/common/until-any.ts';
 import { formatKey } from '../../../client/keys.ts';
 import type { KindName } from '../../../client/types.ts';
+import { HUB_KEY_SECRET } from '../../../membership/hub-key.ts';
 import { HUBS } from '../kinds/hub.ts';
-import { HUB_KEY_SECRET } from '../kinds/site.ts';
 import type { FleetPorts } from './ports.ts';
 
 const TRIGGERS = {

@@ -1,7 +1,7 @@
 /** What the fleet's controllers need of the node. src/features/fleet/wiring/ builds it at first use. */
 
 import type { FleetTransport } from '../../../contracts/fleet-transport.ts';
-import type { AccessPorts } from '../../../contracts/site-access.ts';
+import type { AccessPorts } from './access/protocol.ts';
 import type { ArtifactPorts } from './artifacts/ports.ts';
 import type { BundlePorts } from './bundles/grant.ts';
 import type { RolloutPorts } from './rollout/bundle-reconciler.ts';

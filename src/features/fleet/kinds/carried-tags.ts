@@ -3,13 +3,13 @@
  * moves and takes no name from another image. Pure.
  */
 
+import { CARRIED_TAG } from '../../../../agents/node/pods/images/peer-images.ts';
 import { parseImageName } from '../../../resources/core/pod/image-name.ts';
 import type { CarriedImage } from './artifacts.ts';
 
 /** `hub`: held for sites. `fleet`: held at a site. One cluster may be both. */
 export type TagPrefix = 'hub' | 'fleet';
 
-const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
 const TAG_LENGTH_MAX = 128;
 
 /** `shop:fleet-<id>` for `shop:1`. With `keepName` it ends in `-1`, so that both go together. */

@@ -1,5 +1,6 @@
 /** The CustomResourceDefinition of Hub. It must not be modified. */
 
+import { SITE_NAME_PATTERN } from '../../../contracts/site-access.ts';
 import {
   CONDITIONS_SCHEMA,
   HEALTHY_COLUMN,
@@ -23,7 +24,6 @@ import { toOpenApi } from '../../../resources/declared/schema.ts';
 import { WINDOW_SCHEMA } from '../../maintenance/index.ts';
 import { ADDRESS_PATTERN, ADDRESSES_MAX, HUB_NAME, LABELS_MAX } from './hub.ts';
 import { SERVICE_SHARING_SCHEMA } from './services.ts';
-import { SITE_NAME_PATTERN } from './site.ts';
 import { CONNECTED_COLUMN, MESSAGE_COLUMN } from './site-definition.ts';
 
 const string: Schema = { type: 'string' };

@@ -1,5 +1,6 @@
 /** The CustomResourceDefinition of Site. It must not be modified. */
 
+import { SITE_NAME_PATTERN } from '../../../contracts/site-access.ts';
 import {
   CONDITIONS_SCHEMA,
   HEALTHY_COLUMN,
@@ -28,7 +29,6 @@ import {
   PUBLIC_KEY_PATTERN,
   READMISSIONS,
   ROTATIONS_MAX,
-  SITE_NAME_PATTERN,
 } from './site.ts';
 
 const string: Schema = { type: 'string' };

@@ -33,12 +33,6 @@ export type Site<Reports = unknown> = KubeObject & {
 /** The name of the definition. */
 export const SITES = 'sites.skein.io';
 
-/** A cluster that has this Secret is a hub. */
-export const HUB_KEY_SECRET = { namespace: 'kube-system', name: 'skein-fleet-hub' } as const;
-
-/** On that Secret: the hub's state may be older than one that it has acted on. */
-export const HUB_RESTORED = 'skein.io/restored';
-
 export const READMISSIONS = ['Pending', 'Accepted', 'LabelsAccepted'] as const;
 
 /** The condition of a Site, and of a Hub, that follows their connection. */
@@ -49,8 +43,6 @@ export const OFFLINE_TOLERANCE_SECONDS = 600;
 /** How often a site may replace its key, and how many rotations of its hub it may miss. */
 export const ROTATIONS_MAX = 128;
 
-/** A DNS label. */
-export const SITE_NAME_PATTERN = '^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$';
 /** The peer id of an Ed25519 key. */
 export const PUBLIC_KEY_PATTERN = '^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$';
 

@@ -4,18 +4,18 @@ import type { Duplex } from 'node:stream';
 import { vouchFor } from '../../../api/auth/vouched.ts';
 import type { Listener } from '../../../api/http/listener.ts';
 import type { Channels, MeshStream } from '../../../contracts/channels.ts';
-import type {
-  AccessPorts,
-  Opened,
-  OpenSite,
-  SiteCall,
-  Vouched,
-} from '../../../contracts/site-access.ts';
+import type { Opened, OpenSite, SiteCall, Vouched } from '../../../contracts/site-access.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { decode, encode } from '../../../lib/codec.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { duplexOf } from '../../../mesh/stream-duplex.ts';
-import { firstFrame, OPEN_MS, onClosed, openWithHello } from '../cluster/access/protocol.ts';
+import {
+  type AccessPorts,
+  firstFrame,
+  OPEN_MS,
+  onClosed,
+  openWithHello,
+} from '../cluster/access/protocol.ts';
 
 type SiteRouterComponents = {
   readonly mesh: Pick<Channels, 'handle' | 'openStream'>;

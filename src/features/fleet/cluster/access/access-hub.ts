@@ -1,11 +1,11 @@
 /** The hub's end: opens a stream to a site for each API request, within the limits. */
 
 import { once } from 'node:events';
-import type { AccessPorts, OpenSite } from '../../../../contracts/site-access.ts';
+import type { OpenSite } from '../../../../contracts/site-access.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import type { HubContext } from '../common/context.ts';
 import { sitesOf } from '../common/site-objects.ts';
-import { API_PROTOCOL, OPEN_MS, onClosed, openWithHello } from './protocol.ts';
+import { type AccessPorts, API_PROTOCOL, OPEN_MS, onClosed, openWithHello } from './protocol.ts';
 
 /** Requests, watches and sessions at one site: half of the streams of its connection. */
 const SITE_REQUESTS_MAX = 128;

@@ -1,15 +1,16 @@
 /** The site's end: decides who a user of the hub is here, and ends their streams with the grant. */
 
 import { once } from 'node:events';
+import { CEILING_EXTRA } from '../../../../api/auth/ceiling.ts';
 import type { Client } from '../../../../client/types.ts';
 import type { MeshStream } from '../../../../contracts/channels.ts';
-import type { AccessPorts, HubUser, Vouched } from '../../../../contracts/site-access.ts';
+import type { HubUser, Vouched } from '../../../../contracts/site-access.ts';
 import { decode } from '../../../../lib/codec.ts';
 import { isText, listOf, withFields } from '../../../../lib/shapes.ts';
-import { CEILING_EXTRA, HUB_USERS } from '../../kinds/access.ts';
+import { HUB_USERS } from '../../kinds/access.ts';
 import type { SiteContext } from '../common/context.ts';
 import { HUB_KIND, hubOf } from '../common/site-objects.ts';
-import { API_PROTOCOL, firstFrame, OPEN_MS, onClosed } from './protocol.ts';
+import { type AccessPorts, API_PROTOCOL, firstFrame, OPEN_MS, onClosed } from './protocol.ts';
 
 /** The user name of the service account that limits the hub's users, or why they are refused. */
 type Grant =

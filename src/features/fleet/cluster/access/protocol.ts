@@ -1,10 +1,18 @@
 /** The stream of one API request: a frame with the user, an empty one as the answer, then HTTP/1.1. */
 
 import type { Channels, MeshStream } from '../../../../contracts/channels.ts';
+import type { OpenSite, Vouched } from '../../../../contracts/site-access.ts';
 import { withDeadline } from '../../../../lib/async.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { encode } from '../../../../lib/codec.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
+
+export type AccessPorts = {
+  /** At a hub: makes `open` the way of all replicas to the sites, until `signal` fires. */
+  offer(open: OpenSite, signal: AbortSignal): void;
+  /** At a site: hands the stream to this node's API server. */
+  serve(stream: MeshStream, vouched: Vouched): void;
+};
 
 export const API_PROTOCOL = '/skein/fleet/api/1';
 

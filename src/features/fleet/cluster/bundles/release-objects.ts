@@ -19,7 +19,6 @@ import { controllerOf } from '../../../../../agents/common/owners.ts';
 import { ApiError, isForbidden, isNotFound, isTransient } from '../../../../client/errors.ts';
 import type { Client } from '../../../../client/types.ts';
 import { findTrouble, type Trouble } from '../../../../extension/releases/health.ts';
-import { omissionOf } from '../../../../extension/releases/upgrade-health.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
 import { RELEASE_NAME, targetNamespaceOf } from '../../../../resources/foreign/helm-releases.ts';
@@ -28,6 +27,7 @@ import type { KubeObject } from '../../../../resources/types.ts';
 import type { HelmChart } from '../../../charts/index.ts';
 import type { Upgrade } from '../../../maintenance/index.ts';
 import { manifestOf, type Rendered } from './render.ts';
+import { omissionOf, UPGRADE_RULES } from './upgrade-health.ts';
 
 export type ReleaseComponents = ApplierComponents & {
   readonly client: Client;
@@ -116,7 +116,7 @@ export class ReleaseObjects {
 
   /** A HelmChart answers for the objects of its release. */
   async health(): Promise<Trouble | undefined> {
-    const trouble = this.#flaw ?? (await findTrouble(this.#components, this.#keys));
+    const trouble = this.#flaw ?? (await findTrouble(this.#components, this.#keys, UPGRADE_RULES));
     if (trouble?.reason === 'Progressing') return this.#withAwaitedWorkload(trouble);
     if (trouble?.reason === 'ObjectFailed') return { ...trouble, remedy: CHART_JOB_REMEDY };
     const lacksRight =
@@ -207,7 +207,7 @@ export class ReleaseObjects {
         if (annotations?.[RELEASE_NAME] === chart.metadata.name) keys.push(prefix + name);
       }
     }
-    const unready = await findTrouble(this.#components, keys);
+    const unready = await findTrouble(this.#components, keys, UPGRADE_RULES);
     const awaited = unready ? `waits for ${unready.message}` : 'may wait for a hook or a claim';
     return { ...trouble, message: `${trouble.message}, and ${awaited}` };
   }

@@ -9,7 +9,7 @@ import { AuditLog } from '../../../../../src/api/audit/audit-log.ts';
 import { readAuditPolicy } from '../../../../../src/api/audit/policy.ts';
 import { serverPath } from '../../../../../src/console/session/site.ts';
 import { objectHref } from '../../../../../src/console/ui/routes.ts';
-import { sitePath } from '../../../../../src/features/fleet/kinds/access.ts';
+import { sitePath } from '../../../../../src/contracts/site-access.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { Registry } from '../../../../../src/lib/metrics.ts';
 import { type Harness, startServer } from '../../../../api/http/harness.ts';

@@ -3,9 +3,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import t from 'tap';
-import type { AccessPorts, OpenSite } from '../../../../../src/contracts/site-access.ts';
+import type { OpenSite } from '../../../../../src/contracts/site-access.ts';
 import { runAccessHub } from '../../../../../src/features/fleet/cluster/access/access-hub.ts';
 import { runAccessSite } from '../../../../../src/features/fleet/cluster/access/access-site.ts';
+import type { AccessPorts } from '../../../../../src/features/fleet/cluster/access/protocol.ts';
 import { TestFleet } from '../support.ts';
 
 setFlagsFromString('--expose-gc');

@@ -5,7 +5,7 @@ import type { Test } from 'tap';
 import { createLocalClient } from '../../../../../src/client/local-client.ts';
 import type { Client } from '../../../../../src/client/types.ts';
 import type { Channels } from '../../../../../src/contracts/channels.ts';
-import type { OpenSite } from '../../../../../src/contracts/site-access.ts';
+import { type OpenSite, sitePath } from '../../../../../src/contracts/site-access.ts';
 import type { Answers } from '../../../../../src/diagnostics/types.ts';
 import { runAccessHub } from '../../../../../src/features/fleet/cluster/access/access-hub.ts';
 import { runAccessSite } from '../../../../../src/features/fleet/cluster/access/access-site.ts';
@@ -17,7 +17,7 @@ import {
   HUB_KIND,
   SITE_KIND,
 } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
-import { hubUsersBinding, sitePath } from '../../../../../src/features/fleet/kinds/access.ts';
+import { hubUsersBinding } from '../../../../../src/features/fleet/kinds/access.ts';
 import { HUB_DEFINITION } from '../../../../../src/features/fleet/kinds/hub-definition.ts';
 import { SITE_DEFINITION } from '../../../../../src/features/fleet/kinds/site-definition.ts';
 import { SiteRouter } from '../../../../../src/features/fleet/wiring/site-router.ts';

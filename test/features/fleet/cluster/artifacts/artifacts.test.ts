@@ -1,7 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import type { BlobSource } from '../../../../../src/contracts/blobs.ts';
-import { upgradeHealth } from '../../../../../src/extension/releases/upgrade-health.ts';
 import {
   decideCopies,
   decideReleases,
@@ -14,6 +13,7 @@ import {
 import { withCarriedImages } from '../../../../../src/features/fleet/cluster/artifacts/image-references.ts';
 import type { ArtifactPorts } from '../../../../../src/features/fleet/cluster/artifacts/ports.ts';
 import { SiteArtifacts } from '../../../../../src/features/fleet/cluster/artifacts/site-artifacts.ts';
+import { upgradeHealth } from '../../../../../src/features/fleet/cluster/bundles/upgrade-health.ts';
 import { HUB_UNDO_ANNOTATION } from '../../../../../src/features/fleet/kinds/artifacts.ts';
 import { carriedTag } from '../../../../../src/features/fleet/kinds/carried-tags.ts';
 import { Instruments } from '../../../../../src/lib/instruments.ts';

@@ -6,6 +6,7 @@ import {
   assess,
   type Observation,
 } from '../../../../../src/features/fleet/cluster/bundles/decide-bundle.ts';
+import { UPGRADE_RULES } from '../../../../../src/features/fleet/cluster/bundles/upgrade-health.ts';
 import type {
   BundleProgress,
   Release,
@@ -51,7 +52,7 @@ t.test('bundles: each kind is ready, unready or failed by its own rule', async (
   for (const [resource, status, expected, spec = {}] of OBJECTS) {
     const metadata = { name: 'web', generation: 2 };
     const object = { metadata, spec, status: { observedGeneration: 2, ...status } };
-    const why = whyUnready(`/${resource}/`, object);
+    const why = whyUnready(`/${resource}/`, object, { ownRules: UPGRADE_RULES });
     const verdict = why?.isFinal ? 'failed' : why ? 'unready' : 'ready';
     t.equal(verdict, expected, `${resource} ${JSON.stringify([spec, status])}`);
   }

@@ -15,7 +15,7 @@ import {
 } from '../../../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
 import { SITE_KEY_SECRET } from '../../../../../src/features/fleet/kinds/hub.ts';
 import type { JoinOrder } from '../../../../../src/features/fleet/kinds/membership.ts';
-import { HUB_KEY_SECRET } from '../../../../../src/features/fleet/kinds/site.ts';
+import { HUB_KEY_SECRET } from '../../../../../src/membership/hub-key.ts';
 import type { TestCluster } from '../../../../agents/cluster/support.ts';
 import { TestFleet } from '../support.ts';
 import { startFixture } from './fixture.ts';

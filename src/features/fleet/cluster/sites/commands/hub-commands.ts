@@ -2,10 +2,11 @@
 
 import type { Client } from '../../../../../client/types.ts';
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
+import { HUB_KEY_SECRET } from '../../../../../membership/hub-key.ts';
 import { formatLabels } from '../../../../../resources/common/labels.ts';
 import { ADDRESSES_MAX } from '../../../kinds/hub.ts';
 import type { AcceptOrder, Outcome, TokenOrder, TokenRow } from '../../../kinds/membership.ts';
-import { HUB_KEY_SECRET, type Site } from '../../../kinds/site.ts';
+import type { Site } from '../../../kinds/site.ts';
 import { patchSiteStatus, SITE_KIND, sitesOf } from '../../common/site-objects.ts';
 import { readmissionFault } from '../hub/decide-readmission.ts';
 import { acceptCommand } from '../hub/decide-site.ts';

@@ -14,7 +14,7 @@ import type {
 import { sleep } from '../../../../../lib/async.ts';
 import { backoffMs } from '../../../../../lib/backoff.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
-import { HUB_KEY_SECRET } from '../../../kinds/site.ts';
+import { HUB_KEY_SECRET } from '../../../../../membership/hub-key.ts';
 import type { FleetPart, HubContext } from '../../common/context.ts';
 import { SITE_KIND, sitesOf } from '../../common/site-objects.ts';
 import { RoleScope } from '../role-scope.ts';

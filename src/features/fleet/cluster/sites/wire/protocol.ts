@@ -4,6 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
+import { SITE_NAME_PATTERN } from '../../../../../contracts/site-access.ts';
 import { SkeinError } from '../../../../../lib/errors.ts';
 import { isRecord } from '../../../../../lib/is-record.ts';
 import {
@@ -15,7 +16,7 @@ import {
   withFields,
 } from '../../../../../lib/shapes.ts';
 import { ADDRESS_PATTERN, ADDRESSES_MAX, LABELS_MAX } from '../../../kinds/hub.ts';
-import { type RatchetPosition, ROTATIONS_MAX, SITE_NAME_PATTERN } from '../../../kinds/site.ts';
+import { type RatchetPosition, ROTATIONS_MAX } from '../../../kinds/site.ts';
 import { type Fault, HUB, type Section } from '../../common/context.ts';
 
 export type Labels = Readonly<Record<string, string>>;

@@ -1,12 +1,7 @@
 /** Explains ServiceExports, ServiceImports, and the Services that are derived from imports. */
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
-import { HUB_NAME } from '../../../features/fleet/kinds/hub.ts';
-import type { Steps } from '../../../lib/event-loop/time-budget.ts';
-import type { Service } from '../../../resources/generated/kinds.ts';
-import { IMPORT_LABEL, MULTICLUSTER_KINDS } from '../../../resources/networking/multicluster.ts';
-import type { KubeObject } from '../../../resources/types.ts';
-import { kubectl } from '../common/commands.ts';
+import { kubectl } from '../../../diagnostics/why/common/commands.ts';
 import {
   type Condition,
   causedBy,
@@ -19,10 +14,15 @@ import {
   isNew,
   reasonOf,
   unknown,
-} from '../common/diagnosis.ts';
-import type { Explainer, World } from '../common/explainer.ts';
-import { warningsOf } from '../common/lookups.ts';
-import { refOf, titleOf } from '../common/refs.ts';
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { warningsOf } from '../../../diagnostics/why/common/lookups.ts';
+import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { Service } from '../../../resources/generated/kinds.ts';
+import { IMPORT_LABEL } from '../../../resources/networking/multicluster.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import { HUB_NAME } from '../kinds/hub.ts';
 
 type Shared = KubeObject & { readonly status?: unknown };
 
@@ -38,7 +38,8 @@ const BAD_STATUS: Readonly<Record<string, string>> = {
 const faultOf = (object: Shared): Condition | undefined =>
   conditionsIn(object.status).find(({ type, status }) => BAD_STATUS[type] === status);
 
-const explainer: Explainer<Shared> = {
+/** For a ServiceExport or a ServiceImport. */
+export const sharingExplainer: Explainer<Shared> = {
   mayHaveProblem: (object) => faultOf(object) !== undefined,
   *explain(object, world) {
     const conditions = conditionsIn(object.status);
@@ -53,13 +54,20 @@ const explainer: Explainer<Shared> = {
   },
 };
 
-/** By the names of the definitions. */
-export const MULTICLUSTER_EXPLAINERS = Object.values(MULTICLUSTER_KINDS).map(
-  (kind) => [kind, explainer] as const,
-);
+/** Explains a Service that stands for an import by that import, and any other as `core` does. */
+export function withImports(core: Explainer<Service>): Explainer<Service> {
+  return {
+    ...core,
+    *explain(service, world) {
+      const finding = yield* evaluateImport(service, world);
+      if (finding === undefined) return yield* core.explain(service, world);
+      const evidence = [...(finding.evidence ?? []), ...warningsOf(world, service)];
+      return diagnose(service, { ...finding, evidence });
+    },
+  };
+}
 
-/** The finding of the import that a Service stands for; undefined for any other Service. */
-export function* evaluateImport(service: Service, world: World): Steps<Finding | undefined> {
+function* evaluateImport(service: Service, world: World): Steps<Finding | undefined> {
   const owner = controllerOf(service);
   if (owner?.kind !== 'ServiceImport' || !service.metadata.labels?.[IMPORT_LABEL]) return undefined;
   const { apiVersion, kind, name } = owner;

@@ -1,14 +1,14 @@
 /** The health of an Upgrade, as the gate of a roll-out sees it. Pure. */
 
-import { HUB_UNDO_ANNOTATION } from '../../features/fleet/kinds/artifacts.ts';
+import type { ReadinessRules } from '../../../../extension/releases/health.ts';
+import { findCondition } from '../../../../resources/common/conditions.ts';
 import {
   hasEnded,
   isInPhase,
   type Upgrade,
   WITNESS_NOT_UPGRADED,
-} from '../../features/maintenance/index.ts';
-import { findCondition } from '../../resources/common/conditions.ts';
-import type { KubeObject } from '../../resources/types.ts';
+} from '../../../maintenance/index.ts';
+import { HUB_UNDO_ANNOTATION } from '../../kinds/artifacts.ts';
 
 type Health = {
   readonly state: 'Ready' | 'Progressing' | 'Failed';
@@ -16,9 +16,16 @@ type Health = {
   readonly message: string;
 };
 
+/** What a Bundle checks beyond the kinds that health.ts knows. */
+export const UPGRADE_RULES: ReadinessRules = {
+  '/skein.io/upgrades/'(upgrade: Upgrade) {
+    const { state, ...why } = upgradeHealth(upgrade);
+    return state === 'Ready' ? undefined : { ...why, isFinal: state === 'Failed' };
+  },
+};
+
 /** It is Ready from the start of its soak time, so that early waves can still be undone. */
-export function upgradeHealth(object: KubeObject): Health {
-  const upgrade = object as Upgrade;
+export function upgradeHealth(upgrade: Upgrade): Health {
   const healthy = findCondition(upgrade, 'Healthy');
   // The status of one that has ended is never written again.
   const isCurrent =

@@ -7,10 +7,10 @@ import { definitionOf } from '../../../../src/features/fleet/cluster/services/cl
 import { refusalIn } from '../../../../src/features/fleet/cluster/services/hub/sharing-policy.ts';
 import { HUB_DEFINITION } from '../../../../src/features/fleet/kinds/hub-definition.ts';
 import { MULTICLUSTER_GROUP } from '../../../../src/resources/networking/multicluster.ts';
+import { Scene } from '../../../diagnostics/why/situations/harness.ts';
+import { DAY_MS } from '../../../diagnostics/why/situations/steps.ts';
 import { storeFleet } from '../../../support/sample-fleet.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
-import { Scene } from './harness.ts';
-import { DAY_MS } from './steps.ts';
 
 const apiVersion = `${MULTICLUSTER_GROUP}/v1beta1`;
 const WEB = { namespace: 'default', name: 'web' };
