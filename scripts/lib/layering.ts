@@ -226,11 +226,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 
 /** Features that other code still imports. Their imports are not checked. */
 const OPEN_FEATURES: readonly string[] = [
-  'alerts',
-  //
   'backups',
-  //
-  'certificates',
   //
   'chaos',
   //

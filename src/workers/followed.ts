@@ -2,7 +2,7 @@
 
 import { POOL_KIND } from '../../agents/common/address-pools.ts';
 import { GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
-import { TLS_CERTIFICATES } from '../features/certificates/kinds/kinds.ts';
+import { TLS_CERTIFICATE_KIND } from '../../agents/common/routing/issuance/names.ts';
 import { internalKey, resourcePrefix } from '../store/keys.ts';
 
 const core = (plural: string) => ({ group: '', plural });
@@ -36,7 +36,9 @@ export const OF_ALL_WORKERS = {
 
 /** With the kinds that only the serving view has. */
 export const FOLLOWED = {
-  ...Object.fromEntries([POOL_KIND, TLS_CERTIFICATES, ...Object.values(GATEWAY_KINDS)].map(custom)),
+  ...Object.fromEntries(
+    [POOL_KIND, TLS_CERTIFICATE_KIND, ...Object.values(GATEWAY_KINDS)].map(custom),
+  ),
   ...OF_ALL_WORKERS,
   Endpoints: core('endpoints'),
   Ingress: { group: 'networking.k8s.io', plural: 'ingresses' },

@@ -1,10 +1,8 @@
 /** A kind with the condition Healthy in a browser: navigation, list, problem, conditions, events. */
 
 import t from 'tap';
-import type { KindName } from '../../src/client/types.ts';
 import type { Answers } from '../../src/diagnostics/types.ts';
 import { ALERT_RECEIVERS } from '../../src/features/alerts/kinds/alert-receiver.ts';
-import { ALERT_RECEIVER_DEFINITION } from '../../src/features/alerts/kinds/definition.ts';
 import { FakeMember } from '../diagnostics/overview/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
@@ -13,10 +11,10 @@ const c = await startConsole(t, { server: { diagnostics: { answers: async () => 
 const answers: Answers = new FakeMember().answers(c.client, c.api.store);
 const { client } = c;
 
-await client.create('CustomResourceDefinition', ALERT_RECEIVER_DEFINITION);
+await client.create('CustomResourceDefinition', ALERT_RECEIVERS.definition());
 
 await t.test('own kinds: an unhealthy object is a problem, and shows its remedy', async (t) => {
-  const [kind, name] = [ALERT_RECEIVERS as KindName, 'office'];
+  const [kind, name] = [ALERT_RECEIVERS.name, 'office'];
   const type = { apiVersion: 'skein.io/v1', kind: 'AlertReceiver' };
   const spec = { site: 'shop-7', secretRef: { namespace: 'default', name } };
   const fault = { reason: 'Refused', message: 'the server answers with 401; check the token' };

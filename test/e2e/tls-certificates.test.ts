@@ -1,7 +1,7 @@
 /** Certificates from pebble and from the cluster's CA, checked by a TLS client at every node. */
 
 import t from 'tap';
-import type { TlsCertificate } from '../../src/features/certificates/kinds/kinds.ts';
+import type { TlsCertificate } from '../../src/features/certificates/kinds/tls-certificate.ts';
 import { ASKS, ingress, issuer } from '../features/certificates/cluster/objects.ts';
 import { startPebble } from '../support/pebble.ts';
 import { ask } from './ingress/clients.ts';

@@ -5,10 +5,8 @@ import type { Feature } from '../../extension/feature.ts';
 export const alerts: Feature = {
   name: 'alerts',
   kinds: {
-    'alertreceivers.skein.io': async () => {
-      const { ALERT_RECEIVER_DEFINITION } = await import('./kinds/definition.ts');
-      return { definition: () => ALERT_RECEIVER_DEFINITION };
-    },
+    'alertreceivers.skein.io': async () =>
+      (await import('./kinds/alert-receiver.ts')).ALERT_RECEIVERS,
   },
   replica: async () => (await import('./replica.ts')).replica,
 };

@@ -1,18 +1,14 @@
-/** TLS certificates for Ingresses and Gateways, by ACME or from a CA of the user. */
+/** TLS certificates for Ingresses and Gateways, by ACME or from a CA of the cluster. */
 
 import type { Feature } from '../../extension/feature.ts';
 
 export const certificates: Feature = {
   name: 'certificates',
   kinds: {
-    'certificateissuers.skein.io': async () => {
-      const { CERTIFICATE_ISSUER_DEFINITION } = await import('./kinds/definitions.ts');
-      return { definition: () => CERTIFICATE_ISSUER_DEFINITION };
-    },
-    'tlscertificates.skein.io': async () => {
-      const { TLS_CERTIFICATE_DEFINITION } = await import('./kinds/definitions.ts');
-      return { definition: () => TLS_CERTIFICATE_DEFINITION };
-    },
+    'certificateissuers.skein.io': async () =>
+      (await import('./kinds/certificate-issuer.ts')).CERTIFICATE_ISSUERS,
+    'tlscertificates.skein.io': async () =>
+      (await import('./kinds/tls-certificate.ts')).TLS_CERTIFICATES,
   },
   replica: async () => (await import('./replica.ts')).replica,
 };

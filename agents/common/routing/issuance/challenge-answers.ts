@@ -6,20 +6,23 @@
  */
 
 import { formatKey } from '../../../../src/client/keys.ts';
-import type { KindName } from '../../../../src/client/types.ts';
-import {
-  TLS_CERTIFICATES,
-  type TlsCertificate,
-} from '../../../../src/features/certificates/kinds/kinds.ts';
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { CHALLENGES } from '../ingress/paths.ts';
 import { isChallenge } from '../merge.ts';
 import type { Condition, Rule, Socket, VirtualHost } from '../model.ts';
 import { widerHosts } from '../precedence.ts';
 import type { RoutingView } from '../translation.ts';
+import { TLS_CERTIFICATE_KIND } from './names.ts';
 import type { SecretRequest } from './secret-requests.ts';
 
-/** ACME servers connect to no other. */
+/** What the proxies read of a TLSCertificate. */
+type Challenged = {
+  readonly status?: {
+    readonly http01?: { readonly thumbprint: string; readonly hosts: readonly string[] };
+  };
+};
+
+/** ACME servers connect to no other port. */
 export const CHALLENGE_PORT = 80;
 
 /** The sockets, with a rule for each host whose TLSCertificate is proven by HTTP. */
@@ -39,7 +42,7 @@ export function* withChallengeAnswers(
   return all;
 }
 
-/** By host. A status alone gains no host, since the administrator of a namespace might write it. */
+/** By host. Only requested hosts count, since the administrator of a namespace might write a status. */
 function* answersOf(
   requests: readonly SecretRequest[],
   view: RoutingView,
@@ -47,14 +50,12 @@ function* answersOf(
   const answers = new Map<string, Rule>();
   for (const { secret, hosts } of requests) {
     yield;
-    const certificate = view.get(TLS_CERTIFICATES as KindName, secret) as
-      | TlsCertificate
-      | undefined;
+    const certificate = view.get(TLS_CERTIFICATE_KIND, secret) as Challenged | undefined;
     const http01 = certificate?.status?.http01;
     for (const { name, objection } of hosts) {
       if (!http01?.hosts.includes(name) || objection?.isBinding || answers.has(name)) continue;
       answers.set(name, {
-        source: `${TLS_CERTIFICATES}/${formatKey(secret)}`,
+        source: `${TLS_CERTIFICATE_KIND}/${formatKey(secret)}`,
         path: { type: 'prefix', value: CHALLENGES },
         conditions: [],
         filters: [],

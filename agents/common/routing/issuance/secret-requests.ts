@@ -1,7 +1,6 @@
 /** Reads which TLS Secrets the served Ingresses and Gateways ask the cluster to fill. Pure. */
 
 import { formatKey } from '../../../../src/client/keys.ts';
-import { issuerAskedBy } from '../../../../src/features/certificates/kinds/kinds.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { dnsSubdomainProblems } from '../../../../src/resources/common/names-validation.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
@@ -11,6 +10,7 @@ import type { IngressReading } from '../ingress/translate-ingresses.ts';
 import { SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
 import type { Owners } from '../ownership/owners.ts';
 import { oldestFirst } from '../precedence.ts';
+import { issuerAskedBy } from './names.ts';
 import { type Applicant, type Objection, Objections } from './objections.ts';
 
 /** One entry of an Ingress's `spec.tls`, or one listener. */

@@ -20,8 +20,8 @@ export function alertOf(problem: Findings['problems'][number], site: Site): Aler
   if (affectedCount > affected.length) affected.push(`${affectedCount - affected.length} more`);
   const { kind, namespace, name } = subject ?? {};
   return {
-    labels: filled({ ...labelsOf(site), alertname, severity, kind, namespace, name, part }),
-    annotations: filled({
+    labels: withoutEmpty({ ...labelsOf(site), alertname, severity, kind, namespace, name, part }),
+    annotations: withoutEmpty({
       summary: cause,
       remedy: textOf(remedies),
       affected: affected.join(', '),
@@ -32,7 +32,7 @@ export function alertOf(problem: Findings['problems'][number], site: Site): Aler
 /** Stands for the problems of a severity for which the ledger has no room. */
 export function overflowAlert(severity: string, count: number, site: Site): AlertContent {
   return {
-    labels: filled({ ...labelsOf(site), alertname: 'TooManyProblems', severity }),
+    labels: withoutEmpty({ ...labelsOf(site), alertname: 'TooManyProblems', severity }),
     annotations: {
       summary: `Further problems of the severity ${severity} are not sent: ${count}`,
       remedy: 'List those that last: skein why',
@@ -43,7 +43,7 @@ export function overflowAlert(severity: string, count: number, site: Site): Aler
 /** Name and severity are those of kube-prometheus, for which many Alertmanagers have a route. */
 export function heartbeatAlert(site: Site): AlertContent {
   return {
-    labels: filled({ ...labelsOf(site), alertname: 'Watchdog', severity: 'none' }),
+    labels: withoutEmpty({ ...labelsOf(site), alertname: 'Watchdog', severity: 'none' }),
     annotations: { summary: `The site ${site.site} has a leader and can send alerts` },
   };
 }
@@ -57,8 +57,8 @@ function textOf(remedies: readonly Remedy[]): string {
   return [...remedies.map(({ text }) => text), 'For the commands, run: skein why'].join('\n');
 }
 
-/** Without empty values, which Alertmanager drops from labels. */
-function filled(texts: Record<string, string | undefined>): Record<string, string> {
+/** Drops empty values, as Alertmanager does in labels, and cuts long ones. */
+function withoutEmpty(texts: Record<string, string | undefined>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(texts).flatMap(([key, text]) =>
       text ? [[key, text.slice(0, TEXT_LENGTH_MAX).toWellFormed()]] : [],

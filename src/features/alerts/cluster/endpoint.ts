@@ -25,7 +25,7 @@ export type Failure = { readonly reason: string; readonly message: string };
 /** A 2xx. `dateMs` is the server's time by its header Date, or NaN. */
 type Accepted = { readonly dateMs: number };
 
-type Settings = { readonly [Key in (typeof SECRET_KEYS)[number]]?: string };
+type Settings = { readonly [Key in (typeof SECRET_KEYS)[number]]?: string | undefined };
 
 const SECRET_KEYS = ['url', 'heartbeatUrl', 'token', 'username', 'password', 'ca.crt'] as const;
 const ALERTS_PATH = '/api/v2/alerts';

@@ -15,9 +15,9 @@ export type Moment = { readonly wallMs: number; readonly monotonicMs: number };
 
 type Entry = {
   alert: TrackedAlert;
-  /** Monotonic, as is the next. */
+  /** Monotonic. */
   readonly firstSeenMs: number;
-  /** When its start was sent, if the problem had ended by then. */
+  /** When its start was sent, if the problem had ended by then; monotonic. */
   sentLateMs?: number;
   absentSince?: Moment | undefined;
   /** When the receiver last refused it; monotonic. */
@@ -60,7 +60,7 @@ export class Ledger {
     return [...this.#entries.values()].map(({ alert }) => alert);
   }
 
-  /** Takes note of all that is wrong `now`. */
+  /** Updates the entries from all the problems that exist `now`. */
   *observe({ problems, silentNodes }: Findings, spec: AlertReceiverSpec, now: Moment): Steps<void> {
     const holdMs = spec.holdSeconds * 1000;
     const seen = new Set<Entry>();
@@ -96,7 +96,7 @@ export class Ledger {
    * The starts and ends to send: the most severe first, but refused ones last, in turn. A late
    * start precedes its end by `lingerMs`.
    */
-  news(now: Moment, lingerMs: number): Alert[] {
+  unsent(now: Moment, lingerMs: number): Alert[] {
     return [...this.#entries.values()]
       .filter(({ alert }) => alert.state === 'Unsent' || alert.endsAt)
       .sort((a, b) => rankOf(b.alert.labels['severity']) - rankOf(a.alert.labels['severity']))
@@ -117,7 +117,7 @@ export class Ledger {
       .map(startOf);
   }
 
-  /** The receiver has accepted one of `news`. */
+  /** The receiver has accepted one of `unsent`. */
   acknowledge(sent: Alert, now: Moment): void {
     if (sent.endsAt) this.#entries.delete(keyOf(sent));
     const entry = this.#entries.get(keyOf(sent));
@@ -126,7 +126,7 @@ export class Ledger {
     if (entry.alert.endsAt) entry.sentLateMs = now.monotonicMs;
   }
 
-  /** The receiver has refused one of `news`. It may never accept that one, but all others. */
+  /** The receiver has refused one of `unsent`. It may never accept that one, but all others. */
   postpone(refused: Alert, now: Moment): void {
     const entry = this.#entries.get(keyOf(refused));
     if (entry) entry.refusedMs = now.monotonicMs;
@@ -158,7 +158,7 @@ export class Ledger {
 export const keyOf = ({ labels }: Pick<Alert, 'labels'>): string =>
   JSON.stringify(labels, Object.keys(labels).sort());
 
-/** The problem is there. It fires after the hold time, and again once another cause has lasted. */
+/** Updates the entry of a present problem. It fires after the hold time, and again once another cause has lasted. */
 function refresh(
   entry: Entry,
   { annotations }: AlertContent,
@@ -185,7 +185,7 @@ function refresh(
 const causeOf = ({ summary }: Alert['annotations']): string | undefined =>
   summary?.replace(/(?<![\w-])(\d[\w.:%-]*( [a-z]+)? ?)+/g, '#');
 
-/** One that a new leader has never seen may have been stored without annotations. */
+/** Adds a default summary: a new leader may have read the alert from a group, without annotations. */
 function toSend({ alert, latest = alert.annotations }: Entry): TrackedAlert {
   const { kind, name, alertname } = alert.labels;
   return { ...alert, annotations: { summary: `${kind} ${name}: ${alertname}`, ...latest } };

@@ -1,4 +1,4 @@
-/** Delivers the ledger of one receiver: its news, the repeats for Alertmanager, the heartbeat. */
+/** Sends one receiver its unsent alerts, the repeats that Alertmanager needs, and the heartbeat. */
 
 import type { ControllerDeps } from '../../../../agents/cluster/common/controller.ts';
 import type { Findings } from '../../../diagnostics/types.ts';
@@ -7,7 +7,7 @@ import { runYielding } from '../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import type { Alert, AlertReceiver, TrackedAlert } from '../kinds/alert-receiver.ts';
 import { heartbeatAlert } from './alert-of.ts';
-import { type Endpoints, endpointsOf, type Failure, post } from './endpoint.ts';
+import { type Endpoint, type Endpoints, endpointsOf, type Failure, post } from './endpoint.ts';
 import { Ledger, type Moment } from './ledger.ts';
 import { postableAlert, webhookMessage } from './payloads.ts';
 
@@ -29,7 +29,7 @@ const MESSAGES_MAX = 100;
 const ROUND_MS_MAX = 10_000;
 /** Alerts in one request to Alertmanager. A proxy before it often takes only 1 MB. */
 const BATCH_MAX = 200;
-/** A Date has whole seconds, and is some time on its way. */
+/** The header Date has whole seconds, and takes time to arrive. */
 const OFFSET_TOLERANCE_MS = 5_000;
 const REPEAT_MS = 60_000;
 /** Alertmanager drops an alert that ends within its `group_interval`, by default 5 minutes. */
@@ -84,13 +84,13 @@ export class Notifier {
     const isDelivered = await (receiver.spec.type === 'Webhook'
       ? this.#toWebhook(receiver, endpoints)
       : this.#toAlertmanager(endpoints));
-    if (isDelivered && (await this.#beat(receiver, endpoints))) this.#failures = 0;
+    if (isDelivered && (await this.#sendHeartbeat(receiver, endpoints))) this.#failures = 0;
     else this.#dueMs.retry = clock.monotonicMs() + backoffMs(this.#failures++, random, BACKOFF);
   }
 
   async #toWebhook({ metadata }: AlertReceiver, { alerts }: Endpoints): Promise<boolean> {
     const begun = this.#now();
-    for (const alert of this.#ledger.news(begun, 0).slice(0, MESSAGES_MAX)) {
+    for (const alert of this.#ledger.unsent(begun, 0).slice(0, MESSAGES_MAX)) {
       if (this.#now().monotonicMs - begun.monotonicMs > ROUND_MS_MAX) break;
       if (!(await this.#post(alerts, webhookMessage(metadata.name, alert)))) {
         if (typeof this.outcome === 'object' && this.outcome.reason === 'Refused')
@@ -104,22 +104,22 @@ export class Notifier {
 
   async #toAlertmanager({ alerts }: Endpoints): Promise<boolean> {
     const now = this.#now();
-    const postAll = async (all: Alert[], { areNews = false } = {}) => {
+    const postAll = async (all: Alert[], { areUnsent = false } = {}) => {
       while (all.length > 0) {
         const batch = all.splice(0, BATCH_MAX);
         if (!(await this.#postAlerts(alerts, batch, this.#options.lifetimeMs))) return false;
-        if (areNews) for (const alert of batch) this.#acknowledge(alert);
+        if (areUnsent) for (const alert of batch) this.#acknowledge(alert);
       }
       return true;
     };
-    if (!(await postAll(this.#ledger.news(now, LINGER_MS), { areNews: true }))) return false;
+    if (!(await postAll(this.#ledger.unsent(now, LINGER_MS), { areUnsent: true }))) return false;
     if (now.monotonicMs < this.#dueMs.repeat) return true;
     if (!(await postAll(this.#ledger.firing()))) return false;
     this.#dueMs.repeat = now.monotonicMs + REPEAT_MS;
     return true;
   }
 
-  async #beat({ metadata, spec }: AlertReceiver, { alerts, heartbeat }: Endpoints) {
+  async #sendHeartbeat({ metadata, spec }: AlertReceiver, { alerts, heartbeat }: Endpoints) {
     const now = this.#now();
     const intervalMs = this.#options.hasHeartbeat ? spec.heartbeatSeconds * 1000 : 0;
     if (intervalMs === 0 || now.monotonicMs < this.#dueMs.heartbeat) return true;
@@ -137,7 +137,7 @@ export class Notifier {
    * the life of a firing alert, so one heartbeat dated ahead would hide the death of the site.
    */
   async #postAlerts(
-    endpoint: Endpoints['alerts'],
+    endpoint: Endpoint,
     alerts: readonly Alert[],
     lifetimeMs: number,
   ): Promise<boolean> {
@@ -159,8 +159,8 @@ export class Notifier {
     return (!hasStepped || (await send([]))) && send(alerts);
   }
 
-  /** Undefined unless it is accepted. */
-  async #post(endpoint: Endpoints['alerts'], body: object) {
+  /** Resolves with undefined unless the request is accepted. */
+  async #post(endpoint: Endpoint, body: object) {
     const answer = await post(endpoint, body, this.#context);
     this.outcome = 'reason' in answer ? answer : 'delivered';
     return 'reason' in answer ? undefined : answer;

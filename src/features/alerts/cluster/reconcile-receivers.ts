@@ -4,7 +4,6 @@ import type { ControllerContext } from '../../../../agents/cluster/common/contro
 import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
 import { sameStatus } from '../../../../agents/common/writes.ts';
 import { runReconciler } from '../../../client/reconciler.ts';
-import type { Informer, KindName } from '../../../client/types.ts';
 import type { Answers } from '../../../diagnostics/types.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { runYielding } from '../../../lib/event-loop/time-budget.ts';
@@ -23,9 +22,8 @@ type Rounds = {
 /** Without an outcome the condition stays as it is. */
 type Progress = Pick<Notifier, 'alerts' | 'outcome'>;
 
-const KIND = ALERT_RECEIVERS as KindName;
 const ROUND_SECONDS = { min: 1, max: 10 };
-/** Receivers that may stall before others wait. */
+/** So many receivers may stall before the others have to wait. */
 const CONCURRENCY = 8;
 /** Long, so that a lost uplink does not look like the end of all problems. */
 const PROBLEM_LIFETIME_MS = 24 * 3_600_000;
@@ -40,7 +38,7 @@ export function reportProblems(
   const { events, logger, signal } = context;
   // A store that refuses writes is among the problems to send. The next round writes again.
   const save = (receiver: AlertReceiver, progress: Progress) =>
-    writeStatus(context, receiver, progress).catch((error: unknown) => {
+    patchStatus(context, receiver, progress).catch((error: unknown) => {
       const facts = { receiver: receiver.metadata.name, error: messageOf(error) };
       if (!signal.aborted) logger.warn(facts, 'the status of an AlertReceiver was not written');
     });
@@ -50,7 +48,7 @@ export function reportProblems(
       alerts: fromStored(receiver.status),
       hasHeartbeat: true,
       lifetimeMs: PROBLEM_LIFETIME_MS,
-      // Not the summary: readers of events may not be allowed to read its object.
+      // Without the summary: readers of events may lack the right to read the object that it is about.
       onSent: ({ labels, endsAt }) =>
         events.event(
           receiver,
@@ -63,8 +61,8 @@ export function reportProblems(
       const found = await findings(signal);
       if (found === undefined) return;
       await notifier.observe(receiver, found);
-      // Before the delivery too: the next leader must know of every start, or it sends no end.
-      // The last outcome may be that of another spec.
+      // Saved before the delivery too: the next leader must know of every start, or it sends no end.
+      // The last outcome is left out, since it may be that of another spec.
       await save(receiver, { alerts: notifier.alerts, outcome: undefined });
       await notifier.deliver(receiver);
       await save(receiver, notifier);
@@ -88,7 +86,7 @@ export function reportQuorum(
 }
 
 async function runRounds(context: NotifierContext, rounds: Rounds): Promise<void> {
-  const receivers = receiversOf(context);
+  const receivers = context.client.informer(ALERT_RECEIVERS.name);
   const notifiers = new Map<string, { uid: string | undefined; notifier: Notifier }>();
   const reconciler = runReconciler({
     ...context,
@@ -112,26 +110,25 @@ async function runRounds(context: NotifierContext, rounds: Rounds): Promise<void
     },
   });
   const unsubscribe = receivers.subscribe((event) => {
-    const isStatus =
+    const isOnlyStatus =
       event.type === 'modified' &&
       event.object.metadata.generation === event.previous.metadata.generation;
-    if (!isStatus) reconciler.add(event.key.name);
+    if (!isOnlyStatus) reconciler.add(event.key.name);
   });
   await reconciler.stopped.finally(unsubscribe);
 }
 
-const receiversOf = ({ client }: NotifierContext) =>
-  client.informer(KIND) as Informer<unknown> as Informer<AlertReceiver>;
-
-async function writeStatus(
+/** Patches without a resourceVersion, so that a change of the spec loses no record of a delivery. */
+async function patchStatus(
   context: ControllerContext,
   { metadata }: AlertReceiver,
   { alerts, outcome }: Progress,
 ): Promise<void> {
   const { client, clock, events } = context;
-  const { name, uid, generation: observedGeneration } = metadata;
+  const { name, uid } = metadata;
+  const observedGeneration = Number(metadata.generation);
   const ledger = await runYielding(toStored(alerts), clock);
-  const stored = receiversOf(context).get({ name });
+  const stored = client.informer(ALERT_RECEIVERS.name).get({ name });
   if (stored === undefined || stored.metadata.uid !== uid) return;
   const before = findCondition(stored, 'Healthy');
   const healthy = outcome ? { type: 'Healthy', observedGeneration, ...healthOf(outcome) } : before;
@@ -147,9 +144,14 @@ async function writeStatus(
   );
   if (sameStatus(status, stored.status)) return;
   const body = { metadata: { uid }, status: { furtherAlerts: null, ...status } };
-  await client.patch(KIND, { name }, { type: 'merge', body }, { subresource: 'status' });
-  if (healthy?.status === 'False' && healthy.message !== before?.message)
-    events.event(stored, 'Warning', healthy.reason, healthy.message);
+  await client.patch(
+    ALERT_RECEIVERS.name,
+    { name },
+    { type: 'merge', body },
+    { subresource: 'status' },
+  );
+  if (typeof outcome === 'object' && outcome.message !== before?.message)
+    events.event(stored, 'Warning', outcome.reason, outcome.message);
 }
 
 function healthOf(outcome: NonNullable<Notifier['outcome']>) {

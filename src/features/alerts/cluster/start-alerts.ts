@@ -6,27 +6,24 @@ import {
   controller,
 } from '../../../../agents/cluster/common/controller.ts';
 import { untilAny } from '../../../../agents/common/until-any.ts';
-import type { KindName } from '../../../client/types.ts';
 import type { Answers } from '../../../diagnostics/types.ts';
+import { anyOf, onFirstUse } from '../../../extension/first-use.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { ALERT_RECEIVERS } from '../kinds/alert-receiver.ts';
 
-const ANY_RECEIVER = [{ kind: ALERT_RECEIVERS as KindName, holds: () => true }];
+const ANY_RECEIVER = anyOf('alertreceivers.skein.io');
 
 /** Creates the controller that sends the cluster's problems and the heartbeat. */
 export function createAlertsController(
   deps: ControllerDeps,
   findings: Answers['findings'],
 ): Controller {
-  return controller(deps, { name: 'alerts', component: 'alerts-controller' }, async (context) => {
-    await untilAny(context.client, ANY_RECEIVER, context.signal);
-    if (context.signal.aborted) return;
-    const { reportProblems } = await import('./reconcile-receivers.ts');
-    await reportProblems(context, findings);
-  });
+  const run = onFirstUse(ANY_RECEIVER, async (context) =>
+    (await import('./reconcile-receivers.ts')).reportProblems(context, findings),
+  );
+  return controller(deps, { name: 'alerts', component: 'alerts-controller' }, run);
 }
 
-/** Has this replica report a lost quorum, which no controller can. Returns its stop function. */
+/** Reports a lost quorum from this replica, since no controller runs then. Returns the stop function. */
 export function startQuorumAlerts(
   deps: ControllerDeps,
   findings: Answers['quorumFindings'],

@@ -4,13 +4,13 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { AlertGroup, AlertReceiver, TrackedAlert } from '../kinds/alert-receiver.ts';
 import { ALERTS_MAX, isUnlimited, keyOf } from './ledger.ts';
 
-type Stored = Pick<NonNullable<AlertReceiver['status']>, 'alerts' | 'furtherAlerts'>;
+type StoredAlerts = Pick<NonNullable<AlertReceiver['status']>, 'alerts' | 'furtherAlerts'>;
 
 /** About 15,000 sites. Further ones are sent too, and once more by the next leader. */
 const FURTHER_CHARACTERS_MAX = 512 * 1024;
 
 /** Of Sites and Nodes only the first alerts keep their annotations. */
-export function* toStored(all: readonly TrackedAlert[]): Steps<Stored> {
+export function* toStored(all: readonly TrackedAlert[]): Steps<StoredAlerts> {
   const further = new Set(all.filter(isUnlimited).slice(ALERTS_MAX));
   const groups = new Map<string, AlertGroup>();
   let characters = 0;
@@ -32,7 +32,7 @@ export function* toStored(all: readonly TrackedAlert[]): Steps<Stored> {
 }
 
 /** The next observation gives the further alerts their annotations again. */
-export function fromStored({ alerts = [], furtherAlerts = [] }: Stored = {}): TrackedAlert[] {
+export function fromStored({ alerts = [], furtherAlerts = [] }: StoredAlerts = {}): TrackedAlert[] {
   const further = furtherAlerts.flatMap(({ labels, state, members }) =>
     members
       .trim()

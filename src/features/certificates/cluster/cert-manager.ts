@@ -1,11 +1,11 @@
 /** Tells which Secrets are cert-manager's to fill. Two controllers would replace each other's certificates. */
 
+import { TLS_ACME_ANNOTATION } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
 import { formatKey, keyOf } from '../../../client/keys.ts';
 import type { ReconcilerWatch } from '../../../client/reconciler.ts';
 import type { Client, KindMap, KindName } from '../../../client/types.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import { TLS_ACME_ANNOTATION } from '../kinds/kinds.ts';
 
 const THEIR_CERTIFICATES = 'certificates.cert-manager.io' as KindName;
 const ANNOTATIONS = ['cert-manager.io/issuer', 'cert-manager.io/cluster-issuer'];

@@ -2,18 +2,18 @@
 
 import { isWithin } from '../../../../agents/cluster/common/rfc2136/names.ts';
 import { wildcardOf } from '../../../../agents/common/routing/ingress/server-names.ts';
+import { issuerAskedBy } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import type { CertificateIssuer } from '../kinds/certificate-issuer.ts';
 import {
-  type CertificateIssuer,
   type CertificateStatus,
   HOSTS_MAX,
-  issuerAskedBy,
   type TlsCertificate,
-} from '../kinds/kinds.ts';
+} from '../kinds/tls-certificate.ts';
 import type { Note } from './common/faults.ts';
 import { type IssuerSetup, zoneOf } from './common/issuer-setup.ts';
-import type { Stored } from './common/tls-secret.ts';
+import type { StoredCertificate } from './common/tls-secret.ts';
 import { type Verdict, verdictOf } from './common/tracked.ts';
 
 type HostInputs = {
@@ -26,9 +26,9 @@ type HostInputs = {
 
 /** About half a minute of backoff. */
 const QUIET_ERRORS_MAX = 4;
-/** While this share of a certificate's lifetime is left, an uplink that is down is nobody's problem. */
+/** While this share of a certificate's lifetime is left, a lost uplink is not reported as a fault. */
 const AMPLE_SHARE = 0.25;
-const PASSING_REASONS = ['Ordering', 'WaitingForProxies', 'ServerUnreachable'];
+const TRANSIENT_REASONS = ['Ordering', 'WaitingForProxies', 'ServerUnreachable'];
 
 /** The sorted hosts, and why the first of the others is left out. One bad host does not stop the rest. */
 export function decideHosts(
@@ -76,13 +76,16 @@ export const namesToOrder = (hosts: readonly string[]): string[] =>
   hosts.filter((host) => host.startsWith('*') || !hosts.includes(wildcardOf(host)));
 
 /** True if there is a certificate, and it is valid for all these hosts. */
-export const covers = (stored: Stored | undefined, hosts: readonly string[]): stored is Stored =>
+export const covers = (
+  stored: StoredCertificate | undefined,
+  hosts: readonly string[],
+): stored is StoredCertificate =>
   stored !== undefined &&
   hosts.every((host) => stored.names.includes(host) || stored.names.includes(wildcardOf(host)));
 
 /** The time until a certificate has to be issued; 0 if that is now. */
 export function dueInMs(
-  stored: Stored | undefined,
+  stored: StoredCertificate | undefined,
   {
     hosts,
     setup,
@@ -94,14 +97,14 @@ export function dueInMs(
   },
 ): number {
   if (!covers(stored, hosts) || stored.issuedBy !== setup.identity) return 0;
-  // Either this clock is wrong, or the one with which the cluster's CA signed. A server's is right.
+  // Either this clock is wrong, or the one with which the cluster's CA signed. An ACME server's clock is trusted.
   if (setup.kind === 'ca' && nowMs < stored.notBeforeMs) return 0;
   return Math.max(0, stored.renewAtMs - nowMs);
 }
 
 /** The condition Ready: clients of these hosts get a valid certificate. */
 export function decideReady(
-  stored: Stored | undefined,
+  stored: StoredCertificate | undefined,
   { hosts }: TlsCertificate['spec'],
   nowMs: number,
 ): Verdict {
@@ -120,11 +123,11 @@ export function decideReady(
 /** The condition Healthy during a pause. `serving` is the certificate that is valid meanwhile. */
 export function decideProgress(
   { pause, errors = 0, lastFailure }: CertificateStatus,
-  serving: Stored | undefined,
+  serving: StoredCertificate | undefined,
   nowMs: number,
 ): Verdict | undefined {
   if (pause === undefined) return undefined;
-  if (!PASSING_REASONS.includes(pause.reason)) return verdictOf(false, pause);
+  if (!TRANSIENT_REASONS.includes(pause.reason)) return verdictOf(false, pause);
   // Otherwise the problem would end and begin again with each attempt.
   if (lastFailure) return verdictOf(false, lastFailure);
   const isAmple =

@@ -5,7 +5,8 @@ import type { Secret } from '../../../../agents/common/kinds.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { issueForServer } from '../../../lib/x509.ts';
-import type { CertificateIssuer, TlsCertificate } from '../kinds/kinds.ts';
+import type { CertificateIssuer } from '../kinds/certificate-issuer.ts';
+import type { TlsCertificate } from '../kinds/tls-certificate.ts';
 import { changeRecords } from './acme/dns-records.ts';
 import type { OrderContext } from './acme/order.ts';
 import { deleteOrderKey } from './acme/order-key.ts';
@@ -36,10 +37,10 @@ type Filling = Work & { readonly setup: IssuerSetup };
 const CA_LIFETIME_MS = 90 * 86_400_000;
 /** Apple's clients refuse more than 825 days. */
 const CA_LIFETIME_MS_MAX = 820 * 86_400_000;
-/** Without it the first check of the proxies would always fail, and blame a node. */
+/** Without this pause the first check of the proxies would always fail, and blame a node. */
 const PREPARING_MS = 1_500;
 const PREPARING = { reason: 'Ordering', message: 'The proxies are preparing to answer challenges' };
-const AT_REST = {
+const NO_FAULTS = {
   errors: undefined,
   failedOrders: undefined,
   lastFailure: undefined,
@@ -52,11 +53,11 @@ export async function keepFilled(work: Filling): Promise<number> {
   const { hosts, issuer } = certificate.object.spec;
   const stored = storedIn(work.secret);
   await noteChanges(work, stored?.digest);
-  const restMs = dueInMs(stored, { hosts, setup, nowMs: clock.nowMs() });
-  if (restMs > 0) {
+  const dueMs = dueInMs(stored, { hosts, setup, nowMs: clock.nowMs() });
+  if (dueMs > 0) {
     await dropOrder(work);
-    await certificate.save(AT_REST);
-    return restMs;
+    await certificate.save(NO_FAULTS);
+    return dueMs;
   }
   const before = certificate.status;
   try {
@@ -79,7 +80,7 @@ export async function keepFilled(work: Filling): Promise<number> {
   return remainingMs(certificate.status.pause, clock.nowMs());
 }
 
-/** Other hosts or another server start afresh. They, and a Secret that was deleted, cost budget again. */
+/** A change of the hosts or the server drops the order. That, or a deleted Secret, costs budget again. */
 async function noteChanges(work: Filling, certificateDigest: string | undefined): Promise<void> {
   const { certificate, setup } = work;
   const { hosts } = certificate.object.spec;
@@ -93,7 +94,7 @@ async function noteChanges(work: Filling, certificateDigest: string | undefined)
   if (isNew) await dropOrder(work);
   const pause = http01 && pauseOf(PREPARING, work.clock.nowMs(), PREPARING_MS);
   await certificate.save({
-    ...(isNew && { ...AT_REST, pause }),
+    ...(isNew && { ...NO_FAULTS, pause }),
     ...(!isRenewal && { isCounted: undefined }),
     requestDigest,
     certificateDigest,
@@ -132,8 +133,8 @@ async function store(work: Work, issued: Issued): Promise<void> {
   for (const object of new Set(work.requests.map((one) => one.object)))
     events.event(object, 'Normal', 'CertificateIssued', message);
   const isDue = stored.renewAtMs <= clock.nowMs();
-  await certificate.save({ certificateDigest: stored.digest, ...(!isDue && AT_REST) });
-  // One may have been fetched late. Further ones would use up the server's limit on duplicates.
+  await certificate.save({ certificateDigest: stored.digest, ...(!isDue && NO_FAULTS) });
+  // The first may just have been fetched late. Further ones would use up the server's limit on duplicates.
   const isRepeated = certificate.status.lastFailure?.reason === 'ClockAhead';
   if (isDue)
     throw new Fault(

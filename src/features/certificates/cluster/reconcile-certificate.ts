@@ -1,24 +1,18 @@
 /** Keeps the TLSCertificate of one Secret, and decides whether that Secret is ours to fill. */
 
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
+import { issuerAskedBy } from '../../../../agents/common/routing/issuance/names.ts';
 import { deleteIfPresent, sameStatus } from '../../../../agents/common/writes.ts';
-import type { KindMap, KindName, ObjectKey, ReconcileResult } from '../../../client/types.ts';
+import type { ObjectKey, ReconcileResult } from '../../../client/types.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { isClockSet } from '../../../lib/unset-clock.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
-import { issuerAskedBy, type TlsCertificate } from '../kinds/kinds.ts';
+import { TLS_CERTIFICATES, type TlsCertificate } from '../kinds/tls-certificate.ts';
 import { whyCertManager } from './cert-manager.ts';
 import { Fault, faultOf } from './common/faults.ts';
 import { readSetup } from './common/issuer-setup.ts';
 import { isOurs, storedIn } from './common/tls-secret.ts';
-import {
-  CERTIFICATES,
-  RECHECK_MS,
-  Tracked,
-  trackIssuer,
-  type Verdict,
-  verdictOf,
-} from './common/tracked.ts';
+import { RECHECK_MS, Tracked, trackIssuer, type Verdict, verdictOf } from './common/tracked.ts';
 import { decideHosts, decideProgress, decideReady } from './decide-certificate.ts';
 import { type Demand, dropOrder, keepFilled, type Work } from './fill-secret.ts';
 
@@ -34,7 +28,7 @@ export async function reconcileCertificate(
   demand: Demand,
 ): Promise<ReconcileResult> {
   const { client, clock, events } = context;
-  const present = client.informer(CERTIFICATES).get(key) as TlsCertificate | undefined;
+  const present = client.informer(TLS_CERTIFICATES.name).get(key);
   const asker = demand.requests[0]?.object;
   const issuerName = (asker && issuerAskedBy(asker)) ?? present?.spec.issuer ?? '';
   const issuer = trackIssuer(context, issuerName)?.object;
@@ -43,7 +37,7 @@ export async function reconcileCertificate(
   if (asker === undefined) {
     // The Secret stays, so an application that is installed anew needs no new certificate.
     if (present) await dropOrder({ ...context, setup, certificate: new Tracked(context, present) });
-    if (present) await deleteIfPresent(client, CERTIFICATES, present);
+    if (present) await deleteIfPresent(client, TLS_CERTIFICATES.name, present);
     return { kind: 'done' };
   }
   const { hosts, refusal } = decideHosts(demand.requests, {
@@ -53,11 +47,9 @@ export async function reconcileCertificate(
     granted: present?.spec.hosts ?? [],
   });
   const spec = { issuer: issuerName, hosts };
-  const object = await writeSpec(
-    context,
-    { metadata: key, ...present, spec } as TlsCertificate,
-    present,
-  ).catch(faultOf);
+  const { apiVersion, kind } = TLS_CERTIFICATES;
+  const wanted = { apiVersion, kind, metadata: key, ...present, spec } as TlsCertificate;
+  const object = await writeSpec(context, wanted, present).catch(faultOf);
   if (object instanceof Fault) {
     events.event(asker, 'Warning', object.reason, object.message);
     return { kind: 'again', afterMs: RECHECK_MS };
@@ -65,10 +57,10 @@ export async function reconcileCertificate(
   const certificate = new Tracked(context, object);
   const secrets = client.informer('Secret');
   const work = { ...context, ...demand, certificate, issuer, setup, secret: secrets.get(key) };
-  const aside = whyAside(work);
-  const obstacle = aside ?? whyIssuerUnready(work);
+  const leftToOthers = whyLeftToOthers(work);
+  const obstacle = leftToOthers ?? whyIssuerUnready(work);
   let afterMs = obstacle?.reason === 'ClockNotSet' ? UNSET_CLOCK_RECHECK_MS : RECHECK_MS;
-  if (aside || hosts.length === 0 || issuer === undefined) {
+  if (leftToOthers || hosts.length === 0 || issuer === undefined) {
     await dropOrder(work);
     await certificate.save({ http01: undefined, isCounted: undefined });
   } else if (setup && !obstacle) afterMs = Math.min(afterMs, await keepFilled({ ...work, setup }));
@@ -97,25 +89,20 @@ async function writeSpec(
   present: TlsCertificate | undefined,
 ): Promise<TlsCertificate> {
   if (present && sameStatus(present.spec, wanted.spec)) return present;
-  const object = {
-    ...wanted,
-    apiVersion: 'skein.io/v1',
-    kind: 'TLSCertificate',
-  } as KindMap[KindName];
-  if (present) return (await client.update(CERTIFICATES, object)) as TlsCertificate;
+  if (present) return await client.update(TLS_CERTIFICATES.name, wanted);
   if (
-    [...client.informer(CERTIFICATES).keys(wanted.metadata.namespace)].length >=
+    [...client.informer(TLS_CERTIFICATES.name).keys(wanted.metadata.namespace)].length >=
     CERTIFICATES_PER_NAMESPACE_MAX
   )
     throw new Fault(
       'TooManyCertificates',
       `A namespace gets ${CERTIFICATES_PER_NAMESPACE_MAX} certificates; put several hosts into one Secret`,
     );
-  return (await client.create(CERTIFICATES, object)) as TlsCertificate;
+  return await client.create(TLS_CERTIFICATES.name, wanted);
 }
 
 /** Why the Secret is somebody else's to fill. */
-function whyAside({ client, requests, secret, issuer }: Work): Verdict | undefined {
+function whyLeftToOthers({ client, requests, secret, issuer }: Work): Verdict | undefined {
   const why = requests
     .values()
     .map((one) => whyCertManager(client, one))

@@ -15,10 +15,10 @@ import {
 } from '../../../client/reconciler.ts';
 import type { KindName, ReconcileResult } from '../../../client/types.ts';
 import { sleep } from '../../../lib/async.ts';
-import type { CertificateIssuer } from '../kinds/kinds.ts';
+import { CERTIFICATE_ISSUERS } from '../kinds/certificate-issuer.ts';
+import { TLS_CERTIFICATES } from '../kinds/tls-certificate.ts';
 import { watchCertManager } from './cert-manager.ts';
 import { SECRETS_NAMESPACE, secretNamesOf } from './common/issuer-setup.ts';
-import { CERTIFICATES, ISSUERS } from './common/tracked.ts';
 import type { Demand } from './fill-secret.ts';
 import { reconcileCertificate } from './reconcile-certificate.ts';
 import { reconcileIssuer } from './reconcile-issuer.ts';
@@ -31,8 +31,8 @@ const DECISIVE_KINDS: readonly KindName[] = [
   'Ingress',
   'IngressClass',
   'Secret',
-  ISSUERS,
-  CERTIFICATES,
+  CERTIFICATE_ISSUERS.name,
+  TLS_CERTIFICATES.name,
   ...Object.values(GATEWAY_KINDS),
 ];
 
@@ -61,7 +61,7 @@ class Issuance {
       ...context,
       name: 'certificate-issuers',
       watches: [
-        { kind: ISSUERS, keys: OWN_KEY } as ReconcilerWatch,
+        { kind: CERTIFICATE_ISSUERS.name, keys: OWN_KEY },
         this.#watchIssuerSecrets((names) => names),
       ],
       reconcile: (name, signal) => reconcileIssuer({ ...context, signal }, name),
@@ -93,8 +93,8 @@ class Issuance {
   #certificateWatches(): ReconcilerWatch[] {
     const all = () => [...(this.#requests?.keys() ?? [])];
     return [
-      { kind: CERTIFICATES, since: 'now', keys: OWN_KEY } as ReconcilerWatch,
-      { kind: ISSUERS, since: 'now', keys: all } as ReconcilerWatch,
+      { kind: TLS_CERTIFICATES.name, since: 'now', keys: OWN_KEY },
+      { kind: CERTIFICATE_ISSUERS.name, since: 'now', keys: all },
       {
         kind: 'Secret',
         since: 'now',
@@ -109,7 +109,9 @@ class Issuance {
   /** `keysOf` gets the names of the issuers that read the Secret. */
   #watchIssuerSecrets(keysOf: (issuers: string[]) => string[]): ReconcilerWatch {
     const readersOf = (name: string) =>
-      (this.#context.client.informer(ISSUERS).list() as readonly CertificateIssuer[])
+      this.#context.client
+        .informer(CERTIFICATE_ISSUERS.name)
+        .list()
         .filter((one) => secretNamesOf(one).includes(name))
         .map(keyOf);
     return {
@@ -137,7 +139,7 @@ class Issuance {
     this.#requests = Map.groupBy(secretRequests, ({ secret }) => formatKey(secret));
     for (const [key, requests] of this.#requests)
       if (versionOf(requests) !== versionOf(before?.get(key))) certificates.add(key);
-    for (const key of client.informer(CERTIFICATES).keys().map(formatKey))
+    for (const key of client.informer(TLS_CERTIFICATES.name).keys().map(formatKey))
       if (!this.#requests.has(key)) certificates.add(key);
     await sleep(PAUSE_MS, clock, signal);
     return { kind: 'done' };

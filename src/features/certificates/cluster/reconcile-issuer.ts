@@ -5,7 +5,7 @@ import type { ControllerContext } from '../../../../agents/cluster/common/contro
 import type { ReconcileResult } from '../../../client/types.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { createAuthority } from '../../../lib/x509.ts';
-import type { CertificateIssuer } from '../kinds/kinds.ts';
+import type { CertificateIssuer } from '../kinds/certificate-issuer.ts';
 import { afterFault, Fault, faultOf, remainingMs } from './common/faults.ts';
 import { type AcmeSetup, keySecretOf, readSetup } from './common/issuer-setup.ts';
 import { encoded, newKeyPem } from './common/tls-secret.ts';

@@ -8,7 +8,7 @@ import type { Client } from '../../../client/types.ts';
 import { ACCOUNTS_NAMESPACE } from '../../../resources/foreign/helm-releases.ts';
 import type { HelmChart } from '../kinds/helm-chart.ts';
 
-/** Its charts have all rights. */
+/** The charts in this namespace have all rights. */
 export const TRUSTED_NAMESPACE = 'kube-system';
 
 const GROUPS = [

@@ -6,7 +6,7 @@ type Streak = { readonly count: number; readonly atMs: number; readonly wasMissi
 
 /** The time between two repairs of such an object. */
 const PAUSE_MS = 60_000;
-/** A repair that lasts so long beyond any pause ends a streak. */
+/** A streak ends when a repair holds for this long beyond any pause. */
 const QUIET_MS = 10_000;
 const STREAK_MAX = 10;
 

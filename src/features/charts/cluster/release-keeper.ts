@@ -50,7 +50,7 @@ type Loaded = {
 
 /** For a remedy that no watch tells of, such as a right or a StorageClass. */
 const RECHECK_MS = 30_000;
-/** Ends a `manifestDigest` that is not from helm's output, but from a record. */
+/** The suffix of a `manifestDigest` that is from a record, and not from helm's output. */
 const OF_RECORD = ':record';
 const NAMES_MAX = 5;
 const EMPTY: Health = {
@@ -168,7 +168,7 @@ export class ReleaseKeeper {
     return repair;
   }
 
-  /** A trouble is a fault once it has lasted. A new leader continues the fault of the former. */
+  /** A problem becomes a fault once it has lasted. A new leader keeps its predecessor's fault. */
   #assess(pass: KeeperPass, loaded: Loaded, trouble: Trouble | undefined): Health | undefined {
     const unreadyMs = loaded.unready.elapsedMs(trouble !== undefined);
     loaded.wasReady ||= trouble === undefined;

@@ -8,12 +8,7 @@ import { DRIFT_DELAY_MS, DriftWatch } from '../../../../agents/common/manifests/
 import type { ObjectApi, Writer } from '../../../../agents/common/manifests/object-api.ts';
 import { isConflict, isNotFound, isTransient } from '../../../client/errors.ts';
 import { formatKey, keyOf, parseKey } from '../../../client/keys.ts';
-import {
-  OWN_KEY,
-  type Reconciler,
-  type ReconcilerWatch,
-  runReconciler,
-} from '../../../client/reconciler.ts';
+import { OWN_KEY, type Reconciler, runReconciler } from '../../../client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../client/types.ts';
 import { BUNDLE_ANNOTATION } from '../../../contracts/manifests.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -30,7 +25,6 @@ import {
   HELM_CHART_CONFIGS,
   HELM_CHARTS,
   type HelmChart,
-  type HelmChartConfig,
 } from '../kinds/helm-chart.ts';
 import { ChartAccount } from './account.ts';
 import { ChartWriter } from './chart-writer.ts';
@@ -43,7 +37,7 @@ import { ReleaseKeeper } from './release-keeper.ts';
 import { HELM_MANAGER } from './repair-body.ts';
 import { findRival } from './rivals.ts';
 import { attemptHealth, unhealthy } from './status.ts';
-import { type ChartWork, letGo, perform } from './steps.ts';
+import { type ChartWork, perform, stopManaging } from './steps.ts';
 
 export type ChartPorts = HelmHost & { objectApiAs(writer: Writer): ObjectApi };
 
@@ -73,7 +67,7 @@ const HELM_STEPS: readonly ChartStep['kind'][] = [
   'uninstall',
 ];
 const TURN_WAIT_MS = 2_000;
-/** For what has no event, such as the installation of helm. */
+/** For changes that no watch reports, such as the installation of helm. */
 const RECHECK_MS = 10_000;
 const CONFIG_WAIT_MS = 5_000;
 const NO_CONFIGS: ChartFault = {
@@ -102,9 +96,10 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
     // Runs of helm take minutes, for which the health of the other charts must not stand still.
     concurrency: HELM_RUNS_MAX + 1,
     timeoutMs: 'none',
-    watches: [HELM_CHARTS.name, HELM_CHART_CONFIGS.name].map(
-      (kind) => ({ kind, keys: OWN_KEY }) as ReconcilerWatch,
-    ),
+    watches: [
+      { kind: HELM_CHARTS.name, keys: OWN_KEY },
+      { kind: HELM_CHART_CONFIGS.name, keys: OWN_KEY },
+    ],
     async reconcile(key, signal) {
       const memory = memories.get(key) ?? {
         reads: new Set(),
@@ -135,7 +130,7 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
   });
 }
 
-/** Not from the informer: a status that lags behind would repeat a step. */
+/** Reads from the API: the informer's status may lag behind, which would repeat a step. */
 async function getChart(client: Client, key: ObjectKey): Promise<HelmChart | undefined> {
   if (client.informer(HELM_CHARTS.name).get(key) === undefined) return undefined;
   try {
@@ -151,9 +146,7 @@ async function reconcileAbsent(
   { namespace = '', name }: ObjectKey,
 ): Promise<ReconcileResult> {
   await new ChartAccount(pass.client, { namespace, name }).remove();
-  const config = pass.client.informer(HELM_CHART_CONFIGS.name).get({ namespace, name }) as
-    | HelmChartConfig
-    | undefined;
+  const config = pass.client.informer(HELM_CHART_CONFIGS.name).get({ namespace, name });
   if (config === undefined) return DONE;
   // The HelmChart may be the next object of the same file.
   const afterMs = remainingMs(pass, 'its HelmChart', RECHECK_MS);
@@ -168,7 +161,7 @@ async function reconcileChart(pass: Pass, chart: HelmChart): Promise<ReconcileRe
   const account = new ChartAccount(pass.client, chart.metadata);
   const whyNot = whyNotOurs(pass.client, chart);
   if (whyNot !== undefined) {
-    await letGo({ writer, account });
+    await stopManaging({ writer, account });
     await writer.clearStatus();
     pass.events.event(chart, 'Normal', 'LeftAlone', `Skein leaves this release alone: ${whyNot}`);
     return DONE;
@@ -234,7 +227,7 @@ async function reconcileRelease(
   }
   const desired = observeDesired(pass, chart);
   const rival = await findRival(client, chart, desired);
-  if (isDeleted && (rival || !writer.ownsRelease)) return letGo(parts).then(() => DONE);
+  if (isDeleted && (rival || !writer.ownsRelease)) return stopManaging(parts).then(() => DONE);
   if (rival) return blocked(writer, rival);
 
   await account.revokeTokens();
@@ -244,7 +237,7 @@ async function reconcileRelease(
   if (revisions === undefined) {
     // A namespace that is being deleted loses its bindings, and must not wait for them.
     const isEnding = namespaces.get({ name: chart.metadata.namespace })?.metadata.deletionTimestamp;
-    if (isEnding) return letGo(parts).then(() => DONE);
+    if (isEnding) return stopManaging(parts).then(() => DONE);
     const problem = `helm may not read releases in the namespace ${desired.namespace}`;
     return blocked(writer, {
       reason: 'Forbidden',
@@ -264,7 +257,9 @@ async function reconcileRelease(
     ...parts,
     history,
     hasNamespace,
-    ...{ objectApi, timeBudget, signal },
+    objectApi,
+    timeBudget,
+    signal,
     watch: (key: string) => pass.driftWatch.add(objectApi, key),
     clock: pass.clock,
     keeper: pass.memory.keeper,

@@ -74,7 +74,7 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
       if (status.attempt) await writer.report(attemptHealth(status.attempt, true));
       return undefined;
     case 'let-go':
-      await letGo(work);
+      await stopManaging(work);
       return undefined;
     case 'mend':
       await work.history.markFailed(step.revision, 'Interrupted');
@@ -100,8 +100,8 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
   }
 }
 
-/** Ends the care for a release, and leaves it as it is. */
-export async function letGo({
+/** Stops managing a release, and leaves it as it is. */
+export async function stopManaging({
   account,
   writer,
 }: Pick<ChartWork, 'account' | 'writer'>): Promise<void> {

@@ -4,11 +4,10 @@ import type { WhyExtension } from '../../../diagnostics/why/common/explainer.ts'
 import { withMissingEntries } from '../../../diagnostics/why/missing-entries.ts';
 import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
 import { RELEASE_NAME } from '../../../resources/foreign/helm-releases.ts';
-import { HELM_CHARTS } from '../kinds/helm-chart.ts';
 
 export const why: WhyExtension = {
   explainers: {
-    [HELM_CHARTS.name]: withMissingEntries(healthExplainer, {
+    'helmcharts.helm.cattle.io': withMissingEntries(healthExplainer, {
       field: 'missing',
       annotation: RELEASE_NAME,
     }),

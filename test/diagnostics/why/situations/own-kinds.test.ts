@@ -1,7 +1,7 @@
 /** The kinds that are explained by their condition Healthy. */
 
 import t, { type Test } from 'tap';
-import { ALERT_RECEIVER_DEFINITION } from '../../../../src/features/alerts/kinds/definition.ts';
+import { ALERT_RECEIVERS } from '../../../../src/features/alerts/kinds/alert-receiver.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
 import { inDefault, Scene } from './harness.ts';
 import { create, key } from './steps.ts';
@@ -21,7 +21,7 @@ async function withObject(
   const scene = await Scene.start(t);
   const { store } = scene.cluster;
   const plural = `${kind.toLowerCase()}s`;
-  const spec = { ...ALERT_RECEIVER_DEFINITION.spec, group, names: { kind, plural } };
+  const spec = { ...ALERT_RECEIVERS.definition().spec, group, names: { kind, plural } };
   await putDefinitions(store, [{ metadata: { name: `${plural}.${group}` }, spec }]);
   const type = { apiVersion: `${group}/v1`, kind };
   const metadata = { name: 'one', generation: 2, creationTimestamp: '2000-01-01T00:00:00Z' };

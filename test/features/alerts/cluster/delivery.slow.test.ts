@@ -4,16 +4,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import t, { type Test } from 'tap';
 import { createAuthority, issueServing } from '../../../../src/api/auth/pki.ts';
-import type { Client, KindName } from '../../../../src/client/types.ts';
+import type { Client } from '../../../../src/client/types.ts';
 import {
   createAlertsController,
   startQuorumAlerts,
 } from '../../../../src/features/alerts/cluster/start-alerts.ts';
-import {
-  ALERT_RECEIVERS,
-  type AlertReceiver,
-} from '../../../../src/features/alerts/kinds/alert-receiver.ts';
-import { ALERT_RECEIVER_DEFINITION } from '../../../../src/features/alerts/kinds/definition.ts';
+import { ALERT_RECEIVERS } from '../../../../src/features/alerts/kinds/alert-receiver.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { FakeNodes, node, TestCluster } from '../../../agents/cluster/support.ts';
@@ -25,7 +21,7 @@ import { putDefinitions } from '../../../support/stored-definitions.ts';
 import { testdir } from '../../../support/testdir.ts';
 import { until } from '../../../support/until.ts';
 
-const KIND = ALERT_RECEIVERS as KindName;
+const KIND = ALERT_RECEIVERS.name;
 const secretRef = { namespace: 'default', name: 'office' };
 
 t.setTimeout(0);
@@ -35,7 +31,7 @@ async function startSite(t: Test, nowMs = Date.now) {
   const cluster = await TestCluster.start();
   const client: Client = cluster.client;
   await new FakeNodes(cluster).register(node('a'));
-  await client.create('CustomResourceDefinition', ALERT_RECEIVER_DEFINITION);
+  await client.create('CustomResourceDefinition', ALERT_RECEIVERS.definition());
   // Alertmanager compares timestamps with the machine's time.
   const clock: Clock = {
     nowMs,
@@ -58,8 +54,7 @@ async function startSite(t: Test, nowMs = Date.now) {
   await elect();
   t.teardown(() => cluster.stop());
   t.teardown(startQuorumAlerts(deps, answers.quorumFindings));
-  const status = (name = 'office') =>
-    (client.informer(KIND).get({ name }) as AlertReceiver | undefined)?.status;
+  const status = (name = 'office') => client.informer(KIND).get({ name })?.status;
   const reach = (holds: () => unknown) =>
     until(async () => {
       await cluster.pass(20);

@@ -35,7 +35,7 @@ function play(history: string, { uplinkAt = 0, electionAt = -1, spec = SPEC } = 
     const other = { ...problem('error'), cause: `gone for ${second} s` };
     const problems = { w: [problem('warning')], e: [problem('error')], x: [other] }[letter] ?? [];
     atOnce(ledger.observe({ problems, silentNodes: letter === '?' ? ['a'] : [] }, spec, now));
-    for (const alert of second < uplinkAt ? [] : ledger.news(now, 0)) {
+    for (const alert of second < uplinkAt ? [] : ledger.unsent(now, 0)) {
       told.push(`${alert.endsAt ? '-' : '+'}${alert.labels['severity']}`);
       ledger.acknowledge(alert, now);
     }
@@ -69,7 +69,7 @@ t.test('alerts: a flood is bounded, says so, and leaves room for worse', async (
   const problems = [...flood, problem('critical')];
   for (const second of [0, 2])
     atOnce(ledger.observe({ problems, silentNodes: [] }, SPEC, at(second)));
-  const news = ledger.news(at(2), 0).map(({ labels }) => labels);
+  const news = ledger.unsent(at(2), 0).map(({ labels }) => labels);
   t.equal(news.length, ALERTS_MAX + 2);
   t.has([news[0], news.at(-1)], [{ severity: 'critical' }, { alertname: 'TooManyProblems' }]);
 });
@@ -92,7 +92,7 @@ t.test(
     for (const second of [0, 2, 9]) {
       const problems = [{ ...problem('error'), cause: `${second} restarts` }];
       atOnce(ledger.observe({ problems, silentNodes: [] }, SPEC, at(second)));
-      for (const alert of ledger.news(at(second), 0)) ledger.acknowledge(alert, at(second));
+      for (const alert of ledger.unsent(at(second), 0)) ledger.acknowledge(alert, at(second));
     }
     t.strictSame(
       [...ledger.firing(), ...ledger.alerts].map(({ annotations }) => annotations['summary']),
@@ -113,7 +113,7 @@ t.test(
       atOnce(
         ledger.observe({ problems, silentNodes: [] }, { ...SPEC, holdSeconds: 0 }, at(second)),
       );
-      const news = ledger.news(at(second), 0);
+      const news = ledger.unsent(at(second), 0);
       for (const alert of news) ledger.acknowledge(alert, at(second));
       stored = atOnce(toStored(ledger.alerts));
       t.ok(JSON.stringify(stored).length < 128 * 1024);

@@ -4,10 +4,8 @@ import { createServer, request } from 'node:https';
 import t from 'tap';
 import { PORTS_RECORD } from '../../../../agents/common/routing/proxy-ports.ts';
 import { createIngressAgent } from '../../../../agents/node/ingress/ingress-agent.ts';
-import {
-  CERTIFICATES,
-  ISSUERS,
-} from '../../../../src/features/certificates/cluster/common/tracked.ts';
+import { CERTIFICATE_ISSUERS } from '../../../../src/features/certificates/kinds/certificate-issuer.ts';
+import { TLS_CERTIFICATES } from '../../../../src/features/certificates/kinds/tls-certificate.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
@@ -90,8 +88,9 @@ const { proxy, daemon } = await createProxy(t);
 const world = await startWorld(t);
 const { client } = world;
 
-const configure = (acme: object) => world.patch(ISSUERS, 'default', { spec: { acme } });
-const hurry = (key: string) => world.patch(CERTIFICATES, key, { status: { pause: null } });
+const configure = (acme: object) =>
+  world.patch(CERTIFICATE_ISSUERS.name, 'default', { spec: { acme } });
+const hurry = (key: string) => world.patch(TLS_CERTIFICATES.name, key, { status: { pause: null } });
 const setReady = (name: string, status: string) =>
   world.patch('Node', name, { status: { conditions: [{ type: 'Ready', status }] } });
 const serve = (key: string, annotations = {}) =>
@@ -133,7 +132,10 @@ await createIngressAgent(
 ).start();
 
 await t.test("acme: an account needs the server's CA and its external binding", LONG, async (t) => {
-  await world.create(ISSUERS, issuer({ acme: { server, email: 'admin@example.test' } }));
+  await world.create(
+    CERTIFICATE_ISSUERS.name,
+    issuer({ acme: { server, email: 'admin@example.test' } }),
+  );
   t.match(await world.health('default', 'ServerUnreachable'), {
     status: 'False',
     message: /certificate.*caBundle/,
@@ -208,7 +210,7 @@ await t.test(
     await world.lead(70 * HOUR_MS);
     t.has(await world.health('a/shop', 'RateLimited'), { status: 'False' });
     await world.lead(71 * HOUR_MS);
-    await world.patch(CERTIFICATES, 'a/shop', { status: { conditions: null } });
+    await world.patch(TLS_CERTIFICATES.name, 'a/shop', { status: { conditions: null } });
     await world.health('a/shop', 'RateLimited');
     t.equal(pebble.orders(), orders);
     t.equal((await shownFor('shop.example.test')).fingerprint, old.fingerprint);
@@ -249,7 +251,7 @@ await t.test(
   async (t) => {
     await world.remove('Secret', 'a/shop');
     await world.health('a/shop', 'BudgetSpent');
-    await world.remove(CERTIFICATES, 'a/shop');
+    await world.remove(TLS_CERTIFICATES.name, 'a/shop');
     await world.health('a/shop', 'BudgetSpent');
     await serve('b/blog');
     await world.health('b/blog', 'Issued');
@@ -259,7 +261,7 @@ await t.test(
       message: /wait until/,
     });
     await world.remove('Ingress', 'a/shop');
-    await waitUntil('its removal', async () => !world.get(CERTIFICATES, 'a/shop'));
+    await waitUntil('its removal', async () => !world.get(TLS_CERTIFICATES.name, 'a/shop'));
     await configure({ weeklyCertificatesPerNamespace: 100 });
     await hurry('b/blog');
     await world.health('b/blog', 'Issued');
@@ -290,7 +292,7 @@ await t.test(
     await world.create('Ingress', ingress('b/early', ['*.early.example.test']));
     t.match(await world.health('b/early', 'HostRefused'), { message: /a wildcard needs DNS-01/ });
     await world.remove('Ingress', 'b/early');
-    await waitUntil('its removal', async () => !world.get(CERTIFICATES, 'b/early'));
+    await waitUntil('its removal', async () => !world.get(TLS_CERTIFICATES.name, 'b/early'));
     await client.create('Secret', settingsSecret());
     await configure({ dns01: { secretName: 'skein-external-dns', propagationSeconds: 0 } });
     const [zone, orders] = [await bind.records(), pebble.orders()];
@@ -308,7 +310,7 @@ await t.test(
       if (!states.has(state)) void world.lead();
       states.add(state);
     };
-    for (const kind of [CERTIFICATES, 'Secret'] as const)
+    for (const kind of [TLS_CERTIFICATES.name, 'Secret'] as const)
       t.teardown(client.informer(kind).subscribe(depose, undefined, { changesOnly: true }));
     await world.create(
       'Ingress',
@@ -332,7 +334,7 @@ await t.test('acme: no URL outside the named server is followed', LONG, async (t
   await configure({ dns01: { propagationSeconds: 3600 } });
   await serve('b/moved');
   await waitUntil('its wait', async () => world.status('b/moved').order?.isPublished);
-  await world.patch(CERTIFICATES, 'b/moved', {
+  await world.patch(TLS_CERTIFICATES.name, 'b/moved', {
     status: { order: { url: pebble.acme.server }, pause: null },
   });
   t.match(await world.health('b/moved', 'ServerRefused'), { message: /which is not at/ });
@@ -354,7 +356,7 @@ await t.test('acme: an order that the server cannot show is given up', LONG, asy
   refusal = { path: '/broken', status: 500, type: 'serverInternal' };
   const startedAt = new Date(Date.now() - 8 * 24 * HOUR_MS).toISOString();
   const order = { url: new URL('/broken', server).href, startedAt };
-  await world.patch(CERTIFICATES, 'b/stuck', { status: { order, pause: null } });
+  await world.patch(TLS_CERTIFICATES.name, 'b/stuck', { status: { order, pause: null } });
   await waitUntil('a failure', async () => world.status('b/stuck').lastFailure);
   t.match(world.status('b/stuck').lastFailure, { message: /a week old/ });
 });

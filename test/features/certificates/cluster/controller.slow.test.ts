@@ -7,11 +7,8 @@ import {
   encoded,
   textOf,
 } from '../../../../src/features/certificates/cluster/common/tls-secret.ts';
-import {
-  CERTIFICATES,
-  ISSUERS,
-} from '../../../../src/features/certificates/cluster/common/tracked.ts';
-import type { CertificateIssuer } from '../../../../src/features/certificates/kinds/kinds.ts';
+import { CERTIFICATE_ISSUERS } from '../../../../src/features/certificates/kinds/certificate-issuer.ts';
+import { TLS_CERTIFICATES } from '../../../../src/features/certificates/kinds/tls-certificate.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { createAuthority } from '../../../../src/lib/x509.ts';
 import { ingress, issuer } from './objects.ts';
@@ -26,10 +23,10 @@ t.test('certificates: the CA issues, renews, and outlives its issuer', async (t)
   const world = await startWorld(t);
   await world.create('Ingress', ingress('a/shop', ['shop.site.test']));
   t.has(await world.health('a/shop', 'NoIssuer'), { status: 'False' });
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   const first = await world.leaf('a/shop');
   await world.health('default', 'CAReady');
-  const rootPem = (world.get(ISSUERS, 'default') as CertificateIssuer).status?.caCertificate ?? '';
+  const rootPem = world.get(CERTIFICATE_ISSUERS.name, 'default')?.status?.caCertificate ?? '';
   const { publicKey } = new X509Certificate(rootPem);
   t.ok(first.verify(publicKey));
   t.equal(textOf(world.get('Secret', 'a/shop'), 'ca.crt'), rootPem.trim());
@@ -38,11 +35,11 @@ t.test('certificates: the CA issues, renews, and outlives its issuer', async (t)
     ['DNS:shop.site.test', false, ['1.3.6.1.5.5.7.3.1']],
   );
 
-  await world.remove(ISSUERS, 'default');
+  await world.remove(CERTIFICATE_ISSUERS.name, 'default');
   await world.remove('Ingress', 'a/shop');
-  await waitUntil('its removal', async () => !world.get(CERTIFICATES, 'a/shop'));
+  await waitUntil('its removal', async () => !world.get(TLS_CERTIFICATES.name, 'a/shop'));
   await world.lead(50 * DAY_MS);
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   await world.create('Ingress', ingress('a/shop', ['shop.site.test']));
   await world.health('a/shop', 'Issued');
   t.equal((await world.leaf('a/shop')).serialNumber, first.serialNumber, 'it is not due yet');
@@ -63,7 +60,7 @@ t.test('certificates: the CA issues, renews, and outlives its issuer', async (t)
 t.test('certificates: a leader whose clock is behind stores no expired one', async (t) => {
   const world = await startWorld(t);
   await world.lead(200 * DAY_MS);
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   await world.create('Ingress', ingress('a/shop', ['shop.site.test']));
   const first = await world.leaf('a/shop');
   await world.lead();
@@ -84,7 +81,7 @@ t.test('certificates: an issuer whose CA has expired is not healthy', async (t) 
     metadata: { namespace: 'kube-system', name: 'skein-ca-default' },
     stringData: { 'tls.crt': certificatePem, 'tls.key': keyPem },
   });
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   await world.health('default', 'CAReady');
   await world.lead(2 * DAY_MS);
   t.has(await world.health('default', 'CAExpired'), { status: 'False' });
@@ -93,7 +90,7 @@ t.test('certificates: an issuer whose CA has expired is not healthy', async (t) 
 t.test('certificates: one is issued soon after the clock is set', async (t) => {
   const world = await startWorld(t);
   const clock = await world.lead(-Date.now());
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   await world.health('default', 'CAReady');
   await world.create('Ingress', ingress('a/shop', ['shop.site.test']));
   await world.health('a/shop', 'ClockNotSet');
@@ -112,7 +109,7 @@ t.test("certificates: a user's Secret is never overwritten", async (t) => {
     { status: 'True' },
     'no problem without an issuer',
   );
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   await waitUntil(
     'the problem',
     async () => (await world.health('a/shop', 'ForeignSecret')).status === 'False',
@@ -127,7 +124,7 @@ t.test("certificates: a user's Secret is never overwritten", async (t) => {
 
 t.test('certificates: hosts of other namespaces and domains are left out', async (t) => {
   const world = await startWorld(t);
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   await world.create('Ingress', ingress('a/shop', ['shop.site.test', 'offsite.test']));
   await world.create('Ingress', ingress('b/blog', ['shop.site.test', 'blog.site.test']));
   t.match(await world.health('a/shop', 'HostRefused'), {
@@ -144,7 +141,7 @@ t.test('certificates: hosts of other namespaces and domains are left out', async
     (await world.leaf('b/blog', alone)).subjectAltName,
     'DNS:blog.site.test, DNS:shop.site.test',
   );
-  await world.patch(ISSUERS, 'default', { spec: { namespaces: ['a'] } });
+  await world.patch(CERTIFICATE_ISSUERS.name, 'default', { spec: { namespaces: ['a'] } });
   await world.create('Ingress', ingress('b/wiki', ['wiki.site.test']));
   t.match(await world.health('b/wiki', 'HostRefused'), { message: /spec.namespaces/ });
   t.notOk(world.get('Secret', 'b/wiki'));
@@ -152,7 +149,7 @@ t.test('certificates: hosts of other namespaces and domains are left out', async
 
 t.test('certificates: what cert-manager is asked for is left to it', async (t) => {
   const world = await startWorld(t);
-  await world.create(ISSUERS, OWN_CA);
+  await world.create(CERTIFICATE_ISSUERS.name, OWN_CA);
   const isLeft = async (name: string, message: RegExp, annotations = {}) => {
     await world.create('Ingress', ingress(`a/${name}`, [`${name}.site.test`], annotations));
     t.match(await world.health(`a/${name}`, 'LeftToCertManager'), { status: 'True', message });
@@ -211,12 +208,15 @@ t.test('certificates: bad issuers are refused, and bad Secrets named', async (t)
     [{ acme: { server, caBundle: 'LS0t' } }, /not encoded in base64/],
     [{ acme: { server, email: 'nobody' } }, /spec.acme.email/],
   ] as const)
-    await t.rejects(world.create(ISSUERS, issuer(spec)), message);
+    await t.rejects(world.create(CERTIFICATE_ISSUERS.name, issuer(spec)), message);
   await world.create('Secret', {
     metadata: { namespace: 'kube-system', name: 'dns' },
     stringData: { 'tsig-secret': 'hush!' },
   });
-  await world.create(ISSUERS, issuer({ acme: { server, dns01: { secretName: 'dns' } } }));
+  await world.create(
+    CERTIFICATE_ISSUERS.name,
+    issuer({ acme: { server, dns01: { secretName: 'dns' } } }),
+  );
   await world.create('Ingress', ingress('a/shop', ['shop.site.test']));
   const { message } = await world.health('a/shop', 'IssuerNotReady');
   t.match(message, /kube-system\/dns has no valid server.*no valid tsig-secret/);

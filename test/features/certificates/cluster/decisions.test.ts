@@ -7,7 +7,7 @@ import {
   remainingMs,
   retryAfterMs,
 } from '../../../../src/features/certificates/cluster/common/faults.ts';
-import type { Stored } from '../../../../src/features/certificates/cluster/common/tls-secret.ts';
+import type { StoredCertificate } from '../../../../src/features/certificates/cluster/common/tls-secret.ts';
 import {
   covers,
   decideHosts,
@@ -95,7 +95,7 @@ t.test('certificates: who gets a host, and who keeps one that it has had', async
 t.test('certificates: a wildcard stands for the hosts one label below it', async (t) => {
   const needed = ['*.x.test', 'x.test', '*.a.x.test', 'c.b.x.test'];
   const hosts = [...needed, 'till.x.test'];
-  const stored = (names: readonly string[]) => ({ names }) as Stored;
+  const stored = (names: readonly string[]) => ({ names }) as StoredCertificate;
   t.strictSame(namesToOrder(hosts), needed);
   t.ok(covers(stored(needed), hosts));
   for (const host of needed.slice(1)) t.notOk(covers(stored(['*.x.test']), [host]), host);

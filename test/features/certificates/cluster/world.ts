@@ -6,16 +6,12 @@ import { CLUSTER_FENCE } from '../../../../agents/cluster/common/controller.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindMap, KindName } from '../../../../src/client/types.ts';
 import { textOf } from '../../../../src/features/certificates/cluster/common/tls-secret.ts';
-import {
-  CERTIFICATES,
-  ISSUERS,
-} from '../../../../src/features/certificates/cluster/common/tracked.ts';
 import { createTlsCertificatesController } from '../../../../src/features/certificates/cluster/tls-certificates-controller.ts';
+import { CERTIFICATE_ISSUERS } from '../../../../src/features/certificates/kinds/certificate-issuer.ts';
 import {
-  CERTIFICATE_ISSUER_DEFINITION,
-  TLS_CERTIFICATE_DEFINITION,
-} from '../../../../src/features/certificates/kinds/definitions.ts';
-import type { TlsCertificate } from '../../../../src/features/certificates/kinds/kinds.ts';
+  TLS_CERTIFICATES,
+  type TlsCertificate,
+} from '../../../../src/features/certificates/kinds/tls-certificate.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
@@ -29,7 +25,7 @@ export async function startWorld(t: Test) {
   // The API's own timers are virtual.
   const ticks = setInterval(() => cluster.clock.advance(5), 5);
   t.teardown(() => cluster.stop().finally(() => clearInterval(ticks)));
-  await cluster.apply([CERTIFICATE_ISSUER_DEFINITION, TLS_CERTIFICATE_DEFINITION]);
+  await cluster.apply([CERTIFICATE_ISSUERS.definition(), TLS_CERTIFICATES.definition()]);
   const annotations = { 'ingressclass.kubernetes.io/is-default-class': 'true' };
   await client.create('IngressClass', {
     metadata: { name: 'skein', annotations },
@@ -50,7 +46,7 @@ export async function startWorld(t: Test) {
         { type: 'merge', body },
         'status' in body ? { subresource: 'status' } : {},
       ),
-    status: (key: string) => (get(CERTIFICATES, key) as TlsCertificate | undefined)?.status ?? {},
+    status: (key: string) => get(TLS_CERTIFICATES.name, key)?.status ?? {},
     /** Ends the present leadership, and begins one whose wall clock is ahead by `offsetMs`. */
     async lead(offsetMs = 0): Promise<Clock> {
       leadership.abort();
@@ -65,8 +61,10 @@ export async function startWorld(t: Test) {
     /** Waits for this reason of Healthy, of a certificate or, without a namespace, of an issuer. */
     health: (key: string, reason: string) =>
       waitUntil(`${reason} of ${key}`, async () => {
-        const object = (get(key.includes('/') ? CERTIFICATES : ISSUERS, key) ??
-          {}) as TlsCertificate;
+        const object = (get(
+          key.includes('/') ? TLS_CERTIFICATES.name : CERTIFICATE_ISSUERS.name,
+          key,
+        ) ?? {}) as TlsCertificate;
         const condition = findCondition(object, 'Healthy');
         if (condition?.reason === reason) return condition;
         throw new Error(JSON.stringify(object.status));

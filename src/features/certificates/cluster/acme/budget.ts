@@ -3,7 +3,7 @@
  * A budget is a leaky bucket that holds a week's certificates.
  */
 
-import type { Budgets } from '../../kinds/kinds.ts';
+import type { Budgets } from '../../kinds/certificate-issuer.ts';
 
 const WEEK_MS = 7 * 86_400_000;
 

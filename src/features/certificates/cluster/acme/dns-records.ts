@@ -7,7 +7,7 @@ import {
 } from '../../../../../agents/cluster/common/rfc2136/name-server.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { hasCode } from '../../../../lib/errors.ts';
-import type { ChallengeRecord } from '../../kinds/kinds.ts';
+import type { ChallengeRecord } from '../../kinds/tls-certificate.ts';
 import { Fault } from '../common/faults.ts';
 import { type AcmeSetup, recordNameOf, zoneOf } from '../common/issuer-setup.ts';
 

@@ -6,7 +6,7 @@
 import { createPrivateKey } from 'node:crypto';
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../client/types.ts';
-import type { TlsCertificate } from '../../kinds/kinds.ts';
+import type { TlsCertificate } from '../../kinds/tls-certificate.ts';
 import { encoded, newKeyPem, textOf } from '../common/tls-secret.ts';
 
 /** The key as PEM; undefined if it is missing or damaged. */

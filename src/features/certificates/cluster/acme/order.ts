@@ -8,7 +8,11 @@ import { sinceMs } from '../../../../../agents/common/times.ts';
 import { sameStatus } from '../../../../../agents/common/writes.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import type { KeyPair } from '../../../../lib/x509.ts';
-import type { ChallengeRecord, OrderInFlight, TlsCertificate } from '../../kinds/kinds.ts';
+import type {
+  ChallengeRecord,
+  OrderInFlight,
+  TlsCertificate,
+} from '../../kinds/tls-certificate.ts';
 import { afterFault, Fault, pauseOf } from '../common/faults.ts';
 import { type AcmeSetup, zoneOf } from '../common/issuer-setup.ts';
 import { RECHECK_MS, type Tracked, trackIssuer } from '../common/tracked.ts';
@@ -29,7 +33,7 @@ export type OrderContext = ControllerContext & {
 type Step = OrderContext & { readonly session: Session; readonly inFlight: OrderInFlight };
 
 const POLL_MS_MIN = 2_000;
-/** Polls thin out as an order ages. */
+/** Polls become rarer as an order ages. */
 const POLL_SHARE_OF_AGE = 0.2;
 const ORDER_MS_MAX = 24 * 3_600_000;
 /** Also for an order that cannot be read, or whose certificate cannot be fetched or stored. */
@@ -51,8 +55,8 @@ async function place(context: OrderContext, session: Session): Promise<undefined
   const { certificate, clock, random } = context;
   for (const host of certificate.status.http01?.hosts ?? []) await checkHost(context, host);
   await createOrderKey(context.client, certificate.object);
-  if (!certificate.status.isCounted) await count(context);
-  // Written first, so that a leader that is deposed, or cannot write, places no order after order.
+  if (!certificate.status.isCounted) await chargeBudget(context);
+  // Written first, so that a leader that is deposed, or cannot write, does not place order after order.
   const placing = new Fault('Ordering', 'An order is being placed');
   await certificate.save({
     ...afterFault(certificate.status, placing, { nowMs: clock.nowMs(), random }),
@@ -70,7 +74,7 @@ async function place(context: OrderContext, session: Session): Promise<undefined
   );
 }
 
-async function count(context: OrderContext): Promise<void> {
+async function chargeBudget(context: OrderContext): Promise<void> {
   const {
     metadata: { namespace = '' },
     spec,

@@ -4,7 +4,7 @@ import { ApiError, isAlreadyExists, isConflict, isTransient } from '../../../../
 import { backoffMs } from '../../../../lib/backoff.ts';
 import { hasCode, SkeinError } from '../../../../lib/errors.ts';
 import type { Random } from '../../../../lib/random.ts';
-import type { Pause } from '../../kinds/kinds.ts';
+import type { Pause } from '../../kinds/common.ts';
 
 /** Of a condition or an event. */
 export type Note = { readonly reason: string; readonly message: string };

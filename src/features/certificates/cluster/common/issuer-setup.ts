@@ -12,7 +12,7 @@ import type { Secret } from '../../../../../agents/common/kinds.ts';
 import { authoritiesOf, certificateOf } from '../../../../../agents/common/routing/references.ts';
 import type { Informer } from '../../../../client/types.ts';
 import type { KeyPair } from '../../../../lib/x509.ts';
-import type { AcmeSpec, CertificateIssuer } from '../../kinds/kinds.ts';
+import type { AcmeSpec, CertificateIssuer } from '../../kinds/certificate-issuer.ts';
 import { Fault } from './faults.ts';
 import { digestOf, textOf } from './tls-secret.ts';
 

@@ -8,7 +8,7 @@ import { decodeBase64Text } from '../../../../lib/decode-text.ts';
 import type { KeyPair } from '../../../../lib/x509.ts';
 
 /** A usable certificate in a Secret of ours. Times are wall times. */
-export type Stored = {
+export type StoredCertificate = {
   readonly digest: string;
   /** As `IssuerSetup.identity`. */
   readonly issuedBy: string | undefined;
@@ -31,14 +31,14 @@ export function isOurs({ metadata, data }: Secret): boolean {
 }
 
 /** Undefined if the Secret is missing, is not ours, or has nothing that a proxy could serve. */
-export function storedIn(secret: Secret | undefined): Stored | undefined {
+export function storedIn(secret: Secret | undefined): StoredCertificate | undefined {
   if (secret === undefined || !isOurs(secret)) return undefined;
   const parsed = certificateOf(secret);
   if ('problem' in parsed) return undefined;
   const { validFromDate, validToDate } = new X509Certificate(parsed.pem);
   const [notBeforeMs, notAfterMs] = [validFromDate.getTime(), validToDate.getTime()];
   const digest = digestOf(secret.data?.['tls.crt']);
-  // By the digest, every leader draws the same time.
+  // The jitter comes from the digest, so that every leader computes the same time.
   const jitter = Number.parseInt(digest.slice(0, 4), 16) / 2 ** 16;
   const share = RENEWAL.from + jitter * (RENEWAL.to - RENEWAL.from);
   const renewAtMs = notBeforeMs + share * (notAfterMs - notBeforeMs);

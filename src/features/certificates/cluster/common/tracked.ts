@@ -3,24 +3,17 @@
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import { sameStatus } from '../../../../../agents/common/writes.ts';
-import type { KindMap, KindName } from '../../../../client/types.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import {
-  CERTIFICATE_ISSUERS,
-  type CertificateIssuer,
-  TLS_CERTIFICATES,
-  type TlsCertificate,
-} from '../../kinds/kinds.ts';
+import { CERTIFICATE_ISSUERS, type CertificateIssuer } from '../../kinds/certificate-issuer.ts';
+import { TLS_CERTIFICATES, type TlsCertificate } from '../../kinds/tls-certificate.ts';
 import type { Note } from './faults.ts';
 
 /** A condition without its type and times. */
 export type Verdict = Note & { readonly holds: boolean };
 export type Verdicts = { readonly Healthy: Verdict; readonly Ready?: Verdict };
 
-export const ISSUERS = CERTIFICATE_ISSUERS as KindName;
-export const CERTIFICATES = TLS_CERTIFICATES as KindName;
-/** The longest timer. Timers do not follow a wall clock that is set. */
+/** The longest timer, since timers do not follow a step of the wall clock. */
 export const RECHECK_MS = 600_000;
 
 export class Tracked<T extends CertificateIssuer | TlsCertificate> {
@@ -40,20 +33,23 @@ export class Tracked<T extends CertificateIssuer | TlsCertificate> {
     return this.#object.status ?? {};
   }
 
-  /** Writes these fields, unless they are so already. Rejects with a conflict if the object has changed. */
+  /** Writes these fields, unless they have these values. Rejects with a conflict if the object has changed. */
   async save(fields: NonNullable<T['status']>): Promise<void> {
     const status = { ...this.status, ...fields };
     if (sameStatus(status, this.status)) return;
-    const kind = this.#object.kind === 'CertificateIssuer' ? ISSUERS : CERTIFICATES;
-    const next = { ...this.#object, status } as KindMap[KindName];
-    this.#object = (await this.#context.client.updateStatus(kind, next)) as T;
+    const kind =
+      this.#object.kind === 'CertificateIssuer' ? CERTIFICATE_ISSUERS.name : TLS_CERTIFICATES.name;
+    this.#object = (await this.#context.client.updateStatus(kind, {
+      ...this.#object,
+      status,
+    })) as T;
   }
 
   /** Writes the conditions, and records an event if the reason of Healthy is new. */
   async report(verdicts: Verdicts): Promise<void> {
     const { clock, events } = this.#context;
     const before = findCondition(this.#object, 'Healthy');
-    const observedGeneration = this.#object.metadata.generation;
+    const observedGeneration = Number(this.#object.metadata.generation);
     const conditions = Object.entries(verdicts).map(([type, { holds, reason, message }]) => ({
       type,
       status: holds ? 'True' : 'False',
@@ -80,6 +76,6 @@ export function trackIssuer(
   context: ControllerContext,
   name: string,
 ): Tracked<CertificateIssuer> | undefined {
-  const issuer = context.client.informer(ISSUERS).get({ name }) as CertificateIssuer | undefined;
+  const issuer = context.client.informer(CERTIFICATE_ISSUERS.name).get({ name });
   return issuer && new Tracked(context, issuer);
 }

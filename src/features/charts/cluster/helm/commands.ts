@@ -30,7 +30,7 @@ export type Operation = (
 };
 
 const DOWNLOAD_DEADLINE_MS = 600_000;
-/** Each takes up to a megabyte of every replica's memory. */
+/** Each revision takes up to a megabyte of every replica's memory. */
 const REVISIONS_MAX = 5;
 const PULL = 'mkdir out && /helm pull --destination=out "$@" >&2 && base64 -w0 out/*';
 const UPDATE_AND_PULL = `/helm repo update >&2 && ${PULL}`;
@@ -102,7 +102,7 @@ export function releaseRun(
     'history-max': (kind === 'upgrade' || kind === 'rollback') && String(REVISIONS_MAX),
     // Unlike an upgrade, this runs the install hooks of a release whose installation failed.
     replace: kind === 'install',
-    // Or the removal of the last value would keep them all.
+    // Otherwise the removal of the last value would keep them all.
     'reset-values': kind === 'upgrade',
   });
   if (major >= 4 && kind !== 'uninstall') options.push(...applyFlags(desired, operation));

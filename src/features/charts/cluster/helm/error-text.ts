@@ -4,7 +4,7 @@ import type { Desired } from '../desired.ts';
 
 const READ_CHARACTERS_MAX = 8_000;
 const SHOWN_CHARACTERS_MAX = 700;
-/** The search for more would hold the event loop. */
+/** A search for more words would block the event loop. */
 const SECRET_WORDS_MAX = 10_000;
 /** Shorter words, such as `true`, are also helm's own. */
 const SECRET_WORD = /[^\s"',{}[\]]{6,}/g;

@@ -1,14 +1,14 @@
 /**
- * The overview's problems, made the same on every node: a new leader must not end an alert of its
- * predecessor and begin its twin.
+ * The cluster's problems in a form that is the same on every node, for the overview, alerts and a
+ * site's summary. Otherwise a new leader would end an alert and start another for the same problem.
  */
 
-import type { Explanation, Problem } from '../../../contracts/diagnostics.ts';
-import type { NodeStatusReport } from '../../../control/types.ts';
-import { failedChecks, lostWitnesses } from '../../../diagnostics/overview/compose.ts';
-import { type Findings, HEALTH_METHOD } from '../../../diagnostics/types.ts';
-import { refTo } from '../../../diagnostics/why/common/refs.ts';
-import type { Mesh } from '../../../mesh/types.ts';
+import type { Explanation, Problem } from '../contracts/diagnostics.ts';
+import type { NodeStatusReport } from '../control/types.ts';
+import type { Mesh } from '../mesh/types.ts';
+import { failedChecks, lostWitnesses } from './overview/compose.ts';
+import { type Findings, HEALTH_METHOD } from './types.ts';
+import { refTo } from './why/common/refs.ts';
 
 type OwnView = { readonly status: NodeStatusReport; readonly leadership: Explanation };
 

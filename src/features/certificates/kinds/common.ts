@@ -1,0 +1,38 @@
+/** What the declarations of CertificateIssuer and TLSCertificate share. */
+
+import type { Infer } from '../../../lib/schema.ts';
+import {
+  CONDITIONS,
+  HEALTHY_COLUMN,
+  HEALTHY_PATH,
+} from '../../../resources/declared/conditions.ts';
+import { AGE_COLUMN } from '../../../resources/declared/kind.ts';
+import { about, annotated, int32, object, text } from '../../../resources/declared/schema.ts';
+
+/** A time in which the server is asked nothing, and why. */
+export type Pause = Infer<typeof PROGRESS.pause>;
+
+export const TIME = annotated({ format: 'date-time' }, text());
+export const DNS_NAME = text(1, 253, '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$');
+export const NOTE = { 'reason!': text(), 'message!': text() };
+
+/** Fields of both statuses. */
+export const PROGRESS = {
+  conditions: CONDITIONS,
+  errors: about('The attempts in a row that have failed.', int32(0)),
+  pause: about(
+    'The server is asked nothing in this time.',
+    object({ 'since!': TIME, 'until!': TIME, ...NOTE }),
+  ),
+};
+
+export const LAST_COLUMNS = [
+  HEALTHY_COLUMN,
+  column('Reason', `${HEALTHY_PATH}.reason`),
+  AGE_COLUMN,
+];
+
+/** A column of text. With priority 1, only `-o wide` shows it. */
+export function column(name: string, jsonPath: string, priority = 0) {
+  return { name, type: 'string', jsonPath, priority };
+}
