@@ -1,7 +1,8 @@
 /** The registry of controllers. Each runs once in the cluster, on the leader. */
 
 import type { Aggregator } from '../../src/client/aggregated-client.ts';
-import type { Client, KindName } from '../../src/client/types.ts';
+import { kindNamed } from '../../src/client/kind-named.ts';
+import type { Client } from '../../src/client/types.ts';
 import type { ClusterUsage, CustomMetrics } from '../../src/contracts/usage.ts';
 import type { ResourceKind } from '../../src/resources/types.ts';
 import { createApiServicesController } from './api-services/api-services-controller.ts';
@@ -212,7 +213,7 @@ function declaredTtl(kinds: readonly ResourceKind[]): EventTtlOptions {
  */
 export function startStandbyCaches(client: Client, kinds: readonly ResourceKind[]): void {
   for (const { kind, computed } of kinds) {
-    if (computed === undefined) client.informer(kind as KindName);
+    if (computed === undefined) client.informer(kindNamed(kind));
   }
   // Only outlines of CustomResourceDefinitions are cached; no controller needs their schemas.
   client.definitionOutlines();

@@ -1,11 +1,11 @@
 /** AddressPools: the custom resources that hold addresses for LoadBalancer Services. */
 
-import type { Client, KindName } from '../../src/client/types.ts';
+import type { Client } from '../../src/client/types.ts';
 import { type AddressSpan, parseSpan, spanContains } from '../../src/lib/address-span.ts';
 import { parseIp } from '../../src/lib/ip.ts';
 import type { KubeObject } from '../../src/resources/types.ts';
 
-export type AddressPool = Pick<KubeObject, 'metadata'> & {
+export type AddressPool = KubeObject & {
   readonly spec?: {
     readonly addresses?: readonly string[];
     /** False: only for Services that ask for the pool or one of its addresses. Default true. */
@@ -17,8 +17,14 @@ export type AddressPool = Pick<KubeObject, 'metadata'> & {
   };
 };
 
+declare module '../../src/resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [POOL_KIND]: AddressPool;
+  }
+}
+
 /** The name of the definition, by which the client knows the kind. */
-export const POOL_KIND = 'addresspools.skein.io' as KindName;
+export const POOL_KIND = 'addresspools.skein.io';
 /** On a Service: the name of the pool that it asks for. */
 export const POOL_ANNOTATION = 'skein.io/address-pool';
 /** On a Service: the addresses that it asks for, one per family, separated by commas. */
@@ -31,7 +37,7 @@ export const ROUTER_SLOTS = 16_319;
 
 /** All pools, sorted by name; none while the kind is not defined. */
 export function listPools(client: Client): readonly AddressPool[] {
-  const pools = client.informer(POOL_KIND).list() as readonly AddressPool[];
+  const pools = client.informer(POOL_KIND).list();
   return pools.toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
 }
 

@@ -17,8 +17,8 @@ export async function writeDefaultPool(
   client: Client,
   addresses: readonly string[],
 ): Promise<void> {
-  const create = async (kind: KindName, object: object): Promise<void> => {
-    await client.create(kind, object as KindMap[KindName]).catch((error: unknown) => {
+  const create = async <K extends KindName>(kind: K, object: KindMap[K]): Promise<void> => {
+    await client.create(kind, object).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
     });
   };

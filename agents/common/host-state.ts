@@ -3,6 +3,7 @@
  * containers, Service rules and the resolver outlive the process.
  */
 
+import { findCondition } from '../../src/resources/common/conditions.ts';
 import type { Node } from './kinds.ts';
 
 /** The Ready condition's message while a silent node's host has never stopped answering. */
@@ -16,25 +17,25 @@ export const STOPPED_AT_ANNOTATION = 'skein.io/stopped-at';
 export const NETWORK_UNAVAILABLE = 'NetworkUnavailable';
 
 /** True if the node's Ready condition is True. */
-export function isNodeReady({ status }: Pick<Node, 'status'>): boolean {
-  return status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+export function isNodeReady(node: Pick<Node, 'status'>): boolean {
+  return findCondition(node, 'Ready')?.status === 'True';
 }
 
 /** True if the node is ready, or only its Skein process is down: it can serve traffic. */
-export function isHostUp({ status }: Pick<Node, 'status'>): boolean {
-  const ready = status?.conditions?.find(({ type }) => type === 'Ready');
+export function isHostUp(node: Pick<Node, 'status'>): boolean {
+  const ready = findCondition(node, 'Ready');
   return ready?.status === 'True' || ready?.message === SKEIN_DOWN_MESSAGE;
 }
 
 /** As `isHostUp`, but also true for a node that reports itself as not ready. False without a node. */
 export function isHostAlive(node: Pick<Node, 'status'> | undefined): boolean {
-  const ready = node?.status?.conditions?.find(({ type }) => type === 'Ready');
+  const ready = findCondition(node, 'Ready');
   return ready?.status === 'False' || isHostUp(node ?? {});
 }
 
 /** True if the node's pods are cut off from those of the other nodes, by a fault of this node. */
-export function lacksPodNetwork({ status }: Pick<Node, 'status'>): boolean {
-  return status?.conditions?.find(({ type }) => type === NETWORK_UNAVAILABLE)?.status === 'True';
+export function lacksPodNetwork(node: Pick<Node, 'status'>): boolean {
+  return findCondition(node, NETWORK_UNAVAILABLE)?.status === 'True';
 }
 
 /** Those of `nodes` that have their pod network; all if none has, since they still reach their own pods. */

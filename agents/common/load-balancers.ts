@@ -6,6 +6,7 @@
 import { keyOf } from '../../src/client/keys.ts';
 import type { Client } from '../../src/client/types.ts';
 import type { IpFamily } from '../../src/lib/ip.ts';
+import { findCondition } from '../../src/resources/common/conditions.ts';
 import { SERVICELB_LABELS } from '../../src/resources/foreign/balancer-settings.ts';
 import type { EndpointSlice, Node, Service } from './kinds.ts';
 
@@ -51,8 +52,8 @@ export function ingressIps({ status }: Service): string[] {
 }
 
 /** The Service's condition of type BALANCER_CONDITION. */
-export function balancerCondition({ status }: Service) {
-  return status?.conditions?.find(({ type }) => type === BALANCER_CONDITION);
+export function balancerCondition(service: Service) {
+  return findCondition(service, BALANCER_CONDITION);
 }
 
 /**

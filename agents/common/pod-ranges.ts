@@ -1,20 +1,16 @@
 /** The ranges of pod IPs as controllers and node agents see them: through an informer. */
 
-import type { Client, KindName } from '../../src/client/types.ts';
-import {
-  POD_RANGE_DEFINITION,
-  type PodRange,
-  podCidrsOf,
-} from '../../src/resources/networking/pod-range.ts';
+import type { Client } from '../../src/client/types.ts';
+import { type PodRange, podCidrsOf } from '../../src/resources/networking/pod-range.ts';
 
 type Informers = Pick<Client, 'informer'>;
 
 /** The name of the definition, by which the client knows the kind. */
-export const POD_RANGE_KIND = POD_RANGE_DEFINITION.metadata.name as KindName;
+export const POD_RANGE_KIND = 'podranges.skein.io';
 
 /** All PodRanges; none while the kind is not defined. */
 export function listPodRanges(client: Informers): readonly PodRange[] {
-  return client.informer(POD_RANGE_KIND).list() as readonly PodRange[];
+  return client.informer(POD_RANGE_KIND).list();
 }
 
 /** All ranges of pod IPs: `clusterCidrs`, then the added ones of their families. */

@@ -105,6 +105,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/faults',
     'src/consensus',
     'src/store',
+    'src/resources',
     'agents',
     'src/control',
     'src/settings',

@@ -2,17 +2,18 @@
 
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
-import {
-  definitionOf,
-  type GatewayKind,
-} from '../../agents/cluster/gateway-definitions/definitions/index.ts';
+import { definitionOf } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { POOL_DEFINITION } from '../../agents/common/default-pool.ts';
-import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
-import { MANIFEST_DEFINITION } from '../../agents/node/manifests/definition.ts';
+import {
+  GATEWAY_GROUP,
+  GATEWAY_KINDS,
+  type GatewayKind,
+} from '../../agents/common/routing/gateway/kinds.ts';
 import { apiVersionOf, CHAOS_KINDS, type ChaosKind } from '../../src/features/chaos/kinds/kinds.ts';
 import { definitionOf as chaosDefinitionOf } from '../../src/features/chaos/kinds/schemas/index.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
-import { POD_RANGE_DEFINITION } from '../../src/resources/networking/pod-range.ts';
+import { MANIFESTS } from '../../src/resources/manifest.ts';
+import { POD_RANGE } from '../../src/resources/networking/pod-range-kind.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { DEFINITIONS } from '../lib/definitions.ts';
 import { blocks, code, item, sentence, wrap } from './markdown.ts';
@@ -38,8 +39,8 @@ export function kindsText(): string {
   });
   return blocks(
     definitionText(parse(readFileSync(POOL_DEFINITION, 'utf8'))),
-    definitionText(MANIFEST_DEFINITION),
-    definitionText(POD_RANGE_DEFINITION),
+    definitionText(MANIFESTS.definition()),
+    definitionText(POD_RANGE.definition()),
     ...Object.values(DEFINITIONS).map(definitionText),
     '## Kinds of chaos experiments',
     (Object.keys(CHAOS_KINDS) as ChaosKind[]).map(chaosItem).join('\n'),

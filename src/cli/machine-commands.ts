@@ -1,9 +1,9 @@
 /** `skein kubeconfig`, `doctor`, `manifests`, `uninstall`: setting a machine up, and clearing it. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ManifestStatus } from '../contracts/manifests.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
+import type { ManifestStatus } from '../resources/manifest.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { warnIfNotCurrent } from './last-known.ts';

@@ -11,6 +11,7 @@ import type { StatusObject, UserInfo } from '../api/types.ts';
 import { withDeadline } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { NAMESPACED_OBJECTS } from '../resources/apiregistration/api-service.ts';
+import { hasCondition } from '../resources/common/conditions.ts';
 import type { KubeObject } from '../resources/types.ts';
 import type { Client, ClientDeleteOptions, ObjectKey } from './types.ts';
 
@@ -72,7 +73,7 @@ export function deletableResources(backends: readonly Backend[]): readonly Aggre
 export function keepsObjects(client: Client, { group, version, condition }: Backend): boolean {
   if (condition?.reason === 'ServiceNotFound') return false;
   const apiService = client.informer('APIService').get({ name: `${version}.${group}` });
-  return apiService?.status?.conditions?.some(({ type }) => type === NAMESPACED_OBJECTS) ?? false;
+  return hasCondition(apiService, NAMESPACED_OBJECTS);
 }
 
 /** The objects of one resource. Every method rejects with ApiError if the backend refuses. */

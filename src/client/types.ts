@@ -11,7 +11,7 @@ import type { KindMap as BuiltInKinds } from '../resources/generated/kinds.ts';
 export interface KindMap extends BuiltInKinds, DeclaredKinds {}
 /**
  * Names of built-in kinds ('Pod') and of declared ones ('sites.skein.io'). The storage version is
- * used. Generic controllers may also pass the name of any CustomResourceDefinition.
+ * used. `kindNamed` admits the name of any other CustomResourceDefinition.
  */
 export type KindName = keyof KindMap & string;
 

@@ -14,7 +14,6 @@ import type { Node } from '../resources/generated/kinds.ts';
 import {
   capacityOf,
   nodesIn,
-  POD_RANGE_DEFINITION,
   POD_RANGES,
   type PodRange,
   podCidrsOf,
@@ -62,9 +61,10 @@ export async function addPodRange(
   }
   const name = cidr.replace(/[^0-9a-f]+/g, '-');
   if (find() === undefined) {
-    await create(admin, 'CustomResourceDefinition', POD_RANGE_DEFINITION);
-    const range = { apiVersion: 'skein.io/v1', kind: 'PodRange', metadata: { name } };
-    await create(admin, POD_RANGE_KIND, { ...range, spec: { cidr } });
+    const { POD_RANGE } = await import('../resources/networking/pod-range-kind.ts');
+    const { apiVersion, kind } = POD_RANGE;
+    await create(admin, 'CustomResourceDefinition', POD_RANGE.definition());
+    await create(admin, POD_RANGE_KIND, { apiVersion, kind, metadata: { name }, spec: { cidr } });
   }
   const added = find();
   if (added === undefined) throw refusal(`PodRange ${name} exists with another range; delete it`);
@@ -95,9 +95,9 @@ function read<T>(store: Pick<StoreReader, 'list'>, prefix: string): T[] {
   return listed.kind === 'listed' ? listed.items.map(({ object }) => object as T) : [];
 }
 
-async function create(client: Client, kind: KindName, object: object): Promise<void> {
+async function create<K extends KindName>(client: Client, kind: K, object: KindMap[K]) {
   try {
-    await client.create(kind, object as KindMap[KindName]);
+    await client.create(kind, object);
   } catch (error) {
     if (isAlreadyExists(error)) return;
     throw error instanceof ApiError && error.status.code < 500 ? refusal(error.message) : error;

@@ -6,7 +6,8 @@ import { listPodRanges, POD_RANGE_KIND } from '../../agents/common/pod-ranges.ts
 import type { SiteNetwork } from '../../agents/node/network/site-networks.ts';
 import { clusterAddressesOf } from '../../src/membership/cluster-addresses.ts';
 import { addPodRange, podRangeUsage, whyNoPodRanges } from '../../src/membership/pod-ranges.ts';
-import { POD_RANGE_DEFINITION, podCidrsOf } from '../../src/resources/networking/pod-range.ts';
+import { podCidrsOf } from '../../src/resources/networking/pod-range.ts';
+import { POD_RANGE } from '../../src/resources/networking/pod-range-kind.ts';
 import { cidrsOf } from '../../src/settings/cluster-cidrs.ts';
 import { node, TestCluster } from '../agents/cluster/support.ts';
 import { podRange } from '../support/pod-range.ts';
@@ -101,7 +102,7 @@ t.test('pod ranges: a range that cannot work is refused with field and remedy', 
 
 t.test('pod ranges: of two that overlap and arrive together, one is added', async (t) => {
   const { client, cidrs } = await setUp(t);
-  await client.create('CustomResourceDefinition', POD_RANGE_DEFINITION);
+  await client.create('CustomResourceDefinition', POD_RANGE.definition());
   const both = ['10.1.0.0/16', '10.1.4.0/22'].map((cidr) =>
     client.create(POD_RANGE_KIND, podRange(cidr)),
   );
@@ -114,7 +115,7 @@ t.test('pod ranges: none is added, and no kind defined, below feature level 4', 
   levels.level = 3;
   await t.rejects(add('10.1.0.0/16'), /need feature level 4, and the cluster is at 3/);
   t.same(cluster.list('CustomResourceDefinition'), []);
-  await client.create('CustomResourceDefinition', POD_RANGE_DEFINITION);
+  await client.create('CustomResourceDefinition', POD_RANGE.definition());
   await t.rejects(client.create(POD_RANGE_KIND, podRange('10.1.0.0/16')), /need feature level 4/);
 });
 
@@ -127,7 +128,10 @@ t.test('pod ranges: one that a node uses is not removed', async (t) => {
   await withSubnet('user', '10.1.7.0/24');
   const inUse = /10\.1\.0\.0\/16 holds the pod subnets of user; first remove these nodes/;
   await t.rejects(client.delete(POD_RANGE_KIND, key), inUse);
-  await t.rejects(client.delete('CustomResourceDefinition', POD_RANGE_DEFINITION.metadata), inUse);
+  await t.rejects(
+    client.delete('CustomResourceDefinition', POD_RANGE.definition().metadata),
+    inUse,
+  );
 
   await client.delete('Node', { name: 'user' });
   await client.delete(POD_RANGE_KIND, key);

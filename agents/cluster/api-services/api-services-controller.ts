@@ -5,6 +5,7 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { LOCAL_AVAILABILITY } from '../../../src/resources/apiregistration/api-service.ts';
+import { hasCondition } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { APIService } from '../../common/kinds.ts';
@@ -77,8 +78,8 @@ export function createApiServicesController(
   });
 }
 
-function essenceOf({ spec, status }: APIService): object {
-  return { spec, isChecked: status?.conditions?.some(({ type }) => type === 'Available') };
+function essenceOf(apiService: APIService): object {
+  return { spec: apiService.spec, isChecked: hasCondition(apiService, 'Available') };
 }
 
 async function publish({ client, aggregator }: Context): Promise<ReconcileResult> {

@@ -1,6 +1,7 @@
 /** The HorizontalPodAutoscaler controller: scales workloads by the metrics of their pods. */
 
 import { parseKey } from '../../../src/client/keys.ts';
+import { kindNamed } from '../../../src/client/kind-named.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { journalSubject } from '../../../src/contracts/journal.ts';
@@ -11,7 +12,7 @@ import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-bud
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
 import { identityOf } from '../../common/identity.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../../common/kinds.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { sameStatus, writeStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
@@ -174,7 +175,7 @@ class Autoscaler {
       this.#recordRescale(autoscaler, scale.spec.replicas ?? 0, rescale);
     }
     this.#histories.set(key, decision.history);
-    await this.#report(autoscaler, decision.status);
+    await writeStatus(this.#context.client, KIND, autoscaler, decision.status);
   }
 
   #recordRescale(
@@ -229,15 +230,7 @@ class Autoscaler {
       [change],
       this.#context.clock.nowMs(),
     );
-    await this.#report(autoscaler, { ...status, conditions });
-  }
-
-  async #report(
-    autoscaler: HorizontalPodAutoscaler,
-    status: AutoscalerDecision['status'],
-  ): Promise<void> {
-    if (sameStatus(autoscaler.status, status)) return;
-    await this.#context.client.updateStatus(KIND, { ...autoscaler, status });
+    await writeStatus(this.#context.client, KIND, autoscaler, { ...status, conditions });
   }
 }
 
@@ -251,12 +244,12 @@ function targetOf(client: Client, { metadata, spec }: HorizontalPodAutoscaler): 
   const { apiVersion = '', kind, name } = spec.scaleTargetRef;
   const key = { namespace: metadata.namespace ?? '', name };
   const group = apiVersion.includes('/') ? apiVersion.slice(0, apiVersion.indexOf('/')) : '';
-  if (BUILT_IN.has(kind) && BUILT_IN_GROUPS.has(group)) return { kind: kind as KindName, key };
+  if (BUILT_IN.has(kind) && BUILT_IN_GROUPS.has(group)) return { kind: kindNamed(kind), key };
   const definition = client
     .definitionOutlines()
     .list()
     .find((one) => one.spec.group === group && one.spec.names.kind === kind);
-  return { kind: (definition?.metadata.name ?? `${kind}.${group}`) as KindName, key };
+  return { kind: kindNamed(definition?.metadata.name ?? `${kind}.${group}`), key };
 }
 
 async function readScale(client: Client, { kind, key }: ScaleTarget): Promise<Scale> {

@@ -10,6 +10,7 @@ import {
   type RequestedSubject,
   signerProblem,
 } from '../../../src/resources/certificates/signers.ts';
+import { hasCondition } from '../../../src/resources/common/conditions.ts';
 import type { CertificateSigningRequest } from '../../common/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
 
@@ -48,12 +49,11 @@ export function approvingPermission(
 export type Phase = 'pending' | 'approved' | 'issued' | 'denied' | 'failed';
 
 /** The state of a request. */
-export function phaseOf({ status }: CertificateSigningRequest): Phase {
-  const has = (type: string) => (status?.conditions ?? []).some((one) => one.type === type);
-  if (has('Denied')) return 'denied';
-  if (has('Failed')) return 'failed';
-  if (!has('Approved')) return 'pending';
-  return (status?.certificate ?? '') === '' ? 'approved' : 'issued';
+export function phaseOf(request: CertificateSigningRequest): Phase {
+  if (hasCondition(request, 'Denied')) return 'denied';
+  if (hasCondition(request, 'Failed')) return 'failed';
+  if (!hasCondition(request, 'Approved')) return 'pending';
+  return (request.status?.certificate ?? '') === '' ? 'approved' : 'issued';
 }
 
 /** When a request is deleted, milliseconds since the epoch. */

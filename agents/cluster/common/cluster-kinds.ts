@@ -3,6 +3,7 @@
  * collector.
  */
 
+import { kindNamed } from '../../../src/client/kind-named.ts';
 import type { Client, Informer, KindMap, KindName } from '../../../src/client/types.ts';
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
@@ -21,7 +22,7 @@ type Definition = KindMap['CustomResourceDefinition'];
 export function sweptKinds(kinds: readonly ResourceKind[]): readonly SweptKind[] {
   const stored = kinds.filter(({ computed }) => computed === undefined);
   return stored.map(({ group, plural, namespaced, kind }) => {
-    return { group, plural, namespaced, kind: kind as KindName, referredAs: kind };
+    return { group, plural, namespaced, kind: kindNamed(kind), referredAs: kind };
   });
 }
 
@@ -29,8 +30,7 @@ export function sweptKinds(kinds: readonly ResourceKind[]): readonly SweptKind[]
 export function customKindOf({ metadata, spec }: Definition): SweptKind {
   const { group, scope, names } = spec;
   const namespaced = scope === 'Namespaced';
-  // The client identifies custom resources by their definitions.
-  const kind = metadata.name as KindName;
+  const kind = kindNamed(metadata.name);
   return { group, plural: names.plural, namespaced, kind, referredAs: names.kind };
 }
 

@@ -9,7 +9,7 @@ import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-bud
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type { CronJob, CronJobStatus, Job } from '../../common/kinds.ts';
 import { byName, controllerOf } from '../../common/owners.ts';
-import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
+import { deleteIfPresent, writeStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { type CronDecision, decideCron } from './decide-cronjob.ts';
@@ -55,9 +55,7 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
   }
   const started = decision.start && (await start(context, cronJob, decision.start.job));
   const status = statusOf(cronJob, decision, started);
-  if (!sameStatus(cronJob.status, status)) {
-    await client.updateStatus('CronJob', { ...cronJob, status });
-  }
+  await writeStatus(client, 'CronJob', cronJob, status);
   const { againMs } = decision;
   if (againMs === undefined) return { kind: 'done' };
   return { kind: 'again', afterMs: Math.min(againMs, LOOK_AGAIN_MS) };

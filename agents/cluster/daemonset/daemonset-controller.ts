@@ -4,7 +4,7 @@ import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
 import type { DaemonSet, Node } from '../../common/kinds.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { sameStatus, writeStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
@@ -74,9 +74,7 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
       ));
     // Computed again: the cache now reflects the pods just created and deleted.
     const { status, againMs } = await decide();
-    if (!sameStatus(daemonSet.status, status)) {
-      await client.updateStatus('DaemonSet', { ...daemonSet, status });
-    }
+    await writeStatus(client, 'DaemonSet', daemonSet, status);
     if (failure) throw failure.error;
     await this.#forgetOld(daemonSet, metadata.name);
     return againMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs: againMs + 1 };

@@ -4,6 +4,7 @@
  */
 
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type {
   Deployment,
   DeploymentCondition,
@@ -163,7 +164,7 @@ export function withReplicaFailure(
   nowMs: number,
 ): Conditions {
   for (const replicaSet of replicaSets) {
-    const failure = (replicaSet.status?.conditions ?? []).find((c) => c.type === 'ReplicaFailure');
+    const failure = findCondition(replicaSet, 'ReplicaFailure');
     if (failure?.status !== 'True') continue;
     const { status, reason = '', message = '' } = failure;
     return set(conditions, { type: 'ReplicaFailure', status, reason, message }, nowMs);

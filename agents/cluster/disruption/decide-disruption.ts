@@ -2,6 +2,7 @@
 
 import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../../common/kinds.ts';
@@ -97,7 +98,7 @@ function conditionOf(
   const now = allowed > 0 ? 'True' : 'False';
   const reason = !known ? 'SyncFailed' : allowed > 0 ? 'SufficientPods' : 'InsufficientPods';
   const message = known ? '' : 'a selected pod has no controller whose size is known';
-  const before = status?.conditions?.find((one) => one.type === type);
+  const before = findCondition({ status }, type);
   const since = before?.status === now ? before.lastTransitionTime : isoSeconds(nowMs);
   const observedGeneration = metadata.generation ?? 0;
   return { type, status: now, reason, message, lastTransitionTime: since, observedGeneration };

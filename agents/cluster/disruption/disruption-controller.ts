@@ -10,7 +10,7 @@ import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Pod } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { writeStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
@@ -76,9 +76,7 @@ export function createDisruptionController(deps: ControllerDeps) {
             nowMs: clock.nowMs(),
           });
           const { status, againMs } = await runInSharedBudget(context, steps);
-          if (!sameStatus(budget.status, status)) {
-            await client.updateStatus('PodDisruptionBudget', { ...budget, status });
-          }
+          await writeStatus(client, 'PodDisruptionBudget', budget, status);
           return againMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs: againMs + 1 };
         },
       }).stopped;

@@ -4,6 +4,7 @@
  * takes precedence and shares the endpoints among zones in proportion to their CPU. Pure.
  */
 
+import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import { milliOf, quantityOf } from '../../../src/resources/common/quantity.ts';
 import type { Endpoint, Node, Service } from '../../common/kinds.ts';
 
@@ -36,8 +37,8 @@ export function zoneOfNode(node: Node | undefined): string | undefined {
 /** The weight of a node; undefined if it does not count. */
 export function capacityOf(node: Node): Capacity | undefined {
   const { name, labels = {} } = node.metadata;
-  const { conditions = [], allocatable } = node.status ?? {};
-  const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+  const { allocatable } = node.status ?? {};
+  const isReady = isConditionTrue(node, 'Ready');
   if (!isReady || EXCLUDED_ROLES.some((role) => role in labels)) return undefined;
   return {
     name,

@@ -7,6 +7,7 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap } from '../../../src/client/types.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { FlowSchema, FlowSchemaCondition } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
@@ -90,10 +91,9 @@ async function tellDangling({ client, clock }: ControllerContext, name: string):
     .informer('PriorityLevelConfiguration')
     .get({ name: schema.spec.priorityLevelConfiguration.name });
   const wanted = danglingCondition(schema, level !== undefined);
-  const conditions = schema.status?.conditions ?? [];
-  const present = conditions.find(({ type }) => type === wanted.type);
+  const present = findCondition(schema, 'Dangling');
   if (present !== undefined && sameTold(present, wanted)) return;
-  const others = conditions.filter(({ type }) => type !== wanted.type);
+  const others = (schema.status?.conditions ?? []).filter(({ type }) => type !== wanted.type);
   const condition = { ...wanted, lastTransitionTime: isoSeconds(clock.nowMs()) };
   const status = { ...schema.status, conditions: [...others, condition] };
   await client.updateStatus('FlowSchema', { ...schema, status });

@@ -9,8 +9,9 @@ import {
   keepsObjects,
 } from '../../../src/client/aggregated-client.ts';
 import { formatKey } from '../../../src/client/keys.ts';
+import { kindNamed } from '../../../src/client/kind-named.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
-import type { InformerEvent, KindName, ObjectKey } from '../../../src/client/types.ts';
+import type { InformerEvent, ObjectKey } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { backoffMs } from '../../../src/lib/backoff.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -103,7 +104,7 @@ export class AggregatedKinds {
       if (this.#caches.has(name)) continue;
       this.#changedMs = this.#context.clock.monotonicMs();
       this.#caches.set(name, new AggregatedCache(this.#context, resource));
-      kinds.add({ ...resource, kind: name as KindName, referredAs: resource.kind });
+      kinds.add({ ...resource, kind: kindNamed(name), referredAs: resource.kind });
     }
   }
 }

@@ -1,32 +1,36 @@
 /** Installs the definitions of the Gateway API and the GatewayClass `skein`, unless they exist. */
 
-import type { KindMap, KindName } from '../../../src/client/types.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
+import type { KindLoaders } from '../../../src/resources/declared/kind.ts';
 import { API_SERVER } from '../../common/identity.ts';
-import {
-  type ClassState,
-  isPendingClass,
-  isPreinstalledClass,
-} from '../../common/routing/gateway/class-state.ts';
-import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { isPendingClass, isPreinstalledClass } from '../../common/routing/gateway/class-state.ts';
+import { GATEWAY_KINDS, type GatewayKind } from '../../common/routing/gateway/kinds.ts';
 import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/ingress-services.ts';
 import { untilIngressEnabled } from '../../common/routing/needed.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import {
   createUnlessPresent,
-  loadersOf,
   type PreinstallOptions,
   preinstall,
   storedApiVersion,
 } from '../common/preinstall.ts';
-import type { GatewayKind } from './definitions/index.ts';
 
 /** Counts the changes of `definitions/`: a leader replaces only those of a lower revision. */
 export const REVISION = 1;
 
 const NAME = 'gateway-definitions';
+
+const KINDS: KindLoaders = Object.fromEntries(
+  Object.entries(GATEWAY_KINDS).map(([kind, name]) => [
+    name,
+    async () => {
+      const { definitionOf } = await import('./definitions/index.ts');
+      return { definition: () => definitionOf(kind as GatewayKind) };
+    },
+  ]),
+);
 
 /** Creates the controller. */
 export function createGatewayDefinitionsController(
@@ -39,9 +43,7 @@ export function createGatewayDefinitionsController(
       ...options,
       name: NAME,
       revision: REVISION,
-      kinds: loadersOf(GATEWAY_KINDS, async (kind: GatewayKind) =>
-        (await import('./definitions/index.ts')).definitionOf(kind),
-      ),
+      kinds: KINDS,
       object: {
         kind: GATEWAY_KINDS.GatewayClass,
         name: CLASS_NAME,
@@ -57,24 +59,23 @@ async function ensureClass({ client, clock }: ControllerContext): Promise<void> 
   const outline = client.definitionOutlines().get({ name: kind });
   if (outline === undefined || !isEstablished(outline)) return;
   if (outline.metadata.deletionTimestamp !== undefined) return;
-  const present = client.informer(kind).get({ name: CLASS_NAME }) as ClassState | undefined;
+  const present = client.informer(kind).get({ name: CLASS_NAME });
   if (present === undefined) {
-    const gatewayClass: unknown = {
+    await createUnlessPresent(client, kind, {
       apiVersion: storedApiVersion(client, kind),
       kind: 'GatewayClass',
       metadata: { name: CLASS_NAME, labels: { [PREINSTALLED_LABEL]: String(REVISION) } },
       spec: { controllerName: GATEWAY_CONTROLLER, description: "Skein's built-in proxy" },
-    };
-    await createUnlessPresent(client, kind, gatewayClass as KindMap[KindName]);
+    });
   } else if (isPreinstalledClass(present) && isPendingClass(present)) {
     // The ingress controller would write the same, but only after loading all of its code.
     const { SUPPORTED_FEATURES } = await import('../../common/routing/gateway/classes.ts');
     const accepted = { type: 'Accepted', status: 'True', reason: 'Accepted', message: '' };
     const lastTransitionTime = isoSeconds(clock.nowMs());
-    const status: unknown = {
+    const status = {
       conditions: [{ ...accepted, observedGeneration: 1, lastTransitionTime }],
       supportedFeatures: SUPPORTED_FEATURES.map((name) => ({ name })),
     };
-    await client.updateStatus(kind, { ...present, status } as KindMap[KindName]);
+    await client.updateStatus(kind, { ...present, status });
   }
 }

@@ -7,6 +7,7 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { lacksPodNetwork } from '../../common/host-state.ts';
 import { API_SERVER } from '../../common/identity.ts';
@@ -118,7 +119,7 @@ async function writeSlice(
 }
 
 function endpointFields(node: Node): string {
-  const ready = node.status?.conditions?.find((condition) => condition.type === 'Ready')?.status;
+  const ready = findCondition(node, 'Ready')?.status;
   const addresses = isUndialable(node) ? addressesInPodNetwork(node) : node.status?.addresses;
   return JSON.stringify([ready, lacksPodNetwork(node), isWorker(node), addresses]);
 }

@@ -87,7 +87,7 @@ function watches(client: Client): ReconcilerWatch[] {
     { kind: 'Pod', ...all, prefilter: ['hostPort'], filter: changes(activeHostPorts) },
     { kind: 'Namespace', ...all, prefilter: [SHARE_ANNOTATION] },
     { kind: 'Node', ...all, filter: changes(nodeFacts) },
-    { kind: POOL_KIND, keys: () => [ALL, POOLS] } as ReconcilerWatch,
+    { kind: POOL_KIND, keys: () => [ALL, POOLS] },
   ];
 }
 

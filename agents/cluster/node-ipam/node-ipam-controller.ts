@@ -5,7 +5,7 @@
  * released range.
  */
 
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
+import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { type IpRange, parseRange } from '../../../src/lib/ip.ts';
@@ -52,10 +52,7 @@ export function createNodeIpamController(deps: ControllerDeps, options: NodeIpam
         watches: [
           { kind: 'Node', keys: OWN_KEY },
           { kind: 'Node', keys: () => [RANGES_KEY], filter: ({ type }) => type === 'deleted' },
-          {
-            kind: POD_RANGE_KIND,
-            keys: () => [RANGES_KEY, ...allocator.waiting],
-          } as ReconcilerWatch,
+          { kind: POD_RANGE_KIND, keys: () => [RANGES_KEY, ...allocator.waiting] },
         ],
         reconcile: (key) => (key === RANGES_KEY ? allocator.release() : allocator.allocate(key)),
       }).stopped;

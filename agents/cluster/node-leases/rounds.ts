@@ -1,5 +1,6 @@
 /** Rounds of renewals: they begin at multiples of their period on the wall clock. Pure. */
 
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Lease, Node } from '../../common/kinds.ts';
 
 export type Round = { readonly nowMs: number; readonly leaseDurationSeconds: number };
@@ -20,7 +21,7 @@ export function roundStartMs({ nowMs, leaseDurationSeconds }: Round): number {
 
 /** A node that reports Ready=False is alive. */
 export function isHeard(node: Node): boolean {
-  return (readyOf(node)?.status ?? 'Unknown') !== 'Unknown';
+  return (findCondition(node, 'Ready')?.status ?? 'Unknown') !== 'Unknown';
 }
 
 /** The Lease to write for a node; undefined if `present` is up to date. */
@@ -41,15 +42,11 @@ export function renewedLease(node: Node, present: Lease | undefined, round: Roun
 function dueRenewalMs(node: Node, present: Lease | undefined, round: Round): number | undefined {
   const renewedMs = Date.parse(present?.spec?.renewTime ?? '');
   if (!isHeard(node)) {
-    const lostMs = Date.parse(readyOf(node)?.lastTransitionTime ?? '');
+    const lostMs = Date.parse(findCondition(node, 'Ready')?.lastTransitionTime ?? '');
     const lastMs = roundStartMs({ ...round, nowMs: Math.min(lostMs, round.nowMs) });
     return renewedMs < lastMs ? lastMs : undefined;
   }
   const isOfRound = roundStartMs({ ...round, nowMs: renewedMs }) === roundStartMs(round);
   const hasDuration = present?.spec?.leaseDurationSeconds === round.leaseDurationSeconds;
   return isOfRound && hasDuration ? undefined : round.nowMs;
-}
-
-function readyOf({ status }: Node) {
-  return status?.conditions?.find(({ type }) => type === 'Ready');
 }

@@ -1,6 +1,7 @@
 /** Conditions, taints and evictions that follow from a node's liveness and reports. Pure. */
 
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { isHostUp, SKEIN_DOWN_MESSAGE, STOPPED_AT_ANNOTATION } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
 import { UPGRADING_ANNOTATION } from '../../common/node-maintenance.ts';
@@ -193,7 +194,7 @@ export type EvictionOptions = {
 
 /** The time that is left for Skein to return after an orderly stop; 0 unless the host answers. */
 export function restartGraceLeftMs(node: Node, nowMs: number): number {
-  const ready = node.status?.conditions?.find(({ type }) => type === 'Ready');
+  const ready = findCondition(node, 'Ready');
   if (ready?.message !== SKEIN_DOWN_MESSAGE) return 0;
   const silentMs = deadlineStartMs(node, ready.lastTransitionTime, nowMs);
   const leftMs = (endMs: number): number => (endMs > nowMs ? endMs - nowMs : 0);

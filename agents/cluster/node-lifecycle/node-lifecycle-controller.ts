@@ -10,6 +10,7 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { journalSubject } from '../../../src/contracts/journal.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
@@ -207,7 +208,7 @@ class NodeLifecycle {
   /** True if the Node object differs from the node's report. Costs no write. */
   #saysNews(name: string): boolean {
     const node = this.#context.client.informer('Node').get({ name });
-    const present = node?.status?.conditions?.find(({ type }) => type === 'Ready');
+    const present = findCondition(node, 'Ready');
     if (present === undefined) return false;
     const { status = 'True', message } = this.#tracker.reported(name) ?? {};
     return present.status !== status || (message !== undefined && present.message !== message);

@@ -3,6 +3,7 @@
 import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { isNodeReady } from '../../common/host-state.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { Node } from '../../common/kinds.ts';
@@ -73,7 +74,7 @@ export function createNodeRolesController(
 }
 
 const readyOf = (node: Node | undefined): string | undefined =>
-  node?.status?.conditions?.find(({ type }) => type === 'Ready')?.status;
+  findCondition(node, 'Ready')?.status;
 
 const zoneOf = (node: Node | undefined): string | undefined => node?.metadata.labels?.[ZONE];
 

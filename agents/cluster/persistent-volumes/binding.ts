@@ -15,7 +15,7 @@ import {
 } from '../../../src/resources/core/volumes/storage.ts';
 import { REPLICATED_DRIVER } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../common/kinds.ts';
-import { reserveVolume, sameStatus } from '../../common/writes.ts';
+import { reserveVolume, writeStatus } from '../../common/writes.ts';
 
 /** Set by external-resizer until a node has expanded the file system: a new claim resumes from it. */
 const PRE_RESIZE_CAPACITY = 'volume.alpha.kubernetes.io/pre-resize-capacity';
@@ -76,9 +76,7 @@ export async function setClaimStatus(
   given: NonNullable<PersistentVolumeClaim['status']>,
 ): Promise<void> {
   const { accessModes: _modes, capacity: _capacity, ...kept } = claim.status ?? {};
-  const status = { ...kept, ...given };
-  if (sameStatus(claim.status, status)) return;
-  await client.updateStatus('PersistentVolumeClaim', { ...claim, status });
+  await writeStatus(client, 'PersistentVolumeClaim', claim, { ...kept, ...given });
 }
 
 /** When the volume is deleted, its claim is gone, and its class may be. */

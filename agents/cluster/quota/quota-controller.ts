@@ -17,7 +17,7 @@ import { countQuota, type Stock } from '../../../src/resources/core/quota/charge
 import { chargedUntilMs } from '../../../src/resources/core/quota/pod-usage.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
 import type { Pod, ResourceQuota } from '../../common/kinds.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { sameStatus, writeStatus } from '../../common/writes.ts';
 import {
   KindsInUse,
   metadataInformer,
@@ -120,9 +120,8 @@ async function reconcile(
   let rebounded = false;
   for (const quota of client.informer('ResourceQuota').list(namespace)) {
     const status = await runInSharedBudget(context, countQuota(quota, stocks, nowMs));
-    if (sameStatus(quota.status, status)) continue;
     rebounded ||= !sameStatus(quota.status?.hard, status.hard);
-    await client.updateStatus('ResourceQuota', { ...quota, status } satisfies ResourceQuota);
+    await writeStatus(client, 'ResourceQuota', quota, status);
   }
   if (rebounded) return { kind: 'again', afterMs: 0 };
   return dueMs === Number.POSITIVE_INFINITY

@@ -7,7 +7,7 @@ import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { writeStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
@@ -137,9 +137,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
       ));
     // Computed again: the cache now reflects the pods just created and deleted.
     const { status, againMs } = describeSet(await inputs());
-    if (!sameStatus(set.status, status)) {
-      await client.updateStatus('StatefulSet', { ...set, status });
-    }
+    await writeStatus(client, 'StatefulSet', set, status);
     if (failure) throw failure.error;
     await this.#syncRevisionsAndClaims(set, await inputs());
     const waits = [...(againMs === undefined ? [] : [againMs]), ...(awayMs > 0 ? [awayMs] : [])];

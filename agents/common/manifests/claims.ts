@@ -1,17 +1,14 @@
 /** Reads from the Manifests which objects belong to the files of the manifests folder. */
 
-import type { Client, Informer, KindName } from '../../../src/client/types.ts';
-import type { ManifestStatus } from '../../../src/contracts/manifests.ts';
-import type { KubeObject } from '../../../src/resources/types.ts';
-
-export type Manifest = Pick<KubeObject, 'metadata'> & { readonly status: ManifestStatus };
+import type { Client, Informer } from '../../../src/client/types.ts';
+import type { Manifest } from '../../../src/resources/manifest.ts';
 
 /** The name of the definition, by which the client knows the kind. */
-export const MANIFEST_KIND = 'manifests.skein.io' as KindName;
+export const MANIFEST_KIND = 'manifests.skein.io';
 
 /** The informer of Manifests; empty while the kind is not defined. */
 export function manifestsOf(client: Client): Informer<Manifest> {
-  return client.informer(MANIFEST_KIND) as Informer<unknown> as Informer<Manifest>;
+  return client.informer(MANIFEST_KIND);
 }
 
 /** True if the file is being applied, and has the object with this key. */

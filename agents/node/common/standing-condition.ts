@@ -4,6 +4,7 @@
  */
 
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { NodeAgentContext } from './node-agent.ts';
 import { type ConditionState, writeCondition } from './node-condition.ts';
 
@@ -32,7 +33,7 @@ export function standingCondition(
 
   async function reconcile(): Promise<ReconcileResult> {
     const node = client.informer('Node').get({ name: nodeName });
-    const present = node?.status?.conditions?.find((one) => one.type === type);
+    const present = findCondition(node, type);
     if (wanted === undefined) return { kind: 'done' };
     const isWritten = present
       ? present.status === wanted.status && present.message === wanted.message

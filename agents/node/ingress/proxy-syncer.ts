@@ -1,6 +1,7 @@
 /** Syncs this node's proxy with the cluster's routes and endpoints. */
 
 import { formatKey, parseKey } from '../../../src/client/keys.ts';
+import { kindNamed } from '../../../src/client/kind-named.ts';
 import type { KindName, ReconcileResult } from '../../../src/client/types.ts';
 import { abortableWait } from '../../../src/lib/async.ts';
 import { hasCode, messageOf } from '../../../src/lib/errors.ts';
@@ -248,7 +249,7 @@ export class ProxySyncer {
   /** `source` is `<kind>/<key>`. */
   #objectOf(source: string) {
     const [kind = '', ...key] = source.split('/');
-    const name = (GATEWAY_KINDS as Record<string, KindName>)[kind] ?? (kind as KindName);
+    const name = (GATEWAY_KINDS as Record<string, KindName>)[kind] ?? kindNamed(kind);
     return this.#deps.client.informer(name).get(parseKey(key.join('/')));
   }
 

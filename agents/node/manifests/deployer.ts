@@ -2,21 +2,20 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { isAlreadyExists, isTransient } from '../../../src/client/errors.ts';
-import type { Reconciler, ReconcilerWatch, WatchOf } from '../../../src/client/reconciler.ts';
-import type {
-  Client,
-  Informer,
-  KindMap,
-  KindName,
-  ReconcileResult,
-} from '../../../src/client/types.ts';
-import type { ManifestCopy, ManifestStatus } from '../../../src/contracts/manifests.ts';
+import type { Reconciler, ReconcilerWatch } from '../../../src/client/reconciler.ts';
+import type { Client, Informer, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
+import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import { confirmationsOf, isConfirmed } from '../../../src/resources/common/removal.ts';
-import type { Node } from '../../../src/resources/generated/kinds.ts';
+import {
+  MANIFESTS,
+  type Manifest,
+  type ManifestCopy,
+  type ManifestStatus,
+} from '../../../src/resources/manifest.ts';
 import { Applier, type ApplierComponents } from '../../common/manifests/applier.ts';
-import { MANIFEST_KIND, type Manifest, manifestsOf } from '../../common/manifests/claims.ts';
+import { MANIFEST_KIND, manifestsOf } from '../../common/manifests/claims.ts';
 import { parseManifest } from '../../common/manifests/documents.ts';
 import { DRIFT_DELAY_MS, DriftWatch } from '../../common/manifests/drift-watch.ts';
 import type { ObjectApi } from '../../common/manifests/object-api.ts';
@@ -24,7 +23,6 @@ import { heldFault, planRemoval, prune } from '../../common/manifests/pruner.ts'
 import type { Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { Builder } from './builder.ts';
-import { MANIFEST_DEFINITION } from './definition.ts';
 import { type FolderFile, KUSTOMIZATION } from './folder-file.ts';
 import {
   chooseCopy,
@@ -111,7 +109,7 @@ export class Deployer {
     const own = file && { ...file, skipped: file.skipped || isPart };
     const copies = this.#withOwnCopy(manifest?.status.copies ?? [], own);
     const chosen = chooseCopy(copies, (node) =>
-      isReady(client.informer('Node').get({ name: node })),
+      isConditionTrue(client.informer('Node').get({ name: node }), 'Ready'),
     );
     if (chosen?.node !== this.#nodeName) {
       this.#loaded.delete(name);
@@ -257,7 +255,7 @@ export class Deployer {
   async #create(name: string, file: FolderFile): Promise<Manifest> {
     const { client } = this.#components;
     if (client.definitionOutlines().get({ name: MANIFEST_KIND }) === undefined) {
-      await client.create('CustomResourceDefinition', MANIFEST_DEFINITION).catch((error) => {
+      await client.create('CustomResourceDefinition', MANIFESTS.definition()).catch((error) => {
         if (!isAlreadyExists(error)) throw error;
       });
     }
@@ -280,22 +278,17 @@ export class Deployer {
   }
 
   async #store(verb: 'create' | 'update', manifest: Manifest): Promise<Manifest> {
-    const object: unknown = { apiVersion: 'skein.io/v1', kind: 'Manifest', ...manifest };
-    const { client } = this.#components;
-    return (await client[verb](MANIFEST_KIND, object as KindMap[KindName])) as unknown as Manifest;
+    const { apiVersion, kind } = MANIFESTS;
+    return await this.#components.client[verb](MANIFEST_KIND, { apiVersion, kind, ...manifest });
   }
 }
 
-const isReady = (node: Node | undefined): boolean =>
-  node?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ??
-  false;
-
 function watches(client: Client, inputsOf: (path: string) => string[]): ReconcilerWatch[] {
   const manifests = manifestsOf(client);
-  const summary = (object: unknown) => {
-    const { message: _message, ...rest } = (object as Manifest).status;
-    return { ...rest, confirmations: confirmationsOf((object as Manifest).metadata) };
-  };
+  const summary = ({ metadata, status: { message: _message, ...rest } }: Manifest) => ({
+    ...rest,
+    confirmations: confirmationsOf(metadata),
+  });
   const dependents = () =>
     manifests.list().filter(({ status }) => ['Failed', 'Removed'].includes(status.state));
   return [
@@ -308,14 +301,15 @@ function watches(client: Client, inputsOf: (path: string) => string[]): Reconcil
       // The changed file may have brought what others lack, or have taken over their objects.
       keys: (manifest) => [
         ...[manifest, ...dependents()].map(({ metadata }) => metadata.name),
-        ...inputsOf(summary(manifest).file),
+        ...inputsOf(manifest.status.file),
       ],
-    } satisfies WatchOf<KindName> as ReconcilerWatch,
+    },
     {
       kind: 'Node',
       since: 'now',
       filter: (event) =>
-        event.type !== 'modified' || isReady(event.object) !== isReady(event.previous),
+        event.type !== 'modified' ||
+        isConditionTrue(event.object, 'Ready') !== isConditionTrue(event.previous, 'Ready'),
       keys: () =>
         manifests
           .keys()

@@ -2,13 +2,10 @@
 
 import { hash } from 'node:crypto';
 import type { Informer } from '../../../src/client/types.ts';
-import {
-  MANIFEST_ANNOTATION,
-  type ManifestCopy,
-  type ManifestStatus,
-} from '../../../src/contracts/manifests.ts';
+import { MANIFEST_ANNOTATION } from '../../../src/contracts/manifests.ts';
+import type { Manifest, ManifestCopy, ManifestStatus } from '../../../src/resources/manifest.ts';
 import type { Owner } from '../../common/manifests/applier.ts';
-import { claims, type Manifest } from '../../common/manifests/claims.ts';
+import { claims } from '../../common/manifests/claims.ts';
 import { type FolderFile, KUSTOMIZATION } from './folder-file.ts';
 
 /**

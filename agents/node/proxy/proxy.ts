@@ -8,6 +8,7 @@ import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
+import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { identityOf } from '../../common/identity.ts';
 import { currentPodCidrs, followPodRanges, POD_RANGE_KIND } from '../../common/pod-ranges.ts';
@@ -313,6 +314,4 @@ class ServiceProxy {
   }
 }
 
-const isReady = ({ status }: Node): boolean =>
-  status?.conditions?.some(({ type, status: value }) => type === 'Ready' && value === 'True') ??
-  false;
+const isReady = (node: Node): boolean => isConditionTrue(node, 'Ready');

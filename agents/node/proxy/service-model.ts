@@ -7,6 +7,7 @@ import {
   type IpFamily,
   parseRange,
 } from '../../../src/lib/ip.ts';
+import { hasCondition } from '../../../src/resources/common/conditions.ts';
 import { SOURCE_RANGES_ANNOTATION } from '../../../src/resources/core/service/service-validation.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
 import { BALANCER_CONDITION } from '../../common/load-balancers.ts';
@@ -121,7 +122,7 @@ export function* modelService(
   if (metadata.labels?.[PROXY_NAME_LABEL] !== undefined) return;
   // With ipMode Proxy, internal traffic has to pass through the load balancer too.
   const ingress = (status?.loadBalancer?.ingress ?? []).filter(({ ipMode }) => ipMode !== 'Proxy');
-  const isOwnBalancer = status?.conditions?.some(({ type }) => type === BALANCER_CONDITION);
+  const isOwnBalancer = hasCondition({ status }, BALANCER_CONDITION);
   const affinitySeconds =
     spec.sessionAffinity === 'ClientIP'
       ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? DEFAULT_AFFINITY_SECONDS)

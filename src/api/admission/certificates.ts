@@ -5,6 +5,7 @@
  * are refused. A signer's ClusterTrustBundles need the verb `attest` (ClusterTrustBundleAttest).
  */
 
+import { hasCondition } from '../../resources/common/conditions.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import type {
   CertificateSigningRequest,
@@ -37,8 +38,7 @@ export const certificateSigning: AdmissionPlugin = {
   validateSubresource: (request) => {
     const after = (request.object as CertificateSigningRequest).status;
     const before = (request.old as CertificateSigningRequest).status;
-    const failed = (status: typeof after) =>
-      (status?.conditions ?? []).some(({ type }) => type === 'Failed');
+    const failed = (status: typeof after) => hasCondition({ status }, 'Failed');
     const signs = after?.certificate !== before?.certificate || failed(after) !== failed(before);
     if (signs) checkVerb(request, 'sign');
   },

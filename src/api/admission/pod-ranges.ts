@@ -8,7 +8,6 @@ import { invalid } from '../../resources/common/field-errors.ts';
 import type { Node, Service } from '../../resources/generated/kinds.ts';
 import {
   nodesIn,
-  POD_RANGE_DEFINITION,
   POD_RANGE_FINALIZER,
   POD_RANGES,
   type PodRange,
@@ -54,7 +53,7 @@ export const podRangeDefinition: AdmissionPlugin = {
   name: 'PodRangeDefinition',
   handles: writing('apiextensions.k8s.io', 'CustomResourceDefinition', 'delete'),
   async validate(request) {
-    if (request.object.metadata.name !== POD_RANGE_DEFINITION.metadata.name) return;
+    if (request.object.metadata.name !== `${POD_RANGES.plural}.${POD_RANGES.group}`) return;
     await refuseInUse(request, all(request.verbs, POD_RANGES));
   },
 };

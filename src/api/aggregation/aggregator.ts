@@ -1,6 +1,7 @@
 /** The backends of the stored APIServices, by group version; follows the local replica. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { findCondition } from '../../resources/common/conditions.ts';
 import type { APIService } from '../../resources/generated/kinds.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import { resourcePrefix } from '../../store/keys.ts';
@@ -104,7 +105,7 @@ export class Aggregator {
       const known = before.get(name);
       const backend =
         known && isDeepStrictEqual(known.spec, spec) ? known : new Backend(this.#components, spec);
-      backend.condition = status?.conditions?.find(({ type }) => type === 'Available');
+      backend.condition = findCondition({ status }, 'Available');
       this.#backends.set(name, backend);
     }
     return this.#backends;

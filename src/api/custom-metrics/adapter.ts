@@ -2,6 +2,7 @@
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
 import {
   matchesSelector,
   parseLabelSelector,
@@ -187,8 +188,8 @@ function measured(
   );
 }
 
-function isReady({ status }: Pod): boolean {
-  return status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+function isReady(pod: Pod): boolean {
+  return findCondition(pod, 'Ready')?.status === 'True';
 }
 
 /** Kinds of the core group select by a plain map. */

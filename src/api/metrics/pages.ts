@@ -6,6 +6,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { METRICS_TYPE, type Metric, type Reading } from '../../lib/instruments.ts';
 import type { Component, Registry } from '../../lib/metrics.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
 import type { APIService } from '../../resources/generated/kinds.ts';
 import type { SummaryContext } from '../../resources/storage/replicated/summary.ts';
 import { resourcePrefix } from '../../store/keys.ts';
@@ -158,7 +159,7 @@ function unavailableServices(store: MetricsPagesComponents['store']): readonly R
   const stored = store.view(resourcePrefix('apiregistration.k8s.io', 'apiservices'));
   return [...stored.values()].map((item) => {
     const { metadata, status } = item.glance() as APIService;
-    const available = status?.conditions?.find(({ type }) => type === 'Available');
+    const available = findCondition({ status }, 'Available');
     return [available?.status === 'True' ? 0 : 1, metadata.name];
   });
 }

@@ -5,6 +5,7 @@ import type { Client } from '../../client/types.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Mesh } from '../../mesh/types.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
 import { Observations, type TrafficNode } from './observations.ts';
 
 export type TrafficSources = {
@@ -23,8 +24,8 @@ export function observeTraffic(sources: TrafficSources): Observations {
     ...{ clock, mesh },
     cluster: () => ({ nodes: nodesOf(sources), apiAddress: sources.apiAddress() }),
     podNetworkOf(name) {
-      const { conditions = [] } = client.informer('Node').get({ name })?.status ?? {};
-      const { status, message } = conditions.find(({ type }) => type === NETWORK_UNAVAILABLE) ?? {};
+      const node = client.informer('Node').get({ name });
+      const { status, message } = findCondition(node, NETWORK_UNAVAILABLE) ?? {};
       return `${status} ${message}`;
     },
   });

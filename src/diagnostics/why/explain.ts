@@ -1,6 +1,7 @@
 /** Explains one object, following its problem through other objects to the root cause. */
 
 import { metadataInformer } from '../../../agents/cluster/common/cluster-kinds.ts';
+import { kindNamed } from '../../client/kind-named.ts';
 import type { Client, KindName } from '../../client/types.ts';
 import type { Evidence, Explanation, ObjectRef } from '../../contracts/diagnostics.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -91,11 +92,11 @@ function* runExplainer(kind: KindName, object: KubeObject, world: World): Steps<
 function clientKindOf(ref: ObjectRef, { client }: WhyContext): KindName | undefined {
   const group = groupOf(ref);
   if (allKinds.some((one) => one.kind === ref.kind && one.group === group))
-    return ref.kind as KindName;
+    return kindNamed(ref.kind);
   const definitions = client.definitionOutlines();
   for (const key of definitions.keys().filter(({ name }) => name.endsWith(`.${group}`))) {
     const spec = definitions.get(key)?.spec;
-    if (spec?.group === group && spec.names.kind === ref.kind) return key.name as KindName;
+    if (spec?.group === group && spec.names.kind === ref.kind) return kindNamed(key.name);
   }
   return undefined;
 }

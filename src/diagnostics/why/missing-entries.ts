@@ -83,5 +83,5 @@ function ifMissing(key: string, world: World): ObjectRef | undefined {
   );
   if (!kind || !world.client.definitionOutlines().get({ name: definition })) return undefined;
   const apiVersion = `${GATEWAY_GROUP}/v1`;
-  return unlessStored(definition as KindName, { apiVersion, kind, namespace, name });
+  return unlessStored(GATEWAY_KINDS[kind], { apiVersion, kind, namespace, name });
 }

@@ -1,7 +1,7 @@
 /** Explains the kinds whose status Skein writes for people: upgrades, backups, charts and others. */
 
-import type { Manifest } from '../../../agents/common/manifests/claims.ts';
 import { REMOVAL_HELD } from '../../resources/common/removal.ts';
+import type { Manifest } from '../../resources/manifest.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { kubectl } from './common/commands.ts';
 import {

@@ -1,6 +1,6 @@
 /** Finds all that is wrong now, one problem for each root cause. */
 
-import type { KindName } from '../../client/types.ts';
+import { kindNamed } from '../../client/kind-named.ts';
 import type { ObjectRef, Problem, Severity, Unobserved } from '../../contracts/diagnostics.ts';
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -119,7 +119,7 @@ function* findSuspects(kind: string, world: World): Steps<Suspect[]> {
 
 /** Parses each object when its turn comes. */
 function objectsOf(kind: string, { client }: World): Iterable<KubeObject> {
-  return client.informer(kind as KindName).scan() as Iterable<KubeObject>;
+  return client.informer(kindNamed(kind)).scan() as Iterable<KubeObject>;
 }
 
 function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: World): Group {

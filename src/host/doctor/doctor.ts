@@ -1,7 +1,6 @@
 /** The checks of `skein doctor`. */
 
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
-import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { callControl } from '../../control/client.ts';
 import { remedyLines, twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
@@ -11,6 +10,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { removedError } from '../../membership/removal.ts';
 import { guardedRanges, rangesOfNewCluster } from '../../membership/site-overlaps.ts';
+import type { ManifestStatus } from '../../resources/manifest.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { withRecordedSettings } from '../host-changes.ts';

@@ -4,6 +4,7 @@ import { faultsOf } from '../../../agents/node/common/node-faults.ts';
 import { skeinVersionOf } from '../../api/discovery/version.ts';
 import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import type { WorkerRecord } from '../../membership/worker-records.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import { objectKey } from '../../store/keys.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -28,7 +29,7 @@ export function conditionsOf(
   name: string,
 ): Pick<MemberStatus, 'ready' | 'faults'> {
   const node = nodeOf(store, name);
-  const status = node?.status?.conditions?.find(({ type }) => type === 'Ready')?.status;
+  const status = findCondition(node, 'Ready')?.status;
   const faults = faultsOf(node);
   return {
     ready: status === 'True' || status === 'False' ? status : 'Unknown',

@@ -2,7 +2,6 @@
 
 import { readdir } from 'node:fs/promises';
 import type { ActorSystem } from '../../actors/types.ts';
-import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { onlyOnReplicas } from '../../data-directory/data-dir.ts';
@@ -12,6 +11,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
 import { VERSION } from '../../lib/version.ts';
 import { readWorkers, workerOfNode } from '../../membership/worker-records.ts';
+import type { ManifestStatus } from '../../resources/manifest.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import {

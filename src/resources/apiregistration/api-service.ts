@@ -1,6 +1,7 @@
 /** APIServices: the server of a group version. Without a `service`, this API serves it itself. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
+import { findCondition } from '../common/conditions.ts';
 import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
 import { invalid, notSupported, required } from '../common/field-errors.ts';
 import {
@@ -83,8 +84,8 @@ export const apiServiceKind = declareKind<APIService>({
   },
 });
 
-function availableCell({ status }: APIService): string {
-  const found = (status?.conditions ?? []).find(({ type }) => type === 'Available');
+function availableCell(apiService: APIService): string {
+  const found = findCondition(apiService, 'Available');
   if (found === undefined) return 'Unknown';
   return found.status === 'True' ? 'True' : `${found.status} (${found.reason ?? ''})`;
 }

@@ -2,7 +2,9 @@
  * CertificateSigningRequests. The server records the requesting user in the spec, which is
  * immutable; approval and status have subresources of their own, so that RBAC can grant them apart.
  */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
+import { hasCondition } from '../common/conditions.ts';
 import { assignOptional, declareKind, PLAIN, takeMetadata } from '../common/declare-kind.ts';
 import { humanDuration } from '../common/human-duration.ts';
 import { olderVersion } from '../common/older-version.ts';
@@ -130,9 +132,9 @@ function stampConditions(
   });
 }
 
-function conditionCell({ status }: CertificateSigningRequest): string {
-  const has = (type: string) => (status?.conditions ?? []).some((one) => one.type === type);
+function conditionCell(request: CertificateSigningRequest): string {
+  const has = (type: string) => hasCondition(request, type);
   const decided = has('Denied') ? 'Denied' : has('Approved') ? 'Approved' : 'Pending';
   const failed = has('Failed') ? ',Failed' : '';
-  return `${decided}${failed}${status?.certificate ? ',Issued' : ''}`;
+  return `${decided}${failed}${request.status?.certificate ? ',Issued' : ''}`;
 }

@@ -6,15 +6,25 @@ type WithConditions<C> = {
   readonly status?: { readonly conditions?: readonly C[] | undefined } | undefined;
 };
 
-/** The object's condition of the given type, if reported. */
+/** The object's condition of the given type, if there is an object and it reports one. */
 export function findCondition<C extends Condition>(
-  { status }: WithConditions<C>,
+  object: WithConditions<C> | undefined,
   type: string,
 ): C | undefined {
-  return status?.conditions?.find((condition) => condition.type === type);
+  return object?.status?.conditions?.find((condition) => condition.type === type);
+}
+
+/** True if the object has a condition of the given type, whatever its status. */
+export function hasCondition(object: WithConditions<Condition> | undefined, type: string): boolean {
+  return findCondition(object, type) !== undefined;
 }
 
 /** True if the object has a condition of the given type with status True. */
-export function isConditionTrue({ status }: WithConditions<Condition>, type: string): boolean {
-  return status?.conditions?.some((one) => one.type === type && one.status === 'True') ?? false;
+export function isConditionTrue(
+  object: WithConditions<Condition> | undefined,
+  type: string,
+): boolean {
+  return (
+    object?.status?.conditions?.some((one) => one.type === type && one.status === 'True') ?? false
+  );
 }

@@ -2,6 +2,7 @@
 
 import { validateCidr } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../common/columns.ts';
+import { findCondition } from '../common/conditions.ts';
 import { declareKind, PROXY_VERBS } from '../common/declare-kind.ts';
 import { meaningOf, repeats } from '../common/equality.ts';
 import { duplicate, forbidden, invalid } from '../common/field-errors.ts';
@@ -90,7 +91,7 @@ function dropConfigSource({ spec }: Node): void {
 }
 
 function statusOf(node: Node): string {
-  const ready = (node.status?.conditions ?? []).find(({ type }) => type === 'Ready');
+  const ready = findCondition(node, 'Ready');
   const words = [ready === undefined ? 'Unknown' : ready.status === 'True' ? 'Ready' : 'NotReady'];
   if (node.spec?.unschedulable === true) words.push('SchedulingDisabled');
   return words.join(',');

@@ -38,8 +38,10 @@ export type KindOptions<Name extends string, S extends Schema> = {
   readonly scope?: 'Cluster' | 'Namespaced';
   /** Default: none. */
   readonly shortNames?: readonly string[];
-  /** Of the whole object. If it has `status`, that is a subresource. */
+  /** Of the whole object. */
   readonly schema: S;
+  /** Default: true if the schema has `status`. */
+  readonly hasStatusSubresource?: boolean;
   /** For `kubectl get`. Default: name and age. */
   readonly columns?: readonly CustomResourceColumnDefinition[];
 };
@@ -89,13 +91,14 @@ export function declareCustomKind<const Name extends string, S extends Schema>(
   const group = domain.join('.');
   const definition = (): CustomResourceDefinition => {
     const openAPIV3Schema = toOpenApi(options.schema);
+    const { hasStatusSubresource = openAPIV3Schema.properties?.['status'] } = options;
     const served = {
       name: version,
       served: true,
       storage: true,
       ...(columns && { additionalPrinterColumns: [...columns] }),
       schema: { openAPIV3Schema },
-      ...(openAPIV3Schema.properties?.['status'] && { subresources: { status: {} } }),
+      ...(hasStatusSubresource && { subresources: { status: {} } }),
     };
     const names = { kind, plural, ...(shortNames && { shortNames: [...shortNames] }) };
     return {

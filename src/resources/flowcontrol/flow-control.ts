@@ -2,7 +2,9 @@
  * FlowSchemas and PriorityLevelConfigurations (API Priority and Fairness): requests share the API's
  * concurrency by priority level.
  */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
+import { findCondition } from '../common/conditions.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type {
@@ -57,7 +59,7 @@ export const flowSchemaKind = declareKind<FlowSchema>({
       spec?.matchingPrecedence ?? 0,
       spec?.distinguisherMethod?.type ?? NONE,
       ageCell(schema, nowMs),
-      (status?.conditions ?? []).find(({ type }) => type === 'Dangling')?.status ?? '?',
+      findCondition({ status }, 'Dangling')?.status ?? '?',
     ];
   },
 });

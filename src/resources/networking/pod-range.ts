@@ -4,12 +4,19 @@
  */
 
 import { cidrsOverlap, familyOf, formatRange, parseRange } from '../../lib/ip.ts';
-import type { CustomResourceDefinition, Node } from '../generated/kinds.ts';
+import type { Stored } from '../declared/kind.ts';
+import type { Node } from '../generated/kinds.ts';
 import type { KubeObject } from '../types.ts';
+import type { POD_RANGE } from './pod-range-kind.ts';
 
-export type PodRange = Pick<KubeObject, 'metadata'> & {
-  readonly spec?: { readonly cidr?: string };
-};
+/** A user's own definition of the kind may admit an object without `spec`. */
+export type PodRange = KubeObject & Partial<Stored<typeof POD_RANGE>>;
+
+declare module '../declared/kind.ts' {
+  interface DeclaredKinds {
+    [POD_RANGE.name]: PodRange;
+  }
+}
 
 export const POD_RANGES = { group: 'skein.io', plural: 'podranges' } as const;
 
@@ -18,47 +25,6 @@ export const POD_RANGE_FINALIZER = 'skein.io/pod-range';
 
 /** Prefix length of a node's subnet. */
 export const NODE_BITS = { IPv4: 24, IPv6: 64 } as const;
-
-export const POD_RANGE_DEFINITION = {
-  metadata: { name: `${POD_RANGES.plural}.${POD_RANGES.group}` },
-  spec: {
-    group: POD_RANGES.group,
-    scope: 'Cluster',
-    names: { kind: 'PodRange', plural: POD_RANGES.plural },
-    versions: [
-      {
-        name: 'v1',
-        served: true,
-        storage: true,
-        additionalPrinterColumns: [
-          { name: 'CIDR', type: 'string', jsonPath: '.spec.cidr' },
-          { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
-        ],
-        schema: {
-          openAPIV3Schema: {
-            description:
-              'Further addresses for pods. Nodes get subnets of it when earlier ranges are full.',
-            type: 'object',
-            required: ['spec'],
-            properties: {
-              spec: {
-                type: 'object',
-                required: ['cidr'],
-                properties: {
-                  cidr: {
-                    description:
-                      'An unused CIDR block of a family that the cluster has. Immutable.',
-                    type: 'string',
-                  },
-                },
-              },
-            },
-          },
-        },
-      },
-    ],
-  },
-} as CustomResourceDefinition;
 
 /** The prefix lengths are those of `--cluster-cidr`. */
 const FORMS = {

@@ -2,11 +2,8 @@
 
 import { readFile } from 'node:fs/promises';
 import t from 'tap';
-import {
-  type GatewayKind,
-  definitionOf as gatewayDefinition,
-} from '../../../agents/cluster/gateway-definitions/definitions/index.ts';
-import { GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
+import { definitionOf as gatewayDefinition } from '../../../agents/cluster/gateway-definitions/definitions/index.ts';
+import { GATEWAY_KINDS, type GatewayKind } from '../../../agents/common/routing/gateway/kinds.ts';
 import { DEFINITIONS, definitionsOf } from '../../../scripts/lib/definitions.ts';
 import { CHAOS_KINDS, type ChaosKind } from '../../../src/features/chaos/kinds/kinds.ts';
 import { definitionOf as chaosDefinition } from '../../../src/features/chaos/kinds/schemas/index.ts';

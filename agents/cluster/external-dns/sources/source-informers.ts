@@ -45,7 +45,7 @@ export class SourceInformers implements SourceView {
         keys: (service) => (isNamed(service) ? changed() : []),
       },
       { kind: 'EndpointSlice', since: 'now', keys: (slice) => (this.#isUsed(slice) ? [key] : []) },
-      { kind: GATEWAY_KINDS.ReferenceGrant, since: 'now', keys: () => [key] } as ReconcilerWatch,
+      { kind: GATEWAY_KINDS.ReferenceGrant, since: 'now', keys: () => [key] },
       { kind: 'Namespace', since: 'now', prefilter: [SHARE_ANNOTATION], keys: () => [key] },
       { kind: 'Node', since: 'now', filter: changesAddresses, keys: () => [key] },
     ];

@@ -2,10 +2,13 @@
 
 import {
   about,
+  annotated,
   asSet,
   checked,
   choice,
+  flag,
   int32,
+  integer,
   keyedBy,
   list,
   object,
@@ -13,7 +16,7 @@ import {
   rule,
   type Schema,
   text,
-} from '../../../../src/resources/apiextensions/schema-builders.ts';
+} from '../../../../src/resources/declared/schema.ts';
 import { memberOf } from './rules.ts';
 import { backendReference, LOCAL_REFERENCE, PORT, PRECISE_HOSTNAME } from './shared.ts';
 
@@ -29,7 +32,7 @@ const HEADERS = keyedBy(
 const HEADER_CHANGES = object({
   set: HEADERS,
   add: HEADERS,
-  remove: asSet(list({ type: 'string' }, 16)),
+  remove: asSet(list(text(), 16)),
 });
 
 const MIRROR = checked(
@@ -59,7 +62,7 @@ const REDIRECT = object({
   hostname: PRECISE_HOSTNAME,
   path: NEW_PATH,
   port: PORT,
-  statusCode: orElse(302, { type: 'integer', enum: [301, 302, 303, 307, 308] }),
+  statusCode: orElse(302, annotated({ enum: [301, 302, 303, 307, 308] }, integer())),
 });
 
 /** A set of values, or `*` alone. */
@@ -72,7 +75,7 @@ const ORIGIN = String.raw`(^\*$)|(^(http(s)?):\/\/(((\*\.)?([a-zA-Z0-9\-]+\.)*[a
 
 const CORS = object({
   allowOrigins: valuesOrAll(text(1, 253, ORIGIN), 64),
-  allowCredentials: { type: 'boolean' },
+  allowCredentials: flag,
   allowMethods: valuesOrAll(choice(...METHODS, '*'), 9),
   allowHeaders: valuesOrAll(HEADER_NAME, 64),
   exposeHeaders: asSet(list(HEADER_NAME, 64)),

@@ -1,7 +1,9 @@
 /** GatewayClass, Gateway and ListenerSet. */
 
+import { AGE_COLUMN } from '../../../../src/resources/declared/kind.ts';
 import {
   about,
+  annotated,
   checked,
   choice,
   int32,
@@ -13,11 +15,10 @@ import {
   rule,
   type Schema,
   text,
-} from '../../../../src/resources/apiextensions/schema-builders.ts';
+} from '../../../../src/resources/declared/schema.ts';
 import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import { distinct, sameOptional } from './rules.ts';
 import {
-  AGE,
   ANNOTATION_VALUE,
   CONDITIONS,
   CONTROLLER_NAME,
@@ -38,18 +39,17 @@ import {
   SECTION_NAME,
 } from './shared.ts';
 
-const STRING = { type: 'string' };
 const ANY_REFERENCE = object({ ...LOCAL_REFERENCE, namespace: NAMESPACE });
 const SECRET_REFERENCE = object(referenceTo('Secret'));
 const ROUTE_KINDS = list(object({ group: orElse(GATEWAY_GROUP, GROUP), 'kind!': KIND }), 8);
 
-const LABEL_SELECTOR = {
-  ...object({
-    matchLabels: map(STRING),
-    matchExpressions: list(object({ 'key!': STRING, 'operator!': STRING, values: list(STRING) })),
+const LABEL_SELECTOR = annotated(
+  { 'x-kubernetes-map-type': 'atomic' },
+  object({
+    matchLabels: map(text()),
+    matchExpressions: list(object({ 'key!': text(), 'operator!': text(), values: list(text()) })),
   }),
-  'x-kubernetes-map-type': 'atomic',
-};
+);
 
 /** A choice of namespaces. */
 function namespaces(byDefault: string, values: readonly string[]): Schema {
@@ -133,7 +133,7 @@ function address(value: Record<string, Schema>): Schema {
     { properties: { type: { not: { enum: ['IPAddress'] } } } },
   ];
   return checked(
-    { ...object({ type: orElse('IPAddress', type), ...value }), oneOf },
+    annotated({ oneOf }, object({ type: orElse('IPAddress', type), ...value })),
     rule(
       'the value of type Hostname must be a DNS name in lower case',
       String.raw`self.type != 'Hostname' || !has(self.value) || self.value.matches(r'^(\*\.)?${DOMAIN}$')`,
@@ -219,12 +219,12 @@ export const GatewayClass: KindSchema = {
   columns: [
     column('Controller', '.spec.controllerName'),
     conditionColumn('Accepted'),
-    AGE,
+    AGE_COLUMN,
     { ...column('Description', '.spec.description'), priority: 1 },
   ],
   specs: { v1: CLASS_SPEC, v1beta1: CLASS_SPEC },
   status: pendingStatus(['Accepted'], {
-    supportedFeatures: keyedBy('name', list(object({ 'name!': STRING }), 64)),
+    supportedFeatures: keyedBy('name', list(object({ 'name!': text() }), 64)),
   }),
 };
 
@@ -235,7 +235,7 @@ export const Gateway: KindSchema = {
     column('Class', '.spec.gatewayClassName'),
     column('Address', '.status.addresses[*].value'),
     conditionColumn('Programmed'),
-    AGE,
+    AGE_COLUMN,
   ],
   specs: { v1: GATEWAY_SPEC, v1beta1: GATEWAY_SPEC },
   status: pendingStatus(['Accepted', 'Programmed'], {
@@ -248,7 +248,7 @@ export const Gateway: KindSchema = {
 export const ListenerSet: KindSchema = {
   description: 'Further listeners of a Gateway whose allowedListeners admit them.',
   shortName: 'lset',
-  columns: [conditionColumn('Accepted'), conditionColumn('Programmed'), AGE],
+  columns: [conditionColumn('Accepted'), conditionColumn('Programmed'), AGE_COLUMN],
   specs: {
     v1: object({
       'parentRef!': object(referenceTo('Gateway', GATEWAY_GROUP)),

@@ -3,18 +3,21 @@
  * specification. Raise `REVISION` of the controller with every change in this folder.
  */
 
-import { about, object } from '../../../../src/resources/apiextensions/schema-builders.ts';
+import { AGE_COLUMN, rootSchema } from '../../../../src/resources/declared/kind.ts';
+import { type Fields, type Schema, toOpenApi } from '../../../../src/resources/declared/schema.ts';
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionVersion,
 } from '../../../common/kinds.ts';
-import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
+import {
+  GATEWAY_GROUP,
+  GATEWAY_KINDS,
+  type GatewayKind,
+} from '../../../common/routing/gateway/kinds.ts';
 import { Gateway, GatewayClass, ListenerSet } from './gateways.ts';
 import { BackendTLSPolicy, ReferenceGrant } from './policies.ts';
 import { GRPCRoute, HTTPRoute, TCPRoute, TLSRoute, UDPRoute } from './routes.ts';
-import { AGE, type KindSchema } from './shared.ts';
-
-export type GatewayKind = keyof typeof GATEWAY_KINDS;
+import type { KindSchema } from './shared.ts';
 
 const ANNOTATIONS = {
   'api-approved.kubernetes.io': 'https://github.com/kubernetes-sigs/gateway-api/pull/4530',
@@ -52,20 +55,14 @@ export function definitionOf(kind: GatewayKind): CustomResourceDefinition {
         categories: ['gateway-api'],
         ...(shortName && { shortNames: [shortName] }),
       },
-      versions: Object.keys(specs).map((version) => versionOf(kind, version)),
+      versions: Object.entries(specs).map(([version, spec]) => versionOf(kind, version, spec)),
     },
   };
 }
 
-function versionOf(kind: GatewayKind, name: string): CustomResourceDefinitionVersion {
-  const { description, columns = [AGE], specs, storageVersion = 'v1', status } = SCHEMAS[kind];
-  const root = object({
-    apiVersion: { type: 'string' },
-    kind: { type: 'string' },
-    metadata: { type: 'object' },
-    'spec!': specs[name] ?? {},
-    ...(status && { status }),
-  });
+function versionOf(kind: GatewayKind, name: string, spec: Schema): CustomResourceDefinitionVersion {
+  const { description, columns = [AGE_COLUMN], storageVersion = 'v1', status } = SCHEMAS[kind];
+  const root = rootSchema<Fields>(description, { 'spec!': spec, ...(status && { status }) });
   return {
     name,
     served: true,
@@ -75,7 +72,7 @@ function versionOf(kind: GatewayKind, name: string): CustomResourceDefinitionVer
       deprecationWarning: `${GATEWAY_GROUP}/${name} ${kind} is deprecated; use v1`,
     }),
     additionalPrinterColumns: [...columns],
-    schema: { openAPIV3Schema: about(description, root) },
+    schema: { openAPIV3Schema: toOpenApi(root) },
     subresources: status ? { status: {} } : {},
   };
 }

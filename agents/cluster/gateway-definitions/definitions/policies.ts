@@ -9,7 +9,7 @@ import {
   object,
   rule,
   text,
-} from '../../../../src/resources/apiextensions/schema-builders.ts';
+} from '../../../../src/resources/declared/schema.ts';
 import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import { memberOf, sectionRules } from './rules.ts';
 import {

@@ -1,11 +1,13 @@
 /** HTTPRoute and GRPCRoute, and the routes of streams: TLSRoute, TCPRoute and UDPRoute. */
 
+import { AGE_COLUMN } from '../../../../src/resources/declared/kind.ts';
 import {
   about,
   asSet,
   checked,
   choice,
   type Fields,
+  integer,
   keyedBy,
   list,
   object,
@@ -13,10 +15,9 @@ import {
   rule,
   type Schema,
   text,
-} from '../../../../src/resources/apiextensions/schema-builders.ts';
+} from '../../../../src/resources/declared/schema.ts';
 import { GRPC_FILTERS, HEADER_NAME, HTTP_FILTERS, METHODS } from './filters.ts';
 import {
-  AGE,
   backendReference,
   column,
   HOSTNAME,
@@ -31,10 +32,13 @@ const RULES_MAX = 16;
 const MATCHES_OF_RULE_MAX = 64;
 const MATCHES_OF_ROUTE_MAX = 128;
 
-const DURATION = { type: 'string', pattern: '^([0-9]{1,5}(h|m|s|ms)){1,4}$' };
+const DURATION = text(0, undefined, '^([0-9]{1,5}(h|m|s|ms)){1,4}$');
 const MATCH_TYPE = orElse('Exact', choice('Exact', 'RegularExpression'));
-const HOSTNAMES = about('Only these hosts; each may begin with `*.`.', list(HOSTNAME, 16));
-const EVERY_PATH = { type: 'PathPrefix', value: '/' };
+const EVERY_PATH = { type: 'PathPrefix', value: '/' } as const;
+
+function hostnames(maxItems: number, minItems?: number): Schema {
+  return about('Only these hosts; each may begin with `*.`.', list(HOSTNAME, maxItems, minItems));
+}
 
 /** Matches of headers or query parameters. */
 function namedMatches(valueLengthMax: number): Schema {
@@ -53,14 +57,14 @@ function backends(fields: Fields, minItems?: number): Schema {
 }
 
 /** The rules of a route, with a limit on the sum of their matches. */
-function limitedRules(one: Schema): Schema {
+function limitedRules(one: Schema, minItems?: number): Schema {
   // CEL's estimated cost is lower for a sum that is spelled out than for `map` and `sum`.
   const terms = Array.from(
     { length: RULES_MAX },
     (_, at) => `(size(self) > ${at} && has(self[${at}].matches) ? size(self[${at}].matches) : 0)`,
   );
   return checked(
-    list(one, RULES_MAX),
+    list(one, RULES_MAX, minItems),
     rule(
       `the rules of a route must have at most ${MATCHES_OF_ROUTE_MAX} matches in total`,
       `${terms.join(' + ')} <= ${MATCHES_OF_ROUTE_MAX}`,
@@ -102,11 +106,8 @@ const TIMEOUTS = checked(
 );
 
 const RETRY = object({
-  codes: about(
-    'The statuses of responses that are retried.',
-    asSet(list({ type: 'integer', minimum: 400, maximum: 599 })),
-  ),
-  attempts: about('The most retries of one request.', { type: 'integer', minimum: 0 }),
+  codes: about('The statuses of responses that are retried.', asSet(list(integer(400, 599)))),
+  attempts: about('The most retries of one request.', integer(0)),
   backoff: about('The wait between attempts.', DURATION),
 });
 
@@ -150,13 +151,13 @@ const HTTP_RULE = checked(
 
 const HTTP_SPEC = object({
   parentRefs: PARENT_REFERENCES,
-  hostnames: HOSTNAMES,
-  rules: orElse([{ matches: [{ path: EVERY_PATH }] }], { ...limitedRules(HTTP_RULE), minItems: 1 }),
+  hostnames: hostnames(16),
+  rules: orElse([{ matches: [{ path: EVERY_PATH }] }], limitedRules(HTTP_RULE, 1)),
 });
 
 export const HTTPRoute: KindSchema = {
   description: 'Routes HTTP requests from listeners to Services.',
-  columns: [column('Hostnames', '.spec.hostnames'), AGE],
+  columns: [column('Hostnames', '.spec.hostnames'), AGE_COLUMN],
   specs: { v1: HTTP_SPEC, v1beta1: HTTP_SPEC },
   status: ROUTE_STATUS,
 };
@@ -183,11 +184,11 @@ const GRPC_RULE = object({
 
 export const GRPCRoute: KindSchema = {
   description: 'Routes gRPC calls from listeners to Services.',
-  columns: [column('Hostnames', '.spec.hostnames'), AGE],
+  columns: [column('Hostnames', '.spec.hostnames'), AGE_COLUMN],
   specs: {
     v1: object({
       parentRefs: PARENT_REFERENCES,
-      hostnames: HOSTNAMES,
+      hostnames: hostnames(16),
       rules: limitedRules(GRPC_RULE),
     }),
   },
@@ -210,11 +211,11 @@ export const TLSRoute = streamRoute(
   'Routes TLS connections from listeners to Services, by server name.',
   {
     'hostnames!': checked(
-      { ...HOSTNAMES, minItems: 1, maxItems: 1024 },
+      hostnames(1024, 1),
       rule('a hostname must not be an IP address', 'self.all(name, !isIP(name))'),
     ),
   },
-  { hostnames: { ...HOSTNAMES, maxItems: 1024 } },
+  { hostnames: hostnames(1024) },
 );
 export const TCPRoute = streamRoute('Routes TCP connections from listeners to Services.');
 export const UDPRoute = streamRoute('Routes UDP datagrams from listeners to Services.');

@@ -1,6 +1,6 @@
 /** Constructors of the CEL rules that recur in the schemas. */
 
-import { rule } from '../../../../src/resources/apiextensions/schema-builders.ts';
+import { rule } from '../../../../src/resources/declared/schema.ts';
 import type { ValidationRule } from '../../../common/kinds.ts';
 
 /** The rule of a union: `field` is set if and only if `type` has that value. */

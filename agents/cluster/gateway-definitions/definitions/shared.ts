@@ -2,10 +2,12 @@
 
 import {
   about,
+  annotated,
   checked,
   choice,
   type Fields,
   int32,
+  integer,
   keyedBy,
   list,
   object,
@@ -13,7 +15,7 @@ import {
   rule,
   type Schema,
   text,
-} from '../../../../src/resources/apiextensions/schema-builders.ts';
+} from '../../../../src/resources/declared/schema.ts';
 import type { CustomResourceColumnDefinition } from '../../../common/kinds.ts';
 import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import { sameOptional, sectionRules } from './rules.ts';
@@ -83,8 +85,8 @@ const CONDITION = object({
   'status!': choice('True', 'False', 'Unknown'),
   'reason!': text(1, 1024, '^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$'),
   'message!': text(0, 32_768),
-  'lastTransitionTime!': { type: 'string', format: 'date-time' },
-  observedGeneration: { type: 'integer', format: 'int64', minimum: 0 },
+  'lastTransitionTime!': annotated({ format: 'date-time' }, text()),
+  observedGeneration: annotated({ format: 'int64' }, integer(0)),
 });
 
 export const CONDITIONS = keyedBy('type', list(CONDITION, 8));
@@ -98,7 +100,8 @@ export function pendingStatus(types: readonly string[], fields: Fields): Schema 
     message: 'Waiting for controller',
     lastTransitionTime: '1970-01-01T00:00:00Z',
   }));
-  return orElse({ conditions }, object({ conditions: orElse(conditions, CONDITIONS), ...fields }));
+  const status: Schema = object({ conditions: orElse<Schema>(conditions, CONDITIONS), ...fields });
+  return orElse({ conditions }, status);
 }
 
 const PARENT_REFERENCE = object({
@@ -123,7 +126,7 @@ export function statusFor(field: string): Schema {
   return object({
     [`${field}!`]: PARENT_REFERENCE,
     'controllerName!': CONTROLLER_NAME,
-    'conditions!': { ...CONDITIONS, minItems: 1 },
+    'conditions!': keyedBy('type', list(CONDITION, 8, 1)),
   });
 }
 
@@ -138,5 +141,3 @@ export function column(name: string, jsonPath: string): CustomResourceColumnDefi
 export function conditionColumn(type: string): CustomResourceColumnDefinition {
   return column(type, `.status.conditions[?(@.type=="${type}")].status`);
 }
-
-export const AGE = { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' };

@@ -5,7 +5,11 @@ import type { KubeObject } from '../../../../src/resources/types.ts';
 import { CLASS_NAME, GATEWAY_CONTROLLER } from '../ingress-services.ts';
 
 export type ClassState = KubeObject & {
-  readonly spec?: { readonly controllerName?: string; readonly parametersRef?: object };
+  readonly spec?: {
+    readonly controllerName?: string;
+    readonly description?: string;
+    readonly parametersRef?: object;
+  };
   readonly status?: { readonly conditions?: readonly { readonly observedGeneration?: number }[] };
 };
 

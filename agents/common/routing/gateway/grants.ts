@@ -4,7 +4,7 @@ import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget
 import { Consent, type Referrer } from '../ownership/consent.ts';
 import { oldestFirst } from '../precedence.ts';
 import type { RoutingView, Warning } from '../translation.ts';
-import { Problem, type Stored } from './conditions.ts';
+import { Problem } from './conditions.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from './kinds.ts';
 import { listOf, read, struct, text } from './shapes.ts';
 
@@ -20,7 +20,7 @@ const GRANT = struct(
 export function* readConsent(view: RoutingView): Steps<{ consent: Consent; warnings: Warning[] }> {
   const grants = new Set<string>();
   const warnings: Warning[] = [];
-  for (const object of view.list(GATEWAY_KINDS.ReferenceGrant) as Iterable<Stored>) {
+  for (const object of view.list(GATEWAY_KINDS.ReferenceGrant)) {
     yield;
     const spec = read(GRANT, object.spec, 'spec');
     if (spec instanceof Problem) {

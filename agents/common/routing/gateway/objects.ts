@@ -6,9 +6,7 @@ import type { Referent } from '../ownership/consent.ts';
 import type { Owners } from '../ownership/owners.ts';
 import type { RoutingView, StatusUpdate, Warning } from '../translation.ts';
 import { Problem, type Stored } from './conditions.ts';
-import { GATEWAY_KINDS } from './kinds.ts';
-
-export type GatewayKind = keyof typeof GATEWAY_KINDS;
+import { GATEWAY_KINDS, type GatewayKind } from './kinds.ts';
 
 /** The object that holds a reference. */
 export type Referrer = { readonly kind: GatewayKind; readonly namespace: string };
@@ -29,7 +27,7 @@ export class Objects {
   *oldestFirst<K extends GatewayKind>(...kinds: K[]): Steps<{ kind: K; object: Stored }[]> {
     const found: { kind: K; object: Stored; order: string }[] = [];
     for (const kind of kinds) {
-      for (const object of this.view.list(GATEWAY_KINDS[kind]) as Iterable<Stored>) {
+      for (const object of this.view.list(GATEWAY_KINDS[kind])) {
         const order = `${object.metadata.creationTimestamp} ${keyOf(object)} ${kind}`;
         found.push({ kind, object, order });
         yield;

@@ -57,7 +57,7 @@ const PORTS_PER_GATEWAY_MAX = 64;
 
 /** Sets the `ingressService` of each Gateway that is not refused. */
 export function chooseIngressServices({ view }: Objects, gateways: readonly Gateway[]): void {
-  const pools = [...view.list(POOL_KIND)] as readonly AddressPool[];
+  const pools = [...view.list(POOL_KIND)];
   for (const gateway of gateways.filter(({ refused }) => !refused))
     gateway.ingressService = hasOwnAddress(gateway, pools)
       ? ownIngressService(gateway)

@@ -3,6 +3,7 @@
 import type { Informer, ReconcileResult } from '../../../../src/client/types.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { IpFamily } from '../../../../src/lib/ip.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { NETWORK_UNAVAILABLE } from '../../../common/host-state.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
@@ -133,7 +134,7 @@ export class Prober {
     const { verdict } = this.#verdicts;
     const node = this.#nodes.get({ name: this.#deps.nodeName });
     if (node === undefined || verdict === undefined) return true;
-    const present = node.status?.conditions?.find(({ type }) => type === NETWORK_UNAVAILABLE);
+    const present = findCondition(node, NETWORK_UNAVAILABLE);
     const { status, reason = '', message } = present ?? WORKS;
     if (status === verdict.status && message === verdict.message) return true;
     // Another program's condition is replaced only by worse news.

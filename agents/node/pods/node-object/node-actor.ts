@@ -5,6 +5,7 @@ import { isNotFound } from '../../../../src/client/errors.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { hasCondition } from '../../../../src/resources/common/conditions.ts';
 import type { Node } from '../../../common/kinds.ts';
 import { volumeSpaceOf } from '../../../common/volume-space.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
@@ -176,7 +177,7 @@ async function updateNode(
   const patchesOf = (current: Node) => {
     const labels = missingEntries(current.metadata.labels, nodeLabels(options, facts));
     const annotations = missingEntries(current.metadata.annotations, nodeAnnotations(observation));
-    const reported = (current.status?.conditions ?? []).some(({ type }) => type === 'Ready');
+    const reported = hasCondition(current, 'Ready');
     const previous = reported ? current.status : undefined;
     const desired = nodeStatus(options, observation, { current: current.status, previous, nowMs });
     return {

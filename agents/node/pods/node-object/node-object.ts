@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
+import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { Node, NodeCondition, NodeStatus } from '../../../common/kinds.ts';
 import { LOCAL_VOLUMES, type LocalVolumeReport } from '../../../common/local-volume-report.ts';
 import { VOLUME_SPACE, type VolumeSpace } from '../../../common/volume-space.ts';
@@ -152,7 +153,7 @@ export function nodeStatusPatch(
     status['addresses'] = [{ $patch: 'replace' }, ...(desired.addresses ?? [])];
   }
   const changed = (desired.conditions ?? []).filter((next) => {
-    const old = current?.conditions?.find(({ type }) => type === next.type);
+    const old = findCondition({ status: current }, next.type);
     return old?.status !== next.status || old.reason !== next.reason;
   });
   if (changed.length > 0) status['conditions'] = changed;
@@ -165,9 +166,7 @@ function conditions(
 ): NodeCondition[] {
   // After a restart, the previous conditions hold until the first observation.
   const has = (type: Pressure) =>
-    observation.pressures?.includes(type) ??
-    context.previous?.conditions?.some((old) => old.type === type && old.status === 'True') ??
-    false;
+    observation.pressures?.includes(type) ?? isConditionTrue({ status: context.previous }, type);
   const shared = [
     pressure('MemoryPressure', has('MemoryPressure'), {
       yes: 'KubeletHasInsufficientMemory',
@@ -194,7 +193,7 @@ function conditions(
   const all = context.previous === undefined ? [...shared, ready] : shared;
   const now = isoSeconds(context.nowMs);
   return all.map((next) => {
-    const old = context.previous?.conditions?.find(({ type }) => type === next.type);
+    const old = findCondition({ status: context.previous }, next.type);
     const since = old?.status === next.status ? (old.lastTransitionTime ?? now) : now;
     return { ...next, lastHeartbeatTime: now, lastTransitionTime: since };
   });

@@ -1,5 +1,6 @@
 /** Plans the stop of a node's pods: their order, their time, and which of them end. Pure. */
 
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { isNodeReady } from '../../../common/host-state.ts';
 import type { Node, Pod } from '../../../common/kinds.ts';
 import { controllerOf } from '../../../common/owners.ts';
@@ -65,7 +66,7 @@ export function fateOf(pod: Pod, { canMove }: { readonly canMove: boolean }): Fa
 
 /** True if the cluster has learned of the node's shutdown. */
 export function showsShutdown(node: Node | undefined): boolean {
-  const ready = node?.status?.conditions?.find(({ type }) => type === 'Ready');
+  const ready = findCondition(node, 'Ready');
   return ready?.message === NODE_SHUTTING_DOWN;
 }
 

@@ -1,6 +1,7 @@
 /** The pod conditions that the kubelet owns, with upstream's reasons and messages. Pure. */
 
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { PodCondition } from '../../../common/kinds.ts';
 import { blocksInitialization, isReady } from '../containers/container-state.ts';
 import { resizingContainers } from '../containers/resize.ts';
@@ -140,7 +141,7 @@ function readyState({ pod, shutdown }: PodRecord, containersReady: ConditionStat
   if (shutdown) return { ok: false, reason: 'NodeShutdown', message: 'The node is shutting down' };
   const problems: string[] = [];
   for (const { conditionType } of pod.spec.readinessGates ?? []) {
-    const gate = pod.status?.conditions?.find(({ type }) => type === conditionType);
+    const gate = findCondition(pod, conditionType);
     if (gate === undefined) {
       problems.push(
         `corresponding condition of pod readiness gate "${conditionType}" does not exist.`,

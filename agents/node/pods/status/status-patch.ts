@@ -1,6 +1,7 @@
 /** The strategic merge patch from the current to the desired pod status. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { findCondition, hasCondition } from '../../../../src/resources/common/conditions.ts';
 import type { PodCondition, PodStatus } from '../../../common/kinds.ts';
 
 /** The status fields that the kubelet owns. */
@@ -46,12 +47,11 @@ export function statusPatch(
       MERGED_LISTS.has(field) && Array.isArray(next) ? replaced(next) : (next ?? null);
   }
   const conditions = (desired.conditions ?? []).flatMap((next) => {
-    const old = current?.conditions?.find(({ type }) => type === next.type);
+    const old = findCondition({ status: current }, next.type);
     return same(stripProbeTime(old), next) ? [] : [conditionPatch(old, next)];
   });
   for (const { type } of current?.conditions ?? []) {
-    const over =
-      TRANSIENT_CONDITIONS.has(type) && !desired.conditions?.some((next) => next.type === type);
+    const over = TRANSIENT_CONDITIONS.has(type) && !hasCondition({ status: desired }, type);
     if (over) conditions.push({ type, $patch: 'delete' });
   }
   if (conditions.length > 0) status['conditions'] = conditions;
@@ -63,7 +63,7 @@ export function statusPatch(
 export function isUrgent(current: PodStatus | undefined, desired: PodStatus): boolean {
   const of = (status: PodStatus | undefined) => [
     status?.phase === 'Pending' ? undefined : status?.phase,
-    status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True',
+    findCondition({ status }, 'Ready')?.status === 'True',
     (status?.containerStatuses ?? [])
       .filter(({ restartCount, state }) => restartCount > 0 || state?.terminated)
       .map(({ restartCount, state }) => [restartCount, state?.terminated]),

@@ -2,6 +2,7 @@
 
 import type { ObjectRef } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import type { HorizontalPodAutoscaler as Autoscaler } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching, shell } from '../common/commands.ts';
 import {
@@ -46,7 +47,7 @@ function* evaluate(autoscaler: Autoscaler, world: World): Steps<Finding> {
   const title = titleOf(autoscaler);
   const target = targetOf(autoscaler);
   const [able, active, limited] = ['AbleToScale', 'ScalingActive', 'ScalingLimited'].map((type) =>
-    autoscaler.status?.conditions?.find((one) => one.type === type),
+    findCondition(autoscaler, type),
   );
   if (!able) return unknown('NotEvaluated', `${title} has not been evaluated yet`);
   if (able.status === 'False') return yield* unableToScale(autoscaler, able, world);

@@ -1,6 +1,7 @@
 /** Explains the servers that extend the API: aggregated APIs and admission webhooks. */
 
 import type { KindMap } from '../../../client/types.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import { kubectl } from '../common/commands.ts';
 import {
   conditionEvidence,
@@ -23,7 +24,7 @@ const HTTPS = 443;
 export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
   mayHaveProblem: ({ status }) => (status?.conditions ?? []).some((one) => one.status === 'False'),
   *explain(api, world) {
-    const available = api.status?.conditions?.find(({ type }) => type === 'Available');
+    const available = findCondition(api, 'Available');
     if (available?.status === 'True')
       return diagnose(api, fine('Available', `${titleOf(api)} reports no failure`));
     if (available?.status !== 'False')

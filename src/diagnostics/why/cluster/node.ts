@@ -6,6 +6,7 @@ import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
+import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import {
@@ -68,8 +69,7 @@ export function lacksPodNetwork(node: Node | undefined): boolean {
 
 function evaluate(node: Node, world: World): Finding {
   const { name } = node.metadata;
-  const conditions = node.status?.conditions ?? [];
-  const ready = conditions.find(({ type }) => type === 'Ready');
+  const ready = findCondition(node, 'Ready');
   if (!ready && isNew(world, node)) return fine('Joining', `Node ${name} is joining the cluster`);
   if (ready?.status === 'False') return notReady(name, ready);
   if (ready?.reason === 'OlderCopy' || ready?.reason === 'LogDiverged')
@@ -78,7 +78,7 @@ function evaluate(node: Node, world: World): Finding {
   const network = networkFaultOf(node);
   if (network?.status === 'True') return networkFails(name, network);
   for (const [reason, { state, advice, command }] of Object.entries(PRESSURES)) {
-    if (!conditions.some(({ type, status }) => type === reason && status === 'True')) continue;
+    if (!isConditionTrue(node, reason)) continue;
     const remedies = [{ text: `On ${name}, ${advice}`, command }];
     return { severity: 'error', reason, cause: `Node ${name} ${state}`, remedies };
   }

@@ -1,6 +1,6 @@
 /** Explains a pod that waits for a ConfigMap, a Secret, or a key of one. */
 
-import type { KindName } from '../../../client/types.ts';
+import { kindNamed } from '../../../client/kind-named.ts';
 import type { ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
@@ -39,7 +39,7 @@ export function* explainVolumeSource(of: PodCase, complaint: string): Steps<Find
 
 /** An object that the user may get, whose name is nearly that of a missing one. */
 export function* similarName(world: World, missing: ObjectRef): Steps<string | undefined> {
-  const names = yield* readableNames(world, missing.kind as KindName, missing.namespace ?? '');
+  const names = yield* readableNames(world, kindNamed(missing.kind), missing.namespace ?? '');
   return nearMiss(missing.name, names);
 }
 

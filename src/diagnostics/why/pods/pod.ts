@@ -6,6 +6,7 @@ import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { isOfCopies } from '../../../features/volumes/why/replicated-volume.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
 import { lacksPodNetwork } from '../cluster/node.ts';
@@ -147,7 +148,7 @@ function* explainNode(of: PodCase): Steps<Finding | undefined> {
   if (!name) return undefined;
   const ref = refTo('Node', undefined, name);
   const node = world.client.informer('Node').get({ name });
-  if (node?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True')) {
+  if (isConditionTrue(node, 'Ready')) {
     return undefined;
   }
   const root = yield* world.explain(ref);

@@ -4,6 +4,7 @@
  */
 
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import { findCondition } from '../../common/conditions.ts';
 import { forbidden, invalid } from '../../common/field-errors.ts';
 import type { Node, Pod, PodTemplateSpec } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
@@ -34,8 +35,8 @@ export function requestedLeaseSeconds(pod: Pod): number | undefined {
 }
 
 /** The lease in the pod's condition; undefined if its node has never armed one. */
-export function leaseOf({ status }: Pod): FencingLease | undefined {
-  const condition = status?.conditions?.find(({ type }) => type === LEASE_CONDITION);
+export function leaseOf(pod: Pod): FencingLease | undefined {
+  const condition = findCondition(pod, LEASE_CONDITION);
   const fields = condition && MESSAGE_FORMAT.exec(condition.message ?? '');
   if (!fields) return undefined;
   const [, seconds, instance = '', revision = ''] = fields;

@@ -155,7 +155,7 @@ t.test("gateway definitions: older ones are replaced, newer ones and users' are 
   const { cluster, definition, labelOf, ourClass, ...world } = await start(t);
   const newer = String(REVISION + 1);
   const users = ALL_GATEWAY_KINDS.map((kind) => GATEWAY_KINDS[kind])
-    .filter((name) => ![TCPRoute, TLSRoute, UDPRoute].includes(name))
+    .filter((name) => name !== TCPRoute && name !== TLSRoute && name !== UDPRoute)
     .map((name) => foreignDefinition(name, 'v1beta1'));
   const kept = [...users, foreignDefinition(TLSRoute, 'v1', newer)];
   await cluster.apply([

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
-import {
-  definitionOf,
-  type GatewayKind,
-} from '../../../../agents/cluster/gateway-definitions/definitions/index.ts';
+import { definitionOf } from '../../../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { REVISION } from '../../../../agents/cluster/gateway-definitions/gateway-definitions-controller.ts';
-import { GATEWAY_GROUP } from '../../../../agents/common/routing/gateway/kinds.ts';
+import {
+  GATEWAY_GROUP,
+  type GatewayKind,
+} from '../../../../agents/common/routing/gateway/kinds.ts';
+import { canonicalJson } from '../../../../agents/common/writes.ts';
 import { startServer } from '../../../api/http/harness.ts';
 import { ALL_GATEWAY_KINDS } from './install.ts';
 
@@ -130,9 +131,9 @@ const CASES: Readonly<Record<GatewayKind, readonly Case[]>> = {
 };
 
 t.test('gateway definitions: a change needs a new revision', async (t) => {
-  const text = JSON.stringify(ALL_GATEWAY_KINDS.map(definitionOf));
+  const text = canonicalJson(ALL_GATEWAY_KINDS.map(definitionOf));
   const digest = createHash('sha256').update(text).digest('hex').slice(0, 12);
-  t.same([REVISION, digest], [1, '096516297a4c'], 'or existing clusters keep the old ones');
+  t.same([REVISION, digest], [1, '3ec74981ae51'], 'or existing clusters keep the old ones');
 });
 
 t.test('gateway definitions: objects', async (t) => {

@@ -1,10 +1,10 @@
 /** Definitions of the Gateway API for tests: the built-in ones, and a user's. */
 
+import { definitionOf } from '../../../../agents/cluster/gateway-definitions/definitions/index.ts';
 import {
-  definitionOf,
+  GATEWAY_KINDS,
   type GatewayKind,
-} from '../../../../agents/cluster/gateway-definitions/definitions/index.ts';
-import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
+} from '../../../../agents/common/routing/gateway/kinds.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { PREINSTALLED_LABEL } from '../../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../../src/resources/generated/kinds.ts';

@@ -17,13 +17,13 @@ import type {
 import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
+import { POD_RANGE } from '../../../../src/resources/networking/pod-range-kind.ts';
 import { testdir } from '../../../support/testdir.ts';
 import { node, TestCluster } from '../../cluster/support.ts';
 import { agentDeps, restartsOf } from '../common/agent-deps.ts';
 // Loaded ahead: virtual time does not wait for an import.
 import '../../../../agents/node/ingress/proxy-syncer.ts';
 import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
-import { POD_RANGE_DEFINITION } from '../../../../src/resources/networking/pod-range.ts';
 import { podRange } from '../../../support/pod-range.ts';
 
 const web = { namespace: 'default', name: 'web' };
@@ -367,7 +367,7 @@ t.test('ingress agent: an ExternalName leads to no pod, Service or node', async 
 t.test('ingress agent: an ExternalName leads to no pod of an added range', async (t) => {
   const { client, proxy, until } = await setUpExternalName(t, ['10.1.0.2', '192.0.2.1']);
   t.equal(proxy.endpoints, '10.1.0.2:80,192.0.2.1:80');
-  await client.create('CustomResourceDefinition', POD_RANGE_DEFINITION);
+  await client.create('CustomResourceDefinition', POD_RANGE.definition());
   await client.create(POD_RANGE_KIND, podRange('10.1.0.0/16'));
   await until('the address to go', () => proxy.endpoints === '192.0.2.1:80');
 });

@@ -2,6 +2,7 @@
 
 import { Code } from '@connectrpc/connect';
 import { isoSeconds } from '../../../../../src/lib/iso-seconds.ts';
+import { findCondition, hasCondition } from '../../../../../src/resources/common/conditions.ts';
 import {
   compareQuantities,
   quantityOf,
@@ -27,10 +28,10 @@ const RESIZE_CONDITIONS = [
 const INFEASIBLE: readonly Code[] = [Code.InvalidArgument, Code.OutOfRange, Code.NotFound];
 
 /** True if the resizer has handed over to a node. Older resizers only set the condition. */
-export function awaitsNode({ status }: PersistentVolumeClaim): boolean {
-  const state = status?.allocatedResourceStatuses?.['storage'];
+export function awaitsNode(claim: PersistentVolumeClaim): boolean {
+  const state = claim.status?.allocatedResourceStatuses?.['storage'];
   if (state !== undefined) return state === 'NodeResizePending' || state === 'NodeResizeInProgress';
-  return status?.conditions?.some(({ type }) => type === 'FileSystemResizePending') ?? false;
+  return hasCondition(claim, 'FileSystemResizePending');
 }
 
 /**
@@ -121,7 +122,7 @@ class Progress {
     // An older resizer would never clear these fields.
     if (!isFinalError(error) || this.#state() === undefined) return;
     const type = 'NodeResizeError';
-    const earlier = this.#claim?.status?.conditions?.find((one) => one.type === type);
+    const earlier = findCondition(this.#claim, type);
     const lastTransitionTime = earlier?.lastTransitionTime ?? isoSeconds(this.#deps.clock.nowMs());
     await this.#patch({
       conditions: [{ type, status: 'True', message, lastTransitionTime }],

@@ -1,9 +1,10 @@
 /** Who keeps an object that two Bundles, or a Bundle and a file of the manifests folder, have. */
 
 import type { Owner } from '../../../../../agents/common/manifests/applier.ts';
-import { claims, type Manifest } from '../../../../../agents/common/manifests/claims.ts';
+import { claims } from '../../../../../agents/common/manifests/claims.ts';
 import type { Informer } from '../../../../client/types.ts';
 import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
+import type { Manifest } from '../../../../resources/manifest.ts';
 import type { SiteBundle } from '../../kinds/site-bundle.ts';
 
 /** A file always wins. Of two Bundles, the first to apply an object keeps it. */

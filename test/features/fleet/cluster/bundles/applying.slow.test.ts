@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
+
 import t from 'tap';
 import { MANIFEST_KIND } from '../../../../../agents/common/manifests/claims.ts';
-import { MANIFEST_DEFINITION } from '../../../../../agents/node/manifests/definition.ts';
 import type { KindName } from '../../../../../src/client/types.ts';
 import {
   BundleStore,
@@ -10,6 +10,7 @@ import {
 import { HUB_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import { BUNDLE_ASSIGNMENTS } from '../../../../../src/features/fleet/kinds/bundle-sections.ts';
 import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
+import { MANIFESTS } from '../../../../../src/resources/manifest.ts';
 import { grant, map, REVISION_KIND, startBundles, workload } from './support.ts';
 
 const secret = (field: string) =>
@@ -206,7 +207,7 @@ t.test('bundles: the hub has only the rights of its account', async (t) => {
 t.test('bundles: an object has one owner, and moves without being deleted', async (t) => {
   const site = await startBundles(t);
   const { client } = site;
-  await client.create('CustomResourceDefinition', structuredClone(MANIFEST_DEFINITION));
+  await client.create('CustomResourceDefinition', MANIFESTS.definition());
   const uid = async () =>
     (await client.get('ConfigMap', { namespace: 'shop', name: 'a' })).metadata.uid;
   await site.publish(map('a'));
