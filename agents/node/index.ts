@@ -1,6 +1,5 @@
 /** The registry of node agents. Each runs on every replica, most on workers too. Only this file connects them. */
 
-import { missingPrerequisites } from '../../src/features/volumes/node/prerequisites.ts';
 import type { Registry } from '../../src/lib/metrics.ts';
 import type { ObjectApi } from '../common/manifests/object-api.ts';
 import type { ProxyReport } from '../common/routing/ingress-services.ts';
@@ -10,11 +9,17 @@ import {
   createAnnouncerAgent,
 } from './announcer/announcer-agent.ts';
 import { kernelConntrack } from './common/conntrack.ts';
-import type { VolumeDriver, VolumeDriverDeps } from './common/managed-volumes.ts';
+import {
+  NO_DRIVER,
+  NO_MOUNTS,
+  type VolumeDriver,
+  type VolumeDriverDeps,
+} from './common/managed-volumes.ts';
 import type { Members } from './common/members.ts';
 import { openNftables } from './common/nftables/libnftables.ts';
 import type { RuleHealth } from './common/nftables/rule-health.ts';
 import type { NodeAgent, NodeAgentDeps } from './common/node-agent.ts';
+import { missingPrerequisites } from './common/replicated-prerequisites.ts';
 import type { WatchRunningPods } from './common/running-pods.ts';
 import { clusterDnsOf, createDnsAgent, type DnsOptions } from './dns/dns-agent.ts';
 import { createImageFolderAgent } from './image-folder/image-folder-agent.ts';
@@ -85,8 +90,6 @@ export type NodeAgentsOptions = {
   readonly volumesDir: string;
   /** The free space that the log needs in `dataDir`. */
   readonly logReserveBytes: number;
-  /** `root` is the parent directory of the copies of replicated volumes. */
-  readonly replicated: { readonly clusterId: string; readonly root: string };
 };
 
 export type NodeAgents = {
@@ -120,11 +123,9 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   } = createAnnouncerAgent(routed, options.announcer);
   const dns = createDnsAgent(routed, { ...options.dns, isWorker: deps.objectApi === undefined });
   const ingress = createIngressAgent(routed, options.ingress);
-  const { disk, volumes, giveUpWhile } = volumesOnDisk(deps, options);
-  const driver = deps.volumeDriver?.({ ...deps, disk });
-  const replicated = driver && { replicated: driver.mounts };
+  const { agents: volumes, ...ofVolumes } = volumesOnDisk(deps, options);
   const pods = createPodsAgent(
-    { ...deps, ...deps.pods, network: podNetwork, volumeSpace: disk, giveUpWhile, ...replicated },
+    { ...deps, ...deps.pods, network: podNetwork, ...ofVolumes },
     { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },
   );
   const runningPods = async () =>
@@ -148,7 +149,7 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
   const first = [autonomy, network, policy, proxy];
   const { objectApi } = deps;
-  const spareBytes = () => disk.freeBytes('spare');
+  const spareBytes = () => ofVolumes.volumeSpace.freeBytes('spare');
   const common = { problems, pods, runningPods, spareBytes, podPaths: network.podPaths };
   const manifests = objectApi
     ? [createManifestsAgent({ ...deps, objectApi }, options.manifestsDir)]
@@ -159,7 +160,6 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
     dns,
     ingress,
     ...volumes,
-    ...(driver ? [driver.agent] : []),
     pods,
     ...manifests,
     ...housekeeping,
@@ -198,7 +198,7 @@ export function policyAround(
   return { policy, podNetwork };
 }
 
-/** The disk of volumes, and the agents of the local and the deleted ones. */
+/** The disk of volumes, and the agents of the local, the deleted and the replicated ones. */
 function volumesOnDisk(deps: NodeAgentsDeps, options: NodeAgentsOptions) {
   const space: DeletedSpace = new DeletedSpace(
     {
@@ -215,10 +215,16 @@ function volumesOnDisk(deps: NodeAgentsDeps, options: NodeAgentsOptions) {
   const disk: VolumeSpaceReporter = new VolumeSpaceReporter({
     freeBytes: (wantedBytes) => space.freeBytes(wantedBytes),
     localVolumes: () => local.current?.report(),
-    lacks: missingPrerequisites,
+    lacks: deps.volumeDriver ? missingPrerequisites : () => [NO_DRIVER],
     isMetered: deps.members.isMetered(deps.nodeName),
   });
   const local = createVolumesAgent({ ...deps, disk }, options.volumesDir);
-  const deleted = createDeletedSpaceAgent({ ...deps, disk, space }, options.replicated);
-  return { disk, volumes: [local, deleted], giveUpWhile: space.giveUpWhile };
+  const driver = deps.volumeDriver?.({ ...deps, disk });
+  const deleted = createDeletedSpaceAgent({ ...deps, disk, space, driver });
+  return {
+    agents: [local, deleted, ...(driver ? [driver.agent] : [])],
+    volumeSpace: disk,
+    giveUpWhile: space.giveUpWhile,
+    replicated: driver?.mounts ?? NO_MOUNTS,
+  };
 }

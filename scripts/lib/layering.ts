@@ -217,7 +217,6 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/membership',
     'src/workers',
     'src/recovery',
-    'src/node',
     'src/host',
     'src/witness',
     'src/cli',
@@ -232,8 +231,6 @@ const OPEN_FEATURES: readonly string[] = [
   'chaos',
   //
   'maintenance',
-  //
-  'volumes',
 ];
 
 /** The list of features, and the only file that imports it. */

@@ -8,7 +8,7 @@ import { VXLAN_PORT } from '../../agents/node/network/links.ts';
 import { NODE_PORTS } from '../../src/api/objects/context.ts';
 import { BEACON_PORT } from '../../src/mesh/beacon-socket.ts';
 import { IMPORT_GATEWAY_PORTS } from '../../src/resources/networking/multicluster.ts';
-import { RECEIVER_PORTS } from '../../src/resources/storage/replicated/replicated-volume.ts';
+import { RECEIVER_PORTS } from '../../src/resources/storage/replicated/limits.ts';
 import { flagOf, SETTINGS } from '../../src/settings/settings.ts';
 import { tableOf } from '../benchmarks/common/report.ts';
 import { blocks, code } from './markdown.ts';

@@ -2,8 +2,8 @@
 
 import { readdir } from 'node:fs/promises';
 import { Daemon } from '../../agents/node/common/daemon.ts';
+import { RUN_DIRECTORY } from '../../agents/node/common/replicated-prerequisites.ts';
 import { mountedImages } from '../../agents/node/common/volume-directory.ts';
-import { RUN_DIRECTORY } from '../features/volumes/node/prerequisites.ts';
 import { abortableWait } from '../lib/async.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../lib/linux/mounts.ts';

@@ -8,8 +8,11 @@ import { definitionsOf, DEFINITIONS as OWN_DEFINITIONS } from '../../scripts/lib
 import { INJECT_ANNOTATION } from '../../src/features/chaos/kinds/kinds.ts';
 import { CHART_KINDS } from '../../src/features/charts/kinds/index.ts';
 import { definitionOf as multiclusterDefinitionOf } from '../../src/features/fleet/cluster/services/cluster/definitions.ts';
-import { definitionOf as snapshotDefinitionOf } from '../../src/features/volumes/cluster/snapshots/definitions.ts';
-import { SNAPSHOT_KINDS, type SnapshotKind } from '../../src/resources/storage/volume-snapshot.ts';
+import {
+  CLASS_KIND,
+  CONTENT_KIND,
+  SNAPSHOT_KIND,
+} from '../../src/features/volumes/kinds/snapshot-definitions.ts';
 import { ALL_GATEWAY_KINDS } from '../agents/cluster/gateway-definitions/install.ts';
 import { startServer } from '../api/http/harness.ts';
 import { ALL_CHAOS_KINDS, preinstalled } from '../features/chaos/cluster/definitions/install.ts';
@@ -32,8 +35,8 @@ t.test('docs: kubectl applies the manifests of the guides without a warning', as
   );
   for (const kind of ALL_GATEWAY_KINDS) await api.create(DEFINITIONS, definitionOf(kind));
   for (const kind of ALL_CHAOS_KINDS) await api.create(DEFINITIONS, preinstalled(kind));
-  for (const kind of Object.keys(SNAPSHOT_KINDS) as SnapshotKind[])
-    await api.create(DEFINITIONS, snapshotDefinitionOf(kind));
+  for (const kind of [CLASS_KIND, CONTENT_KIND, SNAPSHOT_KIND])
+    await api.create(DEFINITIONS, kind.definition());
   for (const definition of Object.values({ ...OWN_DEFINITIONS, ...CHART_DEFINITIONS }))
     await api.create(DEFINITIONS, definition);
   await api.create(DEFINITIONS, multiclusterDefinitionOf('ServiceExport'));

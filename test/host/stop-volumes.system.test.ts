@@ -6,6 +6,10 @@ import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import t from 'tap';
 import { Daemon, stopDaemons } from '../../agents/node/common/daemon.ts';
+import {
+  RUN_DIRECTORY,
+  STORAGE_DAEMON,
+} from '../../agents/node/common/replicated-prerequisites.ts';
 import { findVolumes } from '../../agents/node/pods/usage/persistent-volumes.ts';
 import {
   allocate,
@@ -14,7 +18,6 @@ import {
 } from '../../agents/node/volumes/file-system.ts';
 import { emptyNode } from '../../src/features/volumes/node/block-graph.ts';
 import { Device } from '../../src/features/volumes/node/device.ts';
-import { RUN_DIRECTORY, STORAGE_DAEMON } from '../../src/features/volumes/node/prerequisites.ts';
 import { stopVolumes } from '../../src/host/stop-volumes.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../src/lib/linux/mounts.ts';

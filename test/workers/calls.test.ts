@@ -4,8 +4,8 @@ import t, { type Test } from 'tap';
 import { volumeFor } from '../../agents/node/volumes/local/provisioning.ts';
 import type { Client } from '../../src/client/types.ts';
 import { INJECTIONS } from '../../src/features/chaos/node/ports.ts';
+import type { Transition } from '../../src/features/volumes/kinds/transitions.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
-import type { Transition } from '../../src/resources/storage/replicated/transitions.ts';
 import { CALL_METHOD, type CallAnswer } from '../../src/workers/protocol.ts';
 import { installVolumeDefinition } from '../agents/cluster/volume-definitions/install.ts';
 import {

@@ -3,13 +3,12 @@
  * no lock: a replicated volume still follows its pods, and fails over.
  */
 
-import type { Client, KindName } from '../../../src/client/types.ts';
+import type { Client } from '../../../src/client/types.ts';
 import type { VolumeRef } from '../../../src/contracts/volume-ref.ts';
 import { nodeOfLocalVolume } from '../../../src/resources/core/volumes/storage.ts';
 import {
   REPLICATED_DRIVER,
   REPLICATED_VOLUMES,
-  type ReplicatedVolume,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { OBSTACLE_ANNOTATION } from '../../../src/resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
@@ -21,7 +20,6 @@ export type Hold =
   | { readonly kind: 'held'; readonly node: string; readonly volume: VolumeRef }
   | { readonly kind: 'waiting' | 'unsupported'; readonly why: string };
 
-const VOLUMES = REPLICATED_VOLUMES as KindName;
 const annotationOf = (holder: Holder): string => `skein.io/held-for-${holder}`;
 
 /** Where Skein keeps the data of a volume; undefined if it does not. */
@@ -46,7 +44,7 @@ export async function holdVolume(
 
 /** As `holdVolume`, by the name of a ReplicatedVolume. */
 export async function holdReplicated(client: Client, name: string, holder: Holder): Promise<Hold> {
-  const volume = client.informer(VOLUMES).get({ name }) as ReplicatedVolume | undefined;
+  const volume = client.informer(REPLICATED_VOLUMES).get({ name });
   if (volume === undefined) return { kind: 'waiting', why: `there is no ReplicatedVolume ${name}` };
   if (!isHeld(volume, holder)) await annotate(client, name, { [annotationOf(holder)]: 'true' });
   const primary = volume.status?.primary;
@@ -63,7 +61,7 @@ export async function releaseVolumes(
   holder: Holder,
   kept: readonly string[] = [],
 ): Promise<void> {
-  for (const volume of client.informer(VOLUMES).scan() as Iterable<KubeObject>) {
+  for (const volume of client.informer(REPLICATED_VOLUMES).scan()) {
     const { name } = volume.metadata;
     if (!isHeld(volume, holder) || kept.includes(name)) continue;
     await annotate(client, name, { [annotationOf(holder)]: null });
@@ -76,5 +74,9 @@ export function isHeld({ metadata }: Pick<KubeObject, 'metadata'>, holder: Holde
 }
 
 function annotate(client: Client, name: string, annotations: object): Promise<unknown> {
-  return client.patch(VOLUMES, { name }, { type: 'merge', body: { metadata: { annotations } } });
+  return client.patch(
+    REPLICATED_VOLUMES,
+    { name },
+    { type: 'merge', body: { metadata: { annotations } } },
+  );
 }

@@ -1,6 +1,6 @@
 /** Finds the deleted volumes that can be brought back: local ones on Nodes, and ReplicatedVolumes. */
 
-import type { Client, KindName } from '../../../src/client/types.ts';
+import type { Client } from '../../../src/client/types.ts';
 import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { affinityTo } from '../../../src/resources/core/volumes/storage.ts';
 import {
@@ -26,8 +26,8 @@ export function* listDeleted(client: Replica): Steps<DeletedVolume[]> {
     found.push(...localOn(node));
     yield;
   }
-  for (const volume of client.informer(REPLICATED_VOLUMES as KindName).scan()) {
-    found.push(...replicated(client, volume as unknown as ReplicatedVolume));
+  for (const volume of client.informer(REPLICATED_VOLUMES).scan()) {
+    found.push(...replicated(client, volume));
     yield;
   }
   return found.sort((a, b) => Date.parse(b.deletedAt) - Date.parse(a.deletedAt));

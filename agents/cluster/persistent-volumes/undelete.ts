@@ -26,10 +26,7 @@ import {
   type UndeleteOutcome,
   type UndeleteRequest,
 } from '../../../src/resources/storage/deleted-volumes.ts';
-import {
-  REPLICATED_VOLUMES,
-  type ReplicatedVolume,
-} from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { REPLICATED_VOLUMES } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { isNodeReady } from '../../common/host-state.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
 import { localVolumesOf } from '../../common/local-volume-report.ts';
@@ -39,7 +36,6 @@ import { listDeleted, nodesWithData } from './list-deleted.ts';
 
 type Components = { readonly client: Client; readonly clock: Clock };
 
-const VOLUMES = REPLICATED_VOLUMES as KindName;
 const POLL_MS = 250;
 /** For each wait. The pods of a replaced claim take their grace period. */
 const WAIT_MS = 120_000;
@@ -158,8 +154,12 @@ async function endDeletion(components: Components, deleted: DeletedVolume): Prom
   }
   // The controller does this too, unless the leader is of release 0.4.0.
   const body = { metadata: { annotations: { [DELETED_ANNOTATION]: null } } };
-  const volume = await client.patch(VOLUMES, { name: deleted.name }, { type: 'merge', body });
-  if (nodesWithData(client, volume as ReplicatedVolume).length > 0) return;
+  const volume = await client.patch(
+    REPLICATED_VOLUMES,
+    { name: deleted.name },
+    { type: 'merge', body },
+  );
+  if (nodesWithData(client, volume).length > 0) return;
   throw new Error('its data has just been given up');
 }
 
@@ -174,7 +174,7 @@ async function recordClaim(
     ? { metadata: { annotations: { [UNDELETED_FOR]: uid } } }
     : { spec: { owner: { ...claim, uid } } };
   await client.patch(
-    source.local ? 'PersistentVolume' : VOLUMES,
+    source.local ? 'PersistentVolume' : REPLICATED_VOLUMES,
     { name },
     { type: 'merge', body },
   );

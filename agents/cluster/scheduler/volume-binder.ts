@@ -5,7 +5,7 @@
  * as placed.
  */
 
-import type { Client, Informer, KindName } from '../../../src/client/types.ts';
+import type { Client, Informer } from '../../../src/client/types.ts';
 import { withDeadline } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
@@ -172,7 +172,7 @@ export class VolumeBinder {
 
 /** The informer of ReplicatedVolumes. It is empty until their definition is installed. */
 export function replicatedVolumesOf(client: Pick<Client, 'informer'>): Informer<ReplicatedVolume> {
-  return client.informer(REPLICATED_VOLUMES as KindName) as unknown as Informer<ReplicatedVolume>;
+  return client.informer(REPLICATED_VOLUMES);
 }
 
 /** Registers the indexes of `storageView`, besides those of `addVolumeIndexes`. Idempotent. */

@@ -1,7 +1,7 @@
 /** How the pod agent gets the file systems that the volume agents mount. */
 
-import type { NodeAgent, NodeAgentDeps } from './node-agent.ts';
-import type { VolumeDisk } from './volume-disk.ts';
+import type { NodeAgent, NodeAgentContext, NodeAgentDeps } from './node-agent.ts';
+import type { KeptData, VolumeDisk } from './volume-disk.ts';
 
 export type ManagedMount =
   /** `path` exists only while the file system is mounted. */
@@ -22,4 +22,18 @@ export interface ReplicatedMounts {
 export type VolumeDriverDeps = NodeAgentDeps & { readonly disk: VolumeDisk };
 
 /** Keeps and mounts the copies of replicated volumes on this node. */
-export type VolumeDriver = { readonly agent: NodeAgent; readonly mounts: ReplicatedMounts };
+export type VolumeDriver = {
+  readonly agent: NodeAgent;
+  readonly mounts: ReplicatedMounts;
+  /** Watches this node's copies of deleted volumes until `context` ends. The result lists them. */
+  watchDeleted(context: NodeAgentContext): () => Promise<readonly KeptData[]>;
+};
+
+/** Why a node without a VolumeDriver holds no copies. */
+export const NO_DRIVER = 'this build of Skein has no driver for replicated volumes';
+
+/** The mounts of such a node: every pod waits. */
+export const NO_MOUNTS: ReplicatedMounts = {
+  mountOf: async () => ({ kind: 'waiting', why: NO_DRIVER }),
+  follow: () => () => {},
+};

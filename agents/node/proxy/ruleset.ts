@@ -6,7 +6,7 @@
 import { type ClusterAddresses, PROBE_MARK } from '../../../src/contracts/cluster-addresses.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { IMPORT_GATEWAY_PORTS } from '../../../src/resources/networking/multicluster.ts';
-import { RECEIVER_PORTS } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { RECEIVER_PORTS } from '../../../src/resources/storage/replicated/limits.ts';
 import { PROXY_PORTS } from '../../common/routing/ingress-services.ts';
 import {
   anyOf,

@@ -2,7 +2,6 @@
 
 import { MANIFEST_KIND } from '../../../agents/common/manifests/claims.ts';
 import { MANIFEST_ANNOTATION } from '../../contracts/manifests.ts';
-import { persistentVolumeExplainer } from '../../features/volumes/why/replicated-volume.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { autoscalerExplainer } from './cluster/autoscaler.ts';
 import { budgetExplainer } from './cluster/budget.ts';
@@ -12,6 +11,7 @@ import { withExternalDns } from './cluster/external-dns.ts';
 import { namespaceExplainer } from './cluster/namespace.ts';
 import { networkPolicyExplainer } from './cluster/network-policy.ts';
 import { nodeExplainer } from './cluster/node.ts';
+import { persistentVolumeExplainer } from './cluster/persistent-volume.ts';
 import type { Explainer, Explainers, WhyExtension, World } from './common/explainer.ts';
 import { genericExplainer } from './generic.ts';
 import { withMissingEntries } from './missing-entries.ts';

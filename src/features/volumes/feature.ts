@@ -6,12 +6,8 @@ import { addVolumeCommands } from './cli/volume-commands.ts';
 export const volumes: Feature = {
   name: 'volumes',
   kinds: {
-    'replicatedvolumes.skein.io': async () => {
-      const { REPLICATED_VOLUME_DEFINITION } = await import(
-        '../../resources/storage/replicated/definition.ts'
-      );
-      return { definition: () => REPLICATED_VOLUME_DEFINITION };
-    },
+    'replicatedvolumes.skein.io': async () =>
+      (await import('../../resources/storage/replicated/definition.ts')).REPLICATED_VOLUME_KIND,
   },
   commands: addVolumeCommands,
   replica: async () => (await import('./replica.ts')).replica,

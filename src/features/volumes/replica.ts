@@ -3,11 +3,11 @@
 import { INTEGRITY_LEVEL, OWN_KINDS_LEVEL } from '../../consensus/versions.ts';
 import type { ReplicaExtension } from '../../extension/feature.ts';
 import { REPLICATED_VOLUME_PLUGINS } from './api/admission.ts';
+import { volumeRoutes } from './api/control-routes.ts';
 import { createReplicatedVolumesController } from './cluster/replicated/replicated-volumes-controller.ts';
 import { createSnapshotDefinitionsController } from './cluster/snapshots/snapshot-definitions-controller.ts';
 import { createVolumeSnapshotsController } from './cluster/snapshots/volume-snapshots-controller.ts';
 import { ROLES } from './roles.ts';
-import { volumeRoutes } from './wiring/volume-routes.ts';
 import { worker } from './worker.ts';
 
 export const replica: ReplicaExtension = {

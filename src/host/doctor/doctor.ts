@@ -1,11 +1,11 @@
 /** The checks of `skein doctor`. */
 
+import { missingPrerequisites } from '../../../agents/node/common/replicated-prerequisites.ts';
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
 import { callControl } from '../../control/client.ts';
 import { remedyLines, twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
-import { missingPrerequisites } from '../../features/volumes/node/prerequisites.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { removedError } from '../../membership/removal.ts';

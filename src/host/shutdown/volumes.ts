@@ -2,7 +2,7 @@
 
 import { globSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { RUN_DIRECTORY } from '../../features/volumes/node/prerequisites.ts';
+import { RUN_DIRECTORY } from '../../../agents/node/common/replicated-prerequisites.ts';
 
 export type ShutdownVolumes = {
   /** Gives the cluster time to close the volumes of ended pods, so that they need no fail-over. */

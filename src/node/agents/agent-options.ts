@@ -64,10 +64,6 @@ export function agentOptions(
     },
     volumesDir: dataPaths(config.dataDir).volumes,
     logReserveBytes: config.diskReserveMib * 1024 ** 2,
-    replicated: {
-      clusterId: cluster.clusterId,
-      root: join(dataPaths(config.dataDir).volumes, 'replicated'),
-    },
     manifestsDir: config.manifestsDir,
   };
 }

@@ -49,5 +49,5 @@ export function ofWorker(store: StoreReader, worker: WorkerRecord, quorum: boole
 }
 
 /** The Node `name` in the local store. */
-export const nodeOf = (store: StoreReader, name: string) =>
+const nodeOf = (store: StoreReader, name: string) =>
   store.get(objectKey({ group: '', plural: 'nodes', name }))?.object as Node | undefined;

@@ -3,9 +3,9 @@
 import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../core/volumes/retention.ts';
 import { nodeOfLocalVolume } from '../core/volumes/storage.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../generated/kinds.ts';
+import { FILE_SYSTEMS } from './replicated/limits.ts';
 import {
   defaultFsType,
-  FILE_SYSTEMS,
   fsTypeOf,
   requestedBytes,
   SIZE_BYTES_MIN,

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import t, { type Test } from 'tap';
-import { REPLICATED_VOLUME_DEFINITION } from '../../../src/resources/storage/replicated/definition.ts';
+import { REPLICATED_VOLUME_KIND } from '../../../src/resources/storage/replicated/definition.ts';
 import { COPIES_ANNOTATION } from '../../../src/resources/storage/replicated/summary.ts';
 import { volume } from '../../agents/cluster/persistent-volumes/objects.ts';
 import { replicatedVolume } from '../../agents/cluster/volume-definitions/volumes.ts';
@@ -109,7 +109,7 @@ t.test('watch: tables of volumes end with Copies once a ReplicatedVolume exists'
 
   await server.create(
     '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
-    REPLICATED_VOLUME_DEFINITION,
+    REPLICATED_VOLUME_KIND.definition(),
   );
   await server.create('/apis/skein.io/v1/replicatedvolumes', replicatedVolume(1));
   const copies = 'n1:Primary,n2:CatchingUp(40%)';

@@ -1,7 +1,7 @@
 /** The faults of a run. Each seed has its own selection, and its own rate. */
 
-import { isOlder } from '../../../src/resources/storage/replicated/generations.ts';
-import { SIZE_UNIT_BYTES } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { isOlder } from '../../../src/features/volumes/kinds/generations.ts';
+import { SIZE_UNIT_BYTES } from '../../../src/resources/storage/replicated/limits.ts';
 import { Agent } from './agent.ts';
 import type { Machine } from './machine.ts';
 import type { Cluster } from './volume-run.ts';

@@ -1,13 +1,13 @@
 /** The laws of a replicated volume. They look at the blocks, and throw CheckFailure. */
 
-import { WENT_BACK } from '../../../src/resources/storage/replicated/generations.ts';
+import type { Transition } from '../../../src/features/volumes/kinds/transitions.ts';
 import {
   type Copy,
   copiesInSync,
   isInDoubt,
   type VolumeStatus,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import type { Transition } from '../../../src/resources/storage/replicated/transitions.ts';
+import { WENT_BACK } from '../../../src/resources/storage/replicated/summary.ts';
 import { CheckFailure } from '../world/world.ts';
 import { blocksOf, type Image, type Machine } from './machine.ts';
 import type { Session } from './session.ts';

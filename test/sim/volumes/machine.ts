@@ -2,10 +2,8 @@
 
 import type { Disk, Peer } from '../../../src/features/volumes/node/steps.ts';
 import type { Random } from '../../../src/lib/random.ts';
-import {
-  type Generation,
-  SIZE_UNIT_BYTES,
-} from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { SIZE_UNIT_BYTES } from '../../../src/resources/storage/replicated/limits.ts';
+import type { Generation } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { Session } from './session.ts';
 import type { Process } from './world.ts';
 

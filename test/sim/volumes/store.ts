@@ -1,12 +1,12 @@
 /** The ReplicatedVolume as a linearizable register with compare-and-swap. */
 
-import {
-  type ReplicatedVolume,
-  SIZE_UNIT_BYTES,
-  type VolumeSpec,
-  type VolumeStatus,
+import type { Transition } from '../../../src/features/volumes/kinds/transitions.ts';
+import { SIZE_UNIT_BYTES } from '../../../src/resources/storage/replicated/limits.ts';
+import type {
+  ReplicatedVolume,
+  VolumeSpec,
+  VolumeStatus,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import type { Transition } from '../../../src/resources/storage/replicated/transitions.ts';
 import type { Task, VolumeWorld } from './world.ts';
 
 /** Its identity stands for its resourceVersion. */

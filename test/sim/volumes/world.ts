@@ -1,9 +1,9 @@
 /** The world of one run: the code under test, and tasks that run in virtual time. */
 
 import type * as controller from '../../../src/features/volumes/cluster/replicated/decide-volume.ts';
+import type * as transitions from '../../../src/features/volumes/kinds/transitions.ts';
 import type * as agent from '../../../src/features/volumes/node/decide.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
-import type * as transitions from '../../../src/resources/storage/replicated/transitions.ts';
 import type { Product } from '../world/product.ts';
 import { type TraceSink, World } from '../world/world.ts';
 
@@ -18,7 +18,7 @@ export type Process = { isRunning: boolean; readonly machine?: { readonly isFroz
 
 type Waiter = { readonly task: Task; readonly process: Process; readonly isDue: () => boolean };
 
-export const TRANSITIONS = 'src/resources/storage/replicated/transitions.ts';
+export const TRANSITIONS = 'src/features/volumes/kinds/transitions.ts';
 export const DECIDE = 'src/features/volumes/node/decide.ts';
 const CONTROLLER = 'src/features/volumes/cluster/replicated/decide-volume.ts';
 /** The controller's timeouts run out this much sooner, so that a short run meets them. */

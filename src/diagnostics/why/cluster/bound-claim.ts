@@ -10,11 +10,6 @@ import {
 } from '../../../../agents/common/local-volume-report.ts';
 import { reaches } from '../../../../agents/common/volume-matching.ts';
 import { keyOf } from '../../../client/keys.ts';
-import {
-  explainCopies,
-  findReport,
-  replicatedNameOf,
-} from '../../../features/volumes/why/replicated-volume.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import {
   formatQuantity,
@@ -33,6 +28,7 @@ import { causedBy, type Finding, fine, isFault, unknown } from '../common/diagno
 import type { World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readable } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
+import { explainCopies, findReport, replicatedNameOf } from './copies.ts';
 
 type Binding = {
   readonly world: World;

@@ -8,11 +8,6 @@ import {
   whyMismatched,
 } from '../../../../agents/common/volume-matching.ts';
 import { keyOf } from '../../../client/keys.ts';
-import {
-  explainCopies,
-  explainTooFewNodes,
-  replicatedNameOf,
-} from '../../../features/volumes/why/replicated-volume.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import {
@@ -34,6 +29,7 @@ import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf, lookUp, mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { evaluateBound, mayBeUnusable } from './bound-claim.ts';
+import { explainCopies, explainTooFewNodes, replicatedNameOf } from './copies.ts';
 import { explainRecreated, keptFor, mayHaveKept, undeletions } from './kept-volumes.ts';
 
 const VOLUMES_MAX = 5;

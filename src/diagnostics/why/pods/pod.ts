@@ -4,11 +4,11 @@ import { isPodFinished, isPodReady } from '../../../../agents/cluster/common/pod
 import { isNodeReady } from '../../../../agents/common/host-state.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
-import { isOfCopies } from '../../../features/volumes/why/replicated-volume.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
+import { isOfCopies } from '../cluster/copies.ts';
 import { lacksPodNetwork } from '../cluster/node.ts';
 import {
   causedBy,

@@ -3,11 +3,11 @@
 import { type PodInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
 import { claimsFor } from '../../../../agents/cluster/scheduler/storage.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
-import { isOfCopies } from '../../../features/volumes/why/replicated-volume.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import { LACKS_ROOM } from '../cluster/bound-claim.ts';
+import { isOfCopies } from '../cluster/copies.ts';
 import { CLAIM_RECREATED } from '../cluster/kept-volumes.ts';
 import { patching } from '../common/commands.ts';
 import {

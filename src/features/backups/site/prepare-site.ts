@@ -11,7 +11,6 @@ import type {
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
 import { REPLICATED_DRIVER } from '../../../resources/storage/replicated/replicated-volume.ts';
-import type { VolumeSnapshotContent } from '../../../resources/storage/volume-snapshot.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { REPLICATED_VOLUMES_PREFIX } from '../../../store/keys.ts';
 import type { StoreState } from '../../../store/state.ts';
@@ -27,6 +26,14 @@ import {
 } from '../kinds/restore.ts';
 import type { Credentials } from '../restic/access.ts';
 import type { RunIndex } from '../restic/layout.ts';
+
+/** The fields of a VolumeSnapshotContent that are read here. */
+type SnapshotContent = KubeObject & {
+  readonly spec: {
+    readonly driver: string;
+    readonly volumeSnapshotRef: { readonly namespace?: string; readonly name?: string };
+  };
+};
 
 export type SiteChoices = {
   readonly url: string;
@@ -85,7 +92,7 @@ export function prepareSite(state: State, facts: SiteFacts): Prepared {
   const restore = restoreOf(facts, schedules);
   const claims = prepareClaims(state, restore, facts);
   const own = all<PersistentVolume>(state, PREFIX.volumes).filter(isOwnVolume);
-  const contents = all<VolumeSnapshotContent>(state, PREFIX.contents).filter(
+  const contents = all<SnapshotContent>(state, PREFIX.contents).filter(
     ({ spec }) => spec.driver === REPLICATED_DRIVER,
   );
   const snapshots = contents.map(({ spec }) => ({

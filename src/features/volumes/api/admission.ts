@@ -19,11 +19,10 @@ import type {
   StatefulSet,
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
-import { isTransitionOf } from '../../../resources/storage/replicated/node-writes.ts';
+import { SIZE_BYTES_MAX } from '../../../resources/storage/replicated/limits.ts';
 import {
   classErrors,
   requestedBytes,
-  SIZE_BYTES_MAX,
   specFor,
 } from '../../../resources/storage/replicated/parameters.ts';
 import {
@@ -33,9 +32,10 @@ import {
   type ReplicatedVolume,
   type VolumeStatus,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
-import { statusErrors, volumeErrors } from '../../../resources/storage/replicated/validation.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import { objectKey, resourcePrefix } from '../../../store/keys.ts';
+import { isTransitionOf } from '../kinds/node-writes.ts';
+import { statusErrors, volumeErrors } from '../kinds/validation.ts';
 
 const VOLUMES = { group: 'skein.io', plural: 'replicatedvolumes' };
 

@@ -36,6 +36,8 @@ const BITMAP = 'marked';
 /** The chunks written since a scrub began. It outlasts jobs, and ends with its graph. */
 const WRITTEN = 'written';
 const POLL_MS = 100;
+/** Longer than the link monitor takes to give up a disk that hangs, which ends the job. */
+const END_JOB_MS_MAX = 120_000;
 /** The nodes that a session adds, without their children. */
 const ADDED_NODE = /^(graph|target|marks)\d+$/;
 
@@ -117,13 +119,25 @@ export async function unwrittenBytes(daemon: StorageDaemon, node: string): Promi
   return either - written;
 }
 
-/** Ends the job, if there is one. A graph cannot be replaced under it. */
-export async function endJob(daemon: StorageDaemon): Promise<void> {
-  for (;;) {
+/**
+ * Ends the job, if there is one. A graph cannot be replaced under it. Rejects if the job outlasts
+ * `limitMs` of polling, and leaves it and the daemon running: it may only be waiting for a quorum.
+ * Then the caller must keep the job's nodes, links and files, and call this again before the next job.
+ */
+export async function endJob(
+  daemon: Pick<StorageDaemon, 'execute'>,
+  limitMs: number = END_JOB_MS_MAX,
+): Promise<void> {
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
     const [job] = await daemon.execute<Job[]>('query-jobs');
     if (job === undefined) return;
-    const { id } = job;
-    if (job.status === 'concluded') return daemon.execute('job-dismiss', { id });
+    const { id, status } = job;
+    if (status === 'concluded') return daemon.execute('job-dismiss', { id });
+    if (waitedMs >= limitMs) {
+      throw new Error(
+        `a job that copies data has not ended ${limitMs / 1000} s after it was cancelled`,
+      );
+    }
     // It is refused if the job has ended meanwhile.
     await daemon.execute('block-job-cancel', { device: id }).catch(() => {});
     await delay(POLL_MS);

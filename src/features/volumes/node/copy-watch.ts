@@ -1,11 +1,11 @@
-/** Looks now and then at what changes without any event: a copy's files, and its mounted file system. */
+/** Polls what changes without any event: a copy's files, and its mounted file system. */
 
 import { messageOf } from '../../../lib/errors.ts';
-import { isBehind } from '../../../resources/storage/replicated/generations.ts';
 import {
   copyOn,
   type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { isBehind } from '../kinds/generations.ts';
 import type { CopyFiles } from './copy-files.ts';
 import type { MonitorDeps } from './link-monitor.ts';
 import type { Session } from './session.ts';
@@ -13,18 +13,18 @@ import type { Disk } from './steps.ts';
 
 type WatchDeps = MonitorDeps & { readonly wake: () => void };
 
-export const LOOK_INTERVAL_MS = 5000;
+export const CHECK_INTERVAL_MS = 5000;
 /** Each generation costs a write to Raft. An image from within the last one passes for current. */
-const LOOKS_PER_GENERATION = 2;
+const CHECKS_PER_GENERATION = 2;
 
 export class CopyWatch {
   readonly #deps: WatchDeps;
   readonly #files: CopyFiles;
   /** What the keeper's last step has seen. */
   #seen: { readonly verdict: string; hasChanged: boolean } | undefined;
-  /** Infinity during a look, which a disk that hangs does not let end. */
+  /** Infinity during a check, so that checks do not pile up on a disk that hangs. */
   #dueMs = 0;
-  #looks = 0;
+  #checks = 0;
 
   constructor(deps: WatchDeps, files: CopyFiles) {
     this.#deps = deps;
@@ -36,27 +36,27 @@ export class CopyWatch {
     return this.#seen?.hasChanged ?? false;
   }
 
-  /** The copy as it is now. Later looks compare with this. */
+  /** The copy as it is now. Later checks compare with this. */
   async observe(volume: ReplicatedVolume | undefined): Promise<Disk | undefined> {
     const { disk, verdict } = await this.#read(volume);
     this.#seen = { verdict, hasChanged: false };
     return disk;
   }
 
-  /** Begins a look if one is due. That wakes the keeper if it has something to do. */
+  /** Begins a check if one is due. It wakes the keeper if it has something to do. */
   check(session: Session | undefined): void {
     const { clock, log } = this.#deps;
     if (clock.monotonicMs() < this.#dueMs) return;
-    const nextMs = clock.monotonicMs() + LOOK_INTERVAL_MS;
+    const nextMs = clock.monotonicMs() + CHECK_INTERVAL_MS;
     this.#dueMs = Infinity;
-    this.#look(session)
+    this.#inspect(session)
       .catch((error: unknown) => log.warn({ error: messageOf(error) }, 'cannot check the copy'))
       .finally(() => {
         this.#dueMs = nextMs;
       });
   }
 
-  async #look(session: Session | undefined): Promise<void> {
+  async #inspect(session: Session | undefined): Promise<void> {
     const { api, wake } = this.#deps;
     const seen = this.#seen;
     if (seen && (await this.#read(api.cached())).verdict !== seen.verdict) {
@@ -65,7 +65,7 @@ export class CopyWatch {
     }
     if (session?.phase !== 'started') return;
     await session.checkFileSystem();
-    if (++this.#looks % LOOKS_PER_GENERATION === 0 && session.maybeOutdateGeneration()) wake();
+    if (++this.#checks % CHECKS_PER_GENERATION === 0 && session.maybeOutdateGeneration()) wake();
   }
 
   async #read(

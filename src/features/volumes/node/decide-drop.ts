@@ -22,7 +22,7 @@ export const HUNG_MS_MAX = 30_000;
 export const HUNG = `it took no write for ${HUNG_MS_MAX / 1000} s`;
 
 /** For how long a copy is left out after it has hung `count` times. Each new attempt may stall writes again. */
-export function shunnedMs(count: number): number {
+export function exclusionMs(count: number): number {
   return count < 2 ? 0 : Math.min(5 * 60_000 * 2 ** (count - 2), 3_600_000);
 }
 

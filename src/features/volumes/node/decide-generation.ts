@@ -1,10 +1,10 @@
 /** Decides when the primary writes a new generation into its volume. Pure. */
 
-import { branchOf, hasBranch, isOlder } from '../../../resources/storage/replicated/generations.ts';
 import type {
   VolumeSpec,
   VolumeStatus,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { branchOf, hasBranch, isOlder } from '../kinds/generations.ts';
 import type { Local, SessionState, Step } from './steps.ts';
 
 type Situation = Pick<Local, 'postponed'> & {

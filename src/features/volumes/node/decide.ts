@@ -2,11 +2,6 @@
 
 import { isDormant } from '../../../resources/storage/deleted-volumes.ts';
 import {
-  isBehind,
-  isUnrecorded,
-  WENT_BACK,
-} from '../../../resources/storage/replicated/generations.ts';
-import {
   COPIES_WANTED,
   type Copy,
   copiesInSync,
@@ -18,12 +13,13 @@ import {
   type VolumeStatus,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { DISPUTED, isDisputed } from '../../../resources/storage/replicated/scrub.ts';
-import { FILE_SYSTEM_FAILED, isFailed } from '../../../resources/storage/replicated/summary.ts';
 import {
-  type CopyTransition,
-  type SessionTransition,
-  transition,
-} from '../../../resources/storage/replicated/transitions.ts';
+  FILE_SYSTEM_FAILED,
+  isFailed,
+  WENT_BACK,
+} from '../../../resources/storage/replicated/summary.ts';
+import { isBehind, isUnrecorded } from '../kinds/generations.ts';
+import { type CopyTransition, type SessionTransition, transition } from '../kinds/transitions.ts';
 import { decideGeneration } from './decide-generation.ts';
 import type { Disk, Local, Opened, Peer, SessionState, Step } from './steps.ts';
 

@@ -31,7 +31,7 @@ export type Chunks = { readonly commands: string; readonly bytes: number };
 const WORKER = fileURLToPath(new URL('./digest-worker.ts', import.meta.url));
 const FETCH_DEADLINE_MS = 600_000;
 
-/** A node that returns has all its copies to read, and one disk. */
+/** Limits the scans: a node that returns has to read all its copies from one disk. */
 const scans = new Slots(systemClock, { slotsMax: 2, heldMsMax: 600_000 });
 /** Scrubs have their own queue, so that no catch-up waits for one. */
 const scrubs = new Slots(systemClock, { slotsMax: 1, heldMsMax: 6 * 3_600_000 });

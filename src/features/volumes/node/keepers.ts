@@ -4,17 +4,17 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
 import type { VolumeDisk } from '../../../../agents/node/common/volume-disk.ts';
-import type { ReconcilerWatch } from '../../../client/reconciler.ts';
 import type { ReconcileResult } from '../../../client/types.ts';
 import { abortableWait } from '../../../lib/async.ts';
 import {
   copyOn,
+  REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import type { NoteOrphan } from './orphans.ts';
-import { VOLUME_NAME } from './prerequisites.ts';
 import { Registration } from './registration.ts';
-import { VOLUMES, VolumeApi } from './volume-api.ts';
+import { VOLUME_NAME } from './run-files.ts';
+import { VolumeApi } from './volume-api.ts';
 import { VolumeKeeper } from './volume-keeper.ts';
 
 export type KeepersOptions = {
@@ -50,7 +50,7 @@ export async function runKeepers(
   const underWay = new Set<Promise<unknown>>();
   const keys = ({ metadata: { name }, status }: ReplicatedVolume) =>
     keepers.has(name) || (copyOn(status, agent.nodeName) && VOLUME_NAME.test(name)) ? [name] : [];
-  const watches = [{ kind: VOLUMES, keys } as unknown as ReconcilerWatch];
+  const watches = [{ kind: REPLICATED_VOLUMES, keys }] as const;
   const common = { watches, concurrency: VOLUMES_MAX, timeoutMs: 'none' } as const;
 
   const steps = agent.reconcile({
@@ -110,7 +110,7 @@ export async function runKeepers(
     steps.add(name);
   }
   agent.defer(async () => {
-    for (const keeper of keepers.values()) keeper.letGo();
+    for (const keeper of keepers.values()) keeper.handOver();
     await abortableWait(Promise.allSettled(underWay), AbortSignal.timeout(STOP_MS)).catch(() => {});
   });
   return keepers;

@@ -15,7 +15,7 @@ import {
   type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { mayRelease } from './decide.ts';
-import { decideDrop, HUNG, HUNG_MS_MAX, shunnedMs } from './decide-drop.ts';
+import { decideDrop, exclusionMs, HUNG, HUNG_MS_MAX } from './decide-drop.ts';
 import type { Session } from './session.ts';
 import type { VolumeApi } from './volume-api.ts';
 
@@ -25,7 +25,7 @@ type Waits = { silentMs: number; unconnectedMs: number };
 
 export const IDLE_CHECK_MS = 1000;
 const BUSY_CHECK_MS = 250;
-/** Then the pod is better off with the other copy. */
+/** After its own disk has hung this long, the pod is better off with the other copy. */
 const OWN_HUNG_MS_MAX = 60_000;
 const PROBE_MS = 3000;
 /** A request to a leader that has just died is not waited for. */
@@ -81,7 +81,7 @@ export class LinkMonitor {
   }
 
   /** True while the copy on `node` is not to join again, because it keeps hanging. */
-  isShunned(node: string): boolean {
+  isExcluded(node: string): boolean {
     return (this.#hangs.get(node)?.untilMs ?? 0) > this.#deps.clock.monotonicMs();
   }
 
@@ -136,8 +136,8 @@ export class LinkMonitor {
     waits.unconnectedMs = links.isEstablished(copy.link) ? 0 : waits.unconnectedMs + elapsedMs;
     if (peer && (this.#stall || isBusy || !isPeerUp)) {
       waits.silentMs += elapsedMs;
-      void answers(peer.receiver).then((isHeard) => {
-        if (isHeard) waits.silentMs = 0;
+      void answers(peer.receiver).then((hasAnswered) => {
+        if (hasAnswered) waits.silentMs = 0;
       });
     } else {
       waits.silentMs = 0;
@@ -158,11 +158,11 @@ export class LinkMonitor {
   async #drop({ link, node }: Copy, reason: string): Promise<void> {
     const { api, log } = this.#deps;
     const change = { kind: 'drop', key: this.session.key, link, reason } as const;
-    if ((await this.#briefly(api.write(api.cached(), change))) !== 'written') return;
+    if ((await this.#withDropDeadline(api.write(api.cached(), change))) !== 'written') return;
     log.warn({ copy: node, reason }, 'marked a copy as out of date');
     if (reason === HUNG) {
       const count = (this.#hangs.get(node)?.count ?? 0) + 1;
-      this.#hangs.set(node, { count, untilMs: this.#last.atMs + shunnedMs(count) });
+      this.#hangs.set(node, { count, untilMs: this.#last.atMs + exclusionMs(count) });
     }
     await this.#releaseEnded();
   }
@@ -186,7 +186,7 @@ export class LinkMonitor {
     await daemon.kill();
   }
 
-  #briefly<T>(request: Promise<T>): Promise<T> {
+  #withDropDeadline<T>(request: Promise<T>): Promise<T> {
     const { clock } = this.#deps;
     return withDeadline(() => request, { deadlineMs: REQUEST_MS, clock, what: 'dropping a copy' });
   }
@@ -196,9 +196,9 @@ export class LinkMonitor {
 export function answers({ address, port }: Receiver): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port, timeout: PROBE_MS }).unref();
-    const end = (isHeard: boolean) => () => {
+    const end = (hasAnswered: boolean) => () => {
       socket.destroy();
-      resolve(isHeard);
+      resolve(hasAnswered);
     };
     socket.on('data', end(true));
     for (const event of ['error', 'timeout', 'end']) socket.on(event, end(false));

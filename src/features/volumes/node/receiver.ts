@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RECEIVER_PORTS } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { RECEIVER_PORTS } from '../../../resources/storage/replicated/limits.ts';
 import { exportName, fileNode, nbdExport, nbdServer, SCRUB_EXPORT } from './block-graph.ts';
 import { IMAGE, inodeOf, prepareImage } from './copy-files.ts';
 import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts';
@@ -99,8 +99,8 @@ export class ReceiverDaemon {
   }
 
   /** Leaves the daemon running. */
-  letGo(): void {
-    this.#daemon.letGo();
+  handOver(): void {
+    this.#daemon.handOver();
   }
 
   async #offerDigests(scan: Scan): Promise<void> {

@@ -44,7 +44,7 @@ export class Registration {
     }
   }
 
-  /** For when the copy's files are gone. */
+  /** Removes the annotation. Call it only when the copy's files are gone. */
   remove(): Promise<void> {
     return this.#set(null).catch(ignoreNotFound);
   }

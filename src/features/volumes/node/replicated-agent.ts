@@ -4,22 +4,19 @@ import { readdir } from 'node:fs/promises';
 import type {
   ManagedMount,
   ReplicatedMounts,
+  VolumeDriver,
 } from '../../../../agents/node/common/managed-volumes.ts';
-import {
-  type NodeAgent,
-  type NodeAgentDeps,
-  nodeAgent,
-} from '../../../../agents/node/common/node-agent.ts';
-import type { KindName } from '../../../client/types.ts';
+import { type NodeAgentDeps, nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { RUN_DIRECTORY } from '../../../../agents/node/common/replicated-prerequisites.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
 import {
   copyOn,
   REPLICATED_VOLUMES,
-  type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { watchDeletedCopies } from './deleted-copies.ts';
 import type { KeepersOptions, runKeepers } from './keepers.ts';
 import { reportOrphans } from './orphans.ts';
-import { RUN_DIRECTORY, VOLUME_NAME } from './prerequisites.ts';
+import { VOLUME_NAME } from './run-files.ts';
 
 /** `runDirectory` defaults to RUN_DIRECTORY. */
 export type ReplicatedOptions = Pick<KeepersOptions, 'clusterId' | 'root' | 'daemons' | 'disk'> & {
@@ -28,11 +25,11 @@ export type ReplicatedOptions = Pick<KeepersOptions, 'clusterId' | 'root' | 'dae
 
 const NO_COPY: ManagedMount = { kind: 'waiting', why: 'this node has no copy of it yet' };
 
-/** The agent, and what the pod agent asks of it. */
+/** Creates the agent, and what the core's agents ask of it. */
 export function createReplicatedAgent(
   deps: NodeAgentDeps,
   options: ReplicatedOptions,
-): { readonly agent: NodeAgent; readonly mounts: ReplicatedMounts } {
+): VolumeDriver {
   const { root, runDirectory = RUN_DIRECTORY } = options;
   const followers = new Set<KeepersOptions['notify']>();
   const notify: KeepersOptions['notify'] = (name, event) => {
@@ -48,9 +45,9 @@ export function createReplicatedAgent(
       context.background(keepers);
     };
     if (present.length > 0) load();
-    const unsubscribe = context.client.informer(REPLICATED_VOLUMES as KindName).subscribe(
+    const unsubscribe = context.client.informer(REPLICATED_VOLUMES).subscribe(
       (event) => {
-        if (!keepers && copyOn((event.object as ReplicatedVolume).status, deps.nodeName)) load();
+        if (!keepers && copyOn(event.object.status, deps.nodeName)) load();
       },
       [deps.nodeName],
     );
@@ -64,7 +61,7 @@ export function createReplicatedAgent(
       return () => followers.delete(changed);
     },
   };
-  return { agent, mounts };
+  return { agent, mounts, watchDeleted: (context) => watchDeletedCopies(context, options) };
 }
 
 async function namesIn(directory: string): Promise<readonly string[]> {

@@ -15,6 +15,9 @@ export type VolumePaths = {
   readonly daemons?: string | undefined;
 };
 
+/** Only volumes with such a name get files on a node. */
+export const VOLUME_NAME = /^(pvc|snapshot)-[0-9a-f-]{1,40}$/;
+
 /** The user and group of the programs that carry the data. No account has this id. */
 export const USER = 2_147_480_001;
 

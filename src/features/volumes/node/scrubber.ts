@@ -8,7 +8,7 @@ import {
   copiesInSync,
   isInDoubt,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
-import { isDigested, type ScrubProgress } from '../../../resources/storage/replicated/scrub.ts';
+import { isDigested, type ScrubProgress } from '../kinds/scrub.ts';
 import type { ScrubScan } from './digests.ts';
 import type { MonitorDeps } from './link-monitor.ts';
 import type { ReceiverDaemon } from './receiver.ts';

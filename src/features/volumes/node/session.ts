@@ -240,7 +240,7 @@ export class Session {
     });
   }
 
-  /** The bytes of the chunks that differ from the digests of `peers`, and were still during the run. */
+  /** The bytes of the chunks that differ from the digests of `peers`, and were not written during the run. */
   async compare(peers: readonly Peer[], scrub: ScrubScan, signal: AbortSignal): Promise<number> {
     const { image, daemon } = this;
     const where = { directory: this.#directory, sizeBytes: this.#graph().sizeBytes };
@@ -321,7 +321,7 @@ export class Session {
     // The disk may be broken. The next session tries again.
     await rm(join(this.#paths.copy, CLONE), { force: true }).catch(() => {});
     await rm(this.#directory, { recursive: true, force: true });
-    this.daemon.letGo();
+    this.daemon.handOver();
   }
 
   async #start(size: number): Promise<void> {
@@ -371,6 +371,7 @@ export class Session {
     }
   }
 
+  /** If the job does not end, this rejects before it has removed anything that the job uses. */
   async #tidy(graph: string): Promise<void> {
     await endJob(this.daemon);
     this.links.expectClose(graph);

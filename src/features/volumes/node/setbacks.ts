@@ -53,12 +53,12 @@ export class Setbacks {
   }
 
   /** True while the disk has ended two sessions within the last 30 s. */
-  isDiskResting(): boolean {
+  diskKeepsFailing(): boolean {
     const sinceMs = this.#clock.monotonicMs() - POSTPONED_MS.step;
     return this.#diskFailuresMs.filter((atMs) => atMs > sinceMs).length > 1;
   }
 
-  /** For when there is no step to take: then what is not postponed is no longer needed. */
+  /** Forgets the failures that postpone nothing. Call it when there is no step to take. */
   forgetExpired(): void {
     const waiting = this.#waiting();
     for (const subject of this.#all.keys()) {

@@ -5,10 +5,7 @@ import type {
   PlacedGeneration,
   Receiver,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
-import type {
-  CopyTransition,
-  SessionTransition,
-} from '../../../resources/storage/replicated/transitions.ts';
+import type { CopyTransition, SessionTransition } from '../kinds/transitions.ts';
 
 /** What a copy's node last knew of it. */
 export type Stamp = {

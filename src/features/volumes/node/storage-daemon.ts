@@ -5,9 +5,9 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Daemon } from '../../../../agents/node/common/daemon.ts';
+import { STORAGE_DAEMON } from '../../../../agents/node/common/replicated-prerequisites.ts';
 import { runCommand } from '../../../lib/linux/command.ts';
 import { findProgram } from '../../../lib/linux/find-program.ts';
-import { STORAGE_DAEMON } from './prerequisites.ts';
 import { Qmp } from './qmp.ts';
 import { AS_USER, shareDirectory, type VolumePaths } from './run-files.ts';
 
@@ -63,7 +63,7 @@ export class StorageDaemon {
   readonly #socket: string;
   #connecting: Promise<Qmp> | undefined;
   #qmp: Qmp | undefined;
-  #isLetGo = false;
+  #isHandedOver = false;
 
   /** The daemon sees `directory` as /run. `role` is unique within the volume. */
   constructor(paths: VolumePaths, directory: string, role: string) {
@@ -124,7 +124,7 @@ export class StorageDaemon {
       });
       this.#qmp = await this.#connecting;
     }
-    if (this.#isLetGo) this.#qmp.close();
+    if (this.#isHandedOver) this.#qmp.close();
     return this.#qmp.execute<T>(command, args);
   }
 
@@ -132,14 +132,14 @@ export class StorageDaemon {
    * Leaves the daemon, its name and its one QMP connection to a successor. What is still under way
    * here can no longer command or kill it.
    */
-  letGo(): void {
-    this.#isLetGo = true;
+  handOver(): void {
+    this.#isHandedOver = true;
     this.#qmp?.close();
   }
 
   /** Resolves when it can write no more. */
   async kill(): Promise<void> {
-    if (this.#isLetGo) throw new Error('the daemon belongs to a successor');
+    if (this.#isHandedOver) throw new Error('the daemon belongs to a successor');
     this.#qmp?.close();
     await this.#daemon.kill();
   }
@@ -151,7 +151,7 @@ export async function qemuVersion(): Promise<number> {
   return Number(/version (\d+)/.exec(output)?.[1]);
 }
 
-/** A process of the volume. */
+/** The process that has `role` in the volume. */
 export function daemonOf({ name, daemons }: VolumePaths, role: string): Daemon {
   return new Daemon(`volume-${name}-${role}`, daemons);
 }

@@ -2,14 +2,14 @@
 
 import { isHostUp } from '../../../../agents/common/host-state.ts';
 import { type ApiError, isConflict, isNotFound } from '../../../client/errors.ts';
-import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { Client } from '../../../client/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { cidrAddress } from '../../../lib/ip.ts';
 import {
   REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
-import { type Transition, transition } from '../../../resources/storage/replicated/transitions.ts';
+import { type Transition, transition } from '../kinds/transitions.ts';
 
 export type VolumeApiDeps = {
   readonly client: Client;
@@ -17,8 +17,6 @@ export type VolumeApiDeps = {
   readonly nodeName: string;
   readonly clusterId: string;
 };
-
-export const VOLUMES = REPLICATED_VOLUMES as KindName;
 
 export class VolumeApi {
   readonly node: string;
@@ -33,15 +31,15 @@ export class VolumeApi {
     this.#key = { name };
   }
 
-  /** It may be old, but was committed. */
+  /** The informer's version of the volume, which may be old, but was committed. */
   cached(): ReplicatedVolume | undefined {
-    return this.#deps.client.informer(VOLUMES).get(this.#key) as ReplicatedVolume | undefined;
+    return this.#deps.client.informer(REPLICATED_VOLUMES).get(this.#key);
   }
 
   /** A linearizable read. Undefined if the volume does not exist. */
   async read(): Promise<ReplicatedVolume | undefined> {
     try {
-      return (await this.#deps.client.get(VOLUMES, this.#key)) as ReplicatedVolume;
+      return await this.#deps.client.get(REPLICATED_VOLUMES, this.#key);
     } catch (error) {
       // A kind that is not served just now is NotFound too, and must not cost the data.
       const isGone =
@@ -58,9 +56,9 @@ export class VolumeApi {
   ): Promise<'written' | 'refused' | 'conflict'> {
     const context = { cluster: this.cluster, now: this.now() };
     const status = volume?.status && transition(volume.status, change, context);
-    if (status === undefined) return 'refused';
+    if (!volume || !status) return 'refused';
     try {
-      await this.#deps.client.updateStatus(VOLUMES, { ...volume, status } as KindMap[KindName]);
+      await this.#deps.client.updateStatus(REPLICATED_VOLUMES, { ...volume, status });
       return 'written';
     } catch (error) {
       if (isConflict(error) || isNotFound(error)) return 'conflict';

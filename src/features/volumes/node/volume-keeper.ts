@@ -13,14 +13,15 @@ import {
 } from '../../../../agents/node/volumes/file-system.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { unreachable } from '../../../lib/invariant.ts';
-import { isBehind, WENT_BACK } from '../../../resources/storage/replicated/generations.ts';
 import {
   copiesInSync,
   copyOn,
   type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { WENT_BACK } from '../../../resources/storage/replicated/summary.ts';
+import { isBehind } from '../kinds/generations.ts';
 import { CopyFiles } from './copy-files.ts';
-import { CopyWatch, LOOK_INTERVAL_MS } from './copy-watch.ts';
+import { CHECK_INTERVAL_MS, CopyWatch } from './copy-watch.ts';
 import { decide } from './decide.ts';
 import { answers, IDLE_CHECK_MS, LinkMonitor, type MonitorDeps } from './link-monitor.ts';
 import { ReceiverDaemon } from './receiver.ts';
@@ -39,7 +40,7 @@ export type KeeperDeps = MonitorDeps & {
   /** The keeper of another volume on this node. */
   readonly keeperOf: (name: string) => VolumeKeeper | undefined;
   readonly notify: (event: 'mounted' | 'lost') => void;
-  /** Has `step` called soon. */
+  /** Schedules a call of `step`. */
   readonly wake: () => void;
 };
 
@@ -87,7 +88,7 @@ export class VolumeKeeper {
     this.#deps.noteOrphan(local.absence === 'unknown');
     const step = decide(volume, local);
     if (step.kind === 'idle') {
-      const outcome = await this.#rest(volume, local);
+      const outcome = await this.#whenIdle(volume, local);
       return isRegistered ? outcome : 'later';
     }
     const abort = new AbortController();
@@ -132,7 +133,7 @@ export class VolumeKeeper {
     }
     if (isDead || (receiver?.isRunning === false && receiver.link > 0)) this.#deps.wake();
     if (monitor && !isDead) return monitor.check(running !== undefined);
-    return monitor || receiver || running ? IDLE_CHECK_MS : LOOK_INTERVAL_MS;
+    return monitor || receiver || running ? IDLE_CHECK_MS : CHECK_INTERVAL_MS;
   }
 
   /** Whether a pod can have the volume now. */
@@ -159,10 +160,10 @@ export class VolumeKeeper {
   }
 
   /** Leaves all processes running. */
-  letGo(): void {
+  handOver(): void {
     this.#scrubber.stop();
-    this.#monitor?.session.daemon.letGo();
-    this.#receiver.letGo();
+    this.#monitor?.session.daemon.handOver();
+    this.#receiver.handOver();
   }
 
   async #observe(volume: ReplicatedVolume | undefined): Promise<Local> {
@@ -190,7 +191,7 @@ export class VolumeKeeper {
     return uid && isOfVolume ? this.#deps.registration.maybeAdd(uid) : true;
   }
 
-  async #rest(volume: ReplicatedVolume | undefined, local: Local) {
+  async #whenIdle(volume: ReplicatedVolume | undefined, local: Local) {
     this.#setbacks.forgetExpired();
     if (!local.session && !local.receiver) {
       await rm(this.#paths.run, { recursive: true, force: true });
@@ -357,7 +358,7 @@ export class VolumeKeeper {
       return isNew ? [{ ...peer, node: copy.node }] : [];
     });
     for (const { link, receiver, node } of joining) {
-      if (this.#monitor?.isShunned(node)) {
+      if (this.#monitor?.isExcluded(node)) {
         this.#setbacks.failed(link, `the copy on ${node} took no writes, and is tried again later`);
         return;
       }
@@ -395,7 +396,7 @@ export class VolumeKeeper {
 
   async #newSession(volume: ReplicatedVolume): Promise<void> {
     const { api } = this.#deps;
-    if (this.#setbacks.isDiskResting()) throw new Error('its disk keeps returning errors');
+    if (this.#setbacks.diskKeepsFailing()) throw new Error('its disk keeps returning errors');
     try {
       const { fsType } = volume.spec;
       const { isProvisioned, isDirty = false } = volume.status ?? {};

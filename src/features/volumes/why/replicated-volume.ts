@@ -1,47 +1,32 @@
-/** Explains a ReplicatedVolume, and the PersistentVolume and the claim that stand for it. */
+/** Explains a ReplicatedVolume by the state of its copies. */
 
-import { isHostAlive, isNodeReady } from '../../../../agents/common/host-state.ts';
-import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
-import type { KindName } from '../../../client/types.ts';
-import type { Evidence, ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
+import type { Evidence, Remedy } from '../../../contracts/diagnostics.ts';
+import { explainTooFewNodes, reportOf } from '../../../diagnostics/why/cluster/copies.ts';
 import { shell } from '../../../diagnostics/why/common/commands.ts';
 import {
-  causedBy,
   diagnose,
   type Finding,
   fine,
-  isFault,
   isNew,
   unknown,
 } from '../../../diagnostics/why/common/diagnosis.ts';
-import type { Explainer, WhyContext, World } from '../../../diagnostics/why/common/explainer.ts';
-import { mayReadAll, readable, warningsOf } from '../../../diagnostics/why/common/lookups.ts';
-import { listOf, refTo, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import { genericExplainer } from '../../../diagnostics/why/generic.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { warningsOf } from '../../../diagnostics/why/common/lookups.ts';
+import { listOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../lib/invariant.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
-import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
 import { isDeleted } from '../../../resources/storage/deleted-volumes.ts';
-import {
-  COPIES_WANTED,
-  REPLICATED_DRIVER,
-  REPLICATED_VOLUMES,
-  type ReplicatedVolume,
-} from '../../../resources/storage/replicated/replicated-volume.ts';
+import type { ReplicatedVolume } from '../../../resources/storage/replicated/replicated-volume.ts';
 import {
   type CopyReport,
   describeScrub,
   isUsable,
-  reportVolume,
   type VolumeReport,
 } from '../../../resources/storage/replicated/report.ts';
 import { copiesDiffer } from '../../../resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../resources/storage/replicated/summary.ts';
 
-type Cluster = Pick<WhyContext, 'client' | 'clusterId'>;
-
-const NODES_SHOWN_MAX = 5;
 const FOLLOW = { text: 'Follow its copies', command: 'skein volume list' };
 
 export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
@@ -68,110 +53,6 @@ export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
     return diagnose(volume, { ...finding, evidence });
   },
 };
-
-export const persistentVolumeExplainer: Explainer<PersistentVolume> = {
-  // The overview has the ReplicatedVolume and its claim.
-  candidates: () => [],
-  mayHaveProblem: () => false,
-  *explain(volume, world) {
-    const name = replicatedNameOf(volume);
-    const found = yield* explainCopies(name, `${titleOf(volume)} is replicated`, world);
-    const ofClaim = found && isFault(found) ? undefined : yield* explainByClaim(volume, world);
-    const finding = ofClaim?.severity === 'ok' ? (found ?? ofClaim) : (ofClaim ?? found);
-    return finding ? diagnose(volume, finding) : yield* genericExplainer.explain(volume, world);
-  },
-};
-
-/** The name of the ReplicatedVolume behind a PersistentVolume, if there is one. */
-export function replicatedNameOf({ spec: { csi } }: PersistentVolume): string | undefined {
-  return csi?.driver === REPLICATED_DRIVER ? csi.volumeHandle : undefined;
-}
-
-/** The finding of an object that relies on the volume `name`; undefined if that is missing or hidden. */
-export function* explainCopies(
-  name: string | undefined,
-  effect: string,
-  world: World,
-): Steps<Finding | undefined> {
-  if (name === undefined) return undefined;
-  const root = yield* world.explain({ apiVersion: 'skein.io/v1', kind: 'ReplicatedVolume', name });
-  return root && causedBy(root, effect);
-}
-
-/** True for a finding that stems from a replicated volume. */
-export function isOfCopies({ culprit }: { readonly culprit?: ObjectRef }): boolean {
-  return culprit?.kind === 'ReplicatedVolume';
-}
-
-/** The report of the volume `name`; undefined if there is none. */
-export function findReport(name: string, cluster: Cluster): VolumeReport | undefined {
-  const { client } = cluster;
-  if (!client.definitionOutlines().get({ name: REPLICATED_VOLUMES })) return undefined;
-  const volume = client.informer(REPLICATED_VOLUMES as KindName).get({ name });
-  return volume && reportOf(volume as unknown as ReplicatedVolume, cluster);
-}
-
-/**
- * The finding that too few nodes can hold a copy of `sizeBytes`, besides `holders`, which have one.
- * Undefined if there are enough, or the user may not get the nodes.
- */
-export function* explainTooFewNodes(
-  effect: string,
-  { sizeBytes, holders }: { readonly sizeBytes: number; readonly holders: readonly string[] },
-  world: World,
-): Steps<Finding | undefined> {
-  if (!mayReadAll(world, 'Node')) return undefined;
-  const nodes = yield* readable(world, 'Node');
-  const obstacles: string[] = [];
-  for (const node of nodes) {
-    const { name } = node.metadata;
-    const obstacle = holders.includes(name) ? undefined : obstacleOf(node, sizeBytes);
-    if (obstacle) obstacles.push(`node ${name} ${obstacle}`);
-    yield;
-  }
-  if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
-  const mend = { text: 'Mend that node; there, see all that it lacks', command: 'skein doctor' };
-  const join = { text: 'Let another machine join', command: 'skein token create' };
-  return {
-    severity: 'error',
-    reason: 'TooFewNodesForCopies',
-    cause: `${effect}: it needs two nodes for its copies, and ${obstacles[0] ?? 'the cluster has only one'}`,
-    evidence: obstacles.slice(0, NODES_SHOWN_MAX).map((text) => ({ text })),
-    remedies: obstacles.length > 0 ? [mend, join] : [join],
-  };
-}
-
-/** A PersistentVolume has no conditions. What its node reports is explained with its claim. */
-function* explainByClaim(volume: PersistentVolume, world: World): Steps<Finding | undefined> {
-  const { phase, message = 'no reason is given' } = volume.status ?? {};
-  const title = titleOf(volume);
-  if (phase === 'Failed')
-    return {
-      severity: 'warning',
-      reason: 'VolumeFailed',
-      cause: `${title} has failed: ${message}`,
-    };
-  if (phase !== 'Bound') return undefined;
-  const { namespace, name = '' } = volume.spec.claimRef ?? {};
-  const root = yield* world.explain(refTo('PersistentVolumeClaim', namespace, name));
-  if (root) return causedBy(root, `${title} is claimed`);
-  return unknown('NotObserved', `${title} has a claim that is missing or hidden`);
-}
-
-function obstacleOf(node: Node, sizeBytes: number): string | undefined {
-  const space = volumeSpaceOf(node);
-  if (!isNodeReady(node)) return 'is not ready';
-  if (space === undefined) return 'has not reported its room for volumes; it may need an upgrade';
-  if (space.lacks) return `cannot hold one: ${space.lacks}`;
-  if (node.spec?.unschedulable) return 'is cordoned';
-  if (space.freeBytes >= sizeBytes) return undefined;
-  return `has room for only ${Math.floor(space.freeBytes / 2 ** 20)} MiB`;
-}
-
-function reportOf(volume: ReplicatedVolume, { client, clusterId }: Cluster): VolumeReport {
-  const isNodeUp = (name: string) => isHostAlive(client.informer('Node').get({ name }));
-  return reportVolume(volume, { cluster: clusterId, isNodeUp });
-}
 
 /** With one copy to choose from, the command is complete. It shows what would be lost, and asks. */
 function remediesInDoubt({ name, copies }: VolumeReport): Remedy[] {

@@ -1,5 +1,6 @@
 /** Explains a VolumeSnapshot. It has no conditions, and stays `readyToUse` when its copies are lost. */
 
+import { explainCopies } from '../../../diagnostics/why/cluster/copies.ts';
 import { kubectl } from '../../../diagnostics/why/common/commands.ts';
 import {
   diagnose,
@@ -11,8 +12,7 @@ import {
 import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
 import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
-import type { VolumeSnapshot } from '../../../resources/storage/volume-snapshot.ts';
-import { explainCopies } from './replicated-volume.ts';
+import type { VolumeSnapshot } from '../kinds/snapshot.ts';
 
 export const snapshotExplainer: Explainer<VolumeSnapshot> = {
   // The overview has the ReplicatedVolume of one that was taken.

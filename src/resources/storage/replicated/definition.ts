@@ -1,42 +1,47 @@
-/** The CustomResourceDefinition of ReplicatedVolume. `validation.ts` has the rules that it lacks. */
+/** The declaration of ReplicatedVolume. The admission of the feature `volumes` has further rules. */
 
-import { AGE_COLUMN, ownDefinition, rootSchema } from '../../apiextensions/own-definition.ts';
+import * as v from 'valibot';
+import { AGE_COLUMN, declareCustomKind, rootSchema } from '../../declared/kind.ts';
 import {
   about,
+  annotated,
   choice,
+  flag,
   int32,
+  integer,
   list,
   object,
-  type Schema,
   text,
-} from '../../apiextensions/schema-builders.ts';
-import { BRANCHES_MAX, GENERATION_BYTES } from './generations.ts';
-import { FILE_SYSTEMS, SIZE_BYTES_MAX } from './parameters.ts';
-import { RECEIVER_PORTS, SIZE_UNIT_BYTES } from './replicated-volume.ts';
-import { COPIES_IN_DOUBT_MAX } from './transitions.ts';
+} from '../../declared/schema.ts';
+import {
+  BRANCHES_MAX,
+  COPIES_IN_DOUBT_MAX,
+  FILE_SYSTEMS,
+  GENERATION_BYTES,
+  RECEIVER_PORTS,
+  SIZE_BYTES_MAX,
+  SIZE_UNIT_BYTES,
+} from './limits.ts';
 
-const string: Schema = { type: 'string' };
-const boolean: Schema = { type: 'boolean' };
-const time: Schema = { ...text(0, 40), format: 'date-time' };
-const count: Schema = { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
-const bytes: Schema = { ...count, maximum: SIZE_BYTES_MAX };
+const time = annotated({ format: 'date-time' }, text(0, 40));
+const count = integer(0, Number.MAX_SAFE_INTEGER);
+const bytes = integer(0, SIZE_BYTES_MAX);
 const name = text(1, 253);
 const id = text(1, 128);
 /** Bounded, so that no node can make the object too large for the writes of the others. */
 const message = text(0, 8192);
 
 const SPEC = object({
-  'sizeBytes!': about('The size of each copy, in whole MiB. It only grows.', {
-    ...bytes,
-    minimum: SIZE_UNIT_BYTES,
-    multipleOf: SIZE_UNIT_BYTES,
-  }),
+  'sizeBytes!': about(
+    'The size of each copy, in whole MiB. It only grows.',
+    v.pipe(integer(SIZE_UNIT_BYTES, SIZE_BYTES_MAX), v.multipleOf(SIZE_UNIT_BYTES)),
+  ),
   'fsType!': about('The file system. Immutable.', choice(...FILE_SYSTEMS)),
-  mountOptions: about('The options for the next mount.', list(string)),
-  'rebuildBytesPerSecond!': about('The limit on the data that a copy gets while it catches up.', {
-    ...bytes,
-    minimum: 1,
-  }),
+  mountOptions: about('The options for the next mount.', list(text())),
+  'rebuildBytesPerSecond!': about(
+    'The limit on the data that a copy gets while it catches up.',
+    integer(1, SIZE_BYTES_MAX),
+  ),
   'replaceAfterSeconds!': about(
     'A copy that is out of use for this long is rebuilt on another node.',
     int32(1),
@@ -64,25 +69,30 @@ const COPY = object({
     choice('InSync', 'OutOfDate'),
   ),
   'since!': about('When it got this state.', time),
+  // No other link ever has the same.
   'link!': about('The epoch that names the connections from the primary.', count),
+  // A node with a new disk has another.
   diskId: about('Names the file that the state is about.', id),
   receiver: about(
     'Where the primary sends the writes for this copy.',
     object({
+      // An X25519 public key, new with each start of the receiver.
       'key!': id,
-      'address!': string,
+      'address!': text(),
       'port!': int32(RECEIVER_PORTS.first, RECEIVER_PORTS.last),
       'sizeBytes!': bytes,
     }),
   ),
-  progress: about('How far it has caught up, in percent.', {
-    type: 'number',
-    minimum: 0,
-    maximum: 100,
-  }),
+  // From the start of a catch-up until one succeeds the copy is no valid file system.
+  progress: about(
+    'How far it has caught up, in percent.',
+    v.pipe(v.number(), v.minValue(0), v.maxValue(100)),
+  ),
   reason: about('Why it is out of date.', message),
+  // The node withdraws it by itself.
   problem: about('Why its node cannot use it.', message),
   warning: about('What its node fails to do and keeps trying.', message),
+  // It does not catch up until the controller allows a retry.
   failedAt: about('When it failed.', time),
   failure: about('How it failed, unless its disk returned an error.', message),
   retries: about('How often it has been tried again after a failure.', count),
@@ -90,30 +100,39 @@ const COPY = object({
     'What its node has on its disk, while the volume is in doubt.',
     object({
       'diskId!': id,
+      // The last epoch that the node saw, and whether its copy was in sync then.
       'epoch!': int32(0),
-      'wasInSync!': boolean,
+      'wasInSync!': flag,
       'sizeBytes!': bytes,
       'modifiedAt!': time,
     }),
   ),
 });
 
+/** `session` is the beginning of the session's key. */
 const BRANCH = { 'epoch!': count, 'session!': id };
 
 const GENERATIONS = object({
   'fromEpoch!': about('Every branch from this epoch on is listed.', count),
+  // Each is recorded before any copy gets a generation of it.
   'branches!': about(
     'The sessions and epochs in which it was written.',
     list(object(BRANCH), BRANCHES_MAX),
   ),
+  // Recorded after every copy in sync has got it.
   current: about(
     'Every copy in sync has this generation or a later one, at this offset of its image.',
-    object({ ...BRANCH, 'count!': count, 'offset!': { ...bytes, multipleOf: GENERATION_BYTES } }),
+    object({
+      ...BRANCH,
+      'count!': count,
+      'offset!': v.pipe(bytes, v.multipleOf(GENERATION_BYTES)),
+    }),
   ),
 });
 
 const SCRUB = object({
   requestedAt: about('Present while a scrub waits or runs.', time),
+  // The primary has tracked all writes since before it recorded this.
   run: about('Names the current attempt.', id),
   digested: about('The nodes that have read their copies for it.', list(name, COPIES_IN_DOUBT_MAX)),
   last: about(
@@ -126,7 +145,7 @@ const SCRUB = object({
 const STATUS = object({
   'cluster!': about(
     'The id of the cluster that wrote this. With another, the volume is in doubt.',
-    string,
+    text(),
   ),
   'epoch!': about('Rises with each new session and link.', count),
   'copies!': about('At most one on each node.', list(COPY, COPIES_IN_DOUBT_MAX)),
@@ -135,15 +154,19 @@ const STATUS = object({
     object({
       'node!': name,
       key: about('The public key of its session, once it has opened the volume.', id),
-      isMounted: boolean,
-      isClosing: about('It is to unmount the volume.', boolean),
+      isMounted: flag,
+      isClosing: about('It is to unmount the volume.', flag),
     }),
   ),
-  isDirty: about('The volume was opened, and has not been closed in order.', boolean),
+  // Then copies may differ in writes that were not acknowledged.
+  isDirty: about('The volume was opened, and has not been closed in order.', flag),
+  // That of mkfs, or at which the source was copied.
   seededAt: about('The time of its first contents.', time),
-  isProvisioned: about('It has had two copies in sync.', boolean),
+  // Only then may its owner get it.
+  isProvisioned: about('It has had two copies in sync.', flag),
   'deviceBytes!': about('Every copy in sync has at least this size.', bytes),
   'fileSystemBytes!': about('The size to which the file system has grown.', bytes),
+  // Present from feature level 5 on. Without it nodes make only the transitions of release 0.4.
   generations: about('The history against which each copy is checked.', GENERATIONS),
   scrub: about('The comparison of the copies.', SCRUB),
 });
@@ -176,7 +199,9 @@ const COLUMNS = [
   AGE_COLUMN,
 ];
 
-export const REPLICATED_VOLUME_DEFINITION = ownDefinition('ReplicatedVolume', {
+export const REPLICATED_VOLUME_KIND = declareCustomKind({
+  name: 'replicatedvolumes.skein.io',
+  kind: 'ReplicatedVolume',
   schema: ROOT,
   columns: COLUMNS,
 });

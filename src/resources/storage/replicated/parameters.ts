@@ -7,19 +7,18 @@ import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../../core/volumes/reten
 import { requestedStorage } from '../../core/volumes/storage.ts';
 import type { PersistentVolumeClaim, StorageClass } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
-import { type FileSystemType, SIZE_UNIT_BYTES, type VolumeSpec } from './replicated-volume.ts';
+import { FILE_SYSTEMS, SIZE_BYTES_MAX, SIZE_UNIT_BYTES } from './limits.ts';
+import type { FileSystemType, VolumeSpec } from './replicated-volume.ts';
 
 export type SpecOutcome =
   | { readonly kind: 'spec'; readonly spec: VolumeSpec }
   | { readonly kind: 'refused'; readonly message: string };
 
-export const SIZE_BYTES_MAX = 1024 ** 4;
 /** The size of the smallest volume with each file system. */
 export const SIZE_BYTES_MIN: Readonly<Record<FileSystemType, number>> = {
   xfs: 300 * SIZE_UNIT_BYTES,
   ext4: 16 * SIZE_UNIT_BYTES,
 };
-export const FILE_SYSTEMS: readonly FileSystemType[] = ['xfs', 'ext4'];
 
 const CSI_FS_TYPE = 'csi.storage.k8s.io/fstype';
 const PARAMETERS = [

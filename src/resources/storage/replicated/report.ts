@@ -1,6 +1,5 @@
 /** What an operator is told of a volume: its copies, and what choosing or losing one costs. Pure. */
 
-import { WENT_BACK } from './generations.ts';
 import {
   COPIES_WANTED,
   type Copy,
@@ -23,6 +22,7 @@ import {
   type SummaryContext,
   type VolumeHealth,
   volumeHealth,
+  WENT_BACK,
 } from './summary.ts';
 
 /** What `skein volume choose` would do with a copy. A risky choice needs `--force`. */

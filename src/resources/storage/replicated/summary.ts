@@ -34,6 +34,8 @@ export const COPIES_ANNOTATION = 'skein.io/copies';
 /** The annotation of a ReplicatedVolume that says what its controller waits for. */
 export const OBSTACLE_ANNOTATION = 'skein.io/obstacle';
 
+/** The problem of a copy in sync whose image lacks the current generation. */
+export const WENT_BACK = 'its file went back to an older state, or is damaged';
 /** The `failure` of a copy on which the mounted file system stopped working. */
 export const FILE_SYSTEM_FAILED = 'its file system met an error, and turned read-only or shut down';
 

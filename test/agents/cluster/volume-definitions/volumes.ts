@@ -3,14 +3,14 @@
 import assert from 'node:assert';
 import type { Client, KindName } from '../../../../src/client/types.ts';
 import {
-  REPLICATED_VOLUMES,
-  type VolumeStatus,
-} from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import {
   initialStatus,
   type Transition,
   transition,
-} from '../../../../src/resources/storage/replicated/transitions.ts';
+} from '../../../../src/features/volumes/kinds/transitions.ts';
+import {
+  REPLICATED_VOLUMES,
+  type VolumeStatus,
+} from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { type Loose, NOW_ISO } from '../../../api/verbs/harness.ts';
 
 export const VOLUMES = REPLICATED_VOLUMES as KindName;

@@ -1,10 +1,10 @@
 import t, { type Test } from 'tap';
-import { specFor } from '../../../../src/resources/storage/replicated/parameters.ts';
-import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import {
   initialStatus,
   type Transition,
-} from '../../../../src/resources/storage/replicated/transitions.ts';
+} from '../../../../src/features/volumes/kinds/transitions.ts';
+import { specFor } from '../../../../src/resources/storage/replicated/parameters.ts';
+import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { claim, storageClass } from '../../../agents/cluster/persistent-volumes/objects.ts';
 import { TestCluster } from '../../../agents/cluster/support.ts';
 import { installVolumeDefinition } from '../../../agents/cluster/volume-definitions/install.ts';

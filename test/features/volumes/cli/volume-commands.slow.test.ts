@@ -6,7 +6,6 @@ import t from 'tap';
 import { PROGRAM } from '../../../../src/cli/service-unit.ts';
 import { callControl, controlSocketPath } from '../../../../src/control/client.ts';
 import { serveControl } from '../../../../src/control/server.ts';
-import { VOLUMES } from '../../../../src/features/volumes/node/volume-api.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -15,6 +14,7 @@ import {
   DELETED_ANNOTATION,
   type Deletion,
 } from '../../../../src/resources/storage/deleted-volumes.ts';
+import { REPLICATED_VOLUMES } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { FakeNodes, node, TestCluster } from '../../../agents/cluster/support.ts';
 import { MemoryNetwork } from '../../../support/memory-mesh.ts';
 import {
@@ -134,6 +134,6 @@ t.test('skein volume scrub: it refuses a deleted volume, which nothing would ope
     accessModes: [],
   };
   const metadata = { annotations: { [DELETED_ANNOTATION]: JSON.stringify(deletion) } };
-  await client.patch(VOLUMES, { name: VOLUME }, { type: 'merge', body: { metadata } });
+  await client.patch(REPLICATED_VOLUMES, { name: VOLUME }, { type: 'merge', body: { metadata } });
   await t.rejects(skein(`volume scrub ${VOLUME}`), /is deleted; .*skein volume undelete pvc-/);
 });

@@ -5,16 +5,9 @@ import t from 'tap';
 import { CopyFiles } from '../../../../src/features/volumes/node/copy-files.ts';
 import { VolumeKeeper } from '../../../../src/features/volumes/node/volume-keeper.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import {
-  after,
-  broken,
-  dropped,
-  healthy,
-  restored,
-  three,
-} from '../../../resources/storage/replicated/histories.ts';
 import { testdir } from '../../../support/testdir.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { after, broken, dropped, healthy, restored, three } from '../kinds/histories.ts';
 
 const { signal } = new AbortController();
 const disk = { freeBytes: async () => 0, changed() {} };

@@ -37,7 +37,7 @@ import {
   three,
   tracked,
   unseeded,
-} from '../../../resources/storage/replicated/histories.ts';
+} from '../kinds/histories.ts';
 
 /** `file` changes a disk that agrees with the status. `wantedBytes` is the size in the spec. */
 type Given = Partial<Local> & { readonly file?: Partial<Disk>; readonly wantedBytes?: number };

@@ -1,8 +1,8 @@
 /** Images and statuses that go back in time. */
 
 import t from 'tap';
-import { WENT_BACK } from '../../../../src/resources/storage/replicated/generations.ts';
 import { copyOn } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { WENT_BACK } from '../../../../src/resources/storage/replicated/summary.ts';
 import { MIB, setUp, sh } from './rig.ts';
 
 t.setTimeout(600_000);

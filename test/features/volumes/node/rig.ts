@@ -5,21 +5,22 @@ import { existsSync, mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { Daemon } from '../../../../agents/node/common/daemon.ts';
+import {
+  initialStatus,
+  type Transition,
+} from '../../../../src/features/volumes/kinds/transitions.ts';
 import { createReplicatedAgent } from '../../../../src/features/volumes/node/replicated-agent.ts';
-import { VOLUMES, VolumeApi } from '../../../../src/features/volumes/node/volume-api.ts';
+import { VolumeApi } from '../../../../src/features/volumes/node/volume-api.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import {
   copiesInSync,
+  REPLICATED_VOLUMES,
   type VolumeSpec,
   type VolumeStatus,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import {
-  initialStatus,
-  type Transition,
-} from '../../../../src/resources/storage/replicated/transitions.ts';
 import { TestCluster } from '../../../agents/cluster/support.ts';
 import { installVolumeDefinition } from '../../../agents/cluster/volume-definitions/install.ts';
 import { processAgentDeps } from '../../../agents/node/common/agent-deps.ts';
@@ -134,8 +135,14 @@ export class TestVolume {
     const owner = { kind: 'PersistentVolumeClaim', namespace: 'default', name: 'data', uid: '1' };
     const limits = { rebuildBytesPerSecond: 500 * MIB, replaceAfterSeconds: 600 };
     const spec = { sizeBytes: 300 * MIB, fsType: 'xfs', owner, ...limits, ...more };
-    const made = await client.create(VOLUMES, { metadata: { name: this.name }, spec } as never);
-    await client.updateStatus(VOLUMES, { ...made, status: initialStatus(CLUSTER) } as never);
+    const made = await client.create(REPLICATED_VOLUMES, {
+      metadata: { name: this.name },
+      spec,
+    } as never);
+    await client.updateStatus(REPLICATED_VOLUMES, {
+      ...made,
+      status: initialStatus(CLUSTER),
+    } as never);
     await this.apply({ kind: 'track-generations' });
     await this.apply({ kind: 'add', node: a.name });
     await this.inSync(a);
@@ -153,11 +160,11 @@ export class TestVolume {
 
   async change(spec: Partial<VolumeSpec>): Promise<void> {
     const patch = { type: 'merge', body: { spec } } as const;
-    await this.#cluster.client.patch(VOLUMES, { name: this.name }, patch);
+    await this.#cluster.client.patch(REPLICATED_VOLUMES, { name: this.name }, patch);
   }
 
   delete(): Promise<void> {
-    return this.#cluster.client.delete(VOLUMES, { name: this.name });
+    return this.#cluster.client.delete(REPLICATED_VOLUMES, { name: this.name });
   }
 
   async promote(node: TestNode): Promise<string> {
@@ -180,7 +187,7 @@ export class TestVolume {
   /** Puts an earlier status back, as a rollback of the cluster's state does. */
   async revertTo(status: VolumeStatus): Promise<void> {
     const volume = await this.#api.read();
-    await this.#cluster.client.updateStatus(VOLUMES, { ...volume, status } as never);
+    await this.#cluster.client.updateStatus(REPLICATED_VOLUMES, { ...volume, status } as never);
   }
 
   /** Resolves with the bytes that differ. */

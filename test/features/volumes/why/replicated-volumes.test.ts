@@ -3,7 +3,6 @@
 import t from 'tap';
 import { VOLUME_SPACE } from '../../../../agents/common/volume-space.ts';
 import { outagesAmong } from '../../../../src/cli/status-verdict.ts';
-import type { KindName } from '../../../../src/client/types.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import {
   REPLICATED_DRIVER,
@@ -131,11 +130,7 @@ testSituations([
       for (const name of ['a', 'b']) await reportSpace(scene, name);
       await having([inSync('a')], { isProvisioned: false })(scene);
       const body = { metadata: { annotations: { [OBSTACLE_ANNOTATION]: 'b is untrusted' } } };
-      await scene.client.patch(
-        REPLICATED_VOLUMES as KindName,
-        { name: VOLUME },
-        { type: 'merge', body },
-      );
+      await scene.client.patch(REPLICATED_VOLUMES, { name: VOLUME }, { type: 'merge', body });
     },
     subject: volume,
     reason: 'ProvisioningStalled',

@@ -4,7 +4,6 @@ import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
-import type { KindMap, KindName } from '../../../../client/types.ts';
 import { journalSubject } from '../../../../contracts/journal.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { invariant, unreachable } from '../../../../lib/invariant.ts';
@@ -13,16 +12,13 @@ import { SELECTED_NODE } from '../../../../resources/core/volumes/storage.ts';
 import {
   type Copy,
   copyOn,
+  REPLICATED_VOLUMES,
   type ReplicatedVolume,
   type VolumeStatus,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
-import type { ScrubRequest } from '../../../../resources/storage/replicated/scrub.ts';
 import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
-import {
-  type ControllerTransition,
-  initialStatus,
-  transition,
-} from '../../../../resources/storage/replicated/transitions.ts';
+import type { ScrubRequest } from '../../kinds/scrub.ts';
+import { type ControllerTransition, initialStatus, transition } from '../../kinds/transitions.ts';
 import { retryDelayMs } from './decide-copies.ts';
 import { decideVolume } from './decide-volume.ts';
 import {
@@ -41,7 +37,6 @@ import {
   pendingClaimOf,
   readCurrent,
   unseededClonesOf,
-  VOLUMES,
   volumesOf,
 } from './objects.ts';
 import { observeNodes, stateMsOf } from './observe-nodes.ts';
@@ -194,7 +189,7 @@ export class CopyKeeper {
       case 'write':
         return await this.#transition(volume, action.change);
       case 'delete-pods': {
-        const current = await readCurrent(client, VOLUMES, volume.metadata);
+        const current = await readCurrent(client, REPLICATED_VOLUMES, volume.metadata);
         if (current?.metadata.resourceVersion !== volume.metadata.resourceVersion) return false;
         const names = new Set(action.pods);
         const doomed = users.filter(({ facts }) => names.has(facts.name));
@@ -208,7 +203,7 @@ export class CopyKeeper {
         return true;
       }
       case 'start-over':
-        await deleteUnchanged(client, VOLUMES, volume);
+        await deleteUnchanged(client, REPLICATED_VOLUMES, volume);
         for (const copy of volume.status.copies) this.#noteRemoval(volume, copy);
         return true;
       default:
@@ -241,7 +236,7 @@ export class CopyKeeper {
   }
 
   async #writeStatus(volume: ReplicatedVolume, status: VolumeStatus): Promise<void> {
-    await this.#context.client.updateStatus(VOLUMES, { ...volume, status } as KindMap[KindName]);
+    await this.#context.client.updateStatus(REPLICATED_VOLUMES, { ...volume, status });
   }
 
   /** Conflicts if the pod has changed: its node may have armed a fencing lease. */

@@ -1,10 +1,8 @@
 /** Decides when a volume begins to have generations, and when it is scrubbed. Pure. */
 
 import { COPIES_WANTED } from '../../../../resources/storage/replicated/replicated-volume.ts';
-import {
-  copiesDiffer,
-  SCRUB_INTERVAL_SECONDS,
-} from '../../../../resources/storage/replicated/scrub.ts';
+import { copiesDiffer } from '../../../../resources/storage/replicated/scrub.ts';
+import { SCRUB_INTERVAL_SECONDS } from '../../kinds/scrub.ts';
 import { type Action, isGood, msSince, type Situation, type VolumeFacts, write } from './facts.ts';
 
 /** No watch reports a new feature level, or that the definition has got the fields of that level. */
@@ -16,7 +14,7 @@ const READS_MAX = 4;
 /** A scrub that failed is repeated after this long, unless the interval is shorter. */
 const REPEAT_MS = 86_400_000;
 
-/** The least urgent of the controller's decisions. */
+/** The next step towards generations or a scrub. It is the controller's least urgent decision. */
 export function decideChecks(situation: Situation): Action | undefined {
   const { status, hasIntegrityLevel, isDue } = situation;
   if (status.generations) return canScrub(situation) ? decideScrub(situation) : undefined;

@@ -8,7 +8,7 @@ import {
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { isDisputed } from '../../../../resources/storage/replicated/scrub.ts';
 import { failureOf, isFailed } from '../../../../resources/storage/replicated/summary.ts';
-import { transition } from '../../../../resources/storage/replicated/transitions.ts';
+import { transition } from '../../kinds/transitions.ts';
 import {
   type Action,
   best,

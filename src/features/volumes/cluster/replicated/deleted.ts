@@ -1,7 +1,7 @@
-/** Ends the retention of deleted volumes, and keeps the rest of the controller away from them. */
+/** Closes deleted volumes, and removes them when their retention ends. Nothing repairs them. */
 
 import type { Countdown } from '../../../../../agents/common/countdown.ts';
-import type { Client, KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
+import type { Client, ReconcileResult } from '../../../../client/types.ts';
 import {
   DELETED_ANNOTATION,
   deletionOf,
@@ -10,15 +10,15 @@ import {
 import {
   copiesInSync,
   isInDoubt,
+  REPLICATED_VOLUMES,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
-import { transition } from '../../../../resources/storage/replicated/transitions.ts';
+import { transition } from '../../kinds/transitions.ts';
 import {
   type Context,
   patchUnchanged,
   persistentVolumesOf,
   readCurrent,
   unseededClonesOf,
-  VOLUMES,
   volumesOf,
 } from './objects.ts';
 import { isNamedNodeReady } from './observe-nodes.ts';
@@ -27,7 +27,7 @@ import { deleteUnchanged } from './reclaim.ts';
 const AGAIN: ReconcileResult = { kind: 'again', afterMs: 0 };
 
 /** Undefined unless the volume `name` is deleted and nothing else is to be done about it. */
-export async function tendDeleted(
+export async function reconcileDeleted(
   { client, clusterId, clock }: Context,
   countdown: Countdown,
   name: string,
@@ -41,14 +41,14 @@ export async function tendDeleted(
   const step = countdown.next(name, deletion.remainingMs);
   const isGivenUp = copiesInSync(volume.status).every(({ problem }) => problem === GIVEN_UP);
   if (step.kind === 'expired' || isGivenUp) {
-    await readCurrent(client, VOLUMES, { name });
-    if (!isUsed(client, name)) await deleteUnchanged(client, VOLUMES, volume);
+    await readCurrent(client, REPLICATED_VOLUMES, { name });
+    if (!isUsed(client, name)) await deleteUnchanged(client, REPLICATED_VOLUMES, volume);
     return { kind: 'done' };
   }
   if (step.kind === 'store') {
     const text = JSON.stringify({ ...deletion, remainingMs: step.remainingMs });
     const metadata = { annotations: { [DELETED_ANNOTATION]: text } };
-    await patchUnchanged(client, [VOLUMES, volume], { metadata });
+    await patchUnchanged(client, [REPLICATED_VOLUMES, volume], { metadata });
     return AGAIN;
   }
   const { primary } = volume.status;
@@ -57,7 +57,7 @@ export async function tendDeleted(
     if (!isNamedNodeReady(client, primary.node)) return undefined;
     const at = { cluster: clusterId, now: new Date(clock.nowMs()).toISOString() };
     const status = transition(volume.status, { kind: 'release' }, at);
-    if (status) await client.updateStatus(VOLUMES, { ...volume, status } as KindMap[KindName]);
+    if (status) await client.updateStatus(REPLICATED_VOLUMES, { ...volume, status });
   }
   return { kind: 'again', afterMs: step.afterMs };
 }

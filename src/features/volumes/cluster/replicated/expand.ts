@@ -7,16 +7,15 @@ import type {
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { quantityOf, unitsOf } from '../../../../resources/common/quantity.ts';
 import { requestedStorage } from '../../../../resources/core/volumes/storage.ts';
-import {
-  requestedBytes,
-  SIZE_BYTES_MAX,
-} from '../../../../resources/storage/replicated/parameters.ts';
+import { SIZE_BYTES_MAX } from '../../../../resources/storage/replicated/limits.ts';
+import { requestedBytes } from '../../../../resources/storage/replicated/parameters.ts';
 import {
   copyOn,
+  REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { type Note, normal, warning } from './facts.ts';
-import { boundClaimOf, type Context, patchUnchanged, VOLUMES } from './objects.ts';
+import { boundClaimOf, type Context, patchUnchanged } from './objects.ts';
 import { observeNodes } from './observe-nodes.ts';
 import { formatSize } from './placement.ts';
 
@@ -56,7 +55,7 @@ export async function expand(
       await showProgress(context, claim, { condition: { type: 'ControllerResizeError', message } });
       return warning('VolumeResizeFailed', message);
     }
-    await patchUnchanged(client, [VOLUMES, volume], { spec: { sizeBytes } });
+    await patchUnchanged(client, [REPLICATED_VOLUMES, volume], { spec: { sizeBytes } });
   }
   const message = `The volume is growing to ${formatSize(sizeBytes)}`;
   const stuck =

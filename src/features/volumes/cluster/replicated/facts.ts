@@ -6,9 +6,9 @@ import {
   type VolumeSpec,
   type VolumeStatus,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
-import type { ScrubRequest } from '../../../../resources/storage/replicated/scrub.ts';
 import { isFailed, usableCopies } from '../../../../resources/storage/replicated/summary.ts';
-import type { ControllerTransition } from '../../../../resources/storage/replicated/transitions.ts';
+import type { ScrubRequest } from '../../kinds/scrub.ts';
+import type { ControllerTransition } from '../../kinds/transitions.ts';
 
 /** A node as one volume sees it. Flags default to false. */
 export type NodeFacts = {
@@ -17,7 +17,7 @@ export type NodeFacts = {
   readonly state: 'ready' | 'not-ready' | 'skein-down' | 'unreachable';
   /** The time since its Ready condition changed. */
   readonly stateMs: number;
-  /** Less what other volumes are about to allocate. */
+  /** Its free space, less what other volumes are about to allocate. */
   readonly freeBytes: number;
   readonly zone?: string | undefined;
   /** Why it cannot take a copy. */

@@ -26,7 +26,6 @@ export type Context = ControllerContext & {
   readonly startedMs: number;
 };
 
-export const VOLUMES = REPLICATED_VOLUMES as KindName;
 /** Keeps a ReplicatedVolume while a PersistentVolume or a clone needs it. */
 export const FINALIZER = 'skein.io/replicated-volume-protection';
 /** On a ReplicatedVolume that has never had a PersistentVolume: the id of the cluster that created it. */
@@ -45,7 +44,7 @@ export function addIndexes(client: Client): void {
 
 /** The informer of ReplicatedVolumes. */
 export function volumesOf(client: Client): Informer<ReplicatedVolume> {
-  return client.informer(VOLUMES) as unknown as Informer<ReplicatedVolume>;
+  return client.informer(REPLICATED_VOLUMES);
 }
 
 /** The volumes that have a copy on `node`. */

@@ -8,6 +8,7 @@ import { ROLE_LABEL } from '../../../../../agents/common/node-role.ts';
 import { deadlineStartMs } from '../../../../../agents/common/times.ts';
 import { volumeSpaceOf } from '../../../../../agents/common/volume-space.ts';
 import type { Client } from '../../../../client/types.ts';
+import { findCondition } from '../../../../resources/common/conditions.ts';
 import {
   copyOn,
   type ReplicatedVolume,
@@ -82,7 +83,7 @@ export function ageMs(
 
 /** The time since the node's Ready condition changed. */
 export function stateMsOf(node: Node, nowMs: number): number {
-  return ageMs(node, readyOf(node)?.lastTransitionTime, nowMs);
+  return ageMs(node, findCondition(node, 'Ready')?.lastTransitionTime, nowMs);
 }
 
 /** True if the node `name` exists and is ready. */
@@ -92,12 +93,8 @@ export function isNamedNodeReady(client: Client, name: string): boolean {
 
 function stateOf(node: Node): NodeFacts['state'] {
   if (isNodeReady(node)) return 'ready';
-  if (readyOf(node)?.status !== 'Unknown') return 'not-ready';
+  if (findCondition(node, 'Ready')?.status !== 'Unknown') return 'not-ready';
   return isHostUp(node) ? 'skein-down' : 'unreachable';
-}
-
-function readyOf({ status }: Node) {
-  return status?.conditions?.find(({ type }) => type === 'Ready');
 }
 
 function lackOf(node: Node): string | undefined {

@@ -28,7 +28,7 @@ export function whyUnfit(facts: VolumeFacts, name: string): string | undefined {
   return node.isUntrusted && !isForPod && !isPodThere() ? 'it is an untrusted worker' : undefined;
 }
 
-/** The fit nodes that have no copy yet. */
+/** The nodes that can take a copy and have none yet. */
 export function candidates(facts: VolumeFacts): readonly NodeFacts[] {
   return [...facts.nodes.values()].filter(
     ({ name }) => !copyOn(facts.status, name) && whyUnfit(facts, name) === undefined,

@@ -1,11 +1,7 @@
 /** Creates the ReplicatedVolume of a claim, and later its PersistentVolume. */
 
-import {
-  type SnapshotSource,
-  sourceOfSnapshot,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
 import type { PersistentVolumeClaim, StorageClass } from '../../../../../agents/common/kinds.ts';
-import type { Client, KindMap, KindName } from '../../../../client/types.ts';
+import type { Client, KindMap } from '../../../../client/types.ts';
 import {
   PROVISIONED_BY,
   PROVISIONER_FINALIZER,
@@ -22,6 +18,7 @@ import {
   REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { type SnapshotSource, sourceOfSnapshot } from '../snapshots/snapshot-source.ts';
 import { type Note, normal, warning } from './facts.ts';
 import {
   type Context,
@@ -30,7 +27,6 @@ import {
   PROVISIONING,
   pendingClaimOf,
   persistentVolumesOf,
-  VOLUMES,
   volumeNameOf,
   volumesOf,
 } from './objects.ts';
@@ -70,7 +66,7 @@ export async function provision(context: Context, name: string): Promise<Note | 
     metadata: { name, annotations: { [PROVISIONING]: clusterId }, finalizers: [FINALIZER] },
     spec: outcome.spec,
   };
-  await client.create(VOLUMES, created as KindMap[KindName]);
+  await client.create(REPLICATED_VOLUMES, created);
   return normal('Provisioning', `Creating two copies of ${formatSize(outcome.spec.sizeBytes)}`);
 }
 

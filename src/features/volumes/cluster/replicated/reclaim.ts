@@ -7,6 +7,7 @@ import type { Client, KindName } from '../../../../client/types.ts';
 import { PROVISIONER_FINALIZER } from '../../../../resources/core/volumes/storage.ts';
 import { DELETED_ANNOTATION, deletionFor } from '../../../../resources/storage/deleted-volumes.ts';
 import type { ReplicatedVolume } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import {
   boundClaimOf,
@@ -16,22 +17,23 @@ import {
   persistentVolumesOf,
   readCurrent,
   unseededClonesOf,
-  VOLUMES,
   volumesOf,
 } from './objects.ts';
 
-/** Patches the object's metadata; deletes the object if there is no patch. */
-type Step = { readonly of: readonly [KindName, KubeObject]; readonly metadata?: object };
+type Step = { readonly target: readonly [KindName, KubeObject] } & (
+  | { readonly kind: 'delete' }
+  | { readonly kind: 'patch'; readonly metadata: object }
+);
 
 /** Makes one write for the volume `name` if one is due, and resolves to true then. */
 export async function reclaim(client: Client, name: string, nowMs: number): Promise<boolean> {
   if (nextStep(client, name, nowMs) === undefined) return false;
   // A deletion cannot be undone, so it is decided again from the newest state.
-  await readCurrent(client, VOLUMES, { name });
+  await readCurrent(client, REPLICATED_VOLUMES, { name });
   const step = nextStep(client, name, nowMs);
   if (step === undefined) return false;
-  if (step.metadata) await patchUnchanged(client, step.of, { metadata: step.metadata });
-  else await deleteUnchanged(client, ...step.of);
+  if (step.kind === 'delete') await deleteUnchanged(client, ...step.target);
+  else await patchUnchanged(client, step.target, { metadata: step.metadata });
   return true;
 }
 
@@ -50,34 +52,32 @@ function nextStep(client: Client, name: string, nowMs: number): Step | undefined
   const handles = persistentVolumesOf(client, name);
   const step = volume && stepOfVolume(client, volume, nowMs);
   if (step) return step;
-  const spent = handles.find((one) => isSpent(client, one));
-  if (spent === undefined) return undefined;
-  const of = ['PersistentVolume', spent] as const;
-  if (!spent.metadata.deletionTimestamp) return { of };
-  return { of, metadata: without(spent, PROVISIONER_FINALIZER) };
+  const released = handles.find((one) => awaitsRemoval(client, one));
+  if (released === undefined) return undefined;
+  const target = ['PersistentVolume', released] as const;
+  if (!released.metadata.deletionTimestamp) return { kind: 'delete', target };
+  return { kind: 'patch', target, metadata: withoutFinalizer(released, PROVISIONER_FINALIZER) };
 }
 
 function stepOfVolume(client: Client, volume: ReplicatedVolume, nowMs: number): Step | undefined {
   const { name, deletionTimestamp, finalizers = [], annotations = {} } = volume.metadata;
   const handles = persistentVolumesOf(client, name);
-  const of = [VOLUMES, volume] as const;
+  const target = [REPLICATED_VOLUMES, volume] as const;
+  const patch = (metadata: object): Step => ({ kind: 'patch', target, metadata });
+  const deleteVolume: Step = { kind: 'delete', target };
   if (deletionTimestamp) {
     const isNeeded = handles.length > 0 || unseededClonesOf(client, name).length > 0;
     if (isNeeded || !finalizers.includes(FINALIZER)) return undefined;
-    return { of, metadata: without(volume, FINALIZER) };
+    return patch(withoutFinalizer(volume, FINALIZER));
   }
-  if (!finalizers.includes(FINALIZER))
-    return { of, metadata: { finalizers: [...finalizers, FINALIZER] } };
+  if (!finalizers.includes(FINALIZER)) return patch({ finalizers: [...finalizers, FINALIZER] });
   if (volume.spec.owner.kind === 'VolumeSnapshot') return undefined;
   if (annotations[PROVISIONING] !== undefined) {
-    if (handles.length > 0) return { of, metadata: { annotations: { [PROVISIONING]: null } } };
-    return isAbandoned(client, volume) ? { of } : undefined;
+    if (handles.length > 0) return patch({ annotations: { [PROVISIONING]: null } });
+    return isAbandoned(client, volume) ? deleteVolume : undefined;
   }
-  const isDiscarded = (one: PersistentVolume) => deletesData(one) && isSpent(client, one);
-  const mark = (text: string | null) => ({
-    of,
-    metadata: { annotations: { [DELETED_ANNOTATION]: text } },
-  });
+  const isDiscarded = (one: PersistentVolume) => deletesData(one) && awaitsRemoval(client, one);
+  const mark = (text: string | null) => patch({ annotations: { [DELETED_ANNOTATION]: text } });
   const isMarked = annotations[DELETED_ANNOTATION] !== undefined;
   // Another finalizer may still hold the PersistentVolume whose deletion set the mark.
   const isWanted = (one: PersistentVolume) => !isDiscarded(one) && !one.metadata.deletionTimestamp;
@@ -85,7 +85,7 @@ function stepOfVolume(client: Client, volume: ReplicatedVolume, nowMs: number): 
   const [handle] = handles;
   if (handle === undefined || !handles.every(isDiscarded)) return undefined;
   const deletion = deletionFor(handle, nowMs);
-  return deletion && canBeKept(client, volume) ? mark(JSON.stringify(deletion)) : { of };
+  return deletion && canBeKept(client, volume) ? mark(JSON.stringify(deletion)) : deleteVolume;
 }
 
 /** A node of release 0.4.0 would evict pods rather than give up its copy. */
@@ -103,7 +103,7 @@ function isAbandoned(client: Client, { metadata, spec: { owner } }: ReplicatedVo
 }
 
 /** True if the PersistentVolume waits for its provisioner to remove it. */
-function isSpent(client: Client, one: PersistentVolume): boolean {
+function awaitsRemoval(client: Client, one: PersistentVolume): boolean {
   const { metadata, spec, status } = one;
   if (status?.phase === 'Bound' || boundClaimOf(client, one)) return false;
   if (metadata.deletionTimestamp)
@@ -120,6 +120,6 @@ function deletesData({ spec }: PersistentVolume): boolean {
   return spec.persistentVolumeReclaimPolicy === 'Delete';
 }
 
-function without({ metadata }: KubeObject, finalizer: string): object {
+function withoutFinalizer({ metadata }: KubeObject, finalizer: string): object {
   return { finalizers: metadata.finalizers?.filter((one) => one !== finalizer) };
 }

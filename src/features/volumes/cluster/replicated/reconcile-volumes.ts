@@ -1,6 +1,5 @@
 /** The reconciler: takes each volume through reclaiming, its copies, provisioning and expansion. */
 
-import { snapshotsOf } from '../../../../../agents/cluster/common/snapshot-source.ts';
 import { Countdown } from '../../../../../agents/common/countdown.ts';
 import { isHostAlive } from '../../../../../agents/common/host-state.ts';
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
@@ -17,6 +16,7 @@ import type {
   ReplicatedVolume,
   VolumeStatus,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import {
   COPIES_ANNOTATION,
   describeCopies,
@@ -24,8 +24,9 @@ import {
   type SummaryContext,
   volumeHealth,
 } from '../../../../resources/storage/replicated/summary.ts';
+import { SNAPSHOTS } from '../../kinds/snapshot.ts';
 import { CopyKeeper } from './copy-keeper.ts';
-import { tendDeleted } from './deleted.ts';
+import { reconcileDeleted } from './deleted.ts';
 import { expand } from './expand.ts';
 import { type Note, warning } from './facts.ts';
 import { changesBetween, troublesOf } from './notes.ts';
@@ -35,7 +36,6 @@ import {
   claimsOfVolume,
   patchUnchanged,
   persistentVolumesOf,
-  VOLUMES,
   volumesOf,
 } from './objects.ts';
 import { provision } from './provision.ts';
@@ -76,7 +76,7 @@ class VolumeReconciler {
   /** The last status of each volume whose changes have become events. */
   readonly #seen = new Map<string, VolumeStatus>();
   /** When each lasting message of a volume last became an event. */
-  readonly #toldMs = new Map<string, ReadonlyMap<string, number>>();
+  readonly #emittedMs = new Map<string, ReadonlyMap<string, number>>();
 
   constructor(context: Context) {
     this.#context = context;
@@ -90,13 +90,13 @@ class VolumeReconciler {
     const { client } = this.#context;
     if (await reclaim(client, name, this.#context.clock.nowMs()))
       return { kind: 'again', afterMs: 0 };
-    const ofDeleted = await tendDeleted(this.#context, this.#retention, name);
+    const ofDeleted = await reconcileDeleted(this.#context, this.#retention, name);
     if (ofDeleted) return ofDeleted;
     const volume = volumesOf(client).get({ name });
     if (volume === undefined) this.#keeper.forget(name);
-    this.#tellChanges(name, volume?.status);
+    this.#emitChanges(name, volume?.status);
     const outcome = volume && (await this.#keeper.reconcile(volume));
-    if (outcome?.done) this.#tell(name, outcome.done);
+    if (outcome?.done) this.#emit(name, outcome.done);
     // The rest waits for the next round, which the change has queued.
     const current = volumesOf(client).get({ name });
     if (current?.metadata.resourceVersion !== volume?.metadata.resourceVersion)
@@ -111,7 +111,7 @@ class VolumeReconciler {
     for (const handle of persistentVolumesOf(client, name))
       notes.push(...(await this.#serve(name, handle)));
     const lasting = notes.filter((note) => note !== undefined);
-    this.#tellOnce(name, lasting);
+    this.#emitOnce(name, lasting);
     await this.#annotate(name, obstacles[0]);
     const isWaiting = outcome?.isWaiting || lasting.some(({ type }) => type === 'Warning');
     if (isWaiting || outcome?.metered?.length) this.waiting.add(name);
@@ -150,7 +150,7 @@ class VolumeReconciler {
       errors.length === 0 &&
       !sameStatus(mountOptions, volume.spec.mountOptions ?? [])
     ) {
-      await patchUnchanged(client, [VOLUMES, volume], { spec: { mountOptions } });
+      await patchUnchanged(client, [REPLICATED_VOLUMES, volume], { spec: { mountOptions } });
       return [];
     }
     const refusal = () =>
@@ -184,32 +184,32 @@ class VolumeReconciler {
     }
     if (volume.metadata.annotations?.[OBSTACLE_ANNOTATION] === obstacle?.message) return;
     const metadata = { annotations: { [OBSTACLE_ANNOTATION]: obstacle?.message ?? null } };
-    await patchUnchanged(client, [VOLUMES, volume], { metadata });
+    await patchUnchanged(client, [REPLICATED_VOLUMES, volume], { metadata });
   }
 
-  #tellChanges(name: string, status: VolumeStatus | undefined): void {
+  #emitChanges(name: string, status: VolumeStatus | undefined): void {
     const before = this.#seen.get(name);
     this.#seen.delete(name);
     if (status === undefined) return;
     this.#seen.set(name, status);
-    for (const note of changesBetween(before, status)) this.#tell(name, note);
+    for (const note of changesBetween(before, status)) this.#emit(name, note);
   }
 
-  #tellOnce(name: string, notes: readonly Note[]): void {
+  #emitOnce(name: string, notes: readonly Note[]): void {
     const nowMs = this.#context.clock.monotonicMs();
-    const toldMs = new Map<string, number>();
+    const emittedMs = new Map<string, number>();
     for (const note of notes) {
       const lastMs =
-        toldMs.get(note.message) ?? this.#toldMs.get(name)?.get(note.message) ?? -Infinity;
+        emittedMs.get(note.message) ?? this.#emittedMs.get(name)?.get(note.message) ?? -Infinity;
       const isDue = nowMs - lastMs >= REPEAT_MS;
-      if (isDue) this.#tell(name, note);
-      toldMs.set(note.message, isDue ? nowMs : lastMs);
+      if (isDue) this.#emit(name, note);
+      emittedMs.set(note.message, isDue ? nowMs : lastMs);
     }
-    if (toldMs.size > 0) this.#toldMs.set(name, toldMs);
-    else this.#toldMs.delete(name);
+    if (emittedMs.size > 0) this.#emittedMs.set(name, emittedMs);
+    else this.#emittedMs.delete(name);
   }
 
-  #tell(name: string, { type, reason, message }: Note): void {
+  #emit(name: string, { type, reason, message }: Note): void {
     const subject = this.#subjectOf(name);
     if (subject) this.#context.events.event(subject, type, reason, message);
   }
@@ -223,7 +223,7 @@ class VolumeReconciler {
     if (handle) return { apiVersion: 'v1', kind: 'PersistentVolume', metadata: handle.metadata };
     const volume = volumesOf(client).get({ name });
     const owner = volume?.spec.owner;
-    const snapshot = owner && snapshotsOf(client).get(owner);
+    const snapshot = owner && client.informer(SNAPSHOTS).get(owner);
     return snapshot?.metadata.uid === owner?.uid ? snapshot : volume;
   }
 }

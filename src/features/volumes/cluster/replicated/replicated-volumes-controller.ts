@@ -7,7 +7,7 @@ import {
 } from '../../../../../agents/cluster/common/controller.ts';
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
 import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
-import type { KindName } from '../../../../client/types.ts';
+import { anyOf } from '../../../../extension/first-use.ts';
 import { STORAGE_PROVISIONER } from '../../../../resources/core/volumes/storage.ts';
 import {
   REPLICATED_DRIVER,
@@ -29,7 +29,7 @@ const NAMES = {
 };
 
 const FIRST_USE: readonly Trigger[] = [
-  { kind: REPLICATED_VOLUMES as KindName, holds: () => true },
+  ...anyOf(REPLICATED_VOLUMES),
   {
     kind: 'PersistentVolumeClaim',
     prefilter: [REPLICATED_DRIVER],

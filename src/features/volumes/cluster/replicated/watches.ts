@@ -1,24 +1,15 @@
 /** Maps each change in the cluster to the names of the volumes that it concerns. */
 
-import {
-  SNAPSHOT_CONTENTS,
-  SNAPSHOTS,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
 import type { ReconcilerWatch } from '../../../../client/reconciler.ts';
 import type { Client } from '../../../../client/types.ts';
 import {
   REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import {
-  handlesOf,
-  unseededClonesOf,
-  VOLUMES,
-  volumeNameOf,
-  volumesOf,
-  volumesOn,
-} from './objects.ts';
+import { SNAPSHOT_CONTENTS, SNAPSHOTS } from '../../kinds/snapshot.ts';
+import { handlesOf, unseededClonesOf, volumeNameOf, volumesOf, volumesOn } from './objects.ts';
 import { nodeMark } from './observe-nodes.ts';
 import { storageOf } from './observe-pods.ts';
 
@@ -28,13 +19,12 @@ export function watchesOf(
   waiting: ReadonlySet<string>,
 ): readonly ReconcilerWatch[] {
   const nameOf = ({ metadata }: KubeObject) => metadata.name;
-  const keysOfVolume = (object: KubeObject) => {
-    const { metadata, spec, status } = object as ReplicatedVolume;
+  const keysOfVolume = ({ metadata, spec, status }: ReplicatedVolume) => {
     const source = spec.source && !status?.seededAt ? [spec.source] : [];
     return [metadata.name, ...source, ...unseededClonesOf(client, metadata.name).map(nameOf)];
   };
   return [
-    { kind: VOLUMES, keys: keysOfVolume } as ReconcilerWatch,
+    { kind: REPLICATED_VOLUMES, keys: keysOfVolume },
     { kind: 'PersistentVolume', prefilter: [REPLICATED_DRIVER], keys: handlesOf },
     {
       kind: 'PersistentVolumeClaim',

@@ -7,10 +7,7 @@ import {
   type ReplicatedVolume,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { OBSTACLE_ANNOTATION } from '../../../../resources/storage/replicated/summary.ts';
-import {
-  isBoundTo,
-  type VolumeSnapshotContent,
-} from '../../../../resources/storage/volume-snapshot.ts';
+import { isBoundTo, type VolumeSnapshotContent } from '../../kinds/snapshot.ts';
 import { errorOf, hasFinalizer, NOTHING, type Step, setFinalizer, type World } from './step.ts';
 
 type Status = NonNullable<VolumeSnapshotContent['status']>;

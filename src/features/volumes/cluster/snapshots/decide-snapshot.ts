@@ -10,7 +10,7 @@ import {
   SNAPSHOT_API_VERSION,
   type VolumeSnapshot,
   type VolumeSnapshotContent,
-} from '../../../../resources/storage/volume-snapshot.ts';
+} from '../../kinds/snapshot.ts';
 import { planContent } from './plan-content.ts';
 import {
   errorOf,
@@ -67,7 +67,7 @@ function take(snapshot: VolumeSnapshot, world: World): Step {
     return {
       write: ['update', { ...snapshot, spec: { ...snapshot.spec, volumeSnapshotClassName } }],
     };
-  const { namespace, name, uid } = snapshot.metadata;
+  const { namespace = '', name, uid } = snapshot.metadata;
   const apiVersion = SNAPSHOT_API_VERSION;
   const content: VolumeSnapshotContent = {
     kind: 'VolumeSnapshotContent',

@@ -10,7 +10,7 @@ import {
   DEFAULT_SNAPSHOT_CLASS,
   type VolumeSnapshot,
   type VolumeSnapshotClass,
-} from '../../../../resources/storage/volume-snapshot.ts';
+} from '../../kinds/snapshot.ts';
 import type { World } from './step.ts';
 
 export type ContentPlan =

@@ -2,13 +2,6 @@
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { storedApiVersion } from '../../../../../agents/cluster/common/preinstall.ts';
-import {
-  contentsOf,
-  SNAPSHOT_CLASSES,
-  SNAPSHOT_CONTENTS,
-  SNAPSHOTS,
-  snapshotsOf,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import { formatKey, keyOf, parseKey } from '../../../../client/keys.ts';
@@ -22,28 +15,28 @@ import type {
 } from '../../../../client/types.ts';
 import { invariant } from '../../../../lib/invariant.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
-import {
-  REPLICATED_VOLUMES,
-  type ReplicatedVolume,
-} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import { SNAPSHOT_GROUP } from '../../../../resources/storage/volume-snapshot.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
 import {
   contentNameOf,
-  SNAPSHOT_GROUP,
+  SNAPSHOT_CLASSES,
+  SNAPSHOT_CONTENTS,
+  SNAPSHOTS,
   type VolumeSnapshot,
-  type VolumeSnapshotClass,
   type VolumeSnapshotContent,
-} from '../../../../resources/storage/volume-snapshot.ts';
-import type { KubeObject } from '../../../../resources/types.ts';
+} from '../../kinds/snapshot.ts';
 import { decideContent, handleOf } from './decide-content.ts';
 import { decideSnapshot } from './decide-snapshot.ts';
 import type { Step, World, Written } from './step.ts';
 
+type WrittenKind = typeof SNAPSHOTS | typeof SNAPSHOT_CONTENTS | typeof REPLICATED_VOLUMES;
+
 const CLAIMS = 'PersistentVolumeClaim';
-const VOLUMES = REPLICATED_VOLUMES as KindName;
-const WRITTEN_KINDS: Readonly<Record<string, KindName>> = {
+const WRITTEN_KINDS: Readonly<Record<string, WrittenKind>> = {
   VolumeSnapshot: SNAPSHOTS,
   VolumeSnapshotContent: SNAPSHOT_CONTENTS,
-  ReplicatedVolume: VOLUMES,
+  ReplicatedVolume: REPLICATED_VOLUMES,
 };
 /** The index of snapshots, contents and claims by the keys of the objects that they depend on. */
 const DEPENDS_ON = 'cluster/volume-snapshots';
@@ -51,7 +44,7 @@ const DEPENDS_ON = 'cluster/volume-snapshots';
 /** Reconciles until the context's signal fires. */
 export async function runSnapshots(context: ControllerContext): Promise<void> {
   const { client, signal } = context;
-  const [snapshots, contents] = [snapshotsOf(client), contentsOf(client)];
+  const [snapshots, contents] = [client.informer(SNAPSHOTS), client.informer(SNAPSHOT_CONTENTS)];
   snapshots.addIndex(DEPENDS_ON, sourcesOfSnapshot);
   contents.addIndex(DEPENDS_ON, sourcesOfContent);
   client.informer(CLAIMS).addIndex(DEPENDS_ON, awaitedSnapshots, [SNAPSHOT_GROUP]);
@@ -62,9 +55,9 @@ export async function runSnapshots(context: ControllerContext): Promise<void> {
     ...context,
     name: 'volume-snapshots',
     watches: [
-      { kind: SNAPSHOTS, keys: OWN_KEY } as ReconcilerWatch,
+      { kind: SNAPSHOTS, keys: OWN_KEY },
       watch(SNAPSHOT_CONTENTS, (content) => dependents(snapshots, keyOf(content))),
-      watch(CLAIMS, (claim: PersistentVolumeClaim) => [
+      watch(CLAIMS, (claim) => [
         ...dependents(snapshots, keyOf(claim)),
         ...awaitedSnapshots(claim),
       ]),
@@ -78,9 +71,9 @@ export async function runSnapshots(context: ControllerContext): Promise<void> {
     ...context,
     name: 'volume-snapshot-contents',
     watches: [
-      { kind: SNAPSHOT_CONTENTS, keys: OWN_KEY } as ReconcilerWatch,
+      { kind: SNAPSHOT_CONTENTS, keys: OWN_KEY },
       watch(SNAPSHOTS, (snapshot) => dependents(contents, keyOf(snapshot))),
-      watch(VOLUMES, (volume) => dependents(contents, keyOf(volume))),
+      watch(REPLICATED_VOLUMES, (volume) => dependents(contents, keyOf(volume))),
       watch(SNAPSHOT_CLASSES, () => allKeys(contents)),
     ],
     reconcile: (name) =>
@@ -93,14 +86,14 @@ function worldOf({ client, clock }: ControllerContext): World {
   const claims = client.informer(CLAIMS);
   return {
     now: () => isoSeconds(clock.nowMs()),
-    snapshot: (namespace, name) => snapshotsOf(client).get({ namespace, name }),
-    content: (name) => contentsOf(client).get({ name }),
-    classes: () => client.informer(SNAPSHOT_CLASSES).list() as readonly VolumeSnapshotClass[],
+    snapshot: (namespace, name) => client.informer(SNAPSHOTS).get({ namespace, name }),
+    content: (name) => client.informer(SNAPSHOT_CONTENTS).get({ name }),
+    classes: () => client.informer(SNAPSHOT_CLASSES).list(),
     claim: (namespace, name) => claims.get({ namespace, name }),
     restoringClaim: (snapshot) => claims.scanIndex(DEPENDS_ON, keyOf(snapshot)).find(() => true),
     persistentVolume: (name) => client.informer('PersistentVolume').get({ name }),
     provisionerOf: (name) => client.informer('StorageClass').get({ name })?.provisioner,
-    volume: (name) => client.informer(VOLUMES).get({ name }) as ReplicatedVolume | undefined,
+    volume: (name) => client.informer(REPLICATED_VOLUMES).get({ name }),
   };
 }
 
@@ -128,12 +121,12 @@ async function perform(client: Client, [verb, object]: NonNullable<Step['write']
     return;
   }
   const apiVersion = storedApiVersion(client, kind);
-  await client[verb](kind, { ...object, apiVersion } as KindMap[KindName]);
+  await client[verb](kind, { ...object, apiVersion });
 }
 
-function watch<T = KubeObject>(
-  kind: KindName,
-  keys: (object: T) => readonly string[],
+function watch<K extends KindName>(
+  kind: K,
+  keys: (object: KindMap[K]) => readonly string[],
 ): ReconcilerWatch {
   return { kind, keys, since: 'now' } as ReconcilerWatch;
 }

@@ -10,36 +10,44 @@ import {
 } from '../../../../../agents/cluster/common/controller.ts';
 import {
   createUnlessPresent,
-  loadersOf,
   type PreinstallOptions,
   preinstall,
   storedApiVersion,
 } from '../../../../../agents/cluster/common/preinstall.ts';
-import { SNAPSHOT_CLASSES } from '../../../../../agents/cluster/common/snapshot-source.ts';
 import { API_SERVER } from '../../../../../agents/common/identity.ts';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
 import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
-import type { Client, KindMap, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
+import { anyOf } from '../../../../extension/first-use.ts';
 import { isEstablished } from '../../../../resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../../resources/apiextensions/preinstalled.ts';
 import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
+import type { KindLoaders } from '../../../../resources/declared/kind.ts';
 import {
   REPLICATED_DRIVER,
   REPLICATED_VOLUMES,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import {
   DEFAULT_SNAPSHOT_CLASS,
-  SNAPSHOT_KINDS,
-  type SnapshotKind,
+  SNAPSHOT_CLASSES,
+  SNAPSHOT_CONTENTS,
+  SNAPSHOTS,
   type VolumeSnapshotClass,
-} from '../../../../resources/storage/volume-snapshot.ts';
+} from '../../kinds/snapshot.ts';
 
-/** Counts the released changes of `definitions.ts`. */
+/** Counts the released changes of kinds/snapshot-definitions.ts. */
 export const REVISION = 1;
 
 const NAME = 'snapshot-definitions';
 /** Of the built-in StorageClass too. */
 const CLASS_NAME = 'replicated';
+
+const load = () => import('../../kinds/snapshot-definitions.ts');
+const KINDS: KindLoaders = {
+  [SNAPSHOT_CLASSES]: async () => (await load()).CLASS_KIND,
+  [SNAPSHOT_CONTENTS]: async () => (await load()).CONTENT_KIND,
+  [SNAPSHOTS]: async () => (await load()).SNAPSHOT_KIND,
+};
 
 /** Creates the controller. */
 export function createSnapshotDefinitionsController(
@@ -55,9 +63,7 @@ export function createSnapshotDefinitionsController(
       ...options,
       name: NAME,
       revision: REVISION,
-      kinds: loadersOf(SNAPSHOT_KINDS, async (kind: SnapshotKind) =>
-        (await import('./definitions.ts')).definitionOf(kind),
-      ),
+      kinds: KINDS,
       object: {
         kind: SNAPSHOT_CLASSES,
         name: CLASS_NAME,
@@ -72,7 +78,7 @@ function firstUse(client: Client): Trigger[] {
   const isOurs = (name: string) =>
     client.informer('StorageClass').get({ name })?.provisioner === REPLICATED_DRIVER;
   return [
-    { kind: REPLICATED_VOLUMES as KindName, holds: () => true },
+    ...anyOf(REPLICATED_VOLUMES),
     { kind: 'StorageClass', holds: ({ key: { name } }) => name !== CLASS_NAME && isOurs(name) },
     {
       kind: 'PersistentVolumeClaim',
@@ -97,5 +103,5 @@ async function ensureClass(client: Client): Promise<void> {
     driver: REPLICATED_DRIVER,
     deletionPolicy: 'Delete',
   };
-  await createUnlessPresent(client, SNAPSHOT_CLASSES, snapshotClass as KindMap[KindName]);
+  await createUnlessPresent(client, SNAPSHOT_CLASSES, snapshotClass);
 }

@@ -6,13 +6,13 @@ import type {
 } from '../../../../../agents/common/kinds.ts';
 import type { EventType } from '../../../../client/events.ts';
 import type { ReplicatedVolume } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
 import type {
   SnapshotError,
   VolumeSnapshot,
   VolumeSnapshotClass,
   VolumeSnapshotContent,
-} from '../../../../resources/storage/volume-snapshot.ts';
-import type { KubeObject } from '../../../../resources/types.ts';
+} from '../../kinds/snapshot.ts';
 
 /** The cluster's objects. */
 export type World = {

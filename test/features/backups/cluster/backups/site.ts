@@ -38,7 +38,7 @@ import type {
 } from '../../../../../src/features/backups/protocol/backup-orders.ts';
 import { parseAccess } from '../../../../../src/features/backups/restic/access.ts';
 import { Restic } from '../../../../../src/features/backups/restic/restic.ts';
-import { REPLICATED_VOLUME_DEFINITION } from '../../../../../src/resources/storage/replicated/definition.ts';
+import { REPLICATED_VOLUME_KIND } from '../../../../../src/resources/storage/replicated/definition.ts';
 import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { FakeNodes, node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 import { agentDeps } from '../../../../agents/node/common/agent-deps.ts';
@@ -77,7 +77,7 @@ export class Site {
     await cluster.apply([
       BACKUP_RUN_DEFINITION,
       BACKUP_SCHEDULE_DEFINITION,
-      REPLICATED_VOLUME_DEFINITION,
+      REPLICATED_VOLUME_KIND.definition(),
       RESTORE_DEFINITION,
     ]);
     await new FakeNodes(cluster).register(node('a'), node('b'), node('w'));

@@ -20,11 +20,15 @@ import {
   Rebooter,
 } from '../../../../../src/features/maintenance/node/reboots/rebooter.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { REPLICATED_VOLUME_DEFINITION } from '../../../../../src/resources/storage/replicated/definition.ts';
+import { REPLICATED_VOLUME_KIND } from '../../../../../src/resources/storage/replicated/definition.ts';
 import { FakeNodes, node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 
 export const POLICIES = REBOOT_POLICIES as KindName;
-const DEFINITIONS = [REBOOT_POLICY_DEFINITION, UPGRADE_DEFINITION, REPLICATED_VOLUME_DEFINITION];
+const DEFINITIONS = [
+  REBOOT_POLICY_DEFINITION,
+  UPGRADE_DEFINITION,
+  REPLICATED_VOLUME_KIND.definition(),
+];
 const STEP_MS = 500;
 
 class FakeMachine implements Machine {

@@ -5,6 +5,7 @@ import type {
   PodFacts,
   VolumeFacts,
 } from '../../../../../src/features/volumes/cluster/replicated/facts.ts';
+import { transition } from '../../../../../src/features/volumes/kinds/transitions.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type {
   Copy,
@@ -15,7 +16,6 @@ import {
   FILE_SYSTEM_FAILED,
   volumeHealth,
 } from '../../../../../src/resources/storage/replicated/summary.ts';
-import { transition } from '../../../../../src/resources/storage/replicated/transitions.ts';
 
 /** Differences from a volume that is in sync on a and b, and open on a for the pod `db`. */
 type Case = Partial<Omit<VolumeFacts, 'spec' | 'nodes' | 'status' | 'pods'>> & {

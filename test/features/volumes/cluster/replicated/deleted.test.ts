@@ -2,8 +2,8 @@ import t, { type Test } from 'tap';
 import { undelete } from '../../../../../agents/cluster/persistent-volumes/undelete.ts';
 import { LOCAL_VOLUMES } from '../../../../../agents/common/local-volume-report.ts';
 import { RESTORING } from '../../../../../src/features/backups/kinds/restore.ts';
-import { VOLUMES } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
 import { GIVEN_UP } from '../../../../../src/resources/storage/deleted-volumes.ts';
+import { REPLICATED_VOLUMES } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { Site } from './site.ts';
 
 const POD = { apiVersion: 'v1', kind: 'Pod', name: 'db', uid: '1', controller: true };
@@ -50,7 +50,9 @@ t.test('deleted volumes: one is closed, gets no new copy, and goes after its tim
 
 t.test('deleted volumes: one that is in doubt does not expire', async (t) => {
   const site = await afterDeletion(t);
-  await site.patch(VOLUMES, site.volumeName('db-data'), { status: { cluster: 'former' } });
+  await site.patch(REPLICATED_VOLUMES, site.volumeName('db-data'), {
+    status: { cluster: 'former' },
+  });
   await skip(site, 70_000);
   t.equal(site.volumes().length, 1);
 });
@@ -64,7 +66,7 @@ t.test('deleted volumes: one goes when its last copy is given up', async (t) => 
     const copies = site
       .volume('db-data')
       ?.status?.copies.map((copy) => (copy.node === node ? { ...copy, problem: GIVEN_UP } : copy));
-    await site.patch(VOLUMES, site.volumeName('db-data'), { status: { copies } });
+    await site.patch(REPLICATED_VOLUMES, site.volumeName('db-data'), { status: { copies } });
     await site.pass(1000);
     t.equal(site.volumes().length, left);
   }

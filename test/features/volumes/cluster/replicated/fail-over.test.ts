@@ -3,8 +3,8 @@ import { SKEIN_DOWN_MESSAGE } from '../../../../../agents/common/host-state.ts';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { TAINT_UNREACHABLE } from '../../../../../agents/common/taints.ts';
 import type { KindName, ObjectKey } from '../../../../../src/client/types.ts';
-import { VOLUMES } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
 import { leasePatch, nodeInstance } from '../../../../../src/resources/core/pod/fencing-lease.ts';
+import { REPLICATED_VOLUMES } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { interceptClient } from '../../../../support/intercept-client.ts';
 import { Site } from './site.ts';
 
@@ -141,7 +141,7 @@ t.test('fail-over: no pod is deleted by a state of the volume that is outdated',
   let reads = 0;
   const get = async (kind: KindName, key: ObjectKey) => {
     const stored = await site.client.get(kind, key);
-    if (kind === VOLUMES) reads++;
+    if (kind === REPLICATED_VOLUMES) reads++;
     return isOutdated
       ? { ...stored, metadata: { ...stored.metadata, resourceVersion: 'newer' } }
       : stored;

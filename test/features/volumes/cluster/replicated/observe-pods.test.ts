@@ -4,12 +4,12 @@ import t from 'tap';
 import {
   addIndexes,
   type Context,
-  VOLUMES,
 } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
 import { observePods } from '../../../../../src/features/volumes/cluster/replicated/observe-pods.ts';
 import { atOnce } from '../../../../../src/lib/event-loop/time-budget.ts';
 import {
   REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { node } from '../../../../agents/cluster/support.ts';
@@ -54,7 +54,7 @@ function factsOf({
       spec: { volumeName: name, accessModes: [accessMode] },
     });
     informers.put('PersistentVolume', { metadata: { name }, spec: { claimRef, csi } });
-    if (volume) informers.put(VOLUMES, { ...volume, metadata: { name } });
+    if (volume) informers.put(REPLICATED_VOLUMES, { ...volume, metadata: { name } });
     return { name, persistentVolumeClaim: { claimName: name } };
   });
   informers.put('Pod', { metadata: pod, spec: { nodeName, volumes }, status });

@@ -1,10 +1,10 @@
 import t from 'tap';
-import {
-  PROVISIONING,
-  VOLUMES,
-} from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
+import { PROVISIONING } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
 import { STORAGE_PROVISIONER } from '../../../../../src/resources/core/volumes/storage.ts';
-import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import {
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+} from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { OBSTACLE_ANNOTATION } from '../../../../../src/resources/storage/replicated/summary.ts';
 import { GI, onlyOn, Site, sized } from './site.ts';
 
@@ -84,7 +84,7 @@ t.test('provisioning: a volume that was begun before a restore does not start ov
   await site.addClaim('data');
   await site.pass(2000);
   const begunIn = (cluster: string) =>
-    site.patch(VOLUMES, site.volumeName('data'), {
+    site.patch(REPLICATED_VOLUMES, site.volumeName('data'), {
       metadata: { annotations: { [PROVISIONING]: cluster } },
     });
   const uidOf = () => site.volume('data')?.metadata.uid;
@@ -149,7 +149,8 @@ for (const source of ['there', 'being deleted', 'gone']) {
       await site.addClaim('clone', from('data'));
       await site.until(() => site.volume('clone')?.status?.seededAt);
       const uid = site.volume('clone')?.metadata.uid;
-      if (source === 'being deleted') await site.delete(VOLUMES, site.volumeName('data'));
+      if (source === 'being deleted')
+        await site.delete(REPLICATED_VOLUMES, site.volumeName('data'));
       if (source === 'gone') {
         await site.delete('PersistentVolumeClaim', 'data');
         await site.until(() => !site.volume('data'));

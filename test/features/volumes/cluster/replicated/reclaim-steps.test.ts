@@ -5,11 +5,13 @@ import {
   addIndexes,
   FINALIZER,
   PROVISIONING,
-  VOLUMES,
 } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
 import { reclaim } from '../../../../../src/features/volumes/cluster/replicated/reclaim.ts';
 import { PROVISIONER_FINALIZER } from '../../../../../src/resources/core/volumes/storage.ts';
-import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import {
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+} from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
 
 type Handle = { readonly phase?: string; readonly metadata?: object; readonly spec?: object };
@@ -33,10 +35,14 @@ function fill(informers: FakeInformers, given: Case): void {
   const { volume = {}, ownerKind = 'PersistentVolumeClaim', handles = [{}], claim, clone } = given;
   if (volume) {
     const metadata = { name: 'v', resourceVersion: '7', finalizers: [FINALIZER], ...volume };
-    informers.put(VOLUMES, { metadata, spec: { owner: { kind: ownerKind, ...CLAIM } } });
+    informers.put(REPLICATED_VOLUMES, { metadata, spec: { owner: { kind: ownerKind, ...CLAIM } } });
   }
   if (clone)
-    informers.put(VOLUMES, { metadata: { name: 'clone' }, spec: { source: 'v' }, status: clone });
+    informers.put(REPLICATED_VOLUMES, {
+      metadata: { name: 'clone' },
+      spec: { source: 'v' },
+      status: clone,
+    });
   for (const [index, { phase = 'Released', metadata, spec }] of handles.entries()) {
     const name = index === 0 ? 'v' : 'second';
     const csi = { driver: REPLICATED_DRIVER, volumeHandle: 'v' };
@@ -59,7 +65,7 @@ async function writeOf(cached: Case, newest = cached): Promise<string> {
   const writes: string[] = [];
   const record = (verb: string, kind: string, { resourceVersion }: Metadata) => {
     const how = resourceVersion === '7' ? '' : ' without a precondition';
-    writes.push(`${verb} ${kind === VOLUMES ? 'data' : 'handle'}${how}`);
+    writes.push(`${verb} ${kind === REPLICATED_VOLUMES ? 'data' : 'handle'}${how}`);
   };
   const client = informers.clientWith({
     get: async () => fill(informers, newest),

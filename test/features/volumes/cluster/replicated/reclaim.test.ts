@@ -1,12 +1,14 @@
 import t from 'tap';
-import { VOLUMES } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
-import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import {
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+} from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { Site } from './site.ts';
 
 const leftovers = (site: Site) =>
   site.volumes().length + site.cluster.list('PersistentVolume').length;
 
-for (const first of [undefined, 'PersistentVolume', VOLUMES] as const) {
+for (const first of [undefined, 'PersistentVolume', REPLICATED_VOLUMES] as const) {
   t.test(
     `reclaim: Delete waits for the claim, with ${first ?? 'nothing'} deleted before`,
     async (t) => {

@@ -10,23 +10,21 @@ import { TAINT_UNREACHABLE } from '../../../../../agents/common/taints.ts';
 import { VOLUME_SPACE, type VolumeSpace } from '../../../../../agents/common/volume-space.ts';
 import { isConflict, isNotFound } from '../../../../../src/client/errors.ts';
 import type { KindMap, KindName } from '../../../../../src/client/types.ts';
-import {
-  VOLUMES,
-  volumesOf,
-} from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
+import { volumesOf } from '../../../../../src/features/volumes/cluster/replicated/objects.ts';
 import { createReplicatedVolumesController } from '../../../../../src/features/volumes/cluster/replicated/replicated-volumes-controller.ts';
+import {
+  type Transition,
+  transition,
+} from '../../../../../src/features/volumes/kinds/transitions.ts';
 import { isoSeconds } from '../../../../../src/lib/iso-seconds.ts';
 import {
   type Copy,
   REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
   type ReplicatedVolume,
   type VolumeStatus,
 } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { COPIES_ANNOTATION } from '../../../../../src/resources/storage/replicated/summary.ts';
-import {
-  type Transition,
-  transition,
-} from '../../../../../src/resources/storage/replicated/transitions.ts';
 import { FakeNodes, node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 import { installVolumeDefinition } from '../../../../agents/cluster/volume-definitions/install.ts';
 
@@ -217,7 +215,7 @@ export class Site {
   async #write(volume: ReplicatedVolume, change: Transition): Promise<boolean> {
     const now = isoSeconds(this.cluster.clock.nowMs());
     const status = volume.status && transition(volume.status, change, { cluster: CLUSTER, now });
-    if (status) await this.client.updateStatus(VOLUMES, { ...volume, status } as KindMap[KindName]);
+    if (status) await this.client.updateStatus(REPLICATED_VOLUMES, { ...volume, status });
     return status !== undefined;
   }
 

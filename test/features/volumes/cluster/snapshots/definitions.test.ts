@@ -1,27 +1,25 @@
 import { createHash } from 'node:crypto';
 import t, { type Test } from 'tap';
-import {
-  SNAPSHOT_CLASSES,
-  SNAPSHOTS,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
-import { definitionOf } from '../../../../../src/features/volumes/cluster/snapshots/definitions.ts';
+import { canonicalJson } from '../../../../../agents/common/writes.ts';
 import {
   createSnapshotDefinitionsController,
   REVISION,
 } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
+import { SNAPSHOT_CLASSES, SNAPSHOTS } from '../../../../../src/features/volumes/kinds/snapshot.ts';
+import {
+  CLASS_KIND,
+  CONTENT_KIND,
+  SNAPSHOT_KIND,
+} from '../../../../../src/features/volumes/kinds/snapshot-definitions.ts';
 import { PREINSTALLED_LABEL } from '../../../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../../../src/resources/generated/kinds.ts';
 import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
-import {
-  SNAPSHOT_KINDS,
-  type SnapshotKind,
-} from '../../../../../src/resources/storage/volume-snapshot.ts';
 import { TestCluster } from '../../../../agents/cluster/support.ts';
 import { snapshotDefinitions } from '../../../../support/csi/manifests.ts';
 import { CLAIM_SPEC, ofClaim, snapshotCluster } from './support.ts';
 
 const KIND = 'CustomResourceDefinition';
-const DEFINITIONS = (Object.keys(SNAPSHOT_KINDS) as SnapshotKind[]).map(definitionOf);
+const DEFINITIONS = [CLASS_KIND, CONTENT_KIND, SNAPSHOT_KIND].map((kind) => kind.definition());
 
 /** A cluster without volumes, whose class `replicated` has this provisioner. */
 async function unusedCluster(t: Test, provisioner: string) {
@@ -77,8 +75,8 @@ t.test('snapshot definitions: they are valid, and a change needs a new revision'
   const cluster = await TestCluster.start({ namespaces: [] });
   t.teardown(() => cluster.stop());
   await t.resolves(cluster.apply(structuredClone(DEFINITIONS)));
-  const digest = createHash('sha256').update(JSON.stringify(DEFINITIONS)).digest('hex');
-  t.same([REVISION, digest.slice(0, 12)], [1, '70b96639cd15']);
+  const digest = createHash('sha256').update(canonicalJson(DEFINITIONS)).digest('hex');
+  t.same([REVISION, digest.slice(0, 12)], [1, 'cc7d686b7295']);
 });
 
 t.test('snapshot definitions: a snapshot has one source, which cannot change', async (t) => {

@@ -1,19 +1,16 @@
 /** Snapshots together with the controller of replicated volumes. */
 
 import t from 'tap';
-import {
-  SNAPSHOT_CLASSES,
-  SNAPSHOTS,
-  snapshotsOf,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
 import { createCustomResourcesController } from '../../../../../agents/cluster/custom-resources/custom-resources-controller.ts';
 import { createSnapshotDefinitionsController } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
 import { createVolumeSnapshotsController } from '../../../../../src/features/volumes/cluster/snapshots/volume-snapshots-controller.ts';
-import { silentLogger } from '../../../../../src/lib/logger.ts';
 import {
   SNAPSHOT_API_VERSION,
-  SNAPSHOT_GROUP,
-} from '../../../../../src/resources/storage/volume-snapshot.ts';
+  SNAPSHOT_CLASSES,
+  SNAPSHOTS,
+} from '../../../../../src/features/volumes/kinds/snapshot.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { SNAPSHOT_GROUP } from '../../../../../src/resources/storage/volume-snapshot.ts';
 import { GI, Site } from '../replicated/site.ts';
 import { ofClaim } from './support.ts';
 
@@ -39,7 +36,7 @@ t.test('snapshots: one that waits for room outlasts its claim, and is restored',
     spec: ofClaim('data'),
   } as never);
   await site.addClaim('restored', { dataSource: { apiGroup: SNAPSHOT_GROUP, kind, name: 'snap' } });
-  const status = () => snapshotsOf(client).get(metadata)?.status;
+  const status = () => client.informer(SNAPSHOTS).get(metadata)?.status;
   await site.until(() => status()?.error?.message?.includes('less than 1Gi'));
   await site.delete('PersistentVolumeClaim', 'data');
   await site.pass(2000);

@@ -1,15 +1,13 @@
 import t from 'tap';
+import { sourceOfSnapshot } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-source.ts';
 import {
+  DEFAULT_SNAPSHOT_CLASS,
   SNAPSHOT_CLASSES,
   SNAPSHOT_CONTENTS,
   SNAPSHOTS,
-  sourceOfSnapshot,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
+} from '../../../../../src/features/volumes/kinds/snapshot.ts';
 import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
-import {
-  DEFAULT_SNAPSHOT_CLASS,
-  SNAPSHOT_GROUP,
-} from '../../../../../src/resources/storage/volume-snapshot.ts';
+import { SNAPSHOT_GROUP } from '../../../../../src/resources/storage/volume-snapshot.ts';
 import { interceptClient } from '../../../../support/intercept-client.ts';
 import {
   CLAIM_SPEC,

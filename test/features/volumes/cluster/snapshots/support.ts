@@ -1,19 +1,19 @@
 /** The controller of snapshots over the real API. The test plays the part of the nodes. */
 
 import type { Test } from 'tap';
+import { createSnapshotDefinitionsController } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
+import { createVolumeSnapshotsController } from '../../../../../src/features/volumes/cluster/snapshots/volume-snapshots-controller.ts';
 import {
-  contentsOf,
   SNAPSHOT_CLASSES,
   SNAPSHOT_CONTENTS,
   SNAPSHOTS,
-  snapshotsOf,
-} from '../../../../../agents/cluster/common/snapshot-source.ts';
-import { createSnapshotDefinitionsController } from '../../../../../src/features/volumes/cluster/snapshots/snapshot-definitions-controller.ts';
-import { createVolumeSnapshotsController } from '../../../../../src/features/volumes/cluster/snapshots/volume-snapshots-controller.ts';
+} from '../../../../../src/features/volumes/kinds/snapshot.ts';
 // Loaded here, the controllers' own imports take no real time.
-import '../../../../../src/features/volumes/cluster/snapshots/definitions.ts';
+import '../../../../../src/features/volumes/kinds/snapshot-definitions.ts';
 import '../../../../../src/features/volumes/cluster/snapshots/run-snapshots.ts';
 import type { KindName } from '../../../../../src/client/types.ts';
+import { SNAPSHOT_API_VERSION } from '../../../../../src/features/volumes/kinds/snapshot.ts';
+import { initialStatus } from '../../../../../src/features/volumes/kinds/transitions.ts';
 import { BIND_COMPLETED } from '../../../../../src/resources/core/volumes/storage.ts';
 import {
   REPLICATED_DRIVER,
@@ -21,16 +21,11 @@ import {
   type ReplicatedVolume,
   type VolumeStatus,
 } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
-import { initialStatus } from '../../../../../src/resources/storage/replicated/transitions.ts';
-import {
-  SNAPSHOT_API_VERSION,
-  SNAPSHOT_KINDS,
-  type SnapshotKind,
-} from '../../../../../src/resources/storage/volume-snapshot.ts';
+import { SNAPSHOT_KINDS } from '../../../../../src/resources/storage/volume-snapshot.ts';
 import { TestCluster } from '../../../../agents/cluster/support.ts';
 import { installVolumeDefinition } from '../../../../agents/cluster/volume-definitions/install.ts';
 
-export const VOLUMES = REPLICATED_VOLUMES as KindName;
+export const VOLUMES = REPLICATED_VOLUMES;
 export const GIB = 2 ** 30;
 export const SEEDED_AT = '2026-03-04T05:06:07Z';
 export const CLAIM_SPEC = {
@@ -56,14 +51,16 @@ export async function snapshotCluster(t: Test, controllers = ['volume-snapshots'
 
   const settle = () => cluster.pass(100);
   const snapshot = (name = 'snap', within = namespace) =>
-    snapshotsOf(client).get({ namespace: within, name });
+    client.informer(SNAPSHOTS).get({ namespace: within, name });
   const volumes = () =>
     (cluster.list(VOLUMES) as ReplicatedVolume[]).filter(({ spec }) => spec.source);
-  const create = (kind: SnapshotKind, metadata: object, rest: object) =>
-    client.create(
-      SNAPSHOT_KINDS[kind] as KindName,
-      { apiVersion: SNAPSHOT_API_VERSION, kind, metadata, ...rest } as never,
-    );
+  const create = (kind: keyof typeof SNAPSHOT_KINDS, metadata: object, rest: object) =>
+    client.create(SNAPSHOT_KINDS[kind], {
+      apiVersion: SNAPSHOT_API_VERSION,
+      kind,
+      metadata,
+      ...rest,
+    } as never);
 
   /** Binds a new claim to a volume with this source, by default a replicated one. Returns its name. */
   async function bind(claimName: string, source?: object): Promise<string> {
@@ -112,7 +109,7 @@ export async function snapshotCluster(t: Test, controllers = ['volume-snapshots'
 
   return {
     ...{ cluster, client, settle, snapshot, volumes, create, bind, source },
-    contents: () => contentsOf(client).list(),
+    contents: () => client.informer(SNAPSHOT_CONTENTS).list(),
     errorOf: (name?: string, within?: string) => snapshot(name, within)?.status?.error?.message,
     reasons: () =>
       cluster

@@ -1,11 +1,11 @@
 import t from 'tap';
-import { seededRandom } from '../../../../src/lib/random.ts';
 import {
-  BRANCHES_MAX,
   branchOf,
   isBehind,
   isUnrecorded,
-} from '../../../../src/resources/storage/replicated/generations.ts';
+} from '../../../../src/features/volumes/kinds/generations.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import { BRANCHES_MAX } from '../../../../src/resources/storage/replicated/limits.ts';
 import type { VolumeStatus } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { advanced, after, tracked } from './histories.ts';
 

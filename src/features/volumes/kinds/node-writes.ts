@@ -3,8 +3,12 @@
  * may have meant, and replays them, so that `transitions.ts` alone says what each allows. Pure.
  */
 
-import { sameJson } from '../../common/equality.ts';
-import { type Copy, copyOn, type VolumeStatus } from './replicated-volume.ts';
+import { sameJson } from '../../../resources/common/equality.ts';
+import {
+  type Copy,
+  copyOn,
+  type VolumeStatus,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
 import type { ScrubProgress } from './scrub.ts';
 import { type CopyTransition, type SessionTransition, transition } from './transitions.ts';
 

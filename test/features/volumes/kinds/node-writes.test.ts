@@ -1,7 +1,7 @@
 import t from 'tap';
-import { isTransitionOf } from '../../../../src/resources/storage/replicated/node-writes.ts';
+import { isTransitionOf } from '../../../../src/features/volumes/kinds/node-writes.ts';
+import type { Transition } from '../../../../src/features/volumes/kinds/transitions.ts';
 import type { VolumeStatus } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import type { Transition } from '../../../../src/resources/storage/replicated/transitions.ts';
 import {
   added,
   after,

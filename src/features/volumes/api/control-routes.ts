@@ -1,14 +1,16 @@
-/** The node's side of `skein volume`, and the check that precedes a node's removal. */
+/** The node's side of `skein volume`. */
 
-import { isHostAlive } from '../../../../agents/common/host-state.ts';
 import { isConflict } from '../../../client/errors.ts';
-import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { Client } from '../../../client/types.ts';
 import type { ControlRoutes } from '../../../control/server.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { collect, runYielding } from '../../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../../lib/invariant.ts';
-import { nodeOf } from '../../../node/control/status-parts.ts';
+import {
+  readVolumes,
+  type VolumeReader,
+  volumeContext,
+} from '../../../membership/stored-volumes.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -19,22 +21,14 @@ import {
   type ReplicatedVolume,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import type { VolumeReport } from '../../../resources/storage/replicated/report.ts';
-import type { SummaryContext } from '../../../resources/storage/replicated/summary.ts';
 import { objectKey, REPLICATED_VOLUMES_PREFIX, resourcePrefix } from '../../../store/keys.ts';
 import type { Store, StoreReader } from '../../../store/types.ts';
 
-type Reader = {
-  readonly store: StoreReader;
-  readonly cluster: { readonly clusterId: string };
-  readonly clock: Clock;
-};
-
-type Components = Reader & {
+type Components = VolumeReader & {
   readonly store: Pick<Store, 'readBarrier'>;
   readonly client: Pick<Client, 'updateStatus'>;
 };
 
-const NAMES_MAX = 3;
 const CONFLICTS_MAX = 5;
 
 const loadReport = () => import('../../../resources/storage/replicated/report.ts');
@@ -56,34 +50,13 @@ export function volumeRoutes(components: Components): ControlRoutes {
   };
 }
 
-/** The context for the states of copies. It reads the Nodes at each use. */
-export function volumeContext({ store, cluster }: Omit<Reader, 'clock'>): SummaryContext {
-  return { cluster: cluster.clusterId, isNodeUp: (name) => isHostAlive(nodeOf(store, name)) };
-}
-
-/** Names the volumes that would lose writes with `node`, and the remedy. Undefined without any. */
-export async function volumesAtRisk(reader: Reader, node: string): Promise<string | undefined> {
-  const { store, cluster, clock } = reader;
-  const { dependsOn } = await loadReport();
-  const hasNode = (name: string) => nodeOf(store, name) !== undefined;
-  const context = { cluster: cluster.clusterId, hasNode };
-  const search = collect(readVolumes(reader), (volume) => dependsOn(volume, node, context));
-  const volumes = await runYielding(search, clock);
-  if (volumes.length === 0) return undefined;
-  const names = volumes
-    .slice(0, NAMES_MAX)
-    .map(({ metadata, spec: { owner } }) => `${metadata.name} (${owner.namespace}/${owner.name})`);
-  const more = volumes.length > NAMES_MAX ? ` and ${volumes.length - NAMES_MAX} more` : '';
-  return `no node but ${node} is known to have all data of the replicated volume ${names.join(', ')}${more}. Wait until "skein volume list" shows another copy in sync, or run "skein volume choose"`;
-}
-
 async function choose(
   components: Components,
   request: Readonly<Record<string, unknown>>,
 ): Promise<VolumeReport> {
   const { store, client, clock } = components;
   const { refuseChoice, reportVolume } = await loadReport();
-  const { transition } = await import('../../../resources/storage/replicated/transitions.ts');
+  const { transition } = await import('../kinds/transitions.ts');
   const [name, node] = [String(request['name']), String(request['node'])];
   const context = volumeContext(components);
   const changed = new SkeinError(
@@ -101,16 +74,16 @@ async function choose(
   const status = volume.status && transition(volume.status, { kind: 'choose', node }, at);
   invariant(status !== undefined, 'a choice that is not refused is allowed', { name, node });
   const written = await client
-    .updateStatus(REPLICATED_VOLUMES as KindName, { ...volume, status } as KindMap[KindName])
+    .updateStatus(REPLICATED_VOLUMES, { ...volume, status })
     .catch((error: unknown) => Promise.reject(isConflict(error) ? changed : error));
-  return reportVolume(written as unknown as ReplicatedVolume, context);
+  return reportVolume(written, context);
 }
 
 /** A scrub that waits or runs already serves this request too. */
 async function requestScrub(components: Components, name: string): Promise<VolumeReport> {
   const { store, client, clock } = components;
   const { refuseScrub, reportVolume } = await loadReport();
-  const { transition } = await import('../../../resources/storage/replicated/transitions.ts');
+  const { transition } = await import('../kinds/transitions.ts');
   const context = volumeContext(components);
   for (let conflicts = 0; ; conflicts++) {
     await store.readBarrier();
@@ -125,10 +98,7 @@ async function requestScrub(components: Components, name: string): Promise<Volum
     const at = { cluster: context.cluster, now: new Date(clock.nowMs()).toISOString() };
     const status = transition(volume.status, { kind: 'request-scrub' }, at) ?? volume.status;
     try {
-      await client.updateStatus(
-        REPLICATED_VOLUMES as KindName,
-        { ...volume, status } as KindMap[KindName],
-      );
+      await client.updateStatus(REPLICATED_VOLUMES, { ...volume, status });
       return reportVolume({ ...volume, status }, context);
     } catch (error) {
       if (!isConflict(error) || conflicts === CONFLICTS_MAX) throw error;
@@ -137,7 +107,7 @@ async function requestScrub(components: Components, name: string): Promise<Volum
 }
 
 /** `name` is that of a volume, or `namespace/claim`. Throws config-invalid if there is none. */
-function findVolume({ store, cluster }: Reader, name: string): ReplicatedVolume {
+function findVolume({ store, cluster }: VolumeReader, name: string): ReplicatedVolume {
   const isClaim = name.includes('/');
   const found = store.get(`${REPLICATED_VOLUMES_PREFIX}/${isClaim ? volumeOf(store, name) : name}`);
   const volume = found?.object as ReplicatedVolume | undefined;
@@ -161,12 +131,4 @@ function volumeOf(store: StoreReader, claimKey: string): string {
   if (name === undefined) return claim ? `pvc-${claim.metadata.uid}` : '';
   const volume = store.get(objectKey({ group: '', plural: 'persistentvolumes', name }));
   return (volume?.object as PersistentVolume | undefined)?.spec.csi?.volumeHandle ?? name;
-}
-
-/** Those that are not deleted. */
-function* readVolumes({ store, cluster }: Reader): Generator<ReplicatedVolume> {
-  for (const item of store.view(REPLICATED_VOLUMES_PREFIX).values()) {
-    const volume = item.glance() as ReplicatedVolume;
-    if (!isDeleted(volume, cluster.clusterId)) yield volume;
-  }
 }

@@ -1,17 +1,17 @@
 /** Statuses of a replicated volume, each reached by real transitions. The primary is on node a. */
 
-import { branchOf } from '../../../../src/resources/storage/replicated/generations.ts';
+import { branchOf } from '../../../../src/features/volumes/kinds/generations.ts';
+import {
+  initialStatus,
+  type Transition,
+  transition,
+} from '../../../../src/features/volumes/kinds/transitions.ts';
 import {
   copyOn,
   type Found,
   type Receiver,
   type VolumeStatus,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import {
-  initialStatus,
-  type Transition,
-  transition,
-} from '../../../../src/resources/storage/replicated/transitions.ts';
 
 export const context = { cluster: 'here', now: '2026-01-01T00:00:00Z' };
 export const key = 'session';

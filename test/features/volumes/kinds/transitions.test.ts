@@ -1,12 +1,9 @@
 import t from 'tap';
+import { type Transition, transition } from '../../../../src/features/volumes/kinds/transitions.ts';
 import {
   copyOn,
   type VolumeStatus,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import {
-  type Transition,
-  transition,
-} from '../../../../src/resources/storage/replicated/transitions.ts';
 import {
   added,
   advanced,

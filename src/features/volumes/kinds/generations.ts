@@ -1,13 +1,12 @@
 /** Tells from the generation in a copy's image whether the copy or the status went back in time. Pure. */
 
-import type { Branch, Generation, Generations, VolumeStatus } from './replicated-volume.ts';
-
-/** A copy that has missed more branches than these is taken for an ancestor of the others. */
-export const BRANCHES_MAX = 32;
-/** The block of an image that holds its generation. */
-export const GENERATION_BYTES = 4096;
-/** The problem of a copy for which `isBehind` holds. */
-export const WENT_BACK = 'its file went back to an older state, or is damaged';
+import { BRANCHES_MAX } from '../../../resources/storage/replicated/limits.ts';
+import type {
+  Branch,
+  Generation,
+  Generations,
+  VolumeStatus,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
 
 const SESSION_LENGTH = 12;
 

@@ -1,7 +1,7 @@
 /** What a machine needs to hold a copy of a replicated volume. */
 
 import { existsSync } from 'node:fs';
-import { findProgram, type WantedProgram } from '../../../lib/linux/find-program.ts';
+import { findProgram, type WantedProgram } from '../../../src/lib/linux/find-program.ts';
 
 export const STORAGE_DAEMON: WantedProgram = {
   program: 'qemu-storage-daemon',
@@ -10,8 +10,6 @@ export const STORAGE_DAEMON: WantedProgram = {
 
 /** The keys, sockets and FUSE mounts of sessions and receivers. */
 export const RUN_DIRECTORY = '/run/skein-volumes';
-/** Only volumes with such a name get files on a node. */
-export const VOLUME_NAME = /^(pvc|snapshot)-[0-9a-f-]{1,40}$/;
 
 const PROGRAMS: readonly WantedProgram[] = [
   STORAGE_DAEMON,

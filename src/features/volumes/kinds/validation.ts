@@ -4,9 +4,13 @@
  */
 
 import { parseIp } from '../../../lib/ip.ts';
-import { duplicate, invalid } from '../../common/field-errors.ts';
-import type { FieldError } from '../../types.ts';
-import { copyOn, type ReplicatedVolume, type VolumeStatus } from './replicated-volume.ts';
+import { duplicate, invalid } from '../../../resources/common/field-errors.ts';
+import {
+  copyOn,
+  type ReplicatedVolume,
+  type VolumeStatus,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import type { FieldError } from '../../../resources/types.ts';
 
 const NAME = /^(pvc|snapshot)-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const NAME_RULE = 'must be "pvc-" or "snapshot-" and a uid';

@@ -4,7 +4,7 @@
  */
 
 import { unreachable } from '../../../lib/invariant.ts';
-import { branchOf, hasBranch, isOlder, withBranch } from './generations.ts';
+import { COPIES_IN_DOUBT_MAX } from '../../../resources/storage/replicated/limits.ts';
 import {
   COPIES_MAX,
   COPIES_WANTED,
@@ -17,26 +17,22 @@ import {
   type PlacedGeneration,
   type Receiver,
   type VolumeStatus,
-} from './replicated-volume.ts';
-import {
-  copiesDiffer,
-  isDisputed,
-  nextScrub,
-  type ScrubProgress,
-  type ScrubRequest,
-} from './scrub.ts';
-import { FILE_SYSTEM_FAILED, isFailed } from './summary.ts';
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import { copiesDiffer, isDisputed } from '../../../resources/storage/replicated/scrub.ts';
+import { FILE_SYSTEM_FAILED, isFailed } from '../../../resources/storage/replicated/summary.ts';
+import { branchOf, hasBranch, isOlder, withBranch } from './generations.ts';
+import { nextScrub, type ScrubProgress, type ScrubRequest } from './scrub.ts';
 
-/** The controller's. None can lose a write, whenever it is made. */
+/** The controller's transitions. None can lose a write, whenever it is made. */
 export type ControllerTransition =
   | { readonly kind: 'add' | 'remove' | 'promote' | 'reject' | 'retry'; readonly node: string }
   | { readonly kind: 'release' }
   | { readonly kind: 'track-generations' };
 
-/** The operator's: gives up whatever only the other copies have. */
+/** The operator's transition: it gives up whatever only the other copies have. */
 export type Choice = { readonly kind: 'choose'; readonly node: string };
 
-/** A node's, about its own copy. */
+/** A node's transitions, about its own copy. */
 export type CopyTransition = { readonly node: string } & (
   | {
       readonly kind: 'seed';
@@ -56,7 +52,7 @@ export type CopyTransition = { readonly node: string } & (
   | { readonly kind: 'report'; readonly facts: Pick<Copy, 'problem' | 'warning' | 'found'> }
 );
 
-/** The primary's. They are refused unless `key` is that of the current session. */
+/** The primary's transitions. They are refused unless `key` is that of the current session. */
 export type SessionTransition = { readonly key: string } & (
   | { readonly kind: 'mounted' | 'close' | 'branch' | 'fail-file-system' }
   | { readonly kind: 'advanced'; readonly generation: PlacedGeneration }
@@ -79,9 +75,6 @@ export type Transition =
 export type TransitionContext = { readonly cluster: string; readonly now: string };
 
 type CopyState = Pick<Copy, 'state' | 'since' | 'reason'>;
-
-/** While a volume is in doubt, nodes that got a copy after the backup add theirs to the list. */
-export const COPIES_IN_DOUBT_MAX = 8;
 
 const NOT_FAILED = { failedAt: undefined, failure: undefined };
 

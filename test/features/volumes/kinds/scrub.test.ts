@@ -1,6 +1,7 @@
 /** A volume whose copies on a and b differ, until an operator chooses one. */
 
 import t from 'tap';
+import { transition } from '../../../../src/features/volumes/kinds/transitions.ts';
 import type { VolumeStatus } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import {
   refuseChoice,
@@ -8,7 +9,6 @@ import {
   reportVolume,
 } from '../../../../src/resources/storage/replicated/report.ts';
 import { describeCopies } from '../../../../src/resources/storage/replicated/summary.ts';
-import { transition } from '../../../../src/resources/storage/replicated/transitions.ts';
 import { volumeWith } from '../../../support/stored-volumes.ts';
 import { after, announce, broken, context, digested, key, scrubbed } from './histories.ts';
 

@@ -1,0 +1,96 @@
+/** What the explanations of claims, volumes and pods need to know of replicated volumes. */
+
+import { isHostAlive, isNodeReady } from '../../../../agents/common/host-state.ts';
+import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
+import type { ObjectRef } from '../../../contracts/diagnostics.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
+import {
+  COPIES_WANTED,
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+  type ReplicatedVolume,
+} from '../../../resources/storage/replicated/replicated-volume.ts';
+import { reportVolume, type VolumeReport } from '../../../resources/storage/replicated/report.ts';
+import { causedBy, type Finding } from '../common/diagnosis.ts';
+import type { WhyContext, World } from '../common/explainer.ts';
+import { mayReadAll, readable } from '../common/lookups.ts';
+
+type Cluster = Pick<WhyContext, 'client' | 'clusterId'>;
+
+const NODES_SHOWN_MAX = 5;
+
+/** The name of the ReplicatedVolume behind a PersistentVolume, if there is one. */
+export function replicatedNameOf({ spec: { csi } }: PersistentVolume): string | undefined {
+  return csi?.driver === REPLICATED_DRIVER ? csi.volumeHandle : undefined;
+}
+
+/** The finding of an object that relies on the volume `name`; undefined if that is missing or hidden. */
+export function* explainCopies(
+  name: string | undefined,
+  effect: string,
+  world: World,
+): Steps<Finding | undefined> {
+  if (name === undefined) return undefined;
+  const root = yield* world.explain({ apiVersion: 'skein.io/v1', kind: 'ReplicatedVolume', name });
+  return root && causedBy(root, effect);
+}
+
+/** True for a finding that stems from a replicated volume. */
+export function isOfCopies({ culprit }: { readonly culprit?: ObjectRef }): boolean {
+  return culprit?.kind === 'ReplicatedVolume';
+}
+
+/** The report of the volume `name`; undefined if there is none. */
+export function findReport(name: string, cluster: Cluster): VolumeReport | undefined {
+  const { client } = cluster;
+  if (!client.definitionOutlines().get({ name: REPLICATED_VOLUMES })) return undefined;
+  const volume = client.informer(REPLICATED_VOLUMES).get({ name });
+  return volume && reportOf(volume, cluster);
+}
+
+/**
+ * The finding that too few nodes can hold a copy of `sizeBytes`, besides `holders`, which have one.
+ * Undefined if there are enough, or the user may not get the nodes.
+ */
+export function* explainTooFewNodes(
+  effect: string,
+  { sizeBytes, holders }: { readonly sizeBytes: number; readonly holders: readonly string[] },
+  world: World,
+): Steps<Finding | undefined> {
+  if (!mayReadAll(world, 'Node')) return undefined;
+  const nodes = yield* readable(world, 'Node');
+  const obstacles: string[] = [];
+  for (const node of nodes) {
+    const { name } = node.metadata;
+    const obstacle = holders.includes(name) ? undefined : obstacleOf(node, sizeBytes);
+    if (obstacle) obstacles.push(`node ${name} ${obstacle}`);
+    yield;
+  }
+  if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
+  const mend = { text: 'Mend that node; there, see all that it lacks', command: 'skein doctor' };
+  const join = { text: 'Let another machine join', command: 'skein token create' };
+  return {
+    severity: 'error',
+    reason: 'TooFewNodesForCopies',
+    cause: `${effect}: it needs two nodes for its copies, and ${obstacles[0] ?? 'the cluster has only one'}`,
+    evidence: obstacles.slice(0, NODES_SHOWN_MAX).map((text) => ({ text })),
+    remedies: obstacles.length > 0 ? [mend, join] : [join],
+  };
+}
+
+function obstacleOf(node: Node, sizeBytes: number): string | undefined {
+  const space = volumeSpaceOf(node);
+  if (!isNodeReady(node)) return 'is not ready';
+  if (space === undefined) return 'has not reported its room for volumes; it may need an upgrade';
+  if (space.lacks) return `cannot hold one: ${space.lacks}`;
+  if (node.spec?.unschedulable) return 'is cordoned';
+  if (space.freeBytes >= sizeBytes) return undefined;
+  return `has room for only ${Math.floor(space.freeBytes / 2 ** 20)} MiB`;
+}
+
+/** The report of `volume`, with the state that its nodes have now. */
+export function reportOf(volume: ReplicatedVolume, { client, clusterId }: Cluster): VolumeReport {
+  const isNodeUp = (name: string) => isHostAlive(client.informer('Node').get({ name }));
+  return reportVolume(volume, { cluster: clusterId, isNodeUp });
+}
