@@ -24,7 +24,7 @@ t.test('extending: the feature of the manual posts a Notice on every node', asyn
   await waitFor('the kind to be served', () => cluster.apply(notice));
   const nodesOf = ['get', 'notice', 'hello', '-o', 'jsonpath={.status.nodes}'];
   await waitFor('both nodes in its status', async () => (await cluster.kubectl(nodesOf)) === '2');
-  for (const host of ['node1', 'worker1']) {
+  for (const host of ['node1', 'node2']) {
     t.equal(await skein(host, 'notice', 'hello'), 'The shop closes at six.\n', host);
     t.match(await skein(host, 'actors'), 'notice-board');
   }
