@@ -230,7 +230,6 @@ const OPEN_FEATURES: readonly string[] = [
   //
   'chaos',
   //
-  'maintenance',
 ];
 
 /** The list of features, and the only file that imports it. */

@@ -1,7 +1,6 @@
-/** `skein witness list`, `leave`, `add` and `trust`. `skein join --witness` is in run-witness.ts. */
+/** `skein witness list`, `leave` and `add`. `skein join --witness` is in run-witness.ts. */
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import type { Command } from 'commander';
 import { type ControlRequest, callControl, controlSocketPath } from '../control/client.ts';
@@ -11,7 +10,6 @@ import { WITNESS_DATA_DIR } from '../witness/service-paths.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable, say } from './output.ts';
-import { PACKAGED_PROGRAM, PROGRAM } from './service-unit.ts';
 
 type AtWitness = { readonly dataDir?: string };
 
@@ -64,38 +62,6 @@ export function addWitnessCommands(program: Command): void {
     });
     say(`witness ${node} is a member, at ${address}`);
   });
-  witness
-    .command('trust <file>')
-    .description(
-      'on a witness: let its clusters upgrade it with the packages that this public key has signed',
-    )
-    .action(trust);
-  witness
-    .command('installer', { hidden: true })
-    .description('install packages for the witness; only systemd starts this')
-    .action(async () => {
-      const { createLogger } = await import('../lib/logger.ts');
-      const { runInstallerService } = await import(
-        '../features/maintenance/witness/installer-service.ts'
-      );
-      await runInstallerService(createLogger('info', { node: 'witness' }, { sync: true }));
-    });
-}
-
-async function trust(path: string): Promise<void> {
-  if (PROGRAM !== PACKAGED_PROGRAM || process.getuid?.() !== 0) {
-    const text =
-      'this needs sudo and the Debian package; upgrade any other witness the way it was installed';
-    throw new SkeinError('prerequisite-missing', text);
-  }
-  const pem = await readFile(path, 'utf8').catch((cause: unknown) => {
-    throw new SkeinError('config-invalid', `${path} cannot be read`, { cause });
-  });
-  const { trustKey } = await import('../features/maintenance/witness/trusted-keys.ts');
-  const file = await trustKey(pem);
-  say(
-    `Each cluster of this witness may now install later packages that this key has signed.\nTo end that, delete ${file}`,
-  );
 }
 
 /** Returns the data directory of this user's witness. */

@@ -55,8 +55,8 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<stri
     (await import('./end-faults.ts')).removeFaults(),
   );
   await attempt('the guard of an upgrade', async () => {
-    const { Guard } = await import('../features/maintenance/node/upgrades/guard.ts');
-    await new Guard(dataDir).uninstall();
+    const { GuardFiles } = await import('./upgrade-guard.ts');
+    await new GuardFiles(dataDir).uninstall();
   });
   const runtime = createDockerRuntime({ socketPath: dockerSocket });
   // Their removal reports a failure. One that waits for a stalled volume ends only with that.

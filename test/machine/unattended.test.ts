@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import type { V1Node } from '@kubernetes/client-node';
 import t, { type Test } from 'tap';
 import { RESULT_ANNOTATION } from '../../src/features/maintenance/cluster/reboots/reboot-result.ts';
-import type { Upgrade } from '../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import type { Upgrade } from '../../src/features/maintenance/kinds/upgrade.ts';
 import { builtPackage } from '../e2e/support/built-package.ts';
 import { SignedPackages } from '../e2e/support/signed-packages.ts';
 import { scratch } from '../support/data-dir.ts';

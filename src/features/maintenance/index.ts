@@ -7,12 +7,8 @@ export {
   type MaintenanceWindow,
   WINDOW_SCHEMA,
 } from './kinds/maintenance-window.ts';
-export {
-  hasEnded,
-  isInPhase,
-  type Upgrade,
-  WITNESS_NOT_UPGRADED,
-} from './kinds/upgrades/upgrade.ts';
+export { hasEnded, isInPhase, WITNESS_NOT_UPGRADED } from './kinds/phases.ts';
+export type { Upgrade } from './kinds/upgrade.ts';
 export { Refusal } from './node/upgrades/machine.ts';
 export { PackageStore } from './node/upgrades/package-store.ts';
 export type { Installers } from './protocol/installer.ts';

@@ -8,7 +8,7 @@ import type { UpgradeRelay } from './witness/relay.ts';
 export const witness: WitnessExtension = {
   start({ root, clock, sites }) {
     let relay: UpgradeRelay | undefined;
-    // A new version must add none.
+    // A new version fails its trial if it adds to these.
     const faults = () =>
       sites()
         .filter(({ state }) => state === 'failing' || state === 'starting')

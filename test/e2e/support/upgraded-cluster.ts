@@ -6,7 +6,7 @@ import { busyboxImage, readBusybox } from '../../../scripts/lib/images.ts';
 import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
 import { callControl, controlSocketPath, DEFAULT_DATA_DIR } from '../../../src/control/client.ts';
 import type { NodeStatusReport } from '../../../src/control/types.ts';
-import type { Upgrade } from '../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import type { Upgrade } from '../../../src/features/maintenance/kinds/upgrade.ts';
 import { buildImageArchive } from '../../../src/lab/image-archive.ts';
 import { waitFor } from './cluster.ts';
 import type { DebianHost } from './debian-hosts.ts';

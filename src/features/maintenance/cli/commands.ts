@@ -1,8 +1,8 @@
-/** The flags of `skein upgrade` and its subcommands. */
+/** The flags of `skein upgrade`, and of the subcommands of `skein witness` that serve upgrades. */
 
 import { type Command, Option } from 'commander';
 import { localCommand, oneOf, seconds } from '../../../cli/arguments.ts';
-import { DEFAULT_SECONDS } from '../kinds/upgrades/upgrade.ts';
+import { DEFAULT_SECONDS } from '../kinds/phases.ts';
 import type { UpgradeFlags } from './run-upgrade.ts';
 
 type Local = { readonly dataDir: string };
@@ -13,7 +13,22 @@ Give one package for each architecture of the nodes, signed with a key of "skein
 The cluster goes on if this command ends. It exits with 1 if the upgrade fails or needs a person.`;
 
 /** Adds the commands to `program`. */
-export function addUpgradeCommands(program: Command): void {
+export function addMaintenanceCommands(program: Command): void {
+  addUpgradeCommands(program);
+  const witness = program.commands.find((command) => command.name() === 'witness');
+  witness
+    ?.command('trust <file>')
+    .description(
+      'on a witness: let its clusters upgrade it with the packages that this public key has signed',
+    )
+    .action(async (path: string) => (await import('./keys.ts')).trustOnWitness(path));
+  witness
+    ?.command('installer', { hidden: true })
+    .description('install packages for the witness; only systemd starts this')
+    .action(async () => (await import('../witness/installer-service.ts')).runInstallerService());
+}
+
+function addUpgradeCommands(program: Command): void {
   const duration = (name: string, about: string) =>
     new Option(`--${name} <duration>`, about).argParser(seconds);
   const action = (name: string, about: string) =>

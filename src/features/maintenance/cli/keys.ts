@@ -1,19 +1,19 @@
-/** `skein upgrade keys`. */
+/** `skein upgrade keys` and `skein witness trust`. */
 
 import { readFile } from 'node:fs/promises';
 import { formatTable, say } from '../../../cli/output.ts';
+import { PACKAGED_PROGRAM, PROGRAM } from '../../../cli/service-unit.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { fingerprintOf, parsePublicKey } from '../../../lib/package-signature.ts';
-import type { UpgradeKey } from '../kinds/upgrades/upgrade.ts';
+import type { UpgradeKey } from '../kinds/upgrade.ts';
+import { trustKey } from '../witness/trusted-keys.ts';
 import { keysAt } from './objects.ts';
 
 const fingerprint = ({ spec }: UpgradeKey): string => fingerprintOf(spec.publicKey);
 
 /** Does nothing if the key is trusted already. */
 export async function addKey(path: string, dataDir: string): Promise<void> {
-  const pem = await readFile(path, 'utf8').catch((cause: unknown) => {
-    throw new SkeinError('config-invalid', `${path} cannot be read`, { cause });
-  });
+  const pem = await readKeyFile(path);
   const publicKey = String(parsePublicKey(pem).export({ type: 'spki', format: 'pem' }));
   const name = fingerprintOf(publicKey);
   const keys = keysAt(dataDir);
@@ -43,4 +43,23 @@ export async function removeKey(given: string, dataDir: string): Promise<void> {
     if (fingerprint(key) === fingerprint(found)) await keys.delete(key.metadata.name);
   }
   say(`the cluster no longer trusts the key ${fingerprint(found)}`);
+}
+
+/** Lets the clusters of this machine's witness install the packages that the key has signed. */
+export async function trustOnWitness(path: string): Promise<void> {
+  if (PROGRAM !== PACKAGED_PROGRAM || process.getuid?.() !== 0) {
+    const text =
+      'this needs sudo and the Debian package; upgrade any other witness the way it was installed';
+    throw new SkeinError('prerequisite-missing', text);
+  }
+  const file = await trustKey(await readKeyFile(path));
+  say(
+    `Each cluster of this witness may now install later packages that this key has signed.\nTo end that, delete ${file}`,
+  );
+}
+
+function readKeyFile(path: string): Promise<string> {
+  return readFile(path, 'utf8').catch((cause: unknown) => {
+    throw new SkeinError('config-invalid', `${path} cannot be read`, { cause });
+  });
 }

@@ -1,7 +1,7 @@
 /** Upgrades and UpgradeKeys, through the control socket of this machine's node. */
 
 import { type ControlRequest, callControl, controlSocketPath } from '../../../control/client.ts';
-import type { Upgrade, UpgradeKey } from '../kinds/upgrades/upgrade.ts';
+import type { Upgrade, UpgradeKey } from '../kinds/upgrade.ts';
 
 /** A request waits for a quorum. */
 const DEADLINE_MS = 30_000;

@@ -5,7 +5,7 @@ import { controlSocketPath, uploadControl } from '../../../control/client.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { type PackageFields, readPackageFields } from '../../../lib/package-fields.ts';
 import { verifyPackage } from '../../../lib/package-signature.ts';
-import type { UpgradePackage } from '../kinds/upgrades/upgrade.ts';
+import type { UpgradePackage } from '../kinds/upgrade.ts';
 import { keysAt } from './objects.ts';
 
 type PackageFile = PackageFields & { readonly path: string };
@@ -45,7 +45,8 @@ export async function uploadPackages(
       '/packages',
       createReadStream(path),
     );
-    packages.push({ architecture, digest });
+    // The API refuses any other architecture.
+    packages.push({ architecture: architecture as UpgradePackage['architecture'], digest });
   }
   return packages;
 }

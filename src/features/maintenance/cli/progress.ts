@@ -9,9 +9,9 @@ import {
   hasEnded,
   isInPhase,
   type Phase,
-  type Upgrade,
   WITNESS_NOT_UPGRADED,
-} from '../kinds/upgrades/upgrade.ts';
+} from '../kinds/phases.ts';
+import type { Upgrade } from '../kinds/upgrade.ts';
 import { upgradesAt } from './objects.ts';
 
 const LOOK_MS = 500;

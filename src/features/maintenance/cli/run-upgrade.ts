@@ -2,14 +2,8 @@
 
 import { say } from '../../../cli/output.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import {
-  byCreation,
-  holdsLevel,
-  isChangingNodes,
-  isInPhase,
-  type Phase,
-  type Upgrade,
-} from '../kinds/upgrades/upgrade.ts';
+import { byCreation, holdsLevel, isChangingNodes, isInPhase, type Phase } from '../kinds/phases.ts';
+import type { Upgrade } from '../kinds/upgrade.ts';
 import { upgradesAt } from './objects.ts';
 import { checkPackages, namePrefixOf, uploadPackages } from './package-files.ts';
 import { follow } from './progress.ts';

@@ -21,5 +21,5 @@ export const HEALTH_ORDER = declareOrder({
   }),
   deadlineMs: 10_000,
   reachesWitnesses: true,
-  formerly: { method: 'upgrade.health', witnessMethod: 'witness.health' },
+  formerly: { method: 'upgrade.health' },
 });

@@ -113,7 +113,7 @@ export const INSTALLER_ORDER = declareOrder({
   report: REPORT,
   deadlineMs: 15_000,
   reachesWitnesses: true,
-  formerly: { method: 'installer.order', witnessMethod: 'witness.installer' },
+  formerly: { method: 'installer.order' },
 });
 
 /** True until the attempt has reached one of its ends. */

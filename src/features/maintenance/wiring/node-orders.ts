@@ -6,7 +6,7 @@ import { HEALTH_ORDER } from '../protocol/health.ts';
 import { REBOOT_ORDER } from '../protocol/reboots.ts';
 import { serveInstaller } from './installers.ts';
 
-/** A sound release may warn here, as of a setting that it no longer needs. */
+/** These do not fail a trial: a sound release may warn of an obsolete setting, for example. */
 const ADVISORY_CHECKS = ['priority', 'settings'];
 
 /** Health is served from `onStarted` on, so that an answer means a complete start. */

@@ -3,13 +3,12 @@
 import type { Client, KindMap, KindName } from '../../../client/types.ts';
 import type { ControlHandler, ControlRoutes } from '../../../control/server.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
-import { UPGRADE_KEYS, UPGRADES } from '../kinds/upgrades/upgrade.ts';
 
 /** Returns the routes. All need a quorum. */
 export function upgradeRoutes(client: Client): ControlRoutes {
   return {
-    ...verbs(client, '/upgrades', UPGRADES as KindName),
-    ...verbs(client, '/upgrade-keys', UPGRADE_KEYS as KindName),
+    ...verbs(client, '/upgrades', 'upgrades.skein.io'),
+    ...verbs(client, '/upgrade-keys', 'upgradekeys.skein.io'),
   };
 }
 

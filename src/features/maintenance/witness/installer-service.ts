@@ -7,7 +7,7 @@ import { controlSocketPath, streamControl } from '../../../control/client.ts';
 import { serveControl } from '../../../control/server.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import type { Logger } from '../../../lib/logger.ts';
+import { createLogger, type Logger } from '../../../lib/logger.ts';
 import { entropyRandom } from '../../../lib/random.ts';
 import { expectValid } from '../../../lib/schema.ts';
 import { INSTALLER, WITNESS_DATA_DIR, WITNESS_UNIT } from '../../../witness/service-paths.ts';
@@ -29,9 +29,10 @@ const OPEN_DEADLINE_MS = 60_000;
 const CONFIRM_SECONDS_MAX = 3600;
 
 /** Serves the socket that systemd has passed, and ends the process when it is idle. */
-export async function runInstallerService(log: Logger): Promise<void> {
+export async function runInstallerService(): Promise<void> {
   if (process.env['LISTEN_PID'] !== String(process.pid))
     throw new SkeinError('config-invalid', `only ${INSTALLER}.socket starts this command`);
+  const log = createLogger('info', { node: 'witness' }, { sync: true });
   const packagesOf = (source: string) => packagesThrough(WITNESS_DATA_DIR, source);
   const obey = witnessInstaller({ log, packagesOf }, THIS_MACHINE);
   const idle = setTimeout(() => process.exit(0), IDLE_MS);
@@ -52,7 +53,7 @@ export function witnessInstaller(
       ...components,
       clock,
       random: entropyRandom(),
-      // A witness reads none.
+      // A witness has no configuration file.
       checkConfigFile: async () => {},
       checkMachine,
       checkFacts: ({ version }) => refuseUnlessLater(machine, version),

@@ -17,7 +17,7 @@ import { TRUST_REMEDY, trustedKeyFiles } from './trusted-keys.ts';
 
 /** The machine's installer, as the witness sees it. */
 export type InstallerAccess = {
-  /** Why there is none to ask; undefined if there is. */
+  /** Why the machine has no installer; undefined if it has one. */
   absence(): Promise<Preparation | undefined>;
   send(order: InstallerOrder): Promise<InstallerReport>;
 };

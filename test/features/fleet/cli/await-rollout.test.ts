@@ -1,14 +1,11 @@
 /** What `--wait` says at the end, from the reports of a site in memory. */
 
 import t from 'tap';
-import type { KindName } from '../../../../src/client/types.ts';
 import { awaitRollout } from '../../../../src/features/fleet/cli/await-rollout.ts';
 import type { BundleApi } from '../../../../src/features/fleet/cli/bundle-api.ts';
 import type { Bundle } from '../../../../src/features/fleet/kinds/bundle.ts';
-import {
-  UPGRADES,
-  WITNESS_NOT_UPGRADED,
-} from '../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import { WITNESS_NOT_UPGRADED } from '../../../../src/features/maintenance/kinds/phases.ts';
+import { UPGRADES } from '../../../../src/features/maintenance/kinds/upgrade.ts';
 import { startBundles } from '../cluster/bundles/support.ts';
 
 const packages = [{ architecture: 'amd64', digest: `sha256:${'0'.repeat(64)}` }];
@@ -37,7 +34,7 @@ t.test('fleet upgrade: it succeeds, and names a site while its witness is left o
     const conditions = [{ ...facts, status, reason, message }];
     const body = { status: { phase: 'Soaking', nodes: [], conditions } };
     return client.patch(
-      UPGRADES as KindName,
+      UPGRADES.name,
       metadata,
       { type: 'merge', body },
       { subresource: 'status' },

@@ -115,7 +115,7 @@ function drain({ node, policy, note: { ageMs, ...note } }: Attempt, world: World
   return { kind: unsafe ? 'wait' : 'evict', node, message };
 }
 
-/** The order may have arrived, so only the node's own word or the timeout ends this phase. */
+/** The order may have arrived, so only the node's report or the timeout ends this phase. */
 function reboot({ node, note }: Attempt, world: World): Step {
   const { name, report, isHealthy } = node;
   const waiting = { kind: 'wait', node, message: `Node ${name} is rebooting` } as const;
@@ -134,7 +134,7 @@ function reboot({ node, note }: Attempt, world: World): Step {
   );
 }
 
-/** What ends a drain, since it may last, or the node's room may be needed. */
+/** A reason to cancel a drain: it may last long, or other nodes' pods may need this node. */
 function whyUnwanted(node: NodeFacts, { nodes, busy }: World): string | undefined {
   const other = nodes.find((one) => one !== node && (!one.isHealthy || one.note));
   const state = other?.note ? 'is being rebooted' : 'is not healthy';

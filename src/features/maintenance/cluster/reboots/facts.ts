@@ -1,7 +1,7 @@
 /** What the decisions about reboots are made from. */
 
 import type { RebootNote } from '../../../../../agents/common/node-maintenance.ts';
-import type { RebootPolicySpec } from '../../kinds/reboots/reboot-policy.ts';
+import type { RebootPolicySpec } from '../../kinds/reboot-policy.ts';
 import type { RebootOrder, RebootReport } from '../../protocol/reboots.ts';
 import type { RebootResult } from './reboot-result.ts';
 

@@ -9,20 +9,20 @@ import { DRAIN_ANNOTATION, rebootNoteOf } from '../../../../../agents/common/nod
 import { TAINT_UNSCHEDULABLE, tolerates } from '../../../../../agents/common/taints.ts';
 import { sinceMs } from '../../../../../agents/common/times.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import type { Client, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import { deletionOf } from '../../../../resources/storage/deleted-volumes.ts';
 import {
   COPIES_WANTED,
   copiesInSync,
   REPLICATED_VOLUMES,
-  type ReplicatedVolume,
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { describeWindow, isWindowOpen } from '../../kinds/maintenance-window.ts';
-import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboots/reboot-policy.ts';
-import { isChangingNodes, UPGRADES, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
+import { isChangingNodes } from '../../kinds/phases.ts';
+import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboot-policy.ts';
+import { UPGRADES } from '../../kinds/upgrade.ts';
 import type { RebootReport } from '../../protocol/reboots.ts';
 import type { NodeFacts, PolicyFacts, Voters, World } from './facts.ts';
 import { rebootResultOf } from './reboot-result.ts';
@@ -64,7 +64,9 @@ export function observe(
 
 /** Those in force, sorted by name. */
 export function readPolicies(client: Client): RebootPolicy[] {
-  return listOwn<RebootPolicy>(client, REBOOT_POLICIES)
+  return client
+    .informer(REBOOT_POLICIES.name)
+    .list()
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
     .sort(byName);
 }
@@ -97,7 +99,7 @@ function policyFacts({ metadata: { name }, spec }: RebootPolicy, nowMs: number):
 }
 
 function whyBusy(client: Client, nodes: readonly Node[]): string | undefined {
-  const upgrade = listOwn<Upgrade>(client, UPGRADES).find(isChangingNodes);
+  const upgrade = client.informer(UPGRADES.name).list().find(isChangingNodes);
   if (upgrade) return `the Upgrade ${upgrade.metadata.name} is changing nodes`;
   const drained = nodes.find(({ metadata }) => metadata.annotations?.[DRAIN_ANNOTATION]);
   return drained && `a NodeChaos drains node ${drained.metadata.name}`;
@@ -105,7 +107,7 @@ function whyBusy(client: Client, nodes: readonly Node[]): string | undefined {
 
 function volumesAtRiskByNode(client: Client): ReadonlyMap<string, string> {
   const atRisk = new Map<string, string>();
-  for (const volume of listOwn<ReplicatedVolume>(client, REPLICATED_VOLUMES)) {
+  for (const volume of client.informer(REPLICATED_VOLUMES).list()) {
     if (deletionOf(volume)) continue;
     const { metadata, status } = volume;
     const sound = copiesInSync(status).filter((copy) => !isFailed(copy));
@@ -114,9 +116,6 @@ function volumesAtRiskByNode(client: Client): ReadonlyMap<string, string> {
   }
   return atRisk;
 }
-
-const listOwn = <T>(client: Client, kind: string) =>
-  client.informer(kind as KindName).list() as readonly unknown[] as readonly T[];
 
 const byName = (a: Pick<KubeObject, 'metadata'>, b: Pick<KubeObject, 'metadata'>): number =>
   a.metadata.name < b.metadata.name ? -1 : 1;

@@ -7,14 +7,14 @@ import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
 import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-import { sameStatus } from '../../../../../agents/common/writes.ts';
+import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { KindName, ReconcileResult } from '../../../../client/types.ts';
+import { runReconciler } from '../../../../client/reconciler.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboots/reboot-policy.ts';
+import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboot-policy.ts';
 import { decideReboot, type Step } from './decide-reboot.ts';
 import { decideStatus, REMEDIES, type Standing } from './decide-status.ts';
 import type { RebootPorts } from './facts.ts';
@@ -38,7 +38,7 @@ export function runReboots(controller: ControllerContext, ports: RebootPorts): P
     concurrency: 1,
     timeoutMs: 'none',
     watches: [
-      { kind: REBOOT_POLICIES, keys: () => [KEY] } as unknown as ReconcilerWatch,
+      { kind: REBOOT_POLICIES.name, keys: () => [KEY] },
       {
         kind: 'Node',
         keys: ({ metadata }) => (metadata.annotations?.[REBOOT_ANNOTATION] ? [KEY] : []),
@@ -66,7 +66,7 @@ async function reconcile(context: Context, ports: RebootPorts): Promise<Reconcil
   if (step && node) await perform(context, node, step);
   if (step?.kind === 'note' || step?.kind === 'end') return { kind: 'again', afterMs: 0 };
   for (const [policy, facts] of policies) {
-    await writeStatus(context, policy, decideStatus(facts, world, step));
+    await recordStanding(context, policy, decideStatus(facts, world, step));
   }
   if (policies.size === 0) return { kind: 'done' };
   if (step?.node.note) return { kind: 'again', afterMs: AGAIN_MS.active };
@@ -87,7 +87,7 @@ async function perform(context: Context, node: Node, step: Step): Promise<void> 
     case 'note': {
       const note = JSON.stringify({ ...step.note, since: time });
       await patchNode(context, node, { note, result: null, spec: { unschedulable: true } });
-      return tell(context, node, ['Normal', step.note.phase, message]);
+      return recordEvent(context, node, ['Normal', step.note.phase, message]);
     }
     case 'end': {
       const {
@@ -98,7 +98,11 @@ async function perform(context: Context, node: Node, step: Step): Promise<void> 
       const result = JSON.stringify({ reason, message, time, bootId } satisfies RebootResult);
       const spec = note?.wasCordoned ? {} : { unschedulable: null };
       await patchNode(context, node, { note: null, result, spec });
-      return tell(context, node, [reason in REMEDIES ? 'Warning' : 'Normal', reason, message]);
+      return recordEvent(context, node, [
+        reason in REMEDIES ? 'Warning' : 'Normal',
+        reason,
+        message,
+      ]);
     }
     default:
       return unreachable(step);
@@ -126,7 +130,7 @@ async function evictPods(context: Context, node: Node): Promise<void> {
 }
 
 /** Records an event of the node and of its policy. */
-function tell(
+function recordEvent(
   { client, events }: Context,
   node: Node,
   event: readonly [type: 'Normal' | 'Warning', reason: string, message: string],
@@ -136,22 +140,21 @@ function tell(
   if (policy) events.event(policy, ...event);
 }
 
-async function writeStatus(
+async function recordStanding(
   { client, clock, events }: Context,
   policy: RebootPolicy,
   { healthy, ...counts }: Standing,
 ): Promise<void> {
-  const { generation: observedGeneration } = policy.metadata;
+  const observedGeneration = Number(policy.metadata.generation ?? 0);
   const conditions = [{ type: 'Healthy', ...healthy, observedGeneration }];
   const status = withTransitionTimes(
     { ...counts, conditions },
     policy.status,
     isoSeconds(clock.nowMs()),
   );
-  if (sameStatus(status, policy.status)) return;
-  await client.updateStatus(REBOOT_POLICIES as KindName, { ...policy, status } as never);
+  if (!(await writeStatus(client, REBOOT_POLICIES.name, policy, status))) return;
   const { reason, message } = healthy;
-  // The end of an attempt has had its event.
+  // `perform` has recorded the end of an attempt already.
   const isNews = reason !== findCondition(policy, 'Healthy')?.reason && !(reason in REMEDIES);
   if (healthy.status === 'False' && isNews) events.event(policy, 'Warning', reason, message);
 }

@@ -31,7 +31,7 @@ export class Reports {
     return this.#answers.get(name)?.report;
   }
 
-  /** Asks the nodes that are due, and one under way always. Returns the time until the next call. */
+  /** Asks the nodes that are due; one that drains or reboots always is. Returns the time until the next call. */
   async refresh(): Promise<number> {
     const { client, clock } = this.#context;
     const policies = readPolicies(client);

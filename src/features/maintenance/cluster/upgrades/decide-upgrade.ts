@@ -4,15 +4,13 @@ import { deadlineStartMs } from '../../../../../agents/common/times.ts';
 import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
+import { isChangingNodes, isInPhase, type Phase } from '../../kinds/phases.ts';
 import {
-  isChangingNodes,
-  isInPhase,
   type NodeProgress,
   nodeInTurn,
-  type Phase,
   type Upgrade,
   type UpgradeStatus,
-} from '../../kinds/upgrades/upgrade.ts';
+} from '../../kinds/upgrade.ts';
 import {
   inOrder,
   obstacleOfOthers,
@@ -60,7 +58,7 @@ export function decideUpgrade(input: Omit<Round, 'status'>): Decision {
   const fault = note.remedy === undefined ? undefined : lasting(subject, memory.fault, monotonicMs);
   const former = findCondition(upgrade, 'Healthy');
   const message = `${note.message}; ${note.remedy}`;
-  // A new leader does not take back what the one before has reported.
+  // A fault that the former leader has reported stays one, although the new leader's timer restarts.
   const isKnown =
     former?.message === message && nodeInTurn(upgrade)?.name === nodeInTurn({ status })?.name;
   const isFault =

@@ -1,7 +1,8 @@
 /** When a node may be restarted, which one is next, and whether it has come back healthy. Pure. */
 
 import { describeWindow, isWindowOpen } from '../../kinds/maintenance-window.ts';
-import { holdsLevel, type NodeProgress, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
+import { holdsLevel } from '../../kinds/phases.ts';
+import type { NodeProgress, Upgrade } from '../../kinds/upgrade.ts';
 import { isUnderWay } from '../../protocol/installer.ts';
 import {
   type NodeView,
@@ -20,7 +21,7 @@ export function obstacleToInstall(round: Round): Note | undefined {
   }
   const rebooting = rebootOf(round.nodes);
   if (rebooting) return rebooting;
-  // Only the word of a voter counts, which could as well hold the upgrade up by being down.
+  // Only a witness that votes is believed: it could hold the upgrade up anyway, by being down.
   const changing = round.witnesses.find(
     ({ name, report }) =>
       isUnderWay(report?.installation) && round.voters.groups.flat().includes(name),

@@ -10,22 +10,16 @@ import {
   NETWORK_UNAVAILABLE,
 } from '../../../../../agents/common/host-state.ts';
 import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-import type { KindName } from '../../../../client/types.ts';
 import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import {
-  nodeInTurn,
-  UPGRADE_KEYS,
-  type Upgrade,
-  type UpgradeKey,
-} from '../../kinds/upgrades/upgrade.ts';
+import { nodeInTurn, UPGRADE_KEYS, type Upgrade } from '../../kinds/upgrade.ts';
 import { needsReports } from './decide-upgrade.ts';
 import type { UpgradePorts } from './ports.ts';
 import { type Answer, idOf, type NodeView, type Order, type World } from './round.ts';
 
 export type Context = ControllerContext & { readonly ports: UpgradePorts };
 
-type Said = Pick<NodeView, 'report' | 'health'>;
+type Replies = Pick<NodeView, 'report' | 'health'>;
 
 const NOT_ASKED: Voters = { leader: '', groups: [], down: [] };
 
@@ -35,7 +29,7 @@ export async function observe(context: Context, upgrade: Upgrade): Promise<World
   const asks = needsReports(upgrade);
   const said = asks ? await askNodes(context, upgrade) : undefined;
   const voters = asks ? await ports.observeVoters() : NOT_ASKED;
-  const keys = (await client.list(UPGRADE_KEYS as KindName)).items as unknown as UpgradeKey[];
+  const { items: keys } = await client.list(UPGRADE_KEYS.name);
   const nodes = members.map((member) => {
     const node = client.informer('Node').get({ name: member.name });
     const isRebooting = node?.metadata.annotations?.[REBOOT_ANNOTATION] !== undefined;
@@ -63,7 +57,7 @@ export async function observe(context: Context, upgrade: Upgrade): Promise<World
 }
 
 /** All nodes, and the witnesses that have an installer. */
-export const takersOfOrders = (ports: UpgradePorts): { readonly name: string }[] => [
+export const recipientsOf = (ports: UpgradePorts): { readonly name: string }[] => [
   ...ports.members(),
   ...ports.witnesses().filter(({ isTooOld }) => !isTooOld),
 ];
@@ -74,14 +68,16 @@ export async function send(context: Context, orders: readonly Order[]): Promise<
   const answers: Answer[] = [];
   await inBatches(orders, async ({ node, order }) => {
     signal.throwIfAborted();
-    const report = await ports.installers.send(node, order, signal).catch(silence(context, node));
+    const report = await ports.installers
+      .send(node, order, signal)
+      .catch(logSilence(context, node));
     if (report) answers.push({ node, order, report });
   });
   return answers;
 }
 
-async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string, Said>> {
-  const said = new Map<string, Said>();
+async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string, Replies>> {
+  const said = new Map<string, Replies>();
   const turn = nodeInTurn(upgrade);
   if (turn) {
     const own = await ask(context, turn.name, turn.baseline?.time);
@@ -89,17 +85,17 @@ async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string,
     // The others matter only until its installation has begun.
     if (own.report === undefined || own.report.installation?.id === idOf(upgrade)) return said;
   }
-  const others = takersOfOrders(context.ports).filter(({ name }) => !said.has(name));
+  const others = recipientsOf(context.ports).filter(({ name }) => !said.has(name));
   await inBatches(others, async ({ name }) => said.set(name, await ask(context, name)));
   return said;
 }
 
 /** Pods that were created after `until` do not count. */
-async function ask(context: Context, name: string, until?: string): Promise<Said> {
+async function ask(context: Context, name: string, until?: string): Promise<Replies> {
   const { client, ports, signal } = context;
   const [[answer], own] = await Promise.all([
     send(context, [{ node: name, order: { action: 'report' } }]),
-    ports.healthOf(name, signal).catch(silence(context, name)),
+    ports.healthOf(name, signal).catch(logSilence(context, name)),
   ]);
   if (own === undefined) return { report: answer?.report };
   const unreadyPods = [...allPodsOn(client.informer('Pod'), name)]
@@ -113,6 +109,6 @@ async function ask(context: Context, name: string, until?: string): Promise<Said
 }
 
 /** Each node is silent for a while in its turn. The decision reports a silence that lasts. */
-function silence({ logger }: Context, node: string): (error: unknown) => undefined {
+function logSilence({ logger }: Context, node: string): (error: unknown) => undefined {
   return (error) => void logger.debug({ node, reason: messageOf(error) }, 'a node did not answer');
 }

@@ -3,24 +3,17 @@
 import { addNodeIndex } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isNodeReady } from '../../../../../agents/common/host-state.ts';
 import { UPGRADING_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-import { sameStatus } from '../../../../../agents/common/writes.ts';
-import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { writeStatus } from '../../../../../agents/common/writes.ts';
+import { runReconciler } from '../../../../client/reconciler.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import {
-  byCreation,
-  hasEnded,
-  nodeInTurn,
-  UPGRADE_KEYS,
-  UPGRADES,
-  type Upgrade,
-} from '../../kinds/upgrades/upgrade.ts';
+import { byCreation, hasEnded } from '../../kinds/phases.ts';
+import { nodeInTurn, UPGRADE_KEYS, UPGRADES, type Upgrade } from '../../kinds/upgrade.ts';
 import { decideUpgrade } from './decide-upgrade.ts';
-import { type Context, observe, send, takersOfOrders } from './observe.ts';
+import { type Context, observe, recipientsOf, send } from './observe.ts';
 import { idOf, type Memory, type World } from './round.ts';
 
-const KIND = UPGRADES as KindName;
 const FINALIZER = 'skein.io/upgrade';
 const ROUND_MS = 1000;
 /** Between turns, the pause is this share of the time without a change: the link may be metered. */
@@ -39,7 +32,8 @@ export async function reconcileUpgrades(context: Context): Promise<void> {
     name: 'upgrades',
     timeoutMs: 'none',
     watches: [
-      ...[UPGRADES, UPGRADE_KEYS].map((kind) => ({ kind, keys }) as ReconcilerWatch),
+      { kind: UPGRADES.name, keys },
+      { kind: UPGRADE_KEYS.name, keys },
       { kind: 'Node', prefilter: [UPGRADING_ANNOTATION], keys },
     ],
     reconcile: () => rounds.run(),
@@ -59,7 +53,7 @@ class Rounds {
 
   async run(): Promise<ReconcileResult> {
     const { client, clock } = this.#context;
-    const all = ((await client.list(KIND)).items as unknown as Upgrade[]).toSorted(byCreation);
+    const all = (await client.list(UPGRADES.name)).items.toSorted(byCreation);
     // A turn is written in one round and gets its first order in the next, so this comes between.
     await this.#markNodes(all);
     for (const id of this.#memories.keys()) {
@@ -92,10 +86,9 @@ class Rounds {
       memory: remembered,
     });
     const next = { ...upgrade, status };
-    if (!sameStatus(status, upgrade.status)) {
-      await context.client.updateStatus(KIND, next as KindMap[KindName]);
+    if (await writeStatus(context.client, UPGRADES.name, upgrade, status)) {
       this.#changedMs = world.monotonicMs;
-      this.#tell(upgrade, next);
+      this.#recordEvent(upgrade, next);
     }
     this.#memories.set(idOf(upgrade), { ...memory, answers: await send(context, orders) });
     if (!nodeInTurn(upgrade) && nodeInTurn(next)?.name === world.voters.leader)
@@ -113,14 +106,14 @@ class Rounds {
     });
   }
 
-  #tell(before: Upgrade, after: Upgrade): void {
-    const gist = (upgrade: Upgrade): string => {
+  #recordEvent(before: Upgrade, after: Upgrade): void {
+    const verdictOf = (upgrade: Upgrade): string => {
       const { status, reason } = findCondition(upgrade, 'Healthy') ?? {};
       return `${status} ${reason}`;
     };
     const healthy = findCondition(after, 'Healthy');
     const beginsTurn = !nodeInTurn(before) && nodeInTurn(after);
-    if (healthy === undefined || (gist(before) === gist(after) && !beginsTurn)) return;
+    if (healthy === undefined || (verdictOf(before) === verdictOf(after) && !beginsTurn)) return;
     const type = healthy.status === 'True' ? 'Normal' : 'Warning';
     this.#context.events.event(after, type, healthy.reason, healthy.message);
   }
@@ -148,7 +141,7 @@ class Rounds {
     const order = { action: 'release', id: idOf(upgrade), digests } as const;
     await send(
       this.#context,
-      takersOfOrders(this.#context.ports).map(({ name }) => ({ node: name, order })),
+      recipientsOf(this.#context.ports).map(({ name }) => ({ node: name, order })),
     );
     await this.#setFinalizers(
       upgrade,
@@ -159,7 +152,7 @@ class Rounds {
   async #setFinalizers({ metadata }: Upgrade, finalizers: readonly string[] = []): Promise<void> {
     const { name, resourceVersion } = metadata;
     const body = { metadata: { resourceVersion, finalizers } };
-    await this.#context.client.patch(KIND, { name }, { type: 'merge', body });
+    await this.#context.client.patch(UPGRADES.name, { name }, { type: 'merge', body });
   }
 }
 

@@ -1,7 +1,7 @@
 /** What goes into one round of decision, and what comes out. Pure. */
 
 import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
-import type { NodeProgress, Upgrade, UpgradeStatus } from '../../kinds/upgrades/upgrade.ts';
+import type { NodeProgress, Upgrade, UpgradeStatus } from '../../kinds/upgrade.ts';
 import type { OwnHealth } from '../../protocol/health.ts';
 import type { InstallerOrder, InstallerReport, PackageTerms } from '../../protocol/installer.ts';
 import type { Member, WitnessMember } from './ports.ts';
@@ -54,7 +54,7 @@ export type Note = {
   /** Makes it a fault, once it has lasted for `patienceMs` (default 0). */
   readonly remedy?: string;
   readonly patienceMs?: number;
-  /** For a fault at the end: no later round could take it back. Default: false. */
+  /** Makes Healthy Unknown. It is for a fault at the end, which no round could clear. Default: false. */
   readonly isUnknown?: boolean;
 };
 

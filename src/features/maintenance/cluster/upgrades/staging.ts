@@ -1,6 +1,6 @@
 /** Brings each node its package and has it verified there, which changes nothing. Pure. */
 
-import type { NodeProgress, UpgradePackage, UpgradeStatus } from '../../kinds/upgrades/upgrade.ts';
+import type { NodeProgress, UpgradePackage, UpgradeStatus } from '../../kinds/upgrade.ts';
 import type { Preparation } from '../../protocol/installer.ts';
 import { unavailable } from './gates.ts';
 import {
@@ -20,7 +20,7 @@ type Staging = { status: UpgradeStatus; orders: Order[]; note?: Note | undefined
 type Failure = { readonly reason: string; readonly message: string };
 
 /** Failures that often end without a person. */
-export const PASSING = [
+export const TRANSIENT_REASONS = [
   'DpkgUnavailable',
   'InstallationUnderWay',
   'PackageUnavailable',
@@ -57,7 +57,7 @@ export function stage(round: Round): Staging {
   return { status, orders, note: obstacle ?? { reason: 'Staging', message } };
 }
 
-/** Only a replica's word counts: a worker may be untrusted. */
+/** Takes the version only from a replica, since a worker may be untrusted. */
 function versionOf(round: Round): string | undefined {
   for (const { name, isReplica } of round.nodes) {
     const preparation = answerOf(round, name, 'prepare')?.preparation;
@@ -66,7 +66,7 @@ function versionOf(round: Round): string | undefined {
   return undefined;
 }
 
-/** What a machine's report, and its answer to `prepare`, make of its state. */
+/** The state of a machine, given its report and its answer to `prepare`. */
 export function progressOf(
   round: Round,
   { name, report }: NodeView,
@@ -156,6 +156,6 @@ function fetchOf({ memory }: Round, name: string, digest: string): Preparation |
 function failureNote(node: string, { reason, message }: Failure): Note {
   const [, what = message, remedy = 'mend that, or delete this Upgrade'] =
     /^(.*); (.*)$/.exec(message) ?? [];
-  const patienceMs = PASSING.includes(reason) ? PATIENCE_MS : 0;
+  const patienceMs = TRANSIENT_REASONS.includes(reason) ? PATIENCE_MS : 0;
   return { reason, message: `${node}: ${what}`, remedy, patienceMs };
 }

@@ -1,7 +1,7 @@
 /** The turn of one node: to the new version, or back. Pure. */
 
 import { unreachable } from '../../../../lib/invariant.ts';
-import type { NodeProgress } from '../../kinds/upgrades/upgrade.ts';
+import type { NodeProgress } from '../../kinds/upgrade.ts';
 import type { Installation, InstallerOrder } from '../../protocol/installer.ts';
 import { obstacleToInstall, regressionOf } from './gates.ts';
 import {
@@ -104,12 +104,12 @@ function begin(round: Round, turn: NodeProgress, { name, report }: NodeView): St
   const install = { action: 'install', ...terms, confirmSeconds: confirmSecondsOf(round) } as const;
   const preparation = answerOf(round, name, 'install')?.preparation;
   if (preparation?.phase !== 'Failed') return turnStep(round, turn, install);
-  // Staging mends or reports what its checks find. Another failure would pass it again and again.
+  // Staging handles the failures that its checks find. It would miss any other, so that is retried here.
   if (preparation.reason !== 'PreparationFailed') return turnStep(round, turn, withdrawal);
   return turnStep(round, { ...turn, message: preparation.message }, install);
 }
 
-/** It never rejects: the node's guard does, when its time has passed without a confirmation. */
+/** Confirms a version that has stayed healthy. Otherwise the node's guard rolls it back in time. */
 function evaluateTrial(round: Round, turn: NodeProgress, node: NodeView): Step {
   const { upgrade, memory, monotonicMs } = round;
   const regression = regressionOf(round, node, turn);

@@ -6,14 +6,15 @@ import {
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
 import { UPGRADING_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
-import type { KindName } from '../../../../client/types.ts';
-import { hasEnded, UPGRADES, type Upgrade } from '../../kinds/upgrades/upgrade.ts';
+import type { Trigger } from '../../../../../agents/common/until-any.ts';
+import { onFirstUse } from '../../../../extension/first-use.ts';
+import { hasEnded } from '../../kinds/phases.ts';
+import type { Upgrade } from '../../kinds/upgrade.ts';
 import type { UpgradePorts } from './ports.ts';
 
 const FIRST_USE: readonly Trigger[] = [
   {
-    kind: UPGRADES as KindName,
+    kind: 'upgrades.skein.io',
     holds: ({ object }) =>
       !hasEnded(object as Upgrade) || Boolean(object.metadata.finalizers?.length),
   },
@@ -29,14 +30,9 @@ export function createUpgradesController(
   deps: ControllerDeps,
   loadPorts: (term: number) => Promise<UpgradePorts>,
 ): Controller {
-  return controller(
-    deps,
-    { name: 'upgrades', component: 'upgrade-controller' },
-    async (context) => {
-      await untilAny(context.client, FIRST_USE, context.signal);
-      if (context.signal.aborted) return;
-      const { reconcileUpgrades } = await import('./reconcile-upgrades.ts');
-      await reconcileUpgrades({ ...context, ports: await loadPorts(context.term) });
-    },
-  );
+  const run = onFirstUse(FIRST_USE, async (context) => {
+    const { reconcileUpgrades } = await import('./reconcile-upgrades.ts');
+    await reconcileUpgrades({ ...context, ports: await loadPorts(context.term) });
+  });
+  return controller(deps, { name: 'upgrades', component: 'upgrade-controller' }, run);
 }

@@ -1,10 +1,7 @@
 /** Witnesses come after the nodes. One that cannot follow holds up nothing, and is named. Pure. */
 
-import {
-  type NodeProgress,
-  type UpgradeStatus,
-  WITNESS_NOT_UPGRADED,
-} from '../../kinds/upgrades/upgrade.ts';
+import { WITNESS_NOT_UPGRADED } from '../../kinds/phases.ts';
+import type { NodeProgress, UpgradeStatus } from '../../kinds/upgrade.ts';
 import {
   lasting,
   type Note,
@@ -14,7 +11,7 @@ import {
   WITNESS_PATIENCE_MS,
   type World,
 } from './round.ts';
-import { isOlder, PASSING, progressOf, supply } from './staging.ts';
+import { isOlder, progressOf, supply, TRANSIENT_REASONS } from './staging.ts';
 
 /** Without a note there is nothing to wait for. */
 type Outcome = Omit<Step, 'note'> & { readonly note?: Note };
@@ -35,7 +32,7 @@ export function stageWitnesses(round: Round): Outcome {
   const status = withWitnesses(round, all);
   const awaited = all.filter(
     ({ state, reason }) =>
-      state === 'Pending' && (!reason || [...PASSING, SILENT.reason].includes(reason)),
+      state === 'Pending' && (!reason || [...TRANSIENT_REASONS, SILENT.reason].includes(reason)),
   );
   if (awaited.length === 0 || all.some(({ state }) => state === 'Staged')) return { status };
   const views = witnesses.filter(({ name }) => awaited.some((one) => one.name === name));

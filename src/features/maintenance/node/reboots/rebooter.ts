@@ -1,4 +1,4 @@
-/** A node's side of reboots. src/features/maintenance/cluster/reboots/README.md has the whole. */
+/** A node's side of reboots. ../../cluster/reboots/README.md describes the leader's. */
 
 import { readBootId } from '../../../../faults/boot-id.ts';
 import { planRestart, restartHost } from '../../../../faults/node/power.ts';
@@ -29,15 +29,13 @@ export const THIS_MACHINE: Machine = {
 /** The leader repeats its order every few seconds; the system is asked again only after this long. */
 const ATTEMPT_MS = 5 * 60_000;
 
+type Components = { readonly machine: Machine; readonly clock: Clock; readonly log: Logger };
+
 export class Rebooter {
-  readonly #components: { readonly machine: Machine; readonly clock: Clock; readonly log: Logger };
+  readonly #components: Components;
   #attempt: { readonly untilMs: number; readonly outcome: Promise<void> } | undefined;
 
-  constructor(components: {
-    readonly machine: Machine;
-    readonly clock: Clock;
-    readonly log: Logger;
-  }) {
+  constructor(components: Components) {
     this.#components = components;
   }
 

@@ -47,9 +47,9 @@ export class Installer {
     );
   }
 
-  /** As `Installers.send`. An order whose signal fires before its turn has no effect. */
+  /** As `Installers.send`. An order whose signal fires while it is queued has no effect. */
   obey(order: InstallerOrder, signal: AbortSignal): Promise<InstallerReport> {
-    return this.#inTurn(signal, async () => {
+    return this.#exclusively(signal, async () => {
       if (this.#isStopped) throw new SkeinError('aborted', 'the node is stopping');
       const { node, architecture } = this.#machine;
       const preparation = await this.#carryOut(order, await this.#guard.read());
@@ -111,7 +111,7 @@ export class Installer {
     return this.#preparations.advance(order);
   }
 
-  /** Does not wait: the work may be waiting for its turn, which the caller has. */
+  /** Does not wait: the work may be waiting for the mutex, which the caller holds. */
   #cancel(id: string, digests: readonly string[] = []): void {
     void this.#preparations.cancel(
       (order) => ('id' in order && order.id === id) || digests.includes(order.digest),
@@ -125,7 +125,7 @@ export class Installer {
     const path = await this.packages.get(order.digest, { from: [], ...order }, progress);
     if (order.action === 'fetch') return undefined;
     // The checks take dpkg's lock, which would make a guard's dpkg fail.
-    await this.#inTurn(signal, () => this.#guard.requireIdle());
+    await this.#exclusively(signal, () => this.#guard.requireIdle());
     await this.#deps.checkConfigFile().catch((error: unknown) => {
       const text = `this version could not start again: ${messageOf(error)}; correct the file, and add new settings only after the soak time`;
       throw new Refusal('SettingsInvalid', text);
@@ -133,7 +133,7 @@ export class Installer {
     const facts = await preflight(this.#machine, path, order);
     await checkFacts?.(facts);
     if (order.action === 'install') {
-      await this.#inTurn(signal, () =>
+      await this.#exclusively(signal, () =>
         this.#guard.begin({ ...order, path, version: facts.version }),
       );
     }
@@ -147,7 +147,7 @@ export class Installer {
     throw new SkeinError('config-invalid', text);
   }
 
-  async #inTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  async #exclusively<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     const release = await this.#mutex.take('guard', signal);
     try {
       if (signal.aborted) throw abortError(signal);

@@ -1,15 +1,11 @@
 /** The machine whose package is changed, and why it may refuse. */
 
 import { fileURLToPath } from 'node:url';
+import { type System, THIS_SYSTEM } from '../../../../host/upgrade-guard.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
-import { runCommand } from '../../../../lib/linux/command.ts';
 import { VERSION } from '../../../../lib/version.ts';
 
-export type Machine = {
-  /** Precedes the absolute paths of the system; empty except in tests. */
-  readonly root: string;
-  /** As `runCommand`, in that root. */
-  readonly run: (program: string, ...args: string[]) => Promise<string>;
+export type Machine = System & {
   /** As dpkg names it. */
   readonly architecture: string;
   /** The service that the guard restarts and watches. Default: skein. */
@@ -18,15 +14,8 @@ export type Machine = {
   readonly node: { readonly pid: number; readonly version: string; readonly directory: string };
 };
 
-const COMMAND_DEADLINE_MS = 120_000;
-
 export const THIS_MACHINE: Machine = {
-  root: '',
-  run: (program, ...args) =>
-    runCommand(program, args, {
-      deadlineMs: COMMAND_DEADLINE_MS,
-      env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' },
-    }),
+  ...THIS_SYSTEM,
   architecture: process.arch === 'x64' ? 'amd64' : process.arch,
   node: {
     pid: process.pid,

@@ -33,7 +33,7 @@ import {
 } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 import { SITE_BUNDLE_DEFINITION } from '../../../../../src/features/fleet/kinds/site-bundle-definition.ts';
 import { bundlePorts } from '../../../../../src/features/fleet/wiring/bundle-ports.ts';
-import { UPGRADE_DEFINITION } from '../../../../../src/features/maintenance/kinds/upgrades/definitions.ts';
+import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../../../src/lib/logger.ts';
 import type { Random } from '../../../../../src/lib/random.ts';
@@ -102,7 +102,7 @@ export async function startBundles(t: Test) {
   const started = Promise.withResolvers<HubContext>();
   const fleet = await TestFleet.start({
     controllers: ['deployment', 'replicaset', 'statefulset', 'service-account'],
-    definitions: [SITE_BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION, UPGRADE_DEFINITION],
+    definitions: [SITE_BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION, UPGRADES.definition()],
     siteParts: (cluster) => [bundlesPart(cluster)],
     hubParts: (cluster) => [
       async (context) => {

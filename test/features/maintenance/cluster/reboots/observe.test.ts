@@ -3,8 +3,8 @@
 import t from 'tap';
 import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { observe } from '../../../../../src/features/maintenance/cluster/reboots/observe.ts';
-import { REBOOT_POLICIES } from '../../../../../src/features/maintenance/kinds/reboots/reboot-policy.ts';
-import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import { REBOOT_POLICIES } from '../../../../../src/features/maintenance/kinds/reboot-policy.ts';
+import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import {
   type Copy,
   REPLICATED_VOLUMES,
@@ -20,7 +20,7 @@ const beside = (copy: Copy, status = {}): Stored => [
   REPLICATED_VOLUMES,
   volumeWith([inSync('a'), copy], status),
 ];
-const policy = (spec: object): Stored => [REBOOT_POLICIES, { spec }];
+const policy = (spec: object): Stored => [REBOOT_POLICIES.name, { spec }];
 
 function obstacleOf([kind, object]: Stored): string {
   const informers = new FakeInformers();
@@ -38,8 +38,8 @@ const CASES: Record<string, readonly [Stored, string]> = {
   'its file is missing': [beside(inSync('b', { problem: 'gone' })), 'volume'],
   'its disk has failed': [beside(inSync('b', { failedAt: 'then' })), 'volume'],
   'nobody has used the volume': [beside(behind('b'), { isProvisioned: false }), 'none'],
-  'an Upgrade runs': [[UPGRADES, { status: { phase: 'Upgrading' } }], 'is changing nodes'],
-  'it soaks': [[UPGRADES, { status: { phase: 'Soaking' } }], 'none'],
+  'an Upgrade runs': [[UPGRADES.name, { status: { phase: 'Upgrading' } }], 'is changing nodes'],
+  'it soaks': [[UPGRADES.name, { status: { phase: 'Soaking' } }], 'none'],
   'an experiment drains a node': [
     ['Node', { ...node('b'), metadata: { name: 'b', annotations: { [DRAIN_ANNOTATION]: 'x' } } }],
     'drains node b',

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { RESULT_ANNOTATION } from '../../../../../src/features/maintenance/cluster/reboots/reboot-result.ts';
-import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import { REPLICATED_VOLUMES } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { POLICIES, Site } from './site.ts';
 
@@ -11,8 +11,8 @@ const only = (name: string) => ({ nodeSelector: { 'kubernetes.io/hostname': name
 
 async function beginUpgrade(site: Site): Promise<void> {
   const packages = [{ architecture: 'amd64', digest: `sha256:${'a'.repeat(64)}` }];
-  await site.create('Upgrade', UPGRADES, 'next', { packages });
-  await site.patch(UPGRADES, 'next', { status: { phase: 'Upgrading', nodes: [] } });
+  await site.create('Upgrade', UPGRADES.name, 'next', { packages });
+  await site.patch(UPGRADES.name, 'next', { status: { phase: 'Upgrading', nodes: [] } });
 }
 
 t.test('reboots: nodes are drained and take turns, the leader last', async (t) => {
@@ -72,7 +72,7 @@ t.test('reboots: nothing begins while any guard fails', async (t) => {
   for (const [verdict, lift] of [
     [/suspend/, () => site.patch(POLICIES, 'all', { spec: { suspend: false } })],
     [/window .* is closed/, () => site.cluster.clock.advance(HOUR_MS)],
-    [/Upgrade next/, () => site.patch(UPGRADES, 'next', { status: { phase: 'Soaking' } })],
+    [/Upgrade next/, () => site.patch(UPGRADES.name, 'next', { status: { phase: 'Soaking' } })],
     [/n3 is not healthy/, () => site.machine('n3').setUp(true)],
     [/witness.* is down/, () => site.votersDown.pop()],
     [/volume pvc-.* are not in sync/, () => setCopy('InSync')],

@@ -9,12 +9,8 @@ import { createRebootsController } from '../../../../../src/features/maintenance
 import '../../../../../src/features/maintenance/cluster/reboots/reconcile-reboots.ts';
 import type { ActorRef } from '../../../../../src/actors/types.ts';
 import type { KindName } from '../../../../../src/client/types.ts';
-import { REBOOT_POLICY_DEFINITION } from '../../../../../src/features/maintenance/kinds/reboots/definition.ts';
-import {
-  REBOOT_POLICIES,
-  type RebootPolicy,
-} from '../../../../../src/features/maintenance/kinds/reboots/reboot-policy.ts';
-import { UPGRADE_DEFINITION } from '../../../../../src/features/maintenance/kinds/upgrades/definitions.ts';
+import { REBOOT_POLICIES } from '../../../../../src/features/maintenance/kinds/reboot-policy.ts';
+import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import {
   type Machine,
   Rebooter,
@@ -23,10 +19,10 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { REPLICATED_VOLUME_KIND } from '../../../../../src/resources/storage/replicated/definition.ts';
 import { FakeNodes, node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 
-export const POLICIES = REBOOT_POLICIES as KindName;
+export const POLICIES = REBOOT_POLICIES.name;
 const DEFINITIONS = [
-  REBOOT_POLICY_DEFINITION,
-  UPGRADE_DEFINITION,
+  REBOOT_POLICIES.definition(),
+  UPGRADES.definition(),
   REPLICATED_VOLUME_KIND.definition(),
 ];
 const STEP_MS = 500;
@@ -184,8 +180,7 @@ export class Site {
 
   /** The condition Healthy, as `True Idle: ...`. */
   verdict(name = 'all'): string {
-    const policy: unknown = this.cluster.client.informer(POLICIES).get({ name });
-    const healthy = (policy as RebootPolicy | undefined)?.status?.conditions[0];
+    const healthy = this.cluster.client.informer(POLICIES).get({ name })?.status?.conditions?.[0];
     return `${healthy?.status} ${healthy?.reason}: ${healthy?.message}`;
   }
 

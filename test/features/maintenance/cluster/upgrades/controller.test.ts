@@ -8,20 +8,16 @@ import type { KindName } from '../../../../../src/client/types.ts';
 import type { UpgradePorts } from '../../../../../src/features/maintenance/cluster/upgrades/ports.ts';
 import { createUpgradesController } from '../../../../../src/features/maintenance/cluster/upgrades/upgrades-controller.ts';
 import {
-  UPGRADE_DEFINITION,
-  UPGRADE_KEY_DEFINITION,
-} from '../../../../../src/features/maintenance/kinds/upgrades/definitions.ts';
-import {
   UPGRADE_KEYS,
   UPGRADES,
   type Upgrade,
-} from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
-import { isLevelHeld } from '../../../../../src/features/maintenance/wiring/level-hold.ts';
+} from '../../../../../src/features/maintenance/kinds/upgrade.ts';
+import { replica } from '../../../../../src/features/maintenance/replica.ts';
 import { node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 import { until } from '../../../../support/until.ts';
 import { FakeSite, packagesOf } from './fake-site.ts';
 
-const KIND = UPGRADES as KindName;
+const KIND = UPGRADES.name;
 const PAIR = generateKeyPairSync('ed25519');
 
 async function start(t: Test) {
@@ -42,7 +38,7 @@ async function start(t: Test) {
   t.teardown(() => cluster.stop());
   const { client, clock } = cluster;
   await cluster.lead('custom-resources', 'upgrades');
-  await cluster.apply(structuredClone([UPGRADE_DEFINITION, UPGRADE_KEY_DEFINITION]));
+  await cluster.apply(structuredClone([UPGRADES.definition(), UPGRADE_KEYS.definition()]));
   await cluster.apply(site.machines.map(({ name }) => node(name)));
   await cluster.pass(100);
   const create = (resource: string, kind: string, spec: object) =>
@@ -50,9 +46,9 @@ async function start(t: Test) {
       resource as KindName,
       { apiVersion: 'skein.io/v1', kind, metadata: { name: 'a' }, spec } as never,
     );
-  const trust = (publicKey: unknown) => create(UPGRADE_KEYS, 'UpgradeKey', { publicKey });
+  const trust = (publicKey: unknown) => create(UPGRADE_KEYS.name, 'UpgradeKey', { publicKey });
   await trust(PAIR.publicKey.export({ type: 'spki', format: 'pem' }));
-  await create(UPGRADES, 'Upgrade', {
+  await create(UPGRADES.name, 'Upgrade', {
     packages: packagesOf('6'),
     stableSeconds: 2,
     healthTimeoutSeconds: 30,
@@ -76,14 +72,14 @@ async function start(t: Test) {
 
 t.test('upgrades: the level is held until the soak ends, and then no undo is taken', async (t) => {
   const { site, cluster, read, patch, runUntil } = await start(t);
-  t.notOk(isLevelHeld(cluster.store));
+  t.notOk(replica.holdsLevel?.(cluster.store));
   await runUntil(() => site.get('n1').isChanging);
   t.equal(site.leader, 'n2', 'the leader has handed over');
   await runUntil(() => read()?.status?.phase === 'Soaking');
-  t.ok(isLevelHeld(cluster.store));
+  t.ok(replica.holdsLevel?.(cluster.store));
   await patch({ soakSeconds: 0 });
   await runUntil(() => !read()?.metadata.finalizers?.length);
-  t.notOk(isLevelHeld(cluster.store));
+  t.notOk(replica.holdsLevel?.(cluster.store));
   t.strictSame(
     site.machines.flatMap(({ packages }) => [...packages]),
     [],
@@ -113,7 +109,7 @@ t.test('upgrades: a deleted one ends its turn, in which the node keeps its pods'
   };
   await runUntil(() => site.get('n2').isChanging);
   await cluster.client.delete(KIND, { name: 'a' });
-  t.ok(isLevelHeld(cluster.store));
+  t.ok(replica.holdsLevel?.(cluster.store));
   t.ok(await graceAfterSilence());
   await runUntil(() => read() === undefined);
   t.strictSame([site.versions(), site.get('n2').installation?.phase], ['565', 'Confirmed']);

@@ -1,7 +1,7 @@
 /** Machines that obey the installer's contract, a second at a time. */
 
 import type { Voters } from '../../../../../src/extension/disruption/observe-voters.ts';
-import type { UpgradePackage } from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import type { UpgradePackage } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import type {
   Installation,
   InstallerOrder,
@@ -20,7 +20,7 @@ const STEP_SECONDS = 3;
 
 /** A version is one digit, with which its digests end. */
 export const packagesOf = (version: string): UpgradePackage[] =>
-  ['amd64', 'arm64'].map((architecture, index) => ({
+  (['amd64', 'arm64'] as const).map((architecture, index) => ({
     architecture,
     digest: `sha256:${String(index).repeat(63)}${version}`,
     url: `http://packages.invalid/${architecture}.deb`,

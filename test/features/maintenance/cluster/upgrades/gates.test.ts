@@ -16,12 +16,14 @@ import type {
 import { stage } from '../../../../../src/features/maintenance/cluster/upgrades/staging.ts';
 import {
   holdsLevel,
-  type NodeProgress,
   PHASES,
   type Phase,
-  type Upgrade,
-  type UpgradeSpec,
-} from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+} from '../../../../../src/features/maintenance/kinds/phases.ts';
+import type {
+  NodeProgress,
+  Upgrade,
+  UpgradeSpec,
+} from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import type { Installation } from '../../../../../src/features/maintenance/protocol/installer.ts';
 import { packagesOf } from './fake-site.ts';
 
@@ -222,7 +224,7 @@ t.test('upgrades: the nodes whose loss costs the least go first', async (t) => {
 });
 
 t.test('upgrades: the feature level is held while a node may return', async (t) => {
-  const holding = PHASES.filter((phase) => holdsLevel({ status: { phase, nodes: [] } }));
+  const holding = PHASES.filter((phase) => holdsLevel({ status: { phase } }));
   t.strictSame(holding, ['Upgrading', 'Soaking', 'Failed', 'Undoing']);
 });
 

@@ -7,13 +7,12 @@ import type {
   Order,
   World,
 } from '../../../../../src/features/maintenance/cluster/upgrades/round.ts';
+import { hasEnded, holdsLevel } from '../../../../../src/features/maintenance/kinds/phases.ts';
 import {
-  hasEnded,
-  holdsLevel,
   nodeInTurn,
   type Upgrade,
   type UpgradeSpec,
-} from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+} from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import { FakeSite, packagesOf } from './fake-site.ts';
 
 const SPEC = {

@@ -2,10 +2,7 @@
 
 import { equal, ok } from 'node:assert/strict';
 import t from 'tap';
-import {
-  hasEnded,
-  isInPhase,
-} from '../../../../../src/features/maintenance/kinds/upgrades/upgrade.ts';
+import { hasEnded, isInPhase } from '../../../../../src/features/maintenance/kinds/phases.ts';
 import { type Random, seededRandom } from '../../../../../src/lib/random.ts';
 import { Machine } from './fake-site.ts';
 import { Rollout } from './rollout.ts';

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { Guard } from '../../../../../src/features/maintenance/node/upgrades/guard.ts';
+import { GuardFiles } from '../../../../../src/host/upgrade-guard.ts';
 import { testdir } from '../../../../support/testdir.ts';
 
 /** An attempt from version 1 to 2. `found` is its state, and then the names of further files. */
@@ -15,8 +16,10 @@ function attempt(t: Test, found: string, { version = '2', dataDir = '/data' } = 
   };
   const root = testdir(t, { var: { lib: { 'skein-upgrade': files } } });
   const node = { pid: 1, version, directory: root };
+  const machine = { root, node, architecture: 'amd64', run: async () => '' };
   return {
-    guard: new Guard(dataDir, { root, node, architecture: 'amd64', run: async () => '' }),
+    guard: new Guard(dataDir, machine),
+    files: new GuardFiles(dataDir, machine),
     hasOld: () => existsSync(`${root}/var/lib/skein-upgrade/old.deb`),
   };
 }
@@ -45,9 +48,9 @@ t.test(
   async (t) => {
     const refusal = /is under way/;
     for (const state of ['Installing', 'RollingBack', 'Trial']) {
-      const { guard, hasOld } = attempt(t, `${state} old.deb`);
+      const { guard, files, hasOld } = attempt(t, `${state} old.deb`);
       await t.rejects(guard.begin({ id: 'b', path: '', version: '3', confirmSeconds: 1 }), refusal);
-      if (state !== 'Trial') await t.rejects(guard.uninstall(), refusal);
+      if (state !== 'Trial') await t.rejects(files.uninstall(), refusal);
       t.ok(hasOld(), state);
     }
     for (const [state, dataDir, stays] of [
@@ -55,8 +58,8 @@ t.test(
       ['Confirmed', '/data', false],
       ['Trial', '/lab', true],
     ] as const) {
-      const { guard, hasOld } = attempt(t, `${state} old.deb`, { dataDir });
-      await guard.uninstall();
+      const { files, hasOld } = attempt(t, `${state} old.deb`, { dataDir });
+      await files.uninstall();
       t.equal(hasOld(), stays, `${state} ${dataDir}`);
     }
   },

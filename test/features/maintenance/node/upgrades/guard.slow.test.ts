@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { Guard } from '../../../../../src/features/maintenance/node/upgrades/guard.ts';
+import { GuardFiles } from '../../../../../src/host/upgrade-guard.ts';
 import {
   BOOT,
   CONFIRMING,
@@ -206,10 +206,11 @@ for (const [version, phase] of [
 
 await test('only its own node removes it, and not while files change', async (t, machine) => {
   await machine.begin({ trial: CONFIRMING });
-  await t.rejects(machine.guardOf('1').uninstall(), /under way/);
+  const files = new GuardFiles(machine.dataDir, machine.seenBy('1'));
+  await t.rejects(files.uninstall(), /under way/);
   await machine.shell(BOOT);
-  await new Guard('/srv/another', machine.seenBy('2')).uninstall();
+  await new GuardFiles('/srv/another', machine.seenBy('2')).uninstall();
   t.not(await machine.shell(TRACES), '');
-  await machine.guardOf('2').uninstall();
+  await files.uninstall();
   t.equal(await machine.shell(TRACES), '');
 });

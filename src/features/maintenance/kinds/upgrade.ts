@@ -1,34 +1,50 @@
-/** The CustomResourceDefinitions of Upgrade and UpgradeKey. They must not be modified. */
+/** The kinds Upgrade and UpgradeKey. Pure. */
 
-import {
-  CONDITIONS_SCHEMA,
-  HEALTHY_COLUMN,
-} from '../../../../resources/apiextensions/condition-schema.ts';
+import type { Infer } from '../../../lib/schema.ts';
+import { CONDITIONS, HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
-  ownDefinition,
+  declareCustomKind,
   rootSchema,
-} from '../../../../resources/apiextensions/own-definition.ts';
+  type Stored,
+} from '../../../resources/declared/kind.ts';
 import {
   about,
+  annotated,
   checked,
   choice,
+  flag,
   int32,
   keyedBy,
   list,
   object,
   orElse,
   rule,
-  type Schema,
   text,
-} from '../../../../resources/apiextensions/schema-builders.ts';
-import { toOpenApi } from '../../../../resources/declared/schema.ts';
-import { WINDOW_SCHEMA } from '../maintenance-window.ts';
-import { DEFAULT_SECONDS, END_PHASES, NODE_STATES, PHASES } from './upgrade.ts';
+} from '../../../resources/declared/schema.ts';
+import type { Condition } from '../../../resources/generated/kinds.ts';
+import { WINDOW_SCHEMA } from './maintenance-window.ts';
+import { DEFAULT_SECONDS, END_PHASES, PHASES } from './phases.ts';
 
-const string: Schema = { type: 'string' };
-const time: Schema = { type: 'string', format: 'date-time' };
-const flag = orElse(false, { type: 'boolean' });
+export type Upgrade = Omit<Stored<typeof UPGRADES>, 'status'> & { readonly status?: UpgradeStatus };
+export type UpgradeKey = Stored<typeof UPGRADE_KEYS>;
+export type UpgradeSpec = Infer<typeof SPEC>;
+export type UpgradePackage = Infer<typeof PACKAGE>;
+export type NodeProgress = Infer<typeof NODE>;
+/** The controller writes every field of a condition. */
+export type UpgradeStatus = Omit<Infer<typeof STATUS>, 'conditions'> & {
+  readonly conditions?: readonly Condition[];
+};
+
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [UPGRADES.name]: Upgrade;
+    [UPGRADE_KEYS.name]: UpgradeKey;
+  }
+}
+
+const time = annotated({ format: 'date-time' }, text());
+const offByDefault = orElse(false, flag);
 
 const PACKAGE = object({
   'architecture!': choice('amd64', 'arm64'),
@@ -50,7 +66,7 @@ const SPEC = object({
       'self.map(p, p.digest) == oldSelf.map(p, p.digest)',
     ),
   ),
-  window: toOpenApi(WINDOW_SCHEMA),
+  window: WINDOW_SCHEMA,
   stableSeconds: about(
     'How long each node has to stay healthy.',
     orElse(DEFAULT_SECONDS.stable, int32(1, 900)),
@@ -63,33 +79,39 @@ const SPEC = object({
     'How long an undo stays possible after the last node. 0 ends that time at once.',
     orElse(DEFAULT_SECONDS.soak, int32(0, 90 * 86_400)),
   ),
-  allowDowngrade: about('Accepts a package that is older than a node.', flag),
+  allowDowngrade: about('Accepts a package that is older than a node.', offByDefault),
   undo: checked(
-    about('Returns the nodes to the versions that they had before, also outside the window.', flag),
+    about(
+      'Returns the nodes to the versions that they had before, also outside the window.',
+      offByDefault,
+    ),
     rule('an undo cannot be taken back; create another Upgrade', 'self || !oldSelf'),
   ),
 });
 
 const NODE = object({
-  'name!': string,
-  'state!': about('A node that is Current had the version already.', choice(...NODE_STATES)),
-  fromVersion: string,
-  reason: string,
-  message: string,
+  'name!': text(),
+  'state!': about(
+    'A node that is Current had the version already.',
+    choice('Pending', 'Staged', 'Current', 'Installing', 'Upgraded', 'Failed', 'Undoing', 'Undone'),
+  ),
+  fromVersion: text(),
+  reason: text(),
+  message: text(),
   baseline: about(
     'What was wrong before its turn, and so does not count against the new version.',
-    object({ 'time!': time, 'faults!': list(string), 'unreadyPods!': int32(0) }),
+    object({ 'time!': time, 'faults!': list(text()), 'unreadyPods!': int32(0) }),
   ),
 });
 
 const STATUS = object({
   'phase!': choice(...PHASES),
-  version: about('That of the packages, once a replica has verified one.', string),
-  progress: about('How many of the nodes have it.', string),
+  version: about('That of the packages, once a replica has verified one.', text()),
+  progress: about('How many of the nodes have it.', text()),
   level: about('The feature level before the first node changed.', int32(1)),
   soakStartTime: time,
   'nodes!': list(NODE),
-  conditions: CONDITIONS_SCHEMA,
+  conditions: CONDITIONS,
 });
 
 const UPGRADE = checked(
@@ -120,7 +142,9 @@ const KEY = rootSchema(
   { 'spec!': object({ 'publicKey!': about('An Ed25519 public key in PEM.', PUBLIC_KEY) }) },
 );
 
-export const UPGRADE_DEFINITION = ownDefinition('Upgrade', {
+export const UPGRADES = declareCustomKind({
+  name: 'upgrades.skein.io',
+  kind: 'Upgrade',
   schema: UPGRADE,
   columns: [
     { name: 'Version', type: 'string', jsonPath: '.status.version' },
@@ -132,6 +156,12 @@ export const UPGRADE_DEFINITION = ownDefinition('Upgrade', {
   ],
 });
 
-export const UPGRADE_KEY_DEFINITION = ownDefinition('UpgradeKey', {
+export const UPGRADE_KEYS = declareCustomKind({
+  name: 'upgradekeys.skein.io',
+  kind: 'UpgradeKey',
   schema: KEY,
 });
+
+/** The one node whose package may be changing. */
+export const nodeInTurn = ({ status }: Pick<Upgrade, 'status'>): NodeProgress | undefined =>
+  status?.nodes.find(({ state }) => state === 'Installing' || state === 'Undoing');
