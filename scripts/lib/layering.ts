@@ -226,8 +226,6 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 
 /** Features that other code still imports. Their imports are not checked. */
 const OPEN_FEATURES: readonly string[] = [
-  'backups',
-  //
   'chaos',
   //
 ];

@@ -35,7 +35,7 @@ function addBackup(program: Command): void {
   localCommand(
     program,
     'backup <file>',
-    'write all objects of the running cluster, at one revision, to a file (- for standard output); works on any node',
+    'write all objects of the running cluster, at one revision, to a file (- for standard output); works on any replica',
   )
     .option(
       '--passphrase-file <path>',

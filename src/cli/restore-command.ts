@@ -1,32 +1,48 @@
-/** The flags of `skein restore`, and which of its forms they select. */
+/** `skein restore <file>`, and the way in which a feature adds forms of the command without a file. */
 
-import { type Command, InvalidArgumentError } from 'commander';
-import type { RestoreFlags } from '../features/backups/cli/restore-forms.ts';
+import type { Command, Option } from 'commander';
 import { SkeinError } from '../lib/errors.ts';
+import { invariant } from '../lib/invariant.ts';
+import type { Restored } from '../recovery/restore.ts';
 import { SETTING_KEYS } from '../settings/settings.ts';
 import { oneOf } from './arguments.ts';
-import { withSettings } from './settings-flags.ts';
+import { describeDoubt } from './describe-recovery.ts';
+import { say } from './output.ts';
+import { readSecret } from './read-secret.ts';
+import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
-const OF_A_NODE = ['newAuthority', ...SETTING_KEYS];
-const OF_A_RUN = ['schedule', 'run', 'storageClass'];
-/** How each form is called in messages, and its flags. */
-const FORMS = {
-  file: ['a backup file', ['passphraseFile', 'secretsKeyFile', ...OF_A_NODE]],
-  list: ['--list', ['list', 'repository', 'credentials', 'schedule', 'dataDir']],
-  part: ['--namespace', ['namespace', 'claim', 'as', 'keepExisting', 'dataDir', ...OF_A_RUN]],
-  site: [
-    '--repository',
-    ['repository', 'credentials', 'nodes', 'keepSuspended', ...OF_A_RUN, ...OF_A_NODE],
-  ],
-} as const;
+export type RestoreFlags = SettingFlags & {
+  readonly passphraseFile?: string;
+  readonly newAuthority?: boolean;
+  readonly secretsKeyFile?: string;
+  readonly output: string;
+};
+
+/** One way to call the command. */
+export type RestoreForm = {
+  /** What messages call it. */
+  readonly title: string;
+  /** The flags that go with it, besides --config and --output. */
+  readonly takes: readonly string[];
+  run(): Promise<void>;
+};
+
+export type RestoreExtension<Flags> = {
+  /** Replaces that of the command. */
+  readonly description: string;
+  readonly options: (command: Command) => void;
+  /** The form of a call without a file. Throws config-invalid if the flags select none. */
+  readonly formOf: (flags: Flags) => RestoreForm;
+};
+
+/** The flags of every form that creates a node. */
+export const NEW_NODE_FLAGS = ['newAuthority', ...SETTING_KEYS];
 
 /** Adds the command to `program`. */
 export function addRestoreCommand(program: Command): void {
   const command = program
     .command('restore [file]')
-    .description(
-      'make this machine the first node of a new cluster, from a backup file or a repository; or restore a namespace or claim into the running cluster',
-    )
+    .description('make this machine the first node of a new cluster, from a backup file')
     .option(
       '--passphrase-file <path>',
       'decrypt the keys in the backup with the first line of this file',
@@ -36,59 +52,97 @@ export function addRestoreCommand(program: Command): void {
       '--secrets-key-file <path>',
       'the old cluster key (skein secrets key), when the keys are not taken from the backup',
     )
-    .option(
-      '--repository <url>',
-      "rebuild a site, with volumes and images, from a schedule's repository",
-    )
-    .option('--credentials <directory>', "a file for each key of the repository's Secret")
-    .option(
-      '--nodes <count>',
-      "place a site's volumes once so many nodes are Ready (default: 1)",
-      nodeCount,
-    )
-    .option('--keep-suspended', "do not resume a site's BackupSchedules; for a rehearsal")
-    .option('--list', 'only list the runs of --repository, or of the running cluster')
-    .option('--run <name>', 'the name or id of a run (default: the newest complete one)')
-    .option('--schedule <name>', 'use the runs of this BackupSchedule')
-    .option('--storage-class <old=new>', 'give claims another class; repeatable', addClass)
-    .option('-n, --namespace <name>', 'restore this namespace into the running cluster')
-    .option('--claim <name>', 'restore only this claim of the namespace')
-    .option('--as <name>', 'another name for the claim, or else for the namespace')
-    .option('--keep-existing', 'add what an existing namespace lacks')
     .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text');
-  withSettings(command).action(async (path: string | undefined, flags: RestoreFlags) => {
-    const form = formOf(path, flags);
-    const [title, allowed] = FORMS[form];
-    const others = new Set(Object.keys(flags)).difference(
-      new Set([...allowed, 'config', 'output']),
-    );
-    const stray = command.options.find((option) => others.has(option.attributeName()));
-    if (stray) throw new SkeinError('config-invalid', `${stray.long} does not go with ${title}`);
-    const { RESTORE_FORMS } = await import('../features/backups/cli/restore-forms.ts');
-    await RESTORE_FORMS[form](flags, path ?? '');
+  setAction(withSettings(command), () => {
+    throw new SkeinError('config-invalid', 'name a backup file');
   });
 }
 
-function formOf(path: string | undefined, flags: RestoreFlags): keyof typeof FORMS {
-  if (path !== undefined) return 'file';
-  if (flags.list) return 'list';
-  if (flags.namespace !== undefined) return 'part';
-  if (flags.repository !== undefined) return 'site';
-  throw new SkeinError(
-    'config-invalid',
-    'name a backup file, a site (--repository), or a namespace (--namespace, perhaps with --claim)',
-  );
+/** Adds forms to the command of `program`. One feature may do so. */
+export function extendRestoreCommand<Flags extends RestoreFlags>(
+  program: Command,
+  { description, options: addOptions, formOf }: RestoreExtension<Flags>,
+): void {
+  const command = program.commands.find((one) => one.name() === 'restore');
+  invariant(command !== undefined, 'the commands of the core are added first');
+  // The help lists --output and the settings last.
+  const options = command.options as Option[];
+  const last = options.splice(options.findIndex(({ long }) => long === '--output'));
+  addOptions(command.description(description));
+  options.push(...last);
+  setAction(command, formOf);
 }
 
-function nodeCount(text: string): number {
-  if (!/^[1-9]\d{0,3}$/.test(text))
-    throw new InvalidArgumentError('Expected a number from 1 to 9999.');
-  return Number(text);
+/** The node's configuration, from the settings among `flags`. */
+export async function configOf(flags: RestoreFlags) {
+  const keys: readonly string[] = ['config', ...SETTING_KEYS];
+  const settings = Object.entries(flags).filter(([key]) => keys.includes(key));
+  return (await loadConfig(Object.fromEntries(settings))).config;
 }
 
-function addClass(text: string, before: Readonly<Record<string, string>> = {}) {
-  const [, former, next] = /^([^=]+)=([^=]+)$/.exec(text) ?? [];
-  if (!former || !next)
-    throw new InvalidArgumentError('Expected two names, as in replicated=local.');
-  return { ...before, [former]: next };
+/** Prints `result` or `text`, as --output says. */
+export function printResult({ output }: RestoreFlags, result: object, text: string): void {
+  say(output === 'json' ? JSON.stringify(result, null, 2) : text);
+}
+
+/** `more` has further lines about the backup's contents. */
+export function describeRestored(
+  path: string,
+  restored: Restored,
+  more: readonly string[] = [],
+): string {
+  const { header, clusterId, node, revision, objects, nodesLeftOut, podsLeftOut, podsLost } =
+    restored;
+  return [
+    `${node} is the first node of the new cluster ${clusterId}, from ${path}`,
+    `revision  ${revision} (the backup had ${header.revision}, of ${header.time})`,
+    `objects   ${objects}`,
+    ...(nodesLeftOut.length === 0
+      ? []
+      : [
+          `left out  nodes ${nodesLeftOut.join(', ')} and ${podsLeftOut} pods that were bound to them`,
+        ]),
+    ...(podsLost.length === 0
+      ? []
+      : [`lost      pods that nothing owns, and nobody makes anew: ${podsLost.join(', ')}`]),
+    ...describeDoubt(restored),
+    ...more,
+    restored.keysKept
+      ? 'keys      those of the old cluster: kubeconfigs and tokens stay good'
+      : 'keys      new ones: kubeconfigs and service account tokens of the old cluster are void',
+    'next: skein up with the same settings; then skein token create, and skein join on further machines',
+  ].join('\n');
+}
+
+function setAction<Flags extends RestoreFlags>(
+  command: Command,
+  formOf: RestoreExtension<Flags>['formOf'],
+): void {
+  command.action(async (path: string | undefined, flags: Flags) => {
+    const { title, takes, run } = path === undefined ? formOf(flags) : fileForm(path, flags);
+    const others = new Set(Object.keys(flags)).difference(new Set([...takes, 'config', 'output']));
+    const stray = command.options.find((option) => others.has(option.attributeName()));
+    if (stray) throw new SkeinError('config-invalid', `${stray.long} does not go with ${title}`);
+    await run();
+  });
+}
+
+function fileForm(path: string, flags: RestoreFlags): RestoreForm {
+  const takes = ['passphraseFile', 'secretsKeyFile', ...NEW_NODE_FLAGS];
+  return { title: 'a backup file', takes, run: () => restoreFile(path, flags) };
+}
+
+async function restoreFile(path: string, flags: RestoreFlags): Promise<void> {
+  const { passphraseFile, newAuthority = false, secretsKeyFile } = flags;
+  const { restoreBackup } = await import('../recovery/restore.ts');
+  const config = await configOf(flags);
+  const passphrase = passphraseFile && (await readSecret(passphraseFile));
+  const secretsKey = secretsKeyFile && (await readSecret(secretsKeyFile));
+  const restored = await restoreBackup(path, {
+    config,
+    newAuthority,
+    ...(passphrase ? { passphrase: passphrase.text, misreadings: passphrase.misreadings } : {}),
+    ...(secretsKey ? { secretsKey: secretsKey.text } : {}),
+  });
+  printResult(flags, restored, describeRestored(path, restored));
 }

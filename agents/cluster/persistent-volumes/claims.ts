@@ -3,7 +3,6 @@
  * users and tools know them.
  */
 
-import { awaitsNodes } from '../../../src/features/backups/kinds/restore.ts';
 import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
 import {
   BIND_COMPLETED,
@@ -15,6 +14,7 @@ import {
 } from '../../../src/resources/core/volumes/storage.ts';
 import { findForeignSetting } from '../../../src/resources/foreign/object-settings.ts';
 import { REPLICATED_DRIVER } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { awaitsNodes } from '../../../src/resources/storage/restored-claims.ts';
 import { isSizedLocal } from '../../../src/resources/storage/sized-local.ts';
 import type {
   PersistentVolume,

@@ -5,7 +5,6 @@
 
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
-import { awaitedRestore } from '../../../src/features/backups/kinds/restore.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
@@ -27,6 +26,7 @@ import {
   type UndeleteRequest,
 } from '../../../src/resources/storage/deleted-volumes.ts';
 import { REPLICATED_VOLUMES } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { awaitedRestore } from '../../../src/resources/storage/restored-claims.ts';
 import { isNodeReady } from '../../common/host-state.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
 import { localVolumesOf } from '../../common/local-volume-report.ts';

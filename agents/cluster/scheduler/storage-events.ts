@@ -2,9 +2,9 @@
 
 import { keyOf } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
-import { awaitsNodes } from '../../../src/features/backups/kinds/restore.ts';
 import { sameJson } from '../../../src/resources/common/equality.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
+import { awaitsNodes } from '../../../src/resources/storage/restored-claims.ts';
 import type { PersistentVolumeClaim } from '../../common/kinds.ts';
 import { hasGainedRoom } from '../common/volume-room.ts';
 import type { ClusterEvent } from './plugin.ts';

@@ -3,7 +3,6 @@
  * volume must exist or be provisioned. Pure. Messages are upstream's, where it has one.
  */
 
-import { awaitsNodes } from '../../../src/features/backups/kinds/restore.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import { compareQuantities, quantityOf } from '../../../src/resources/common/quantity.ts';
 import {
@@ -16,6 +15,7 @@ import {
   type ReplicatedVolume,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { usableCopies } from '../../../src/resources/storage/replicated/summary.ts';
+import { awaitsNodes } from '../../../src/resources/storage/restored-claims.ts';
 import type {
   CSIDriver,
   CSINode,

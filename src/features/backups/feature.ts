@@ -2,6 +2,7 @@
 
 import type { Feature } from '../../extension/feature.ts';
 import { addScheduledBackupCommands } from './cli/backup-commands.ts';
+import { addRestoreForms } from './cli/restore-flags.ts';
 
 export const backups: Feature = {
   name: 'backups',
@@ -19,7 +20,10 @@ export const backups: Feature = {
       return { definition: () => BACKUP_SCHEDULE_DEFINITION };
     },
   },
-  commands: addScheduledBackupCommands,
+  commands(program) {
+    addRestoreForms(program);
+    addScheduledBackupCommands(program);
+  },
   replica: async () => (await import('./replica.ts')).replica,
   worker: async () => (await import('./worker.ts')).worker,
 };

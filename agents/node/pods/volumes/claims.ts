@@ -1,6 +1,6 @@
 /** Finds the volumes that a pod uses, and resolves its claims to PersistentVolumes. Pure. */
 
-import { awaitedRestore } from '../../../../src/features/backups/kinds/restore.ts';
+import { awaitedRestore } from '../../../../src/resources/storage/restored-claims.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,

@@ -4,8 +4,6 @@ import { listDeleted } from '../../../../agents/cluster/persistent-volumes/list-
 import { localVolumesOf, recordPathOf } from '../../../../agents/common/local-volume-report.ts';
 import { keyOf } from '../../../client/keys.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
-import { awaitedRestore } from '../../../features/backups/kinds/restore.ts';
-import { RESTORED_BY } from '../../../features/backups/node/restores/decide-objects.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type {
   PersistentVolumeClaim as Claim,
@@ -17,6 +15,7 @@ import {
   hasAdoptedVolume,
   timeInUse,
 } from '../../../resources/storage/deleted-volumes.ts';
+import { awaitedRestore, RESTORED_BY } from '../../../resources/storage/restored-claims.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';

@@ -1,43 +1,13 @@
-/** What `skein restore` prints. Pure. */
+/** What `skein restore` prints about a repository. Pure. */
 
-import { describeDoubt } from '../../../cli/describe-recovery.ts';
 import { formatTable } from '../../../cli/output.ts';
+import { describeRestored } from '../../../cli/restore-command.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
-import type { Restored } from '../../../recovery/restore.ts';
 import { SITE_RESTORE } from '../kinds/restore.ts';
 import { ID_DIGITS } from '../restic/choose-run.ts';
 import type { ListedRun } from '../restic/layout.ts';
 import type { SiteChoices } from '../site/prepare-site.ts';
 import type { RestoredSite } from '../site/restore-site.ts';
-
-/** `more` has further lines about the backup's contents. */
-export function describeRestored(
-  path: string,
-  restored: Restored,
-  more: readonly string[] = [],
-): string {
-  const { header, clusterId, node, revision, objects, nodesLeftOut, podsLeftOut, podsLost } =
-    restored;
-  return [
-    `${node} is the first node of the new cluster ${clusterId}, from ${path}`,
-    `revision  ${revision} (the backup had ${header.revision}, of ${header.time})`,
-    `objects   ${objects}`,
-    ...(nodesLeftOut.length === 0
-      ? []
-      : [
-          `left out  nodes ${nodesLeftOut.join(', ')} and ${podsLeftOut} pods that were bound to them`,
-        ]),
-    ...(podsLost.length === 0
-      ? []
-      : [`lost      pods that nothing owns, and nobody makes anew: ${podsLost.join(', ')}`]),
-    ...describeDoubt(restored),
-    ...more,
-    restored.keysKept
-      ? 'keys      those of the old cluster: kubeconfigs and tokens stay good'
-      : 'keys      new ones: kubeconfigs and service account tokens of the old cluster are void',
-    'next: skein up with the same settings; then skein token create, and skein join on further machines',
-  ].join('\n');
-}
 
 /** As `describeRestored`, with what becomes of each volume. */
 export function describeSite(

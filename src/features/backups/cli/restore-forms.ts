@@ -1,22 +1,17 @@
-/** What each form of `skein restore` does. */
+/** What the forms of `skein restore` do that use a repository. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { say, sayAside } from '../../../cli/output.ts';
-import { readSecret } from '../../../cli/read-secret.ts';
-import { loadConfig, type SettingFlags } from '../../../cli/settings-flags.ts';
+import { sayAside } from '../../../cli/output.ts';
+import { configOf, printResult, type RestoreFlags } from '../../../cli/restore-command.ts';
 import { type ControlRequest, callControl, controlSocketPath } from '../../../control/client.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
-import { SETTING_KEYS } from '../../../settings/settings.ts';
 import type { Restore, RestoreSpec } from '../kinds/restore.ts';
 import type { ListedRun } from '../restic/layout.ts';
-import { describeRestored, describeRuns, describeSite } from './describe-restore.ts';
+import { describeRuns, describeSite } from './describe-restore.ts';
 
-export type RestoreFlags = SettingFlags &
+export type RepositoryFlags = RestoreFlags &
   Pick<RestoreSpec, 'schedule' | 'run' | 'namespace' | 'claim' | 'keepExisting'> & {
-    readonly passphraseFile?: string;
-    readonly newAuthority?: boolean;
-    readonly secretsKeyFile?: string;
     readonly repository?: string;
     readonly credentials?: string;
     readonly nodes?: number;
@@ -24,12 +19,11 @@ export type RestoreFlags = SettingFlags &
     readonly list?: boolean;
     readonly storageClass?: Readonly<Record<string, string>>;
     readonly as?: string;
-    readonly output: string;
   };
 
 type AskNode = <T>(request: ControlRequest) => Promise<T>;
 
-export const RESTORE_FORMS = { file, list, site, part };
+export const RESTORE_FORMS = { list: listRuns, site: restoreSite, namespace: restoreNamespace };
 
 const LIST_DEADLINE_MS = 600_000;
 const POLL_MS = 500;
@@ -42,22 +36,7 @@ const LASTING = ['Refused', 'NoSchedule', 'ProgramMissing', 'WrongPassword', 'No
 
 const loadSite = () => import('../site/restore-site.ts');
 
-async function file(flags: RestoreFlags, path: string): Promise<void> {
-  const { passphraseFile, newAuthority = false, secretsKeyFile } = flags;
-  const { restoreBackup } = await import('../../../recovery/restore.ts');
-  const config = await configOf(flags);
-  const passphrase = passphraseFile && (await readSecret(passphraseFile));
-  const secretsKey = secretsKeyFile && (await readSecret(secretsKeyFile));
-  const restored = await restoreBackup(path, {
-    config,
-    newAuthority,
-    ...(passphrase ? { passphrase: passphrase.text, misreadings: passphrase.misreadings } : {}),
-    ...(secretsKey ? { secretsKey: secretsKey.text } : {}),
-  });
-  print(flags, restored, describeRestored(path, restored));
-}
-
-async function list(flags: RestoreFlags): Promise<void> {
+async function listRuns(flags: RepositoryFlags): Promise<void> {
   const { repository, credentials, schedule } = flags;
   const request = { path: '/restorable-runs', body: { schedule }, deadlineMs: LIST_DEADLINE_MS };
   const { runs } =
@@ -65,10 +44,10 @@ async function list(flags: RestoreFlags): Promise<void> {
       ? await (await nodeOf(flags))<{ runs: ListedRun[] }>({ method: 'POST', ...request })
       : { runs: await (await loadSite()).runsOf(await repositoryOf(flags)) };
   const shown = runs.filter((one) => one.schedule === (schedule ?? one.schedule));
-  print(flags, shown, describeRuns(shown));
+  printResult(flags, shown, describeRuns(shown));
 }
 
-async function site(flags: RestoreFlags): Promise<void> {
+async function restoreSite(flags: RepositoryFlags): Promise<void> {
   const { run, schedule, nodes, keepSuspended, storageClass, newAuthority = false } = flags;
   const restored = await (await loadSite()).restoreSite({
     ...(await repositoryOf(flags)),
@@ -76,10 +55,11 @@ async function site(flags: RestoreFlags): Promise<void> {
     storageClasses: storageClass,
     config: await configOf(flags),
   });
-  print(flags, restored, describeSite(restored, flags));
+  printResult(flags, restored, describeSite(restored, flags));
 }
 
-async function part(flags: RestoreFlags): Promise<void> {
+/** With --claim, only that claim of it. */
+async function restoreNamespace(flags: RepositoryFlags): Promise<void> {
   const { schedule, run, namespace, claim, keepExisting, storageClass, as: newName } = flags;
   const ask = await nodeOf(flags);
   const body = {
@@ -93,7 +73,7 @@ async function part(flags: RestoreFlags): Promise<void> {
   const restore = await follow(ask, name);
   const { message = '' } = findCondition(restore, 'Healthy') ?? {};
   const { phase, volumes } = restore.status ?? {};
-  if (phase === 'Completed') return print(flags, restore, `restored from ${message}`);
+  if (phase === 'Completed') return printResult(flags, restore, `restored from ${message}`);
   // Left alone, a refused Restore would begin unasked on the day that its obstacle goes.
   const isWithdrawn = volumes === undefined && needsPerson(restore);
   if (isWithdrawn) await ask({ method: 'DELETE', path: `/restores/${name}` });
@@ -128,24 +108,14 @@ function needsPerson(restore: Restore): boolean {
   return LASTING.includes(reason) || (reason === 'VolumesMissing' && !isBusy);
 }
 
-async function configOf(flags: RestoreFlags) {
-  const keys: readonly string[] = ['config', ...SETTING_KEYS];
-  const settings = Object.entries(flags).filter(([key]) => keys.includes(key));
-  return (await loadConfig(Object.fromEntries(settings))).config;
-}
-
-async function nodeOf(flags: RestoreFlags): Promise<AskNode> {
+async function nodeOf(flags: RepositoryFlags): Promise<AskNode> {
   const socket = controlSocketPath((await configOf(flags)).dataDir);
   return (request) => callControl(socket, request);
 }
 
-async function repositoryOf({ repository: url, credentials }: RestoreFlags) {
+async function repositoryOf({ repository: url, credentials }: RepositoryFlags) {
   if (url === undefined || credentials === undefined) {
     throw new SkeinError('config-invalid', 'give both --repository and --credentials');
   }
   return { url, credentials: await (await loadSite()).readCredentials(credentials) };
-}
-
-function print({ output }: RestoreFlags, result: object, text: string): void {
-  say(output === 'json' ? JSON.stringify(result, null, 2) : text);
 }

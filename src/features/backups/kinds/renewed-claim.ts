@@ -10,7 +10,8 @@ import {
   storageClassOf,
 } from '../../../resources/core/volumes/storage.ts';
 import type { PersistentVolumeClaim } from '../../../resources/generated/kinds.ts';
-import { AWAITING_NODES, RESTORING, type Restore } from './restore.ts';
+import { AWAITING_NODES, RESTORING } from '../../../resources/storage/restored-claims.ts';
+import type { Restore } from './restore.ts';
 
 const OF_THE_OLD_VOLUME = [
   AWAITING_NODES,

@@ -65,22 +65,3 @@ export const BACKUP_DAMAGED = 'BackupDamaged';
 
 /** `Missing` is not in the run. `Skipped` is a claim that no longer waits for this Restore. */
 export const VOLUME_STATES = ['Pending', 'Filling', 'Restored', 'Missing', 'Skipped'] as const;
-
-/** On a claim whose volume lacks its data, with the name of the Restore. No pod can mount it. */
-export const RESTORING = 'skein.io/restoring';
-/** On a claim that gets no volume yet, since it could only be on a new site's first machine. */
-export const AWAITING_NODES = 'skein.io/awaiting-nodes';
-
-/** The name of the Restore for which a claim waits. */
-export function awaitedRestore(
-  claim: Pick<KubeObject, 'metadata'> | undefined,
-): string | undefined {
-  return claim?.metadata.annotations?.[RESTORING];
-}
-
-/** True while no node may be chosen for a claim. */
-export function awaitsNodes(claim: Pick<KubeObject, 'metadata'>): boolean {
-  return (
-    awaitedRestore(claim) !== undefined && AWAITING_NODES in (claim.metadata.annotations ?? {})
-  );
-}

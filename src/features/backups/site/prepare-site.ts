@@ -11,19 +11,14 @@ import type {
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
 import { REPLICATED_DRIVER } from '../../../resources/storage/replicated/replicated-volume.ts';
+import { awaitedRestore, RESTORING } from '../../../resources/storage/restored-claims.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { REPLICATED_VOLUMES_PREFIX } from '../../../store/keys.ts';
 import type { StoreState } from '../../../store/state.ts';
 import type { Operation } from '../../../store/types.ts';
 import type { BackupSchedule } from '../kinds/backup-schedule.ts';
 import { renewedClaim } from '../kinds/renewed-claim.ts';
-import {
-  awaitedRestore,
-  RESTORING,
-  type Restore,
-  type RestoreStatus,
-  SITE_RESTORE,
-} from '../kinds/restore.ts';
+import { type Restore, type RestoreStatus, SITE_RESTORE } from '../kinds/restore.ts';
 import type { Credentials } from '../restic/access.ts';
 import type { RunIndex } from '../restic/layout.ts';
 

@@ -1,12 +1,12 @@
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { RESTORING } from '../../../../src/features/backups/kinds/restore.ts';
 import { PART_FILES, writeIndex } from '../../../../src/features/backups/restic/layout.ts';
 import type { RestoredSite } from '../../../../src/features/backups/site/restore-site.ts';
 import { readNamespace } from '../../../../src/features/backups/state/read-namespace.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { RESTORING } from '../../../../src/resources/storage/restored-claims.ts';
 import { SKEIN } from '../../../e2e/support/program.ts';
 import {
   backup,

@@ -9,9 +9,9 @@ import { controllerOf } from '../../../../../agents/common/owners.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
+import { awaitedRestore } from '../../../../resources/storage/restored-claims.ts';
 import type { Action, Step } from '../../kinds/backup-run.ts';
 import type { ScheduleSpec } from '../../kinds/backup-schedule.ts';
-import { awaitedRestore } from '../../kinds/restore.ts';
 import type { LoadedImages } from '../../protocol/backup-orders.ts';
 
 export type ChosenClaim = {

@@ -9,8 +9,8 @@ import {
   awaitedRestore,
   awaitsNodes,
   RESTORING,
-  type RestoredVolume,
-} from '../../kinds/restore.ts';
+} from '../../../../resources/storage/restored-claims.ts';
+import type { RestoredVolume } from '../../kinds/restore.ts';
 import { PATIENCE_MS, type Pass } from './pass.ts';
 import { consumerOf, nodeForClaim } from './place-claim.ts';
 

@@ -1,12 +1,8 @@
 /** The phase and the conditions of a Restore. Pure. */
 
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
-import {
-  RESTORING,
-  type Restore,
-  type RestoredVolume,
-  type RestoreStatus,
-} from '../../kinds/restore.ts';
+import { RESTORING } from '../../../../resources/storage/restored-claims.ts';
+import type { Restore, RestoredVolume, RestoreStatus } from '../../kinds/restore.ts';
 import type { Fault } from '../../protocol/restore-orders.ts';
 
 export type Findings = {

@@ -3,6 +3,7 @@
 import { JOB_UID_LABELS } from '../../../../resources/batch/job-indexes.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
 import type { KindMap } from '../../../../resources/generated/kinds.ts';
+import { RESTORED_BY } from '../../../../resources/storage/restored-claims.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { renewedClaim } from '../../kinds/renewed-claim.ts';
 import type { Restore } from '../../kinds/restore.ts';
@@ -10,8 +11,6 @@ import type { Restore } from '../../kinds/restore.ts';
 /** An object of a backup. `resource` is `<plural>.<group>`, or `<plural>` in the core group. */
 export type Saved = { readonly resource: string; readonly object: KubeObject };
 
-/** On each restored object, with the uid of its Restore. */
-export const RESTORED_BY = 'skein.io/restored-by';
 export const CLAIMS = 'persistentvolumeclaims';
 
 /**

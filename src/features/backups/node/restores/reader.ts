@@ -7,9 +7,9 @@ import type { Client, KindName } from '../../../../client/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
+import { awaitedRestore } from '../../../../resources/storage/restored-claims.ts';
 import { BACKUP_SCHEDULES, type BackupSchedule } from '../../kinds/backup-schedule.ts';
 import {
-  awaitedRestore,
   RESTORES,
   type Restore,
   type RestoreSpec,

@@ -9,23 +9,15 @@ import {
   UNMANAGED_ANNOTATION,
 } from '../../../../resources/foreign/helm-releases.ts';
 import { allKinds } from '../../../../resources/registry.ts';
-import type { KubeObject } from '../../../../resources/types.ts';
 import {
   awaitedRestore,
-  RESTORING,
-  type Restore,
-  type RestoredVolume,
-  type RestoreStatus,
-} from '../../kinds/restore.ts';
-import type { RunIndex } from '../../restic/layout.ts';
-import {
-  CLAIMS,
-  copiesOf,
-  isRestorable,
   RESTORED_BY,
-  rankOf,
-  type Saved,
-} from './decide-objects.ts';
+  RESTORING,
+} from '../../../../resources/storage/restored-claims.ts';
+import type { KubeObject } from '../../../../resources/types.ts';
+import type { Restore, RestoredVolume, RestoreStatus } from '../../kinds/restore.ts';
+import type { RunIndex } from '../../restic/layout.ts';
+import { CLAIMS, copiesOf, isRestorable, rankOf, type Saved } from './decide-objects.ts';
 
 export type ObjectsTask = {
   readonly client: Client;

@@ -14,9 +14,9 @@ import {
 } from '../../../../../src/features/backups/cluster/backups/plan-run.ts';
 import type { Step } from '../../../../../src/features/backups/kinds/backup-run.ts';
 import type { ScheduleSpec } from '../../../../../src/features/backups/kinds/backup-schedule.ts';
-import { RESTORING } from '../../../../../src/features/backups/kinds/restore.ts';
 import type { BackupReport } from '../../../../../src/features/backups/protocol/backup-orders.ts';
 import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { RESTORING } from '../../../../../src/resources/storage/restored-claims.ts';
 import { pod } from '../../../../agents/cluster/support.ts';
 
 const FAILED: BackupReport = { kind: 'failed', message: 'no', isFinal: true };

@@ -2,16 +2,14 @@
 
 import t from 'tap';
 import { advanceVolume } from '../../../../../src/features/backups/cluster/restores/advance-volume.ts';
-import {
-  RESTORING,
-  type RestoredVolume,
-} from '../../../../../src/features/backups/kinds/restore.ts';
+import type { RestoredVolume } from '../../../../../src/features/backups/kinds/restore.ts';
 import {
   affinityTo,
   LOCAL_PROVISIONER,
   PROVISIONED_BY,
 } from '../../../../../src/resources/core/volumes/storage.ts';
 import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { RESTORING } from '../../../../../src/resources/storage/restored-claims.ts';
 import { claim, volume } from '../../../../agents/cluster/persistent-volumes/objects.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
 

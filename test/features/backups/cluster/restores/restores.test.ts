@@ -7,7 +7,7 @@ import type { KindMap, KindName } from '../../../../../src/client/types.ts';
 import { describeStatus } from '../../../../../src/features/backups/cluster/restores/describe-status.ts';
 import { consumerOf } from '../../../../../src/features/backups/cluster/restores/place-claim.ts';
 import { createRestoresController } from '../../../../../src/features/backups/cluster/restores/restores-controller.ts';
-import { awaitedRestore, type Restore } from '../../../../../src/features/backups/kinds/restore.ts';
+import type { Restore } from '../../../../../src/features/backups/kinds/restore.ts';
 import { Jobs } from '../../../../../src/features/backups/node/restores/jobs.ts';
 import { Reader } from '../../../../../src/features/backups/node/restores/reader.ts';
 import type {
@@ -17,6 +17,7 @@ import type {
 import { sleep } from '../../../../../src/lib/async.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { awaitedRestore } from '../../../../../src/resources/storage/restored-claims.ts';
 import { FakeNodes, node, pod } from '../../../../agents/cluster/support.ts';
 import {
   createRestore,

@@ -1,10 +1,7 @@
 import t from 'tap';
-import {
-  awaitedRestore,
-  RESTORING,
-  type RestoreSpec,
-} from '../../../../../src/features/backups/kinds/restore.ts';
+import type { RestoreSpec } from '../../../../../src/features/backups/kinds/restore.ts';
 import { Reader } from '../../../../../src/features/backups/node/restores/reader.ts';
+import { awaitedRestore, RESTORING } from '../../../../../src/resources/storage/restored-claims.ts';
 import {
   createRestore,
   KIND,

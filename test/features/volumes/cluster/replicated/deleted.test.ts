@@ -1,9 +1,9 @@
 import t, { type Test } from 'tap';
 import { undelete } from '../../../../../agents/cluster/persistent-volumes/undelete.ts';
 import { LOCAL_VOLUMES } from '../../../../../agents/common/local-volume-report.ts';
-import { RESTORING } from '../../../../../src/features/backups/kinds/restore.ts';
 import { GIVEN_UP } from '../../../../../src/resources/storage/deleted-volumes.ts';
 import { REPLICATED_VOLUMES } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { RESTORING } from '../../../../../src/resources/storage/restored-claims.ts';
 import { Site } from './site.ts';
 
 const POD = { apiVersion: 'v1', kind: 'Pod', name: 'db', uid: '1', controller: true };

@@ -1,0 +1,24 @@
+/** The annotations by which a Restore keeps the scheduler, the binder and pods off a claim. Pure. */
+
+import type { KubeObject } from '../types.ts';
+
+/** On each restored object, with the uid of its Restore. */
+export const RESTORED_BY = 'skein.io/restored-by';
+/** On a claim whose volume lacks its data, with the name of the Restore. No pod can mount it. */
+export const RESTORING = 'skein.io/restoring';
+/** On a claim that gets no volume yet, since it could only be on a new site's first machine. */
+export const AWAITING_NODES = 'skein.io/awaiting-nodes';
+
+/** The name of the Restore for which a claim waits. */
+export function awaitedRestore(
+  claim: Pick<KubeObject, 'metadata'> | undefined,
+): string | undefined {
+  return claim?.metadata.annotations?.[RESTORING];
+}
+
+/** True while no node may be chosen for a claim. */
+export function awaitsNodes(claim: Pick<KubeObject, 'metadata'>): boolean {
+  return (
+    awaitedRestore(claim) !== undefined && AWAITING_NODES in (claim.metadata.annotations ?? {})
+  );
+}
