@@ -2,7 +2,8 @@
 
 import t, { type Test } from 'tap';
 import { DEFAULT_DATA_DIR } from '../../src/control/client.ts';
-import { type BackupRun, isFinished } from '../../src/features/backups/kinds/backup-run.ts';
+import type { BackupRun } from '../../src/features/backups/kinds/backup-run.ts';
+import { isFinished } from '../../src/features/backups/kinds/run-steps.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { runCases } from './replicated-volumes/cases.ts';
 import type { VolumeLab } from './replicated-volumes/volume-lab.ts';

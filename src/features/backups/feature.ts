@@ -7,18 +7,10 @@ import { addRestoreForms } from './cli/restore-flags.ts';
 export const backups: Feature = {
   name: 'backups',
   kinds: {
-    'restores.skein.io': async () => {
-      const { RESTORE_DEFINITION } = await import('./kinds/restore-definition.ts');
-      return { definition: () => RESTORE_DEFINITION };
-    },
-    'backupruns.skein.io': async () => {
-      const { BACKUP_RUN_DEFINITION } = await import('./kinds/definitions.ts');
-      return { definition: () => BACKUP_RUN_DEFINITION };
-    },
-    'backupschedules.skein.io': async () => {
-      const { BACKUP_SCHEDULE_DEFINITION } = await import('./kinds/definitions.ts');
-      return { definition: () => BACKUP_SCHEDULE_DEFINITION };
-    },
+    'restores.skein.io': async () => (await import('./kinds/restore.ts')).RESTORES,
+    'backupruns.skein.io': async () => (await import('./kinds/backup-run.ts')).BACKUP_RUNS,
+    'backupschedules.skein.io': async () =>
+      (await import('./kinds/backup-schedule.ts')).BACKUP_SCHEDULES,
   },
   commands(program) {
     addRestoreForms(program);

@@ -5,7 +5,7 @@ import { backupSchedules } from './api/admission.ts';
 import { createBackupsController } from './cluster/backups/backups-controller.ts';
 import { createRestoresController } from './cluster/restores/restores-controller.ts';
 import { ROLES } from './roles.ts';
-import { startBackups } from './wiring/backup-ports.ts';
+import { backupNodesOf, startBackups } from './wiring/backup-ports.ts';
 import { backupRoutes, clusterStateOf } from './wiring/backup-state.ts';
 import { restoreRoutes, restorersOf, serveRestorer } from './wiring/restorers.ts';
 
@@ -15,13 +15,12 @@ export const replica: ReplicaExtension = {
   stateResources: async () => [(await import('./api/state-metrics.ts')).BACKUPS],
   start(host) {
     serveRestorer(host, host);
-    const { agent, nodes } = startBackups(host, clusterStateOf(host));
     return {
-      agents: [agent],
-      controlRoutes: { ...backupRoutes(host.client), ...restoreRoutes(host, host.client) },
-      controllers: ({ deps }) => [
-        createRestoresController(deps, restorersOf(host)),
-        createBackupsController(deps, nodes),
+      agents: [startBackups(host, clusterStateOf(host))],
+      controlRoutes: { ...backupRoutes(host.client), ...restoreRoutes(host) },
+      controllers: ({ deps, orders }) => [
+        createRestoresController(deps, restorersOf(host, orders)),
+        createBackupsController(deps, backupNodesOf(host, orders)),
       ],
     };
   },

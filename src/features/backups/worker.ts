@@ -7,6 +7,6 @@ import { serveRestorer } from './wiring/restorers.ts';
 export const worker: WorkerExtension = {
   start(host) {
     serveRestorer(host);
-    return { agents: [startBackups(host).agent] };
+    return { agents: [startBackups(host)] };
   },
 };

@@ -9,8 +9,10 @@ import { warnIfNotCurrent } from '../../../cli/last-known.ts';
 import { formatTable, say } from '../../../cli/output.ts';
 import { callControl, controlSocketPath } from '../../../control/client.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { type BackupRun, failedSteps, isFinished } from '../kinds/backup-run.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import type { BackupRun } from '../kinds/backup-run.ts';
 import type { BackupSchedule } from '../kinds/backup-schedule.ts';
+import { failedSteps, isFinished } from '../kinds/run-steps.ts';
 
 type ListFlags = { readonly dataDir: string; readonly output: 'text' | 'json' };
 type RunFlags = { readonly dataDir: string; readonly verify?: true; readonly detach?: true };
@@ -48,7 +50,7 @@ async function list({ dataDir, output }: ListFlags): Promise<void> {
   }
   const schedules = listing.schedules.map(({ metadata, spec, status }) => [
     metadata.name,
-    status?.conditions?.[0]?.reason ?? '-',
+    findCondition({ status }, 'Healthy')?.reason ?? '-',
     status?.lastSuccessfulTime ?? '-',
     status?.lastVerifiedTime ?? '-',
     escapeControls(spec.repository.url),
@@ -92,7 +94,7 @@ async function checkSelection(run: BackupRun, dataDir: string): Promise<void> {
   for (let waitedMs = 0; waitedMs < DEADLINE_MS; waitedMs += POLL_MS) {
     const { schedules } = await readListing(dataDir);
     const { status } = schedules.find(({ metadata }) => metadata.name === run.spec.schedule) ?? {};
-    const { reason, message = '' } = status?.conditions?.[0] ?? {};
+    const { reason, message = '' } = findCondition({ status }, 'Healthy') ?? {};
     if (reason === 'NoClaimSelected' || reason === 'NamespaceNotFound')
       throw new SkeinError('config-invalid', escapeControls(message));
     // Until the schedule has seen the run's end, the failure of an earlier one hides those reasons.
@@ -104,6 +106,6 @@ async function checkSelection(run: BackupRun, dataDir: string): Promise<void> {
   throw new SkeinError('deadline-exceeded', text);
 }
 
-function progressOf({ status }: BackupRun): string {
-  return escapeControls(status?.conditions?.[0]?.message ?? 'Waiting for its turn');
+function progressOf(run: BackupRun): string {
+  return escapeControls(findCondition(run, 'Complete')?.message ?? 'Waiting for its turn');
 }

@@ -1,101 +1,98 @@
-/** BackupRun (`skein.io/v1`): one run of a BackupSchedule, with the state of each step. Pure. */
+/** The kind BackupRun: one run of a BackupSchedule, with the state of each step. */
 
-import type { Condition } from '../../../resources/generated/kinds.ts';
-import type { KubeObject } from '../../../resources/types.ts';
-import type { Part } from '../restic/layout.ts';
-
-export type Action = (typeof ACTIONS)[number];
-
-/** A restic snapshot, and the size of its contents. Only one of a directory has `root`. */
-export type SavedPart = Part & {
-  readonly root?: { readonly uid: number; readonly gid: number; readonly mode: number };
-};
-
-export type Step = {
-  readonly action: Action;
-  /** `<namespace>/<name>` of a claim or pod, or the id of an image. */
-  readonly subject?: string;
-  /** The steps of a group share hooks. */
-  readonly group?: number;
-  /** The PersistentVolume of a claim. */
-  readonly volume?: string;
-  /** An image's names, and the replicas that have it. */
-  readonly names?: readonly string[];
-  readonly sources?: readonly string[];
-  readonly state: 'Pending' | 'Succeeded' | 'Failed';
-  /** The node of the latest attempt. */
-  readonly node?: string | undefined;
-  /** Attempts that have failed, and how often its group was begun again. Default 0. */
-  readonly failures?: number | undefined;
-  readonly round?: number;
-  readonly message?: string | undefined;
-  readonly saved?: SavedPart | undefined;
-};
-
-export type RunStatus = {
-  /** `Completed` has all parts in the repository, `PartiallyFailed` some, `Failed` none to restore. */
-  readonly phase: 'Running' | 'Completed' | 'PartiallyFailed' | 'Failed';
-  readonly startTime: string;
-  readonly completionTime?: string;
-  /** A digest of the schedule's `spec.repository` at the start. */
-  readonly repository?: string;
-  readonly steps: readonly Step[];
-  readonly conditions?: readonly Condition[];
-};
+import type { Infer } from '../../../lib/schema.ts';
+import { CONDITIONS } from '../../../resources/declared/conditions.ts';
+import {
+  AGE_COLUMN,
+  declareCustomKind,
+  rootSchema,
+  type Stored,
+} from '../../../resources/declared/kind.ts';
+import {
+  about,
+  checked,
+  choice,
+  flag,
+  integer,
+  list,
+  object,
+  rule,
+  text,
+} from '../../../resources/declared/schema.ts';
+import { PART, time } from './fields.ts';
 
 /** Without a status it waits for its turn. */
-export type BackupRun = KubeObject & {
-  readonly spec: { readonly schedule: string; readonly verify?: boolean };
-  readonly status?: RunStatus;
-};
+export type BackupRun = Stored<typeof BACKUP_RUNS>;
+export type RunStatus = Infer<typeof STATUS>;
+export type Step = Infer<typeof STEP>;
+export type Action = Step['action'];
 
-/** The name of the definition, by which clients address the kind. */
-export const BACKUP_RUNS = 'backupruns.skein.io';
-
-export const ACTIONS = [
-  'Open',
-  'State',
-  'PreHook',
-  'Snapshot',
-  'Volume',
-  'PostHook',
-  'Image',
-  'Index',
-  'Verify',
-  'Prune',
-] as const;
-
-const TITLES: Readonly<Record<Action, string>> = {
-  Open: 'opening the repository',
-  State: "the cluster's state",
-  PreHook: 'the pre hook of pod',
-  Snapshot: 'the snapshot of claim',
-  Volume: 'claim',
-  PostHook: 'the post hook of pod',
-  Image: 'image',
-  Index: "the run's index",
-  Verify: 'the trial restore',
-  Prune: 'the removal of old runs',
-};
-
-/** A step's name for people, such as "claim shop/data". */
-export function titleOf({ action, subject, names }: Step): string {
-  if (subject === undefined && (action === 'Volume' || action === 'Image'))
-    return `${TITLES[action]}s`;
-  return `${TITLES[action]} ${names?.[0] ?? subject ?? ''}`.trimEnd();
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [BACKUP_RUNS.name]: BackupRun;
+  }
 }
 
-/** True once nothing more is done for the run. */
-export function isFinished({ status }: BackupRun): boolean {
-  return status?.completionTime !== undefined;
-}
+const SPEC = checked(
+  object({
+    'schedule!': about('The name of the BackupSchedule.', text(1, 253)),
+    verify: about('Whether it ends with a trial restore. Default: if one is due.', flag),
+  }),
+  rule('is immutable; create another BackupRun', 'self == oldSelf'),
+);
 
-/** The steps that were given up. */
-export function failedSteps(steps: readonly Step[] = []): readonly Step[] {
-  return steps.filter(({ state }) => state === 'Failed');
-}
+const STEP = object({
+  'action!': choice(
+    'Open',
+    'State',
+    'PreHook',
+    'Snapshot',
+    'Volume',
+    'PostHook',
+    'Image',
+    'Index',
+    'Verify',
+    'Prune',
+  ),
+  // `<namespace>/<name>` of a claim or pod, or the id of an image.
+  subject: about('A claim, a pod or an image.', text()),
+  group: about('The steps of a group share hooks.', integer()),
+  // The PersistentVolume of a claim.
+  volume: text(),
+  // An image's names, and the replicas that have it.
+  names: list(text()),
+  sources: list(text()),
+  'state!': choice('Pending', 'Succeeded', 'Failed'),
+  // The node of the latest attempt.
+  node: text(),
+  // Attempts that have failed, and how often its group was begun again. Default 0.
+  failures: integer(),
+  round: integer(),
+  message: text(),
+  saved: about('The restic snapshot that it wrote.', PART),
+});
 
-/** True if a step with this action has succeeded. */
-export function hasDone(steps: readonly Step[] | undefined, action: Action): boolean {
-  return steps?.some((step) => step.action === action && step.state === 'Succeeded') ?? false;
-}
+const STATUS = object({
+  // `Completed` has all parts in the repository, `PartiallyFailed` some, `Failed` none to restore.
+  'phase!': choice('Running', 'Completed', 'PartiallyFailed', 'Failed'),
+  'startTime!': time,
+  completionTime: time,
+  repository: about("A digest of the schedule's repository.", text()),
+  'steps!': list(STEP),
+  conditions: CONDITIONS,
+});
+
+export const BACKUP_RUNS = declareCustomKind({
+  name: 'backupruns.skein.io',
+  kind: 'BackupRun',
+  schema: rootSchema(
+    'One run of a BackupSchedule. Deleting it ends the run, and deletes no backup.',
+    { 'spec!': SPEC, status: STATUS },
+  ),
+  columns: [
+    { name: 'Schedule', type: 'string', jsonPath: '.spec.schedule' },
+    { name: 'Phase', type: 'string', jsonPath: '.status.phase' },
+    { name: 'Message', type: 'string', jsonPath: '.status.conditions[0].message', priority: 1 },
+    AGE_COLUMN,
+  ],
+});

@@ -1,67 +1,133 @@
-/** Restore (`skein.io/v1`): brings a claim, a namespace or a site back from a run of a backup. */
+/** The kind Restore: brings a claim, a namespace or a site back from a run of a backup. */
 
-import type { Condition } from '../../../resources/generated/kinds.ts';
-import type { KubeObject } from '../../../resources/types.ts';
-import type { ImagePart, Part } from '../restic/layout.ts';
-import type { Ownership } from '../restic/restic.ts';
-import type { RepositorySpec } from './backup-schedule.ts';
+import type { Infer } from '../../../lib/schema.ts';
+import { CONDITIONS, HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
+import {
+  AGE_COLUMN,
+  declareCustomKind,
+  rootSchema,
+  type Stored,
+} from '../../../resources/declared/kind.ts';
+import {
+  about,
+  checked,
+  choice,
+  flag,
+  int32,
+  integer,
+  list,
+  map,
+  object,
+  rule,
+  text,
+} from '../../../resources/declared/schema.ts';
+import { laxObject, PART, REPOSITORY } from './fields.ts';
 
-/** `restore-definition.ts` describes the fields. */
-export type RestoreSpec = {
-  readonly schedule?: string | undefined;
-  readonly repository?: RepositorySpec;
-  readonly run?: string | undefined;
-  readonly namespace?: string | undefined;
-  readonly claim?: string | undefined;
-  readonly newName?: string | undefined;
-  readonly keepExisting?: boolean | undefined;
-  readonly storageClasses?: Readonly<Record<string, string>> | undefined;
-  readonly site?: { readonly nodes?: number; readonly resumeSchedules?: readonly string[] };
-};
+export type Restore = Stored<typeof RESTORES>;
+export type RestoreSpec = Infer<typeof SPEC>;
+export type RestoreStatus = Infer<typeof STATUS>;
+export type RestoredVolume = Infer<typeof VOLUME>;
 
-export type RestoredVolume = {
-  /** The new claim. */
-  readonly namespace: string;
-  readonly claim: string;
-  readonly state: (typeof VOLUME_STATES)[number];
-  /** With `root` the snapshot has files, and without it an archive. Absent if `Missing`. */
-  readonly part?: (Part & { readonly root?: Ownership }) | undefined;
-  /** The only node that may fill the volume. `number` rises when node or volume change. */
-  readonly attempt?: { readonly number: number; readonly node: string; readonly volume: string };
-  readonly message?: string | undefined;
-};
-
-export type RestoredObjects = {
-  readonly created: number;
-  /** They existed, and were left as they are. */
-  readonly kept: number;
-  readonly refused: number;
-  /** The first of the refused ones, each with the API's reason. */
-  readonly refusals: readonly string[];
-};
-
-export type RestoreStatus = {
-  readonly phase?: 'Running' | 'Completed' | 'PartiallyFailed';
-  /** Chosen once. `index` is the snapshot of the run's index. */
-  readonly run?: { readonly name: string; readonly index: string; readonly time: string };
-  readonly objects?: RestoredObjects;
-  /** Present once the objects exist. */
-  readonly volumes?: readonly RestoredVolume[];
-  readonly images?: readonly (ImagePart & { readonly isLoaded?: boolean })[];
-  readonly completionTime?: string;
-  readonly conditions?: readonly Condition[];
-};
-
-export type Restore = KubeObject & { readonly spec: RestoreSpec; readonly status?: RestoreStatus };
-
-/** The name of the definition, by which clients address the kind. */
-export const RESTORES = 'restores.skein.io';
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [RESTORES.name]: Restore;
+  }
+}
 
 /** The Restore with which a rebuilt site starts. */
 export const SITE_RESTORE = 'site';
 
-/** The reason of the condition Healthy if less comes back than the run has saved. */
-export const BACKUP_DAMAGED = 'BackupDamaged';
+const name = text(1, 253, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$');
 
-/** `Missing` is not in the run. `Skipped` is a claim that no longer waits for this Restore. */
-export const VOLUME_STATES = ['Pending', 'Filling', 'Restored', 'Missing', 'Skipped'] as const;
+const IMMUTABLE = ['run', '__namespace__', 'claim', 'newName', 'keepExisting', 'storageClasses'];
+
+const SPEC = checked(
+  object({
+    schedule: about('The BackupSchedule whose runs are used. Default: the only one.', name),
+    repository: about(
+      'Default: that of the schedule.',
+      checked(
+        REPOSITORY,
+        rule('name the node that has the directory', "has(self.node) || !self.url.startsWith('/')"),
+      ),
+    ),
+    run: about('The name or id of a run. Default: the newest complete one.', name),
+    namespace: about('The namespace to restore, or that of the claim.', name),
+    claim: about('Restore only this claim.', name),
+    newName: about('Another name for the claim, or else for the namespace.', name),
+    keepExisting: about('Add what an existing namespace lacks.', flag),
+    storageClasses: about('Other classes for claims, by their former class.', map(name, 64)),
+    site: about(
+      'Set by `skein restore --repository`, which has restored the objects of a whole site.',
+      object({
+        nodes: about('Volumes are placed once so many nodes are Ready.', int32(1)),
+        resumeSchedules: about('BackupSchedules that are resumed at the end.', list(text())),
+      }),
+    ),
+  }),
+  rule('name the namespace to restore', 'has(self.__namespace__) || has(self.site)'),
+  rule(
+    'a site is restored as a whole; remove site',
+    '!has(self.site) || ![has(self.__namespace__), has(self.claim), has(self.newName), has(self.keepExisting)].exists(given, given)',
+  ),
+  rule('keepExisting is for a whole namespace', '!(has(self.claim) && has(self.keepExisting))'),
+  rule(
+    'only schedule, repository and site can be changed; create another Restore',
+    IMMUTABLE.map(
+      (field) =>
+        `(has(self.${field}) ? has(oldSelf.${field}) && self.${field} == oldSelf.${field} : !has(oldSelf.${field}))`,
+    ).join(' && '),
+  ),
+);
+
+const VOLUME = object({
+  // Of the new claim.
+  'namespace!': text(),
+  'claim!': text(),
+  // `Missing` is not in the run. `Skipped` is a claim that has stopped waiting for this Restore.
+  'state!': choice('Pending', 'Filling', 'Restored', 'Missing', 'Skipped'),
+  // Absent if `Missing`.
+  part: PART,
+  // The only node that may fill the volume. `number` rises when node or volume change.
+  attempt: laxObject({ 'number!': integer(), 'node!': text(), 'volume!': text() }),
+  message: text(),
+});
+
+const STATUS = object({
+  phase: choice('Running', 'Completed', 'PartiallyFailed'),
+  // Chosen once. `index` is the snapshot of the run's index.
+  run: laxObject({ 'name!': text(), 'index!': text(), 'time!': text() }),
+  objects: laxObject({
+    'created!': integer(),
+    // They existed, and were left as they are.
+    'kept!': integer(),
+    'refused!': integer(),
+    // The first of the refused ones, each with the API's reason.
+    'refusals!': list(text()),
+  }),
+  // Present once the objects exist.
+  volumes: list(VOLUME),
+  images: list(
+    laxObject({ 'snapshot!': text(), 'bytes!': integer(), 'names!': list(text()), isLoaded: flag }),
+  ),
+  completionTime: text(),
+  conditions: CONDITIONS,
+});
+
+export const RESTORES = declareCustomKind({
+  name: 'restores.skein.io',
+  kind: 'Restore',
+  schema: rootSchema(
+    'Restores a namespace or a claim from a backup. Whoever may create one administers the cluster.',
+    { 'spec!': SPEC, status: STATUS },
+  ),
+  columns: [
+    { name: 'Namespace', type: 'string', jsonPath: '.spec.namespace' },
+    { name: 'Claim', type: 'string', jsonPath: '.spec.claim' },
+    { name: 'Run', type: 'string', jsonPath: '.status.run.name' },
+    { name: 'Phase', type: 'string', jsonPath: '.status.phase' },
+    HEALTHY_COLUMN,
+    { name: 'Message', type: 'string', jsonPath: '.status.conditions[0].message', priority: 1 },
+    AGE_COLUMN,
+  ],
+});

@@ -10,8 +10,10 @@ import {
 import { goDurationMs } from '../../../resources/common/go-duration.ts';
 import { parseQuantity, unitsOf } from '../../../resources/common/quantity.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
+import type { LabelSelector } from '../../../resources/generated/kinds.ts';
 import type { FieldError } from '../../../resources/types.ts';
-import type { BackupSchedule, RepositorySpec, ScheduleSpec } from './backup-schedule.ts';
+import type { BackupSchedule, ScheduleSpec } from './backup-schedule.ts';
+import type { RepositorySpec } from './fields.ts';
 
 /** The names of its runs are longer. */
 const NAME_LENGTH_MAX = 200;
@@ -23,7 +25,9 @@ export function scheduleErrors({ metadata, spec }: BackupSchedule): FieldError[]
   if (metadata.name.length > NAME_LENGTH_MAX)
     errors.push(tooLong('metadata.name', NAME_LENGTH_MAX));
   if (volumes.selector)
-    errors.push(...validateLabelSelector(volumes.selector, 'spec.volumes.selector'));
+    errors.push(
+      ...validateLabelSelector(volumes.selector as LabelSelector, 'spec.volumes.selector'),
+    );
   const rate = parseQuantity(bytesPerSecond ?? '1Ki');
   if (rate === undefined || unitsOf(rate) < 1024) {
     errors.push(

@@ -1,34 +1,25 @@
 /**
- * The port through which the leader has nodes do the steps of a backup. It repeats an order until the
+ * The order by which the leader has nodes do the steps of a backup. It repeats an order until the
  * report shows its end, and a new leader repeats it too.
  */
 
-import type { ContainerTarget } from '../../../contracts/container-streams.ts';
+import * as v from 'valibot';
 import type { VolumeRef } from '../../../contracts/volume-ref.ts';
-import type { RepositoryAccess } from '../restic/access.ts';
-import type { Part, RunIndex, RunName } from '../restic/layout.ts';
-import type { Ownership } from '../restic/restic.ts';
+import { declareOrder } from '../../../extension/orders/order.ts';
+import { amount, type Infer, matching } from '../../../lib/schema.ts';
+import { ACCESS, RUN_NAME, RUN_PARTS, SAVED_PART, text, texts } from '../restic/schemas.ts';
+import { closedObject, type Leadership, VOLUME } from './common.ts';
 
-export type Hook = {
-  readonly target: ContainerTarget;
-  readonly command: readonly string[];
-  readonly timeoutMs: number;
-  /** Its failure is only reported. */
-  readonly mayFail: boolean;
-};
+export type BackupOrder = Infer<typeof ORDER>;
+export type BackupReport = Infer<typeof REPORT>;
+export type BackupTask = HookTask | RepositoryTask;
+export type HookTask = Infer<typeof HOOK_TASK>;
+export type RepositoryTask = Infer<typeof REPOSITORY_TASK>;
+export type RepositoryWork = WithoutRepository<RepositoryTask>;
+export type Hook = Infer<typeof HOOK>;
+export type ClaimUser = Infer<typeof CLAIM_USER>;
 
-/** A `window` names the time between a pod's two hooks: `[a-z0-9-]+`. */
-export type HookTask =
-  | {
-      readonly action: 'PreHook';
-      readonly window: string;
-      readonly pre?: Hook;
-      readonly post?: Hook;
-    }
-  | { readonly action: 'PostHook'; readonly window: string };
-
-/** A pod that uses a claim. */
-export type ClaimUser = { readonly namespace: string; readonly name: string; readonly uid: string };
+type WithoutRepository<T> = T extends unknown ? Omit<T, keyof typeof REPOSITORY> : never;
 
 export type VolumeSource = {
   readonly volume: VolumeRef;
@@ -44,69 +35,6 @@ export type VolumeSource = {
 /** What the writer reads from a node. */
 export type BackupSource = VolumeSource | { readonly image: string };
 
-export type RepositoryWork =
-  | { readonly action: 'Open'; readonly mayCreate: boolean }
-  | { readonly action: 'State' }
-  /** `claimBytes` has the sizes of the claims that cannot hold more, by `<namespace>/<name>`. */
-  | { readonly action: 'Verify'; readonly claimBytes?: Readonly<Record<string, number>> }
-  | {
-      readonly action: 'Volume';
-      readonly claim: string;
-      readonly volume: VolumeRef;
-      readonly from: string;
-      /** As in `VolumeSource`. */
-      readonly pods?: readonly ClaimUser[];
-      /** A pre hook has made the files fit to be read while they change. Default false. */
-      readonly isPrepared?: boolean;
-    }
-  | { readonly action: 'Image'; readonly image: string; readonly from: string }
-  | { readonly action: 'Index'; readonly parts: Omit<RunIndex, keyof RunName> }
-  | {
-      readonly action: 'Prune';
-      readonly retention: Readonly<Record<string, number>>;
-      readonly timeZone: string;
-      /** Runs that are being restored. */
-      readonly inUse: readonly string[];
-      /** The runs that have an index by the cluster's records. Default: none. */
-      readonly indexed?: readonly string[];
-      /** An earlier attempt may have forgotten runs, and left their data. */
-      readonly isRepeated: boolean;
-    };
-
-/** Only for replicas, since the password opens the cluster's keys. */
-export type RepositoryTask = RepositoryWork & {
-  readonly access: RepositoryAccess;
-  readonly run: RunName;
-  /** 0 for no limit. */
-  readonly limitKiBps: number;
-};
-
-export type BackupTask = HookTask | RepositoryTask;
-
-/** A node refuses a term below the highest that it has seen. */
-export type BackupOrder = { readonly term: number } & (
-  | { readonly kind: 'perform'; readonly id: string; readonly task: BackupTask }
-  | { readonly kind: 'renew'; readonly window: string }
-);
-
-export type BackupReport =
-  | { readonly kind: 'working' }
-  | {
-      readonly kind: 'done';
-      readonly saved?: Part & { readonly root?: Ownership };
-      readonly message?: string;
-      /** After `Index`: the repository is damaged, though perhaps only in other runs. */
-      readonly isDamaged?: boolean;
-      /** After `Prune`: the runs of the schedule that remain. */
-      readonly kept?: readonly string[];
-      /** After `Prune`: the runs of which the repository has parts, but not all. */
-      readonly incomplete?: readonly string[];
-    }
-  /** `isFinal`: another attempt would not help. */
-  | { readonly kind: 'failed'; readonly message: string; readonly isFinal?: boolean }
-  /** What made a group's copies consistent has ended too early. */
-  | { readonly kind: 'lapsed'; readonly message: string };
-
 export type LoadedImages =
   | {
       readonly node: string;
@@ -120,8 +48,105 @@ export interface BackupNodes {
   /** The pinned images of each node. */
   loadedImages(): Promise<readonly LoadedImages[]>;
   /** Answers at the task's end, or after a few seconds. Rejects if the node does not. */
-  send(node: string, order: BackupOrder, signal: AbortSignal): Promise<BackupReport>;
+  send(node: string, order: BackupOrder, leadership: Leadership): Promise<BackupReport>;
 }
 
 /** A node ends a task, or runs a post hook, that no leader has asked for this long. */
 export const BACKUP_LEASE_MS = 60_000;
+
+const flag = v.boolean();
+/** Names the time between a pod's two hooks, and the file of its post hook. */
+const window = matching(/^[a-z0-9-]+$/);
+
+const HOOK = v.object({
+  target: v.object({ namespace: text, pod: text, podUid: text, container: text }),
+  command: texts,
+  timeoutMs: amount,
+  /** Its failure is only reported. */
+  mayFail: flag,
+});
+
+const HOOK_TASK = v.variant('action', [
+  v.object({ action: v.literal('PreHook'), window, pre: v.optional(HOOK), post: v.optional(HOOK) }),
+  v.object({ action: v.literal('PostHook'), window }),
+]);
+
+/** A pod that uses a claim. */
+const CLAIM_USER = v.object({ namespace: text, name: text, uid: text });
+
+/** Only for replicas, since the password opens the cluster's keys. `limitKiBps` is 0 for no limit. */
+const REPOSITORY = { access: ACCESS, run: RUN_NAME, limitKiBps: amount };
+
+const inRepository = <const A extends string, E extends v.ObjectEntries>(action: A, entries: E) =>
+  v.object({ action: v.literal(action), ...REPOSITORY, ...entries });
+
+const REPOSITORY_TASK = v.variant('action', [
+  inRepository('Open', { mayCreate: flag }),
+  inRepository('State', {}),
+  inRepository('Volume', {
+    claim: text,
+    volume: VOLUME,
+    from: text,
+    /** As in `VolumeSource`. */
+    pods: v.optional(v.array(CLAIM_USER)),
+    /** A pre hook has made the files fit to be read while they change. Default false. */
+    isPrepared: v.optional(flag),
+  }),
+  inRepository('Image', { image: text, from: text }),
+  inRepository('Index', { parts: RUN_PARTS }),
+  // The sizes of the claims that cannot hold more, by `<namespace>/<name>`.
+  inRepository('Verify', { claimBytes: v.optional(v.record(text, amount)) }),
+  inRepository('Prune', {
+    retention: v.record(text, v.optional(amount)),
+    timeZone: text,
+    /** Runs that are being restored. */
+    inUse: texts,
+    /** The runs that have an index by the cluster's records. Default: none. */
+    indexed: v.optional(texts),
+    /** An earlier attempt may have forgotten runs, and left their data. */
+    isRepeated: flag,
+  }),
+]);
+
+const ORDER = v.variant('kind', [
+  v.object({
+    kind: v.literal('perform'),
+    id: text,
+    task: v.variant('action', [HOOK_TASK, REPOSITORY_TASK]),
+  }),
+  v.object({ kind: v.literal('renew'), window }),
+]);
+
+const REPORT = v.variant('kind', [
+  v.object({ kind: v.literal('working') }),
+  v.object({
+    kind: v.literal('done'),
+    saved: v.optional(SAVED_PART),
+    message: v.optional(text),
+    /** After `Index`: the repository is damaged, though perhaps only in other runs. */
+    isDamaged: v.optional(flag),
+    /** After `Prune`: the runs of the schedule that remain. */
+    kept: v.optional(texts),
+    /** After `Prune`: the runs of which the repository has parts, but not all. */
+    incomplete: v.optional(texts),
+  }),
+  // `isFinal`: another attempt would not help.
+  v.object({ kind: v.literal('failed'), message: text, isFinal: v.optional(flag) }),
+  // What made a group's copies consistent has ended too early.
+  v.object({ kind: v.literal('lapsed'), message: text }),
+]);
+
+/** The only fields that a worker may report, since it runs only hooks. */
+export const WORKER_REPORT = closedObject({
+  kind: text,
+  message: v.optional(text),
+  isFinal: v.optional(flag),
+});
+
+export const BACKUP_ORDER = declareOrder({
+  actor: 'backup-tasks',
+  message: ORDER,
+  report: REPORT,
+  deadlineMs: 10_000,
+  formerly: { method: 'backups.order', body: (order, term) => ({ ...order, term }) },
+});

@@ -1,71 +1,102 @@
-/** What the controller of Restores asks of nodes, and where both find the repository. */
+/** The orders by which the leader has nodes do the tasks of a Restore. */
 
-import type { Client, KindName } from '../../../client/types.ts';
-import type { VolumeRef } from '../../../contracts/volume-ref.ts';
-import { SkeinError } from '../../../lib/errors.ts';
-import {
-  BACKUP_SCHEDULES,
-  type BackupSchedule,
-  type RepositorySpec,
-} from '../kinds/backup-schedule.ts';
-import type { RestoreSpec, RestoreStatus } from '../kinds/restore.ts';
-import type { ImagePart } from '../restic/layout.ts';
-import type { Ownership } from '../restic/restic.ts';
+import * as v from 'valibot';
+import { declareOrder } from '../../../extension/orders/order.ts';
+import { amount, type Infer, matching } from '../../../lib/schema.ts';
+import { IMAGE_PART, OWNERSHIP, SAVED_PART, text, texts } from '../restic/schemas.ts';
+import { closedObject, type Leadership, VOLUME } from './common.ts';
 
-/** An attempt to fill a volume. It is allowed while the status of the Restore names it. */
-export type Fill = {
-  readonly restore: string;
-  /** A new Restore of the same name counts its attempts from 1 again. */
-  readonly restoreUid: string | undefined;
-  readonly volume: VolumeRef;
-  readonly attempt: number;
-};
-
-export type Task =
-  | { readonly kind: 'run' }
-  | { readonly kind: 'objects' }
-  | { readonly kind: 'image'; readonly image: ImagePart }
-  | (Omit<Fill, 'restore'> & {
-      readonly kind: 'volume';
-      readonly root?: Ownership | undefined;
-      /** As the run has recorded them. */
-      readonly entries?: number | undefined;
-      /** The replica that sends the data, if this node may not read the repository. */
-      readonly source: string;
-      /** False if only `source` may read the repository. Workers never do. */
-      readonly mayRead: boolean;
-    });
-
-/** It is repeated until the task is done. A node abandons a task whose order is not repeated. */
-export type Order = { readonly id: string; readonly restore: string; readonly task: Task };
-
-export type Fault = { readonly reason: string; readonly message: string };
-
-export type Report =
-  /** `fault` is that of the last try. The node tries again by itself. */
-  | { readonly state: 'working'; readonly fault?: Fault }
-  /** `status` has the fields that the task has determined. */
-  | { readonly state: 'done'; readonly status: RestoreStatus };
+export type RestoreOrder = Infer<typeof RESTORE_ORDER.message>;
+export type RestoreReport = Infer<typeof RESTORE_ORDER.report>;
+export type Task = Infer<typeof TASK>;
+export type TaskResult = Infer<typeof RESULT>;
+export type Fill = Infer<typeof FILL>;
+export type Fault = Infer<typeof FAULT>;
 
 /** The nodes, as the leader reaches them. */
 export interface Restorers {
   /** The leader's own node. */
   readonly self: string;
-  send(node: string, order: Order, signal: AbortSignal): Promise<Report>;
-  cancel(node: string, id: string, signal: AbortSignal): Promise<void>;
+  send(node: string, order: RestoreOrder, leadership: Leadership): Promise<RestoreReport>;
+  cancel(node: string, id: string, leadership: Leadership): Promise<void>;
 }
 
-/** The repository that a spec names, itself or by its schedule. Rejects with config-invalid. */
-export async function repositoryOf(client: Client, spec: RestoreSpec): Promise<RepositorySpec> {
-  if (spec.repository !== undefined) return spec.repository;
-  const { items } = await client.list(BACKUP_SCHEDULES as KindName);
-  const [only, other] = (items as readonly BackupSchedule[]).filter(
-    ({ metadata }) => metadata.name === (spec.schedule ?? metadata.name),
-  );
-  if (only !== undefined && other === undefined) return only.spec.repository;
-  const problem = other
-    ? 'there are several BackupSchedules'
-    : `there is no BackupSchedule ${spec.schedule ?? 'in this cluster'}`;
-  const remedy = 'name one that kubectl get backupschedules lists, or give spec.repository';
-  throw new SkeinError('config-invalid', `${problem}; ${remedy}`);
-}
+/** The reason of a fault, and of the condition Healthy, if less comes back than the run has saved. */
+export const BACKUP_DAMAGED = 'BackupDamaged';
+
+const ATTEMPT = {
+  /** A new Restore of the same name counts its attempts from 1 again. */
+  restoreUid: v.optional(text),
+  volume: VOLUME,
+  attempt: amount,
+};
+
+/** An attempt to fill a volume. It is allowed while the status of the Restore names it. */
+export const FILL = v.object({ restore: text, ...ATTEMPT });
+
+const TASK = v.variant('kind', [
+  v.object({ kind: v.literal('run') }),
+  v.object({ kind: v.literal('objects') }),
+  v.object({ kind: v.literal('image'), image: IMAGE_PART }),
+  v.object({
+    kind: v.literal('volume'),
+    ...ATTEMPT,
+    root: v.optional(OWNERSHIP),
+    /** As the run has recorded them. */
+    entries: v.optional(amount),
+    /** The replica that sends the data, if this node may not read the repository. */
+    source: text,
+    /** False if only `source` may read the repository. Workers never do. */
+    mayRead: v.boolean(),
+  }),
+]);
+
+/** The fields of a Restore's status that a task has determined. */
+const RESULT = v.object({
+  run: v.optional(v.object({ name: text, index: text, time: text })),
+  objects: v.optional(
+    v.object({ created: amount, kept: amount, refused: amount, refusals: texts }),
+  ),
+  volumes: v.optional(
+    v.array(
+      v.object({
+        namespace: text,
+        claim: text,
+        state: v.picklist(['Pending', 'Missing', 'Skipped']),
+        part: v.optional(SAVED_PART),
+        message: v.optional(text),
+      }),
+    ),
+  ),
+  images: v.optional(v.array(IMAGE_PART)),
+});
+
+/** It becomes a condition, whose other fields a worker must not set. */
+const FAULT = closedObject({
+  reason: matching(/^[A-Za-z]{1,64}$/),
+  message: matching(/^.{1,2000}$/s),
+});
+
+const DEADLINE_MS = 5_000;
+
+/** It is repeated until the task is done. A node abandons a task whose order is not repeated. */
+export const RESTORE_ORDER = declareOrder({
+  actor: 'restore-tasks',
+  message: v.object({ id: text, restore: text, task: TASK }),
+  report: v.variant('state', [
+    // `fault` is that of the last try. The node tries again by itself.
+    v.object({ state: v.literal('working'), fault: v.optional(FAULT) }),
+    v.object({ state: v.literal('done'), status: RESULT }),
+  ]),
+  deadlineMs: DEADLINE_MS,
+  formerly: { method: 'restores.order' },
+});
+
+/** Ends the task with this id, if the node has one. */
+export const CANCEL_ORDER = declareOrder({
+  actor: 'restore-cancellations',
+  message: text,
+  report: v.null(),
+  deadlineMs: DEADLINE_MS,
+  formerly: { method: 'restores.cancel' },
+});

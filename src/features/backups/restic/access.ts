@@ -2,32 +2,7 @@
 
 import { SkeinError } from '../../../lib/errors.ts';
 import { isOneLine } from '../../../lib/one-line.ts';
-
-export type Backend =
-  | { readonly kind: 'directory' }
-  | {
-      readonly kind: 's3';
-      readonly variables: Readonly<Record<string, string>>;
-      readonly authorityPem: string | undefined;
-    }
-  | {
-      readonly kind: 'sftp';
-      readonly user: string;
-      readonly host: string;
-      readonly port: string;
-      readonly privateKey: string;
-      readonly knownHosts: string;
-    };
-
-export type RepositoryAccess = {
-  /** In restic's notation. It holds no secret. */
-  readonly url: string;
-  /** Also the passphrase of the cluster's keys in the state. */
-  readonly password: string;
-  /** For the state of runs whose index lacks its key. Default: none. */
-  readonly formerPasswords?: readonly string[];
-  readonly backend: Backend;
-};
+import type { Backend, RepositoryAccess } from './schemas.ts';
 
 /** The keys of a Secret, or the files of a directory, as text. */
 export type Credentials = Readonly<Record<string, string>>;

@@ -3,46 +3,13 @@
  * The index is written last and forgotten first, so a run exists exactly while its index does.
  */
 
+import * as v from 'valibot';
 import { SkeinError } from '../../../lib/errors.ts';
-import { isAmount, isText, listOf, optional, withFields } from '../../../lib/shapes.ts';
-import type { Ownership, Restic, Snapshot } from './restic.ts';
+import type { Infer } from '../../../lib/schema.ts';
+import type { Restic, Snapshot } from './restic.ts';
+import { type Part, RUN_NAME, RUN_PARTS, type RunName } from './schemas.ts';
 
-export type RunName = {
-  /** The uid of the namespace kube-system: unlike the cluster's id it survives a restore. */
-  readonly site: string;
-  readonly schedule: string;
-  /** Unique within the site. */
-  readonly run: string;
-};
-
-export type Part = {
-  readonly snapshot: string;
-  readonly bytes: number;
-  /** The files, folders and links of a volume. Absent if the run has not counted them. */
-  readonly entries?: number;
-  /** The files of a volume changed while they were read, or its copies differed. Default false. */
-  readonly isTorn?: boolean;
-};
-
-export type VolumePart = Part & { readonly namespace: string; readonly claim: string } & (
-    | { readonly format: 'files'; readonly root: Ownership }
-    /** The archive has the entry `.`. */
-    | { readonly format: 'tar' }
-  );
-
-/** An archive of `docker save`, which lacks the names. */
-export type ImagePart = Part & { readonly names: readonly string[] };
-
-export type RunIndex = RunName & {
-  /** A file of `skein backup`, whose passphrase is the password that the repository had then. */
-  readonly state: Part;
-  /** Another passphrase of that file, which outlasts a new password. Release 0.4.0 wrote none. */
-  readonly stateKey?: string;
-  readonly volumes: readonly VolumePart[];
-  readonly images: readonly ImagePart[];
-  /** What the run should have saved and did not, such as `volume shop/data`. */
-  readonly failed: readonly { readonly part: string; readonly message: string }[];
-};
+export type RunIndex = Infer<typeof INDEX>;
 
 /** What the tags of an index say. */
 export type ListedRun = RunName & {
@@ -66,16 +33,11 @@ export const PART_FILES = {
 /** Rises only when a release that knows the former one would restore wrongly. */
 const LAYOUT_VERSION = 1;
 
-const PART = { snapshot: isText, bytes: isAmount, entries: optional(isAmount) };
-const isOwnership = withFields({ uid: isAmount, gid: isAmount, mode: isAmount });
-const isIndex = withFields({
-  state: withFields(PART),
-  stateKey: optional(isText),
-  volumes: listOf(
-    withFields({ ...PART, namespace: isText, claim: isText, root: optional(isOwnership) }),
-  ),
-  images: listOf(withFields({ ...PART, names: listOf(isText) })),
-  failed: listOf(withFields({ part: isText, message: isText })),
+const INDEX = v.object({
+  ...RUN_NAME.entries,
+  ...RUN_PARTS.entries,
+  /** Another passphrase of `state`, which outlasts a new password. Release 0.4.0 wrote none. */
+  stateKey: v.optional(v.string()),
 });
 
 /** The tags of a part's snapshot. `name` is a volume's `<namespace>/<claim>`, or an image's. */
@@ -176,6 +138,6 @@ export async function readIndex(restic: Restic, snapshot: string): Promise<RunIn
       `run ${index.run} has layout ${version}, and this Skein reads up to ${LAYOUT_VERSION}: install a newer one`,
     );
   }
-  if (isIndex(index)) return index;
+  if (v.is(INDEX, index)) return index;
   throw new SkeinError('data-damaged', `snapshot ${snapshot} is no run's index; take another run`);
 }

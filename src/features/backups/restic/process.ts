@@ -8,8 +8,8 @@ import { SkeinError } from '../../../lib/errors.ts';
 import { findProgram, searchPath } from '../../../lib/linux/find-program.ts';
 import { type RunningProgram, startProgram } from '../../../lib/linux/program.ts';
 import { withoutLinks } from '../../../lib/linux/without-links.ts';
-import type { RepositoryAccess } from './access.ts';
 import { failureOf, isHopeless, quote, withoutVanished } from './failure.ts';
+import type { RepositoryAccess } from './schemas.ts';
 
 export type ResticOptions = {
   /** For restic's temporary files, which take tens of megabytes. Created if it is missing. */

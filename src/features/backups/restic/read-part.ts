@@ -4,9 +4,9 @@
  */
 
 import { SkeinError } from '../../../lib/errors.ts';
-import type { RepositoryAccess } from './access.ts';
-import { PART_FILES, type Part, type RunIndex } from './layout.ts';
-import type { Contents, Ownership, Restic } from './restic.ts';
+import { PART_FILES, type RunIndex } from './layout.ts';
+import type { Contents, Restic } from './restic.ts';
+import type { Ownership, Part, RepositoryAccess } from './schemas.ts';
 import { TarCounter, wholeArchive } from './tar-counter.ts';
 
 /** With `root` the snapshot has files, and without it an archive. */

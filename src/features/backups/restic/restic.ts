@@ -3,9 +3,9 @@
 import { stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { SkeinError } from '../../../lib/errors.ts';
-import type { RepositoryAccess } from './access.ts';
 import { ResticError } from './failure.ts';
 import { type Invocation, type ResticOptions, runRestic } from './process.ts';
+import type { Ownership, RepositoryAccess } from './schemas.ts';
 
 export type Snapshot = {
   readonly id: string;
@@ -23,9 +23,6 @@ export type Saved = {
   /** What the repository did not have yet, before compression. */
   readonly addedBytes: number;
 };
-
-/** Of a saved directory itself: a snapshot has only those of its entries. */
-export type Ownership = { readonly uid: number; readonly gid: number; readonly mode: number };
 
 export type SavedDirectory = Saved & { readonly root: Ownership };
 

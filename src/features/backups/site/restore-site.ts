@@ -8,11 +8,12 @@ import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { invariant } from '../../../lib/invariant.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { type Restored, type RestoreOptions, restoreOpened } from '../../../recovery/restore.ts';
-import { type Credentials, parseAccess, type RepositoryAccess } from '../restic/access.ts';
+import { type Credentials, parseAccess } from '../restic/access.ts';
 import { chooseRun, type WantedRun } from '../restic/choose-run.ts';
 import { type ListedRun, listRuns, type RunIndex, readIndex } from '../restic/layout.ts';
 import { passphrasesOf, readStream } from '../restic/read-part.ts';
 import { Restic } from '../restic/restic.ts';
+import type { RepositoryAccess } from '../restic/schemas.ts';
 import { openRunState } from '../state/run-state.ts';
 import { prepareSite, type SiteChoices, type SiteVolumes } from './prepare-site.ts';
 

@@ -1,40 +1,28 @@
 /** Starts the backup agent in either role, and connects it with the leader and with other nodes. */
 
 import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
-import type { ImagesOfNode, NodeHost } from '../../../extension/host.ts';
+import type { ImagesOfNode, LeaderHost, NodeHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { isText, optional, shaped } from '../../../lib/shapes.ts';
-import { peerOfNode, readMembers } from '../../../membership/members.ts';
+import { expectValid } from '../../../lib/schema.ts';
+import { memberOfPeer, peerOfNode, readMembers } from '../../../membership/members.ts';
 import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
 import { createBackupsAgent } from '../node/backups/backups-agent.ts';
 import type { BackupHost, ClusterState } from '../node/backups/ports.ts';
-import type {
-  BackupNodes,
-  BackupOrder,
-  BackupReport,
-  BackupSource,
-  LoadedImages,
+import {
+  BACKUP_ORDER,
+  type BackupNodes,
+  type BackupSource,
+  type LoadedImages,
+  WORKER_REPORT,
 } from '../protocol/backup-orders.ts';
 
-/** Neither name begins with `worker`, so only replicas can use them. */
-const ORDER = 'backups.order';
+/** Its name does not begin with `/skein/worker/`, so only replicas can use it. */
 const ARCHIVES = '/skein/backup-archives/1';
-const ORDER_DEADLINE_MS = 10_000;
 
-/** A worker runs only hooks. */
-const isHookReport = shaped({
-  kind: (kind) => ['working', 'done', 'failed', 'lapsed'].includes(kind as string),
-  message: optional(isText),
-  isFinal: optional((value) => typeof value === 'boolean'),
-});
-
-/** Creates the agent, and the port for the controller. A worker has no `state`. */
-export function startBackups(
-  { core: { mesh, store }, config: { nodeName }, paths, shared, agentDeps, images, pods }: NodeHost,
-  state?: ClusterState,
-): { readonly agent: NodeAgent; readonly nodes: BackupNodes } {
-  const { clock } = shared;
-  const replicas = () => readMembers(store).map(({ node }) => node);
+/** Creates the agent, and takes the leader's orders for it. A worker has no `state`. */
+export function startBackups(host: NodeHost, state?: ClusterState): NodeAgent {
+  const { core, config, paths, shared, agentDeps, images, orders, pods } = host;
+  const { mesh, store } = core;
   const { agent, obey, archive } = createBackupsAgent(agentDeps, {
     freeBytes: pods.spareBytes,
     containersOf: containerFinder(pods),
@@ -48,31 +36,38 @@ export function startBackups(
       yield* await images.imageStore.save(image.id, signal);
     },
     archiveFrom: (node, request, signal): AsyncIterable<Uint8Array> =>
-      node === nodeName
+      node === config.nodeName
         ? archive(request, signal)
         : readBytes(mesh, peerOfNode(store, node), {
             protocol: ARCHIVES,
             request,
-            clock,
+            clock: shared.clock,
             signal,
           }),
   });
-  mesh.serve(ORDER, (order, _from, signal) => obey(order as BackupOrder, signal));
+  orders.serve(BACKUP_ORDER, obey);
   serveBytes(mesh, ARCHIVES, (source, _from, signal) => archive(source as BackupSource, signal));
-  const nodes: BackupNodes = {
-    replicas,
+  return agent;
+}
+
+/** All nodes, for the leader. */
+export function backupNodesOf(
+  { core: { store }, images }: NodeHost,
+  orders: LeaderHost['orders'],
+): BackupNodes {
+  return {
+    replicas: () => readMembers(store).map(({ node }) => node),
     loadedImages: async () => (await images.list()).map(pinnedOf),
-    async send(node, order, signal) {
-      if (node === nodeName) return obey(order, signal);
-      const report = await mesh.request(peerOfNode(store, node), ORDER, order, {
-        deadlineMs: ORDER_DEADLINE_MS,
-        signal,
-      });
-      if (replicas().includes(node) || isHookReport(report)) return report as BackupReport;
-      throw new SkeinError('data-damaged', 'its answer is malformed');
+    async send(node, message, leadership) {
+      // By the peer that the order goes to: if a worker has the name too, that is the worker.
+      const isReplica = memberOfPeer(store, peerOfNode(store, node)) !== undefined;
+      if (!isReplica && message.kind === 'perform' && 'access' in message.task)
+        throw new SkeinError('not-admitted', "only a replica gets the repository's password");
+      const report = await orders.send(BACKUP_ORDER, { node, message }, leadership);
+      if (!isReplica) expectValid(WORKER_REPORT, report, `the report of ${node}`);
+      return report;
     },
   };
-  return { agent, nodes };
 }
 
 function containerFinder({ running }: NodeHost['pods']): BackupHost['containersOf'] {

@@ -6,11 +6,7 @@ import type { ReplicaHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { VERSION } from '../../../lib/version.ts';
 import { Backups } from '../../../recovery/backup.ts';
-import { BACKUP_RUNS } from '../kinds/backup-run.ts';
-import { BACKUP_SCHEDULES } from '../kinds/backup-schedule.ts';
 import type { ClusterState } from '../node/backups/ports.ts';
-
-const [SCHEDULES, RUNS] = [BACKUP_SCHEDULES as KindName, BACKUP_RUNS as KindName];
 
 /** The state of this replica, for the backup agent. */
 export function clusterStateOf({ core, shared: { clock } }: ReplicaHost): ClusterState {
@@ -37,30 +33,28 @@ export function clusterStateOf({ core, shared: { clock } }: ReplicaHost): Cluste
 
 /** The routes of the control socket. Those that read need no quorum. */
 export function backupRoutes(client: Client): ControlRoutes {
-  const informerOf = async (kind: KindName) => {
+  const informerOf = async <K extends KindName>(kind: K) => {
     await client.informer(kind).whenIndexed();
     return client.informer(kind);
   };
   return {
     'GET /backups': async () => ({
-      schedules: (await informerOf(SCHEDULES)).list(),
-      runs: (await informerOf(RUNS)).list(),
+      schedules: (await informerOf('backupschedules.skein.io')).list(),
+      runs: (await informerOf('backupruns.skein.io')).list(),
     }),
     'POST /backups/find': async ({ name }) => ({
-      run: (await informerOf(RUNS)).get({ name: String(name) }),
+      run: (await informerOf('backupruns.skein.io')).get({ name: String(name) }),
     }),
     async 'POST /backups/run'({ schedule, verify }) {
-      if ((await informerOf(SCHEDULES)).get({ name: String(schedule) }) === undefined) {
+      if (
+        (await informerOf('backupschedules.skein.io')).get({ name: String(schedule) }) === undefined
+      ) {
         const text = `there is no BackupSchedule "${schedule}"; skein backups list shows them`;
         throw new SkeinError('config-invalid', text);
       }
-      const spec = { schedule, ...(verify === true && { verify }) };
-      return {
-        run: await client.create(RUNS, {
-          metadata: { generateName: `${schedule}-` },
-          spec,
-        } as never),
-      };
+      const spec = { schedule: String(schedule), ...(verify === true && { verify }) };
+      const metadata = { name: '', generateName: `${schedule}-` };
+      return { run: await client.create('backupruns.skein.io', { metadata, spec }) };
     },
   };
 }

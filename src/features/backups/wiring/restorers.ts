@@ -1,114 +1,87 @@
 /** Carries the orders and the data of Restores over the mesh. The work is loaded at its first use. */
 
 import { rm } from 'node:fs/promises';
-import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import * as v from 'valibot';
+import type { Client } from '../../../client/types.ts';
 import type { ControlRoutes } from '../../../control/server.ts';
-import type { NodeBasics, NodeImages } from '../../../extension/host.ts';
+import type { LeaderHost, NodeBasics, NodeHost, NodeImages } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { isAmount, isText, optional, type Shape, shaped, withFields } from '../../../lib/shapes.ts';
 import { peerOfNode, readAllNodes } from '../../../membership/members.ts';
 import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
-import { RESTORES, type RestoreSpec } from '../kinds/restore.ts';
+import { repositoryOf } from '../kinds/repository-of.ts';
+import type { Restore, RestoreSpec } from '../kinds/restore.ts';
 import type { Jobs } from '../node/restores/jobs.ts';
 import type { Reader } from '../node/restores/reader.ts';
-import {
-  type Fill,
-  type Order,
-  type Report,
-  type Restorers,
-  repositoryOf,
-} from '../protocol/restore-orders.ts';
+import { CANCEL_ORDER, FILL, RESTORE_ORDER, type Restorers } from '../protocol/restore-orders.ts';
 
-type Context = NodeBasics;
 type Replica = { readonly client: Client; readonly images: NodeImages };
 
-/** The mesh lets workers call none of these. */
-const METHOD = { order: 'restores.order', cancel: 'restores.cancel', runs: 'restores.runs' };
-const ARCHIVE_PROTOCOL = '/skein/worker/restored-volume/1';
-const ORDER_DEADLINE_MS = 5_000;
+/** Lists the runs of a repository for a user. The mesh does not let workers call it. */
+const RUNS_METHOD = 'restores.runs';
 const RUNS_DEADLINE_MS = 600_000;
+const ARCHIVE_PROTOCOL = '/skein/worker/restored-volume/1';
 const USER = 'system:skein:restores';
 
-const matching =
-  (form: RegExp): Shape =>
-  (value) =>
-    typeof value === 'string' && form.test(value);
-const isFault = shaped({ reason: matching(/^[A-Za-z]{1,64}$/), message: matching(/^.{1,2000}$/s) });
-const isReport = withFields({ state: matching(/^(working|done)$/), fault: optional(isFault) });
-const isFill = withFields({
-  restore: isText,
-  attempt: isAmount,
-  volume: withFields({ name: isText }),
-});
-
 /** All nodes, for the leader. */
-export function restorersOf({ core, config }: Pick<Context, 'core' | 'config'>): Restorers {
-  const ask = (node: string, [method, body]: [string, unknown], signal: AbortSignal) =>
-    core.mesh.request(peerOfNode(core.store, node), method, body, {
-      deadlineMs: ORDER_DEADLINE_MS,
-      signal,
-    });
+export function restorersOf({ config }: NodeBasics, orders: LeaderHost['orders']): Restorers {
   return {
     self: config.nodeName,
-    async send(node, order, signal) {
-      const report = await ask(node, [METHOD.order, order], signal);
-      if (isReport(report)) return report as Report;
-      throw new SkeinError('data-damaged', 'its answer is malformed');
-    },
-    cancel: async (node, id, signal) => void (await ask(node, [METHOD.cancel, id], signal)),
+    send: (node, message, leadership) => orders.send(RESTORE_ORDER, { node, message }, leadership),
+    cancel: async (node, id, leadership) =>
+      void (await orders.send(CANCEL_ORDER, { node, message: id }, leadership)),
   };
 }
 
-/** Lets the leader order this node. A worker has no `replica`. */
-export function serveRestorer(context: Context, replica?: Replica): void {
-  const { mesh } = context.core;
-  const reader = replica && serveReader(context, replica);
+/** Takes the leader's orders. A worker has no `replica`. */
+export function serveRestorer(host: NodeHost, replica?: Replica): void {
+  const reader = replica && serveReader(host, replica);
   let jobs: Promise<Jobs> | undefined;
-  context.stops.add('restores', async () => (await jobs)?.stop());
-  mesh.serve(METHOD.order, async (order) => {
-    jobs ??= loadRestorer(context, reader);
-    return (await jobs).obey(order as Order);
+  host.stops.add('restores', async () => (await jobs)?.stop());
+  host.orders.serve(RESTORE_ORDER, async (order) => {
+    jobs ??= loadRestorer(host, reader);
+    return (await jobs).obey(order);
   });
-  mesh.serve(METHOD.cancel, async (id) => (await jobs)?.cancel(String(id)) ?? null);
+  host.orders.serve(CANCEL_ORDER, async (id) => {
+    (await jobs)?.cancel(id);
+    return null;
+  });
 }
 
 /** The routes of `skein restore` for a running cluster. */
-export function restoreRoutes(
-  { core, config }: Pick<Context, 'core' | 'config'>,
-  client: Client,
-): ControlRoutes {
-  const kind = RESTORES as KindName;
+export function restoreRoutes({ core, config, client }: NodeHost): ControlRoutes {
+  const kind = 'restores.skein.io';
   const keyIn = (path: string) => ({ name: path.slice('/restores/'.length) });
   return {
-    'POST /restores': (restore) => client.create(kind, restore as KindMap[KindName]),
+    'POST /restores': (restore) => client.create(kind, restore as Restore),
     'GET /restores/': (_body, path) => client.get(kind, keyIn(path)),
     'DELETE /restores/': (_body, path) => client.delete(kind, keyIn(path)).then(() => ({})),
     'POST /restorable-runs': async (spec) => {
       const { node = config.nodeName } = await repositoryOf(client, spec);
       const options = { deadlineMs: RUNS_DEADLINE_MS };
       return {
-        runs: await core.mesh.request(peerOfNode(core.store, node), METHOD.runs, spec, options),
+        runs: await core.mesh.request(peerOfNode(core.store, node), RUNS_METHOD, spec, options),
       };
     },
   };
 }
 
-function serveReader(context: Context, replica: Replica): () => Promise<Reader> {
-  const { mesh, store } = context.core;
+function serveReader(host: NodeBasics, replica: Replica): () => Promise<Reader> {
+  const { mesh, store } = host.core;
   let loaded: Promise<Reader> | undefined;
-  const reader = (): Promise<Reader> => (loaded ??= loadReader(context, replica));
-  mesh.serve(METHOD.runs, async (spec, _from, signal) =>
+  const reader = (): Promise<Reader> => (loaded ??= loadReader(host, replica));
+  mesh.serve(RUNS_METHOD, async (spec, _from, signal) =>
     (await reader()).runs(spec as RestoreSpec, signal),
   );
   serveBytes(mesh, ARCHIVE_PROTOCOL, async function* (fill, from, signal) {
     const node = readAllNodes(store).find(({ peer }) => peer === from)?.node;
-    if (!node || !isFill(fill)) throw new SkeinError('not-admitted', 'no such volume is restored');
-    yield* (await reader()).archive(fill as Fill, node, signal);
+    if (!node || !v.is(FILL, fill))
+      throw new SkeinError('not-admitted', 'no such volume is restored');
+    yield* (await reader()).archive(fill, node, signal);
   });
   return reader;
 }
 
-async function loadReader({ paths }: Context, { client, images }: Replica): Promise<Reader> {
+async function loadReader({ paths }: NodeBasics, { client, images }: Replica): Promise<Reader> {
   const { Reader } = await import('../node/restores/reader.ts');
   const { readNamespace } = await import('../state/read-namespace.ts');
   const scratchDir = `${paths.root}/restores`;
@@ -129,7 +102,7 @@ async function loadReader({ paths }: Context, { client, images }: Replica): Prom
 }
 
 async function loadRestorer(
-  { core, config, paths, shared: { clock, random, log } }: Context,
+  { core, config, paths, shared: { clock, random, log } }: NodeBasics,
   reader: (() => Promise<Reader>) | undefined,
 ): Promise<Jobs> {
   const { createRestorer } = await import('../node/restores/restorer.ts');

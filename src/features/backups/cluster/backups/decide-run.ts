@@ -2,16 +2,10 @@
 
 import { parseKey } from '../../../../client/keys.ts';
 import { invariant, unreachable } from '../../../../lib/invariant.ts';
-import {
-  type Action,
-  failedSteps,
-  hasDone,
-  type RunStatus,
-  type Step,
-  titleOf,
-} from '../../kinds/backup-run.ts';
+import type { Action, RunStatus, Step } from '../../kinds/backup-run.ts';
+import { failedSteps, hasDone, titleOf } from '../../kinds/run-steps.ts';
 import type { BackupReport } from '../../protocol/backup-orders.ts';
-import type { RunIndex, RunName, VolumePart } from '../../restic/layout.ts';
+import type { RunParts, VolumePart } from '../../restic/schemas.ts';
 
 type Steps = readonly Step[];
 
@@ -129,20 +123,20 @@ export function describeSteps(steps: Steps): string {
 }
 
 /** What the run's index lists. */
-export function partsOf(steps: Steps): Omit<RunIndex, keyof RunName> {
-  const of = (action: Action) => steps.filter((step) => step.action === action);
-  const state = of('State')[0]?.saved;
+export function partsOf(steps: Steps): RunParts {
+  const stepsOf = (action: Action) => steps.filter((step) => step.action === action);
+  const state = stepsOf('State')[0]?.saved;
   invariant(state !== undefined, 'the state is saved before the index');
   return {
     state,
-    volumes: of('Volume').flatMap(({ subject = '', saved }): VolumePart[] => {
+    volumes: stepsOf('Volume').flatMap(({ subject = '', saved }): VolumePart[] => {
       if (saved === undefined) return [];
       const { namespace = '', name: claim } = parseKey(subject);
       const { root, ...part } = { ...saved, namespace, claim };
       return [root ? { ...part, format: 'files', root } : { ...part, format: 'tar' }];
     }),
-    images: of('Image').flatMap(({ names = [], saved }) => (saved ? { ...saved, names } : [])),
-    failed: failedSteps([...of('Volume'), ...of('Image')]).map(
+    images: stepsOf('Image').flatMap(({ names = [], saved }) => (saved ? { ...saved, names } : [])),
+    failed: failedSteps([...stepsOf('Volume'), ...stepsOf('Image')]).map(
       ({ action, subject, names, message = '' }) => ({
         part: `${action.toLowerCase()} ${names?.[0] ?? subject ?? '*'}`,
         message,

@@ -6,16 +6,11 @@ import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { parseSchedule, type Schedule } from '../../../../resources/batch/schedule.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import { goDurationMs } from '../../../../resources/common/go-duration.ts';
-import type { Condition } from '../../../../resources/generated/kinds.ts';
-import {
-  type BackupRun,
-  failedSteps,
-  hasDone,
-  isFinished,
-  type RunStatus,
-} from '../../kinds/backup-run.ts';
+import type { BackupRun, RunStatus } from '../../kinds/backup-run.ts';
 import type { BackupSchedule, ScheduleStatus } from '../../kinds/backup-schedule.ts';
-import { BACKUP_DAMAGED, type Restore } from '../../kinds/restore.ts';
+import type { Restore } from '../../kinds/restore.ts';
+import { failedSteps, hasDone, isFinished } from '../../kinds/run-steps.ts';
+import { BACKUP_DAMAGED } from '../../protocol/restore-orders.ts';
 import { describeSteps } from './decide-run.ts';
 
 export type ScheduleDecision = {
@@ -33,7 +28,7 @@ type ObservedSchedule = BackupSchedule & {
   readonly mistypedNamespace?: string | undefined;
 };
 
-type Verdict = Pick<Condition, 'status' | 'reason' | 'message'>;
+type Verdict = { readonly status: string; readonly reason: string; readonly message: string };
 
 /** The pause before the first repetition of a run. Later ones are 45 minutes, 3 hours and so on. */
 const RETRY_MS_MIN = 15 * 60_000;
@@ -116,7 +111,7 @@ export function isTrialDue(schedule: BackupSchedule, nowMs: number): boolean {
   return everyMs > 0 && (isNew || !(nowMs - lastMs < everyMs));
 }
 
-/** Tells the repositories apart that a schedule has had. */
+/** A digest that differs for each repository that a schedule has had. */
 export function repositoryDigest({ spec: { repository } }: BackupSchedule): string {
   const { url, node } = repository;
   return hash('sha256', url.startsWith('/') ? `${node}:${url}` : url).slice(0, 16);
@@ -127,11 +122,12 @@ export function conditionOf(
   object: BackupRun | BackupSchedule,
   verdict: Verdict & { readonly type: string },
   nowMs: number,
-): Condition {
+) {
   const [before] = object.status?.conditions ?? [];
   const lastTransitionTime =
-    before?.status === verdict.status ? before.lastTransitionTime : isoSeconds(nowMs);
-  return { ...verdict, observedGeneration: object.metadata.generation ?? 1, lastTransitionTime };
+    (before?.status === verdict.status && before.lastTransitionTime) || isoSeconds(nowMs);
+  const observedGeneration = Number(object.metadata.generation ?? 1);
+  return { ...verdict, observedGeneration, lastTransitionTime };
 }
 
 /** By their ends; by their last writes if an end in the future shows that a clock was wrong. */
@@ -143,7 +139,7 @@ function newestFirst(finished: readonly BackupRun[], nowMs: number): BackupRun[]
   return byWrite.sort((a, b) => endOf(b) - endOf(a));
 }
 
-/** Runs end one at a time, and the schedule is reconciled after each. So the newest has all news. */
+/** Runs end one at a time, and the schedule is reconciled after each. So only the newest adds anything. */
 function summarize({ status = {} }: BackupSchedule, [last]: readonly BackupRun[]): ScheduleStatus {
   if (last?.status === undefined) return status;
   const { phase, steps, startTime, completionTime, repository } = last.status;

@@ -1,8 +1,8 @@
 /** Reads a pod's backup hooks from the annotations that Velero defines. Pure. */
 
+import * as v from 'valibot';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
-import { isText, listOf } from '../../../../lib/shapes.ts';
 import { goDurationMs } from '../../../../resources/common/go-duration.ts';
 import type { Hook } from '../../protocol/backup-orders.ts';
 
@@ -53,7 +53,7 @@ function commandIn(text: string): readonly string[] | undefined {
   if (!text.startsWith('[')) return [text];
   try {
     const words: unknown = JSON.parse(text);
-    return listOf(isText)(words) ? (words as string[]) : undefined;
+    return v.is(v.array(v.string()), words) ? words : undefined;
   } catch {
     return undefined;
   }

@@ -9,6 +9,7 @@ import { controllerOf } from '../../../../../agents/common/owners.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
+import type { LabelSelector } from '../../../../resources/generated/kinds.ts';
 import { awaitedRestore } from '../../../../resources/storage/restored-claims.ts';
 import type { Action, Step } from '../../kinds/backup-run.ts';
 import type { ScheduleSpec } from '../../kinds/backup-schedule.ts';
@@ -81,7 +82,7 @@ function selects({ volumes }: ScheduleSpec, claim: PersistentVolumeClaim): boole
   const { namespace = '', labels } = claim.metadata;
   return (
     (volumes.namespaces?.includes(namespace) ?? true) &&
-    matchesLabelSelector(volumes.selector ?? {}, labels)
+    matchesLabelSelector((volumes.selector ?? {}) as LabelSelector, labels)
   );
 }
 
@@ -126,7 +127,7 @@ function whyRefused({ claim, volume, pods }: ChosenClaim, podsLeft: number): str
   const restore = awaitedRestore(claim)?.slice(0, NAME_LENGTH_MAX);
   if (restore !== undefined)
     return `it waits for its data; see "skein why restore/${restore}", or if that is gone, restore the claim again or delete it`;
-  // A claim's own word is not enough: its author can name any volume.
+  // `spec.volumeName` is not enough: the claim's author can name any volume.
   if (!volume || volume.spec.claimRef?.uid !== claim.metadata.uid) {
     return `it has lost its volume; restore it, or ${remedy}`;
   }

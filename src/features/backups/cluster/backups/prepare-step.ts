@@ -35,7 +35,7 @@ export type StepContext = Context & {
   readonly step: Step;
 };
 
-/** `node` is set if the step waits for a silent node. */
+/** `node` is set if the step waits for a node that does not answer. */
 export type Waiting = { readonly kind: 'waiting'; readonly why: string; readonly node?: string };
 
 export type Prepared =
@@ -49,14 +49,14 @@ export async function prepareStep(context: StepContext): Promise<Prepared> {
   const { action, subject = '', failures = 0 } = step;
   switch (action) {
     case 'Open':
-      return atWriter(context, {
+      return taskForWriter(context, {
         action,
         mayCreate: schedule.status?.knownRepository !== run.status?.repository,
       });
     case 'State':
-      return atWriter(context, { action });
+      return taskForWriter(context, { action });
     case 'Verify':
-      return atWriter(context, { action, claimBytes: enforcedSizes(context) });
+      return taskForWriter(context, { action, claimBytes: enforcedSizes(context) });
     case 'PreHook':
       return preparePreHook(context);
     case 'Snapshot':
@@ -64,23 +64,23 @@ export async function prepareStep(context: StepContext): Promise<Prepared> {
       return prepareVolume(context);
     case 'PostHook': {
       const node = siblingOf(steps, step, 'PreHook')?.node ?? '';
-      return at(context, node, { action, window: windowOf(run, step) });
+      return taskFor(context, node, { action, window: windowOf(run, step) });
     }
     case 'Image': {
-      const from = choose(context, step.sources ?? []);
+      const from = chooseNode(context, step.sources ?? []);
       return isUp(context, from)
-        ? atWriter(context, { action, image: subject, from })
-        : silent(from);
+        ? taskForWriter(context, { action, image: subject, from })
+        : unanswered(from);
     }
     case 'Index':
-      return atWriter(context, { action, parts: partsOf(steps) });
+      return taskForWriter(context, { action, parts: partsOf(steps) });
     case 'Prune': {
       const { retention, timeZone = 'UTC' } = schedule.spec;
       const inUse = runsBeingRestored(context.client);
       const indexed = indexedRuns(context.client, run.spec.schedule).map(
         (one) => one.metadata.name,
       );
-      return atWriter(context, {
+      return taskForWriter(context, {
         action,
         retention,
         timeZone,
@@ -104,7 +104,7 @@ function preparePreHook(context: StepContext): Prepared {
   const pod = client.informer('Pod').get(parseKey(step.subject ?? ''));
   if (pod?.status?.phase !== 'Running') return { kind: 'waiting', why: 'the pod no longer runs' };
   const task = { action: 'PreHook', window: windowOf(run, step), ...hooksOf(pod) } as const;
-  return at(context, pod.spec.nodeName ?? '', task);
+  return taskFor(context, pod.spec.nodeName ?? '', task);
 }
 
 async function prepareVolume(context: StepContext): Promise<Prepared> {
@@ -121,14 +121,14 @@ async function prepareVolume(context: StepContext): Promise<Prepared> {
     : await holdVolume(client, persistent, 'backup');
   if (hold.kind !== 'held') return { kind: 'waiting', why: hold.why };
   const { node: from, volume } = hold;
-  if (!isUp(context, from)) return silent(from);
+  if (!isUp(context, from)) return unanswered(from);
   if (step.action === 'Snapshot')
     return takeSnapshot(client, run, { name: snapshot, source: volume.name });
   const means = readsSnapshot(steps, step) ? {} : meansOfConsistency(context, bound);
-  return atWriter(context, { action: 'Volume', claim, volume, from, ...means });
+  return taskForWriter(context, { action: 'Volume', claim, volume, from, ...means });
 }
 
-/** A pre hook that has succeeded answers for the live files. Otherwise their pods may be frozen. */
+/** After a successful pre hook the live files are consistent. Otherwise their pods may be frozen. */
 function meansOfConsistency(
   { client, schedule, steps }: StepContext,
   claim: PersistentVolumeClaim,
@@ -160,7 +160,7 @@ function enforcedSizes({ client, steps }: StepContext): Record<string, number> {
   return Object.fromEntries(sizes);
 }
 
-async function atWriter(context: StepContext, work: RepositoryWork): Promise<Prepared> {
+async function taskForWriter(context: StepContext, work: RepositoryWork): Promise<Prepared> {
   const { client, schedule, run } = context;
   const { repository, bytesPerSecond } = schedule.spec;
   const secret = await client.get('Secret', repository.secretRef).catch((error: unknown) => {
@@ -171,7 +171,7 @@ async function atWriter(context: StepContext, work: RepositoryWork): Promise<Pre
     return { kind: 'waiting', why: `create the Secret ${formatKey(repository.secretRef)}` };
   const site = client.informer('Namespace').get({ name: 'kube-system' })?.metadata.uid;
   if (!site) return { kind: 'waiting', why: 'the namespace kube-system is missing' };
-  return at(context, writerOf(context, work), {
+  return taskFor(context, writerOf(context, work), {
     ...work,
     access: parseAccess(repository.url, credentialsIn(secret.data)),
     run: { site, schedule: schedule.metadata.name, run: run.metadata.name },
@@ -192,21 +192,21 @@ function writerOf(context: StepContext, work: RepositoryWork): string {
   }
   if ('from' in work && replicas.includes(work.from)) return work.from;
   const isOpener = (name: string) => Number(name === context.steps[0]?.node);
-  return choose(
+  return chooseNode(
     context,
     replicas.sort((a, b) => isOpener(b) - isOpener(a)),
   );
 }
 
 /** The node of the current attempt while it is up. Each further attempt takes the next. */
-function choose(context: StepContext, candidates: readonly string[]): string {
+function chooseNode(context: StepContext, candidates: readonly string[]): string {
   const { node, failures = 0 } = context.step;
   const up = candidates.filter((name) => isUp(context, name));
   return up.find((name) => name === node) ?? up[failures % up.length] ?? candidates[0] ?? '';
 }
 
-function at(context: StepContext, node: string, task: BackupTask): Prepared {
-  return isUp(context, node) ? { kind: 'task', node, task } : silent(node);
+function taskFor(context: StepContext, node: string, task: BackupTask): Prepared {
+  return isUp(context, node) ? { kind: 'task', node, task } : unanswered(node);
 }
 
 /** A node that reports that it is not ready can still read its disk. */
@@ -215,7 +215,7 @@ function isUp({ client }: Context, name: string): boolean {
   return node !== undefined && findCondition(node, 'Ready')?.status !== 'Unknown';
 }
 
-function silent(node: string): Waiting {
+function unanswered(node: string): Waiting {
   return {
     kind: 'waiting',
     node,

@@ -2,38 +2,31 @@
 
 import { addVolumeIndexes } from '../../../../../agents/cluster/common/volume-index.ts';
 import { controllerOf, controllerReference } from '../../../../../agents/common/owners.ts';
-import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
-import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { KindName } from '../../../../client/types.ts';
+import { deleteIfPresent, writeStatus } from '../../../../../agents/common/writes.ts';
+import { runReconciler } from '../../../../client/reconciler.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
-import { type BackupRun, isFinished } from '../../kinds/backup-run.ts';
+import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
+import type { BackupRun } from '../../kinds/backup-run.ts';
 import type { BackupSchedule } from '../../kinds/backup-schedule.ts';
-import { RESTORES } from '../../kinds/restore.ts';
+import { isFinished } from '../../kinds/run-steps.ts';
 import { decideSchedule, withDamageFound } from './decide-schedule.ts';
-import {
-  type Context,
-  RUNS,
-  restoresOf,
-  runsOf,
-  SCHEDULES,
-  schedulesOf,
-  writeStatus,
-} from './objects.ts';
+import { type Context, restoresOf, runsOf } from './objects.ts';
 import { findMistypedNamespace, missesAllClaims } from './plan-run.ts';
 import { RunDriver } from './run-driver.ts';
-import { releaseUnneeded, VOLUMES } from './snapshots.ts';
+import { releaseUnneeded } from './snapshots.ts';
 
 const KEY = 'backups';
 const POLL_MS = 500;
+const WATCHED = ['backupschedules.skein.io', 'backupruns.skein.io', 'restores.skein.io'] as const;
 const READ = [
   'Namespace',
   'Node',
   'Pod',
   'PersistentVolume',
   'PersistentVolumeClaim',
-  VOLUMES,
-  RESTORES as KindName,
+  REPLICATED_VOLUMES,
+  'restores.skein.io',
 ] as const;
 
 /** Resolves when the context's signal has fired. */
@@ -46,14 +39,12 @@ export async function reconcileBackups(context: Context): Promise<void> {
     ...context,
     name: KEY,
     timeoutMs: 'none',
-    watches: [SCHEDULES, RUNS, RESTORES].map(
-      (kind) => ({ kind, keys: () => [KEY] }) as ReconcilerWatch,
-    ),
+    watches: WATCHED.map((kind) => ({ kind, keys: () => [KEY] })),
     async reconcile() {
       // First, so that a new run begins only after its schedule has recorded it.
       const turn = runInTurn(runsOf(client))?.metadata.name;
       let afterMs = Infinity;
-      for (const schedule of schedulesOf(client).list()) {
+      for (const schedule of client.informer('backupschedules.skein.io').list()) {
         afterMs = Math.min(afterMs, await reconcileSchedule(context, schedule));
       }
       const run = runsOf(client).find(({ metadata }) => metadata.name === turn);
@@ -89,18 +80,21 @@ async function reconcileSchedule(context: Context, schedule: BackupSchedule): Pr
     clock.nowMs(),
   );
   const ownerReferences = [controllerReference(schedule, 'skein.io/v1', 'BackupSchedule')];
-  await writeStatus(client, schedule, decision.status);
+  await writeStatus(client, 'backupschedules.skein.io', schedule, decision.status);
   if (decision.start !== undefined) {
     const run = { metadata: { name: decision.start, ownerReferences }, spec: { schedule: name } };
     // A refusal, as by a webhook, must not hold up other schedules. This one stays due.
-    await client.create(RUNS, run as never).catch((error: unknown) => {
+    await client.create('backupruns.skein.io', run).catch((error: unknown) => {
       events.event(schedule, 'Warning', 'FailedCreate', messageOf(error));
     });
   }
   for (const { metadata } of runs.filter((run) => !run.metadata.ownerReferences)) {
-    await client.patch(RUNS, metadata, { type: 'merge', body: { metadata: { ownerReferences } } });
+    await client.patch('backupruns.skein.io', metadata, {
+      type: 'merge',
+      body: { metadata: { ownerReferences } },
+    });
   }
-  for (const run of decision.delete) await deleteIfPresent(client, RUNS, run);
+  for (const run of decision.delete) await deleteIfPresent(client, 'backupruns.skein.io', run);
   return decision.againMs;
 }
 

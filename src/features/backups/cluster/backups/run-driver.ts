@@ -1,14 +1,15 @@
-/** Leads one run through its steps. It remembers only times, which a new leader starts anew. */
+/** Leads one run through its steps. It remembers only times, which start again under a new leader. */
 
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
-import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { deleteIfPresent, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { runInSharedBudget, type Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { goDurationMs } from '../../../../resources/common/go-duration.ts';
-import { type BackupRun, failedSteps, type Step, titleOf } from '../../kinds/backup-run.ts';
+import type { BackupRun, Step } from '../../kinds/backup-run.ts';
 import type { BackupSchedule } from '../../kinds/backup-schedule.ts';
+import { failedSteps, titleOf } from '../../kinds/run-steps.ts';
 import type { BackupReport } from '../../protocol/backup-orders.ts';
 import {
   abandon,
@@ -23,7 +24,7 @@ import {
 } from './decide-run.ts';
 import { conditionOf, isTrialDue, repositoryDigest } from './decide-schedule.ts';
 import { hasHooks } from './hooks.ts';
-import { type Context, indexedRuns, RUNS, schedulesOf, writeStatus } from './objects.ts';
+import { type Context, indexedRuns } from './objects.ts';
 import { type ChosenClaim, CLAIMS_MAX, isChosen, planRun } from './plan-run.ts';
 import {
   type Prepared,
@@ -47,9 +48,11 @@ export class RunDriver {
     this.#context = context;
   }
 
-  /** Plans the run, or asks once how its next step stands, and writes the result. */
+  /** Plans the run, or orders its next step once, and writes the result. */
   async advance(run: BackupRun): Promise<void> {
-    const schedule = schedulesOf(this.#context.client).get({ name: run.spec.schedule });
+    const schedule = this.#context.client
+      .informer('backupschedules.skein.io')
+      .get({ name: run.spec.schedule });
     const steps = await this.#nextSteps(run, schedule);
     await this.#write(run, schedule, steps);
   }
@@ -80,7 +83,7 @@ export class RunDriver {
   }
 
   async #attempt(context: StepContext): Promise<readonly Step[]> {
-    const { nodes, term, signal, schedule, run, steps, step } = context;
+    const { nodes, signal, schedule, run, steps, step } = context;
     const id = [run.metadata.uid, step.action, step.subject, step.round, step.failures].join(' ');
     const elapsedMs = this.#elapsedMs(id);
     if (step.failures && elapsedMs < RETRY_PAUSE_MS) return steps;
@@ -93,7 +96,7 @@ export class RunDriver {
       const { node, task } = outcome;
       if ('from' in task && task.from !== node) this.#since.delete(`wait ${task.from}`);
       if (node !== step.node) return withChange(steps, step, { node });
-      outcome = await nodes.send(node, { kind: 'perform', term, id, task }, signal).catch(
+      outcome = await nodes.send(node, { kind: 'perform', id, task }, context).catch(
         (error: unknown): Waiting => ({
           kind: 'waiting',
           node,
@@ -140,7 +143,8 @@ export class RunDriver {
             'RunLost',
             `The repository has lost snapshots of run ${name}; check its disk`,
           );
-        if (isLost || !report.kept?.includes(name)) await deleteIfPresent(client, RUNS, old);
+        if (isLost || !report.kept?.includes(name))
+          await deleteIfPresent(client, 'backupruns.skein.io', old);
       }
     }
     return afterReport(steps, step, withDoubt(report, whyDoubtful(client, steps, step)));
@@ -148,12 +152,12 @@ export class RunDriver {
 
   /** A renewal that is lost shows at the post hook. */
   #renewWindows(run: BackupRun, steps: readonly Step[]): void {
-    const { nodes, term, signal } = this.#context;
+    const context = this.#context;
     for (const step of steps) {
       if (step.action !== 'PreHook' || step.node === undefined) continue;
       if (siblingOf(steps, step, 'PostHook')?.state !== 'Pending') continue;
-      nodes
-        .send(step.node, { kind: 'renew', term, window: windowOf(run, step) }, signal)
+      context.nodes
+        .send(step.node, { kind: 'renew', window: windowOf(run, step) }, context)
         .catch(() => {});
     }
   }
@@ -167,7 +171,7 @@ export class RunDriver {
     const now = isoSeconds(clock.nowMs());
     const [phase, message] = [phaseOf(steps), describeSteps(steps)];
     const status = phase === 'Completed' ? 'True' : 'False';
-    await writeStatus(client, run, {
+    await writeStatus(client, 'backupruns.skein.io', run, {
       startTime: now,
       ...(schedule && { repository: repositoryDigest(schedule) }),
       ...run.status,

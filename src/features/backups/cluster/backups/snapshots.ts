@@ -7,11 +7,8 @@ import { hash } from 'node:crypto';
 import { releaseVolumes, volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { controllerOf, controllerReference } from '../../../../../agents/common/owners.ts';
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
-import type { Client, Informer, KindName } from '../../../../client/types.ts';
-import {
-  REPLICATED_VOLUMES,
-  type ReplicatedVolume,
-} from '../../../../resources/storage/replicated/replicated-volume.ts';
+import type { Client } from '../../../../client/types.ts';
+import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { copiesDiffer } from '../../../../resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../../resources/storage/replicated/summary.ts';
 import type { BackupRun, Step } from '../../kinds/backup-run.ts';
@@ -21,8 +18,6 @@ export type SnapshotState =
   | { readonly kind: 'done' }
   | { readonly kind: 'working' }
   | { readonly kind: 'waiting'; readonly why: string };
-
-export const VOLUMES = REPLICATED_VOLUMES as KindName;
 
 /** The name of the snapshot for a claim's step. Each round has another. */
 export function snapshotName({ metadata }: BackupRun, { subject, round = 0 }: Step): string {
@@ -36,21 +31,21 @@ export async function takeSnapshot(
   run: BackupRun,
   { name, source }: { readonly name: string; readonly source: string },
 ): Promise<SnapshotState> {
-  const snapshot = volumesOf(client).get({ name });
+  const snapshot = client.informer(REPLICATED_VOLUMES).get({ name });
   if (snapshot?.status?.seededAt) return { kind: 'done' };
-  const spec = volumesOf(client).get({ name: source })?.spec;
+  const spec = client.informer(REPLICATED_VOLUMES).get({ name: source })?.spec;
   if (snapshot === undefined && spec !== undefined) {
     const owner = {
-      kind: 'VolumeSnapshot',
+      kind: 'VolumeSnapshot' as const,
       namespace: spec.owner.namespace,
       name: run.metadata.name,
-      uid: run.metadata.uid,
+      uid: run.metadata.uid ?? '',
     };
     const metadata = {
       name,
       ownerReferences: [controllerReference(run, 'skein.io/v1', 'BackupRun')],
     };
-    await client.create(VOLUMES, { metadata, spec: { ...spec, source, owner } } as never);
+    await client.create(REPLICATED_VOLUMES, { metadata, spec: { ...spec, source, owner } });
   }
   const [copy] = snapshot?.status?.copies ?? [];
   const obstacle = snapshot?.metadata.annotations?.[OBSTACLE_ANNOTATION] ?? 'it has no copy';
@@ -61,17 +56,18 @@ export async function takeSnapshot(
   return { kind: 'waiting', why: `${why}. ${remedy}` };
 }
 
-/** Why what a claim's step has read may be damaged; undefined if nothing speaks for that. */
+/** Why what a claim's step has read may be damaged; undefined if there is no sign of that. */
 export function whyDoubtful(
   client: Client,
   steps: readonly Step[],
   step: Step,
 ): string | undefined {
-  const { status } = volumesOf(client).get({ name: sourceOf(client, step) }) ?? {};
+  const { status } =
+    client.informer(REPLICATED_VOLUMES).get({ name: sourceOf(client, step) }) ?? {};
   if (status && copiesDiffer(status)) {
     return `its copies differ, and the one that is saved may be damaged; see "skein volume choose ${step.subject}"`;
   }
-  // A choice does not mend a snapshot that was taken before it.
+  // `skein volume choose` does not mend a snapshot that was taken before it.
   return readsSnapshot(steps, step) ? siblingOf(steps, step, 'Snapshot')?.message : undefined;
 }
 
@@ -79,10 +75,10 @@ export function whyDoubtful(
 export async function releaseUnneeded(client: Client, run: BackupRun | undefined): Promise<void> {
   const needed = run ? neededVolumes(client, run) : [];
   await releaseVolumes(client, 'backup', needed);
-  for (const volume of volumesOf(client).scan()) {
+  for (const volume of client.informer(REPLICATED_VOLUMES).scan()) {
     const { name, deletionTimestamp } = volume.metadata;
     const isSpent = controllerOf(volume)?.kind === 'BackupRun' && !needed.includes(name);
-    if (isSpent && !deletionTimestamp) await deleteIfPresent(client, VOLUMES, volume);
+    if (isSpent && !deletionTimestamp) await deleteIfPresent(client, REPLICATED_VOLUMES, volume);
   }
 }
 
@@ -102,8 +98,4 @@ function neededVolumes(client: Client, run: BackupRun): string[] {
 function sourceOf(client: Client, step: Step): string {
   const volume = client.informer('PersistentVolume').get({ name: step.volume ?? '' });
   return (volume && volumeRefOf(volume)?.name) ?? '';
-}
-
-function volumesOf(client: Client): Informer<ReplicatedVolume> {
-  return client.informer(VOLUMES) as unknown as Informer<ReplicatedVolume>;
 }

@@ -34,7 +34,7 @@ export function blockedClaim(pass: Pass, entry: RestoredVolume): PersistentVolum
   return awaitedRestore(claim) === pass.restore.metadata.name ? claim : undefined;
 }
 
-/** Returns the entry as it is to be stored. Orders and unblocks only by what is stored already. */
+/** Returns the next entry. It orders a fill, or unblocks the claim, only on the stored one. */
 export async function advanceVolume(
   pass: Pass,
   entry: RestoredVolume,

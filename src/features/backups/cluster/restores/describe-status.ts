@@ -29,7 +29,7 @@ export function describeStatus(
   const conditions = [
     { type: 'Healthy', status: fault ? 'False' : 'True', ...(fault ?? progress) },
     { type: 'Complete', status: phase === 'Completed' ? 'True' : 'False', ...progress },
-  ].map((one) => ({ ...one, observedGeneration: restore.metadata.generation }));
+  ].map((one) => ({ ...one, observedGeneration: Number(restore.metadata.generation ?? 1) }));
   return {
     ...status,
     ...withTransitionTimes({ conditions }, restore.status, now),

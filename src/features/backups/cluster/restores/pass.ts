@@ -2,8 +2,14 @@
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import type { Restore, RestoreStatus } from '../../kinds/restore.ts';
-import type { Fault, Report, Restorers, Task } from '../../protocol/restore-orders.ts';
+import type { Restore } from '../../kinds/restore.ts';
+import type {
+  Fault,
+  RestoreReport,
+  Restorers,
+  Task,
+  TaskResult,
+} from '../../protocol/restore-orders.ts';
 
 /** A longer wait for a node or a volume is a fault. */
 export const PATIENCE_MS = 60_000;
@@ -36,13 +42,13 @@ export class Pass {
     };
   }
 
-  /** Orders a task, or asks after it. Resolves with its result once it is done. */
-  async order(node: string, task: Task, subject: string): Promise<RestoreStatus | undefined> {
+  /** Orders a task, or repeats its order. Resolves with its result once it is done. */
+  async order(node: string, task: Task, subject: string): Promise<TaskResult | undefined> {
     const { name, uid } = this.restore.metadata;
     const id = `${uid} ${subject} ${task.kind === 'volume' ? task.attempt : node}`;
     this.ordered.set(id, node);
     const report = await this.#nodes
-      .send(node, { id, restore: name, task }, this.context.signal)
+      .send(node, { id, restore: name, task }, this.context)
       .catch((error: unknown) => this.#unanswered(node, error));
     if (report.state === 'done') return report.status;
     const { fault } = report;
@@ -61,13 +67,13 @@ export class Pass {
   /** Cancels the orders of the previous pass that this one has not repeated. */
   async cancelOthers(): Promise<void> {
     const others = [...(this.#previous?.ordered ?? [])].filter(([id]) => !this.ordered.has(id));
-    // A node that does not hear of it abandons the task by itself.
+    // A node that misses the cancellation abandons the task by itself.
     await Promise.allSettled(
-      others.map(([id, node]) => this.#nodes.cancel(node, id, this.context.signal)),
+      others.map(([id, node]) => this.#nodes.cancel(node, id, this.context)),
     );
   }
 
-  #unanswered(node: string, error: unknown): Report {
+  #unanswered(node: string, error: unknown): RestoreReport {
     if (this.waitedMs(`node ${node}`) < PATIENCE_MS) return { state: 'working' };
     const message = `node ${node} does not answer (${messageOf(error)}); see skein why node/${node}`;
     return { state: 'working', fault: { reason: 'NodeUnreachable', message } };

@@ -6,28 +6,21 @@ import {
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
 import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
-import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
-import type { KindName } from '../../../../client/types.ts';
+import type { Trigger } from '../../../../../agents/common/until-any.ts';
+import { anyOf, onFirstUse } from '../../../../extension/first-use.ts';
 import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
-import { RESTORES } from '../../kinds/restore.ts';
 import type { Restorers } from '../../protocol/restore-orders.ts';
 
 /** A hold outlives its Restore if that was deleted between two leaders. */
 const FIRST_USE: readonly Trigger[] = [
-  { kind: RESTORES as KindName, holds: () => true },
-  { kind: REPLICATED_VOLUMES as KindName, holds: ({ object }) => isHeld(object, 'restore') },
+  ...anyOf('restores.skein.io'),
+  { kind: REPLICATED_VOLUMES, holds: ({ object }) => isHeld(object, 'restore') },
 ];
 
 /** Creates the controller. */
 export function createRestoresController(deps: ControllerDeps, nodes: Restorers): Controller {
-  return controller(
-    deps,
-    { name: 'restores', component: 'restore-controller' },
-    async (context) => {
-      await untilAny(context.client, FIRST_USE, context.signal);
-      if (context.signal.aborted) return;
-      const { runRestores } = await import('./run-restores.ts');
-      await runRestores(context, nodes);
-    },
+  const run = onFirstUse(FIRST_USE, async (context) =>
+    (await import('./run-restores.ts')).runRestores(context, nodes),
   );
+  return controller(deps, { name: 'restores', component: 'restore-controller' }, run);
 }

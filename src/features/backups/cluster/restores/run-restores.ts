@@ -5,28 +5,22 @@ import { releaseVolumes } from '../../../../../agents/cluster/common/volume-hold
 import { addVolumeIndexes } from '../../../../../agents/cluster/common/volume-index.ts';
 import { sameStatus } from '../../../../../agents/common/writes.ts';
 import { isNotFound } from '../../../../client/errors.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
+import type { KindName, ReconcileResult } from '../../../../client/types.ts';
 import { hasCode } from '../../../../lib/errors.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
-import { BACKUP_SCHEDULES } from '../../kinds/backup-schedule.ts';
-import {
-  RESTORES,
-  type Restore,
-  type RestoredVolume,
-  type RestoreStatus,
-} from '../../kinds/restore.ts';
-import { type Restorers, repositoryOf } from '../../protocol/restore-orders.ts';
+import { repositoryOf } from '../../kinds/repository-of.ts';
+import type { Restore, RestoredVolume, RestoreStatus } from '../../kinds/restore.ts';
+import type { Restorers } from '../../protocol/restore-orders.ts';
 import { advanceVolume, blockedClaim, type FillOptions } from './advance-volume.ts';
 import { describeStatus } from './describe-status.ts';
 import { Pass } from './pass.ts';
 
-const KIND = RESTORES as KindName;
 const READ_KINDS: readonly KindName[] = [
-  KIND,
-  REPLICATED_VOLUMES as KindName,
+  'restores.skein.io',
+  REPLICATED_VOLUMES,
   'Node',
   'PersistentVolume',
   'PersistentVolumeClaim',
@@ -45,13 +39,13 @@ export async function runRestores(context: ControllerContext, nodes: Restorers):
   for (const kind of READ_KINDS) await client.informer(kind).whenIndexed(signal);
   const passes = new Map<string, Pass>();
   const release = (): Promise<void> => {
-    const restores = client.informer(KIND).list() as readonly Restore[];
+    const restores = client.informer('restores.skein.io').list();
     const held = [...passes.values()].flatMap((pass) => pass.held);
     return releaseVolumes(client, 'restore', [...held, ...restores.flatMap(volumesBeingFilled)]);
   };
   const reconcile = async (name: string): Promise<ReconcileResult> => {
     const previous = passes.get(name);
-    const restore = client.informer(KIND).get({ name }) as Restore | undefined;
+    const restore = client.informer('restores.skein.io').get({ name });
     const isActive = restore !== undefined && restore.status?.completionTime === undefined;
     const subject = restore ?? previous?.restore;
     if (subject !== undefined) {
@@ -65,7 +59,7 @@ export async function runRestores(context: ControllerContext, nodes: Restorers):
     return isActive ? { kind: 'again', afterMs: POLL_MS } : { kind: 'done' };
   };
   await release();
-  const watches = [{ kind: KIND, keys: OWN_KEY } as ReconcilerWatch];
+  const watches = [{ kind: 'restores.skein.io', keys: OWN_KEY }] as const;
   // One at a time: a pass would release the volumes that another one is just holding.
   const limits = { concurrency: 1, timeoutMs: 'none' } as const;
   await runReconciler({ ...context, ...limits, name: 'restores', watches, reconcile }).stopped;
@@ -83,12 +77,13 @@ async function takeStep(pass: Pass, self: string): Promise<void> {
   const progress = { ...restore.status, ...(!isFinished && (await advance(pass, self))) };
   const now = isoSeconds(context.clock.nowMs());
   const status = describeStatus(restore, progress, { faults, isFinished, now });
+  // `writeStatus` would need the right to watch definitions, which this controller lacks.
   if (sameStatus(status, restore.status)) return;
-  await context.client.updateStatus(KIND, { ...restore, status } as KindMap[KindName]);
+  await context.client.updateStatus('restores.skein.io', { ...restore, status });
   const health = findCondition({ status }, 'Healthy');
   if (health === undefined || health.reason === findCondition(restore, 'Healthy')?.reason) return;
   const type = health.status === 'True' ? 'Normal' : 'Warning';
-  context.events.event(restore, type, health.reason, health.message);
+  context.events.event(restore, type, health.reason ?? '', health.message ?? '');
 }
 
 function isAllDone(pass: Pass): boolean {
@@ -141,7 +136,7 @@ async function advanceVolumes(
 async function resumeSchedules({ context: { client }, restore }: Pass): Promise<void> {
   const patch = { type: 'merge', body: { spec: { suspend: false } } } as const;
   for (const name of restore.spec.site?.resumeSchedules ?? []) {
-    await client.patch(BACKUP_SCHEDULES as KindName, { name }, patch).catch((error: unknown) => {
+    await client.patch('backupschedules.skein.io', { name }, patch).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;
     });
   }

@@ -1,7 +1,7 @@
 /**
  * Removes the locks that dead processes have left in repositories.
  *
- * `restic unlock` judges a lock by its host's name and its date. So it removes the live lock of another
+ * `restic unlock` evaluates a lock by its host's name and its date. So it removes the live lock of another
  * site whose machine has this one's name or a slow clock, and a prune then deletes what that site is
  * uploading. And it never removes a lock with a date in the future.
  */
@@ -23,7 +23,7 @@ export class AbandonedLocks {
     this.#clock = clock;
   }
 
-  /** Does not wait: a lock that may be alive stays, for a later call to judge. */
+  /** Does not wait: a lock that may be alive stays, until a later call. */
   async remove(restic: Restic, { access: { url }, run }: RepositoryTask): Promise<void> {
     const ids = await restic.locks();
     const nowMs = this.#clock.monotonicMs();

@@ -14,7 +14,7 @@ import type { TaskRunner } from './task-runner.ts';
 
 export type BackupsAgent = {
   readonly agent: NodeAgent;
-  /** As `BackupNodes.send`. */
+  /** Answers at the task's end, or after a few seconds. */
   obey(order: BackupOrder, signal: AbortSignal): Promise<BackupReport>;
   /** A volume or an image of this node as a tar archive. Throws unless it is whole. */
   archive(source: BackupSource, signal: AbortSignal): Bytes;

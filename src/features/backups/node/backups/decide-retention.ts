@@ -1,7 +1,8 @@
 /** Decides which runs of a schedule stay in the repository. Pure. */
 
 import type { Retention } from '../../kinds/backup-schedule.ts';
-import type { Part, RunIndex } from '../../restic/layout.ts';
+import type { RunIndex } from '../../restic/layout.ts';
+import type { Part } from '../../restic/schemas.ts';
 
 export type StoredRun = Pick<RunIndex, 'run' | 'volumes' | 'images' | 'failed'> & {
   readonly timeMs: number;

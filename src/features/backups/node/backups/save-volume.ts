@@ -1,11 +1,11 @@
 /** Saves one volume, of this node or of another, and records what it has saved. */
 
 import { hasCode, type SkeinError } from '../../../../lib/errors.ts';
-import type { SavedPart } from '../../kinds/backup-run.ts';
 import type { BackupReport, RepositoryTask, VolumeSource } from '../../protocol/backup-orders.ts';
 import { PART_FILES, tagsOf, tagValue } from '../../restic/layout.ts';
 import { requireContents } from '../../restic/read-part.ts';
 import type { Restic } from '../../restic/restic.ts';
+import type { SavedPart } from '../../restic/schemas.ts';
 import { TarCounter, wholeArchive } from '../../restic/tar-counter.ts';
 import { archiveFiles } from './file-commands.ts';
 import { openVolume } from './open-volume.ts';

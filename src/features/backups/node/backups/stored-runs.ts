@@ -6,13 +6,13 @@ import type { RepositoryTask } from '../../protocol/backup-orders.ts';
 import {
   partsIn,
   type RunIndex,
-  type RunName,
   readIndex,
   runsIn,
   tagValue,
   writeIndex,
 } from '../../restic/layout.ts';
 import type { Restic, Snapshot } from '../../restic/restic.ts';
+import type { RunName } from '../../restic/schemas.ts';
 import type { AbandonedLocks } from './abandoned-locks.ts';
 import { decideRetention, wouldKeep } from './decide-retention.ts';
 

@@ -30,7 +30,6 @@ export class TaskRunner {
   readonly #ports: BackupPorts;
   readonly #windows: HookWindows;
   readonly #locks: AbandonedLocks;
-  #term = 0;
   #current: Current | undefined;
   #lease: Timer | undefined;
 
@@ -43,12 +42,10 @@ export class TaskRunner {
     context.defer(() => this.#lease?.cancel());
   }
 
-  /** Starts the order's task unless it is the current one. Rejects for a former leader. */
+  /** Starts the order's task unless it is the current one. */
   async obey(order: BackupOrder): Promise<BackupReport> {
     const { clock, signal } = this.#context;
     signal.throwIfAborted();
-    if (order.term < this.#term) throw new SkeinError('aborted', 'another node leads now');
-    this.#term = order.term;
     if (order.kind === 'renew') {
       this.#windows.renew(order.window);
       return { kind: 'done' };

@@ -11,7 +11,8 @@ import {
   requireContents,
   type StoredVolume,
 } from '../../restic/read-part.ts';
-import type { Contents, Ownership, Restic } from '../../restic/restic.ts';
+import type { Contents, Restic } from '../../restic/restic.ts';
+import type { Ownership } from '../../restic/schemas.ts';
 
 export type Content = {
   /** Default: that of the archive's entry `.`. */

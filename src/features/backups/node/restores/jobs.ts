@@ -7,8 +7,13 @@ import { hasCode, messageOf } from '../../../../lib/errors.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
 import type { Logger } from '../../../../lib/logger.ts';
 import type { Random } from '../../../../lib/random.ts';
-import { BACKUP_DAMAGED, type RestoreStatus } from '../../kinds/restore.ts';
-import type { Fault, Order, Report } from '../../protocol/restore-orders.ts';
+import {
+  BACKUP_DAMAGED,
+  type Fault,
+  type RestoreOrder,
+  type RestoreReport,
+  type TaskResult,
+} from '../../protocol/restore-orders.ts';
 import { ResticError } from '../../restic/failure.ts';
 
 export type JobsComponents = {
@@ -18,13 +23,13 @@ export type JobsComponents = {
 };
 
 /** It must not settle while a program that it started still runs. */
-type Work = (order: Order, signal: AbortSignal) => Promise<RestoreStatus>;
+type Work = (order: RestoreOrder, signal: AbortSignal) => Promise<TaskResult>;
 
 type Job = {
   readonly stop: AbortController;
-  /** The latest: its source changes with the leader. */
-  order: Order;
-  report: Report;
+  /** The latest, since `task.source` changes with the leader. */
+  order: RestoreOrder;
+  report: RestoreReport;
   lease?: Timer;
 };
 
@@ -46,8 +51,8 @@ export class Jobs {
     this.#work = work;
   }
 
-  /** Begins the task unless it has begun, and says where it stands. */
-  obey(order: Order): Report {
+  /** Begins the task unless it has begun, and returns its report. */
+  obey(order: RestoreOrder): RestoreReport {
     const job = this.#jobs.get(order.id) ?? this.#begin(order);
     job.order = order;
     job.lease?.cancel();
@@ -68,7 +73,7 @@ export class Jobs {
     await Promise.all(this.#running);
   }
 
-  #begin(order: Order): Job {
+  #begin(order: RestoreOrder): Job {
     const job: Job = { stop: new AbortController(), order, report: { state: 'working' } };
     this.#jobs.set(order.id, job);
     const running = this.#run(job).finally(() => this.#running.delete(running));

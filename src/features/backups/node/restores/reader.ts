@@ -3,24 +3,20 @@
 import { randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { isNotFound } from '../../../../client/errors.ts';
-import type { Client, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
 import { awaitedRestore } from '../../../../resources/storage/restored-claims.ts';
-import { BACKUP_SCHEDULES, type BackupSchedule } from '../../kinds/backup-schedule.ts';
-import {
-  RESTORES,
-  type Restore,
-  type RestoreSpec,
-  type RestoreStatus,
-} from '../../kinds/restore.ts';
-import { type Fill, repositoryOf } from '../../protocol/restore-orders.ts';
-import { credentialsIn, parseAccess, type RepositoryAccess } from '../../restic/access.ts';
+import { repositoryOf } from '../../kinds/repository-of.ts';
+import type { Restore, RestoreSpec } from '../../kinds/restore.ts';
+import type { Fill, TaskResult } from '../../protocol/restore-orders.ts';
+import { credentialsIn, parseAccess } from '../../restic/access.ts';
 import { chooseRun } from '../../restic/choose-run.ts';
-import { type ImagePart, type ListedRun, listRuns, readIndex } from '../../restic/layout.ts';
+import { type ListedRun, listRuns, readIndex } from '../../restic/layout.ts';
 import { contentsOf, passphrasesOf, readStream, readVolume } from '../../restic/read-part.ts';
 import { Restic } from '../../restic/restic.ts';
+import type { ImagePart, RepositoryAccess } from '../../restic/schemas.ts';
 import { fillVolume, restoreVolume } from '../common/fill-volume.ts';
 import type { Saved } from './decide-objects.ts';
 import { restoreObjects } from './restore-objects.ts';
@@ -64,14 +60,12 @@ export class Reader {
   /** The runs in the repository of `spec`, newest first. None with known damage is complete. */
   async runs(spec: RestoreSpec, signal: AbortSignal): Promise<ListedRun[]> {
     const runs = await this.#with(spec, signal, ({ restic }) => listRuns(restic));
-    const { items } = await this.#components.client.list(BACKUP_SCHEDULES as KindName);
-    const damaged = (items as readonly BackupSchedule[]).flatMap(
-      ({ status }) => status?.damagedRuns ?? [],
-    );
+    const { items } = await this.#components.client.list('backupschedules.skein.io');
+    const damaged = items.flatMap(({ status }) => status?.damagedRuns ?? []);
     return runs.map((run) => (damaged.includes(run.index) ? { ...run, isComplete: false } : run));
   }
 
-  async chooseRun(name: string, signal: AbortSignal): Promise<RestoreStatus> {
+  async chooseRun(name: string, signal: AbortSignal): Promise<TaskResult> {
     const { spec } = await this.#restore(name);
     const system = await this.#components.client.get('Namespace', { name: 'kube-system' });
     const wanted = { ...spec, site: system.metadata.uid };
@@ -79,7 +73,7 @@ export class Reader {
     return { run: { name: run, index, time: isoSeconds(timeMs) } };
   }
 
-  async restoreObjects(name: string, signal: AbortSignal): Promise<RestoreStatus> {
+  async restoreObjects(name: string, signal: AbortSignal): Promise<TaskResult> {
     const { client, readNamespace } = this.#components;
     const restore = await this.#restore(name);
     const { run, volumes } = restore.status ?? {};
@@ -160,8 +154,8 @@ export class Reader {
     return { spec, part: entry.part };
   }
 
-  async #restore(name: string): Promise<Restore> {
-    return (await this.#components.client.get(RESTORES as KindName, { name })) as Restore;
+  #restore(name: string): Promise<Restore> {
+    return this.#components.client.get('restores.skein.io', { name });
   }
 
   async #with<T>(

@@ -15,7 +15,8 @@ import {
   RESTORING,
 } from '../../../../resources/storage/restored-claims.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import type { Restore, RestoredVolume, RestoreStatus } from '../../kinds/restore.ts';
+import type { Restore } from '../../kinds/restore.ts';
+import type { TaskResult } from '../../protocol/restore-orders.ts';
 import type { RunIndex } from '../../restic/layout.ts';
 import { CLAIMS, copiesOf, isRestorable, rankOf, type Saved } from './decide-objects.ts';
 
@@ -31,13 +32,15 @@ export type ObjectsTask = {
 /** An object of the backup, and the one that has its place now. */
 type Placed = { readonly saved: Saved; readonly live: KubeObject };
 
+type PlannedVolume = NonNullable<TaskResult['volumes']>[number];
+
 const REFUSALS_MAX = 20;
 const REFUSAL_CHARACTERS_MAX = 500;
 const OTHER_RUN = 'name another of the runs that skein restore --list shows';
 const PAUSE = `pause what would start pods on empty claims (a manifest file with a .skip file, a HelmChart with the annotation ${UNMANAGED_ANNOTATION}, Bundles with an absent account in spec.serviceAccount of the Hub)`;
 
 /** Rejects with config-invalid if the run lacks what is asked for, or its name is taken. */
-export async function restoreObjects(task: ObjectsTask): Promise<RestoreStatus> {
+export async function restoreObjects(task: ObjectsTask): Promise<TaskResult> {
   const { restore, signal } = task;
   if (restore.spec.site) return planSite(task);
   const placed: Placed[] = [];
@@ -75,7 +78,7 @@ export async function restoreObjects(task: ObjectsTask): Promise<RestoreStatus> 
 }
 
 /** `skein restore` has written the objects of a site. */
-async function planSite(task: ObjectsTask): Promise<RestoreStatus> {
+async function planSite(task: ObjectsTask): Promise<TaskResult> {
   const { items } = await task.client.list('PersistentVolumeClaim');
   const blocked = items.filter((claim) => awaitedRestore(claim) === task.restore.metadata.name);
   return {
@@ -84,7 +87,7 @@ async function planSite(task: ObjectsTask): Promise<RestoreStatus> {
   };
 }
 
-/** Checks what it can before the state is downloaded. */
+/** The objects to restore, in order. It checks what it can before the state is downloaded. */
 async function select(task: ObjectsTask): Promise<readonly Saved[]> {
   const { client, restore, index, read } = task;
   const { namespace = '', claim, newName } = restore.spec;
@@ -188,7 +191,7 @@ async function restoreMetadata(
     .catch(unlessNotFound);
 }
 
-function volumeOf(task: ObjectsTask, saved: KubeObject, live: KubeObject): RestoredVolume {
+function volumeOf(task: ObjectsTask, saved: KubeObject, live: KubeObject): PlannedVolume {
   const key = { namespace: live.metadata.namespace ?? '', claim: live.metadata.name };
   if (awaitedRestore(live) !== task.restore.metadata.name) {
     return { ...key, state: 'Skipped', message: 'the claim exists, and keeps its data' };

@@ -3,8 +3,7 @@
 import { volumeDirectory } from '../../../../../agents/node/common/volume-directory.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
-import type { RestoreStatus } from '../../kinds/restore.ts';
-import type { Fill, Order } from '../../protocol/restore-orders.ts';
+import type { Fill, RestoreOrder, TaskResult } from '../../protocol/restore-orders.ts';
 import { fillVolume } from '../common/fill-volume.ts';
 import { Jobs, type JobsComponents } from './jobs.ts';
 import type { Reader } from './reader.ts';
@@ -22,16 +21,16 @@ export type RestorerComponents = JobsComponents & {
   ) => AsyncGenerator<Uint8Array>;
 };
 
-/** The receiver of a node's orders. */
+/** Creates the jobs that perform a node's tasks. */
 export function createRestorer(components: RestorerComponents): Jobs {
   return new Jobs(components, (order, signal) => perform(components, order, signal));
 }
 
 async function perform(
   { node, volumesDir, reader, archiveFrom }: RestorerComponents,
-  { restore, task }: Order,
+  { restore, task }: RestoreOrder,
   signal: AbortSignal,
-): Promise<RestoreStatus> {
+): Promise<TaskResult> {
   if (task.kind === 'volume') {
     const { restoreUid, volume, attempt, root, entries, source, mayRead } = task;
     const fill = { restore, restoreUid, volume, attempt };

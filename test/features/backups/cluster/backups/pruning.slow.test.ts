@@ -2,9 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import t from 'tap';
-import type { KindName } from '../../../../../src/client/types.ts';
-import { SCHEDULES } from '../../../../../src/features/backups/cluster/backups/objects.ts';
-import { RESTORES } from '../../../../../src/features/backups/kinds/restore.ts';
 import { listRuns, PART_FILES, tagsOf } from '../../../../../src/features/backups/restic/layout.ts';
 import { until } from '../../../../support/until.ts';
 import { PASSWORD, Site } from './site.ts';
@@ -33,7 +30,7 @@ t.test(
       input: await site.read(id, PART_FILES.index),
       env: { PATH: process.env['PATH'], RESTIC_REPOSITORY: site.url, RESTIC_PASSWORD: PASSWORD },
     });
-    const kind = RESTORES as KindName;
+    const kind = 'restores.skein.io';
     const restore = await client.create(kind, {
       metadata: { name: 'shop' },
       spec: { namespace: 'shop' },
@@ -44,7 +41,7 @@ t.test(
 
     await client.delete(kind, restore.metadata);
     await client.patch(
-      SCHEDULES,
+      'backupschedules.skein.io',
       { name: 'nightly' },
       { type: 'merge', body: { spec: { retention: { last: 2 } } } },
     );

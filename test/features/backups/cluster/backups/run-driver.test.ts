@@ -4,21 +4,27 @@ import t from 'tap';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
 import { partsOf } from '../../../../../src/features/backups/cluster/backups/decide-run.ts';
 import { repositoryDigest } from '../../../../../src/features/backups/cluster/backups/decide-schedule.ts';
-import { RUNS, SCHEDULES } from '../../../../../src/features/backups/cluster/backups/objects.ts';
 import { RunDriver } from '../../../../../src/features/backups/cluster/backups/run-driver.ts';
-import {
-  snapshotName,
-  VOLUMES,
-} from '../../../../../src/features/backups/cluster/backups/snapshots.ts';
+import { snapshotName } from '../../../../../src/features/backups/cluster/backups/snapshots.ts';
 import type { BackupRun, Step } from '../../../../../src/features/backups/kinds/backup-run.ts';
 import type { BackupSchedule } from '../../../../../src/features/backups/kinds/backup-schedule.ts';
-import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { BACKUP_ORDER } from '../../../../../src/features/backups/protocol/backup-orders.ts';
+import {
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+} from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { asReceived } from '../../protocol/as-received.ts';
 
 const SCHEDULE = {
   metadata: { name: 'nightly' },
-  spec: { timeout: '1h', repository: { url: '/backups' }, bytesPerSecond: '0' },
+  spec: {
+    timeout: '1h',
+    repository: { url: '/backups' },
+    bytesPerSecond: '0',
+    retention: { last: 1 },
+  },
 } as BackupSchedule;
 const SAVED: Step = { action: 'State', state: 'Succeeded', saved: { snapshot: 'a', bytes: 1 } };
 const INDEXED: Step = { action: 'Index', state: 'Succeeded' };
@@ -44,7 +50,7 @@ const running = (...steps: Step[]) =>
 /** Advances `run` now, and again after `laterMs`. Without a report the node does not answer. */
 async function advance(run: BackupRun, report?: object, laterMs?: number) {
   const cache = new FakeInformers();
-  cache.put(SCHEDULES, SCHEDULE);
+  cache.put('backupschedules.skein.io', SCHEDULE);
   cache.put('Node', { metadata: { name: 'a' } });
   cache.put('Namespace', { metadata: { name: 'kube-system', uid: 'site' } });
   for (const [name, differingBytes] of Object.entries({ equal: 0, differing: 4096 })) {
@@ -53,12 +59,12 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
     cache.put('PersistentVolumeClaim', { metadata });
     cache.put('PersistentVolume', { metadata, spec: { csi, claimRef: metadata } } as never);
     const status = { primary: { node: 'a', isMounted: true }, copies: [], seededAt: 'then' };
-    cache.put(VOLUMES, {
+    cache.put(REPLICATED_VOLUMES, {
       metadata,
       status: { ...status, scrub: { last: { differingBytes } } },
     } as never);
     const snapshot = snapshotName(run, { ...pending('Snapshot'), subject: name });
-    cache.put(VOLUMES, { metadata: { name: snapshot }, status } as never);
+    cache.put(REPLICATED_VOLUMES, { metadata: { name: snapshot }, status } as never);
   }
   const failed = runOf('failed', { phase: 'Failed', steps: [] });
   for (const one of [
@@ -68,12 +74,13 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
     runOf('pruned', {}),
     runOf('other', {}, 'weekly'),
   ])
-    cache.put(RUNS, one);
+    cache.put('backupruns.skein.io', one);
   const deleted: string[] = [];
   let { status } = run;
   const client = cache.clientWith({
     get: async () => ({ data: { RESTIC_PASSWORD: btoa('a long enough password') } }),
     patch: async () => {},
+    definitionOutlines: () => cache.client.informer('CustomResourceDefinition'),
     delete: async (_kind: string, { name }: ObjectKey) => deleted.push(name),
     async updateStatus(_kind: string, next: BackupRun) {
       status = next.status;
@@ -83,7 +90,7 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
   const nodes = {
     replicas: () => ['a'],
     async send(_node: string, order: object) {
-      orders.push(order);
+      orders.push(asReceived(BACKUP_ORDER.message, order));
       return report ?? Promise.reject(new Error('silence'));
     },
   };

@@ -4,7 +4,6 @@ import { glob, mkdir, readdir, readFile, rename, symlink, writeFile } from 'node
 import t from 'tap';
 import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { runsOf } from '../../../../../src/features/backups/cluster/backups/objects.ts';
-import { VOLUMES } from '../../../../../src/features/backups/cluster/backups/snapshots.ts';
 import type { RunStatus } from '../../../../../src/features/backups/kinds/backup-run.ts';
 import {
   listRuns,
@@ -12,6 +11,7 @@ import {
   tagsOf,
   tagValue,
 } from '../../../../../src/features/backups/restic/layout.ts';
+import { REPLICATED_VOLUMES } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { PASSWORD, Site } from './site.ts';
 
@@ -165,7 +165,7 @@ t.test(
       { status: 'False', reason: 'StepFailed', message: 'The live files are read instead' },
     ]);
     t.same(
-      site.cluster.list(VOLUMES).map((one) => isHeld(one as KubeObject, 'backup')),
+      site.cluster.list(REPLICATED_VOLUMES).map((one) => isHeld(one as KubeObject, 'backup')),
       [false],
       'no snapshot and no hold is left',
     );

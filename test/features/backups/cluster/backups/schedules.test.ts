@@ -5,7 +5,6 @@ import {
   repositoryDigest,
   withDamageFound,
 } from '../../../../../src/features/backups/cluster/backups/decide-schedule.ts';
-import { SCHEDULES } from '../../../../../src/features/backups/cluster/backups/objects.ts';
 import type { BackupRun, Step } from '../../../../../src/features/backups/kinds/backup-run.ts';
 import type {
   BackupSchedule,
@@ -230,7 +229,11 @@ t.test('backups: a schedule that misses all claims says so, unless it asks for n
   await site.schedule();
   const reasonWith = async (volumes: object) => {
     const body = { spec: { volumes: { namespaces: null, selector: null, ...volumes } } };
-    await site.cluster.client.patch(SCHEDULES, { name: 'nightly' }, { type: 'merge', body });
+    await site.cluster.client.patch(
+      'backupschedules.skein.io',
+      { name: 'nightly' },
+      { type: 'merge', body },
+    );
     await site.cluster.pass(1_000);
     return site.status?.conditions?.[0]?.reason;
   };

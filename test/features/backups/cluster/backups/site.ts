@@ -12,37 +12,34 @@ import type { Test } from 'tap';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
 import { volumeFor } from '../../../../../agents/node/volumes/local/provisioning.ts';
 import { createBackupsController } from '../../../../../src/features/backups/cluster/backups/backups-controller.ts';
+import { runsOf } from '../../../../../src/features/backups/cluster/backups/objects.ts';
 import {
-  RUNS,
-  runsOf,
-  SCHEDULES,
-  schedulesOf,
-} from '../../../../../src/features/backups/cluster/backups/objects.ts';
-import { VOLUMES } from '../../../../../src/features/backups/cluster/backups/snapshots.ts';
-import {
+  BACKUP_RUNS,
   type BackupRun,
-  isFinished,
 } from '../../../../../src/features/backups/kinds/backup-run.ts';
-import {
-  BACKUP_RUN_DEFINITION,
-  BACKUP_SCHEDULE_DEFINITION,
-} from '../../../../../src/features/backups/kinds/definitions.ts';
-import { RESTORE_DEFINITION } from '../../../../../src/features/backups/kinds/restore-definition.ts';
+import { BACKUP_SCHEDULES } from '../../../../../src/features/backups/kinds/backup-schedule.ts';
+import { RESTORES } from '../../../../../src/features/backups/kinds/restore.ts';
+import { isFinished } from '../../../../../src/features/backups/kinds/run-steps.ts';
 import {
   type BackupsAgent,
   createBackupsAgent,
 } from '../../../../../src/features/backups/node/backups/backups-agent.ts';
-import type {
-  BackupNodes,
-  BackupOrder,
+import {
+  BACKUP_ORDER,
+  type BackupNodes,
+  type BackupOrder,
 } from '../../../../../src/features/backups/protocol/backup-orders.ts';
 import { parseAccess } from '../../../../../src/features/backups/restic/access.ts';
 import { Restic } from '../../../../../src/features/backups/restic/restic.ts';
 import { REPLICATED_VOLUME_KIND } from '../../../../../src/resources/storage/replicated/definition.ts';
-import { REPLICATED_DRIVER } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
+import {
+  REPLICATED_DRIVER,
+  REPLICATED_VOLUMES,
+} from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { FakeNodes, node, pod, TestCluster } from '../../../../agents/cluster/support.ts';
 import { agentDeps } from '../../../../agents/node/common/agent-deps.ts';
 import { fakeExec } from '../../node/backups/fake-exec.ts';
+import { asReceived } from '../../protocol/as-received.ts';
 
 export const PASSWORD = 'a long enough password';
 const CLASS = { metadata: { name: 'local' }, provisioner: '' };
@@ -75,10 +72,10 @@ export class Site {
     site.cluster = cluster;
     t.teardown(() => cluster.stop());
     await cluster.apply([
-      BACKUP_RUN_DEFINITION,
-      BACKUP_SCHEDULE_DEFINITION,
+      BACKUP_RUNS.definition(),
+      BACKUP_SCHEDULES.definition(),
       REPLICATED_VOLUME_KIND.definition(),
-      RESTORE_DEFINITION,
+      RESTORES.definition(),
     ]);
     await new FakeNodes(cluster).register(node('a'), node('b'), node('w'));
     for (const name of ['a', 'b', 'w']) await site.restart(t, name);
@@ -103,7 +100,8 @@ export class Site {
   }
 
   get status() {
-    return schedulesOf(this.cluster.client).get({ name: 'nightly' })?.status;
+    return this.cluster.client.informer('backupschedules.skein.io').get({ name: 'nightly' })
+      ?.status;
   }
 
   /** Starts a node's agent, after stopping the former one. */
@@ -165,7 +163,7 @@ export class Site {
       replaceAfterSeconds: 1,
       owner,
     };
-    const volume = await client.create(VOLUMES, { metadata, spec } as never);
+    const volume = await client.create(REPLICATED_VOLUMES, { metadata, spec } as never);
     const copies = [{ node, state: 'InSync', since: claim.metadata.creationTimestamp, link: 1 }];
     const status = {
       cluster: '',
@@ -175,7 +173,7 @@ export class Site {
       deviceBytes: 0,
       fileSystemBytes: 0,
     };
-    await client.updateStatus(VOLUMES, { ...volume, status } as never);
+    await client.updateStatus(REPLICATED_VOLUMES, { ...volume, status } as never);
     const path = `${this.root}/${node}/volumes/replicated/${metadata.name}/mount/data`;
     await mkdir(path, { recursive: true });
     await writeFile(`${path}/file`, content);
@@ -206,12 +204,15 @@ export class Site {
       secretRef: { namespace: 'default', name: 'keys' },
     };
     const spec = { schedule: '0 23 * * *', repository, verifyEvery: '0s', ...more };
-    await this.cluster.client.create(SCHEDULES, { metadata: { name: 'nightly' }, spec } as never);
+    await this.cluster.client.create('backupschedules.skein.io', {
+      metadata: { name: 'nightly' },
+      spec,
+    } as never);
   }
 
   /** Starts a run on demand, and resolves with its end. */
   async run(name: string, more: object = {}): Promise<BackupRun['status']> {
-    await this.cluster.client.create(RUNS, {
+    await this.cluster.client.create('backupruns.skein.io', {
       metadata: { name },
       spec: { schedule: 'nightly', ...more },
     } as never);
@@ -253,12 +254,13 @@ export class Site {
       loadedImages: async () => [
         { node: 'b', images: this.images.map((id) => ({ id, names: [`${id}:1`] })) },
       ],
-      send: async (name, order, signal) => {
+      send: async (name, order, { signal }) => {
         this.#inFlight++;
         try {
           await this.onOrder(order);
           this.orders.push({ node: name, order });
-          return await this.#reach(name).obey(order, signal);
+          const received = asReceived(BACKUP_ORDER.message, order);
+          return asReceived(BACKUP_ORDER.report, await this.#reach(name).obey(received, signal));
         } finally {
           this.#inFlight--;
         }

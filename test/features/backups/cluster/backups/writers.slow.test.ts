@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { SCHEDULES } from '../../../../../src/features/backups/cluster/backups/objects.ts';
 import { resticOf, sftpRepository } from '../../../../support/repositories.ts';
 import { until } from '../../../../support/until.ts';
 import { Site } from './site.ts';
@@ -32,7 +31,7 @@ t.test(
     await writeFile(`${directory}/file`, content);
     const limit = (bytesPerSecond: string | null) =>
       client.patch(
-        SCHEDULES,
+        'backupschedules.skein.io',
         { name: 'nightly' },
         { type: 'merge', body: { spec: { bytesPerSecond } } },
       );

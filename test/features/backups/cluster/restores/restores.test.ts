@@ -3,31 +3,25 @@ import {
   needsProvisioning,
   volumeFor,
 } from '../../../../../agents/node/volumes/local/provisioning.ts';
-import type { KindMap, KindName } from '../../../../../src/client/types.ts';
+import type { KindMap } from '../../../../../src/client/types.ts';
 import { describeStatus } from '../../../../../src/features/backups/cluster/restores/describe-status.ts';
 import { consumerOf } from '../../../../../src/features/backups/cluster/restores/place-claim.ts';
 import { createRestoresController } from '../../../../../src/features/backups/cluster/restores/restores-controller.ts';
 import type { Restore } from '../../../../../src/features/backups/kinds/restore.ts';
 import { Jobs } from '../../../../../src/features/backups/node/restores/jobs.ts';
 import { Reader } from '../../../../../src/features/backups/node/restores/reader.ts';
-import type {
-  Order,
-  Restorers,
+import {
+  RESTORE_ORDER,
+  type RestoreOrder,
+  type Restorers,
 } from '../../../../../src/features/backups/protocol/restore-orders.ts';
 import { sleep } from '../../../../../src/lib/async.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { awaitedRestore } from '../../../../../src/resources/storage/restored-claims.ts';
 import { FakeNodes, node, pod } from '../../../../agents/cluster/support.ts';
-import {
-  createRestore,
-  KIND,
-  NEVER,
-  restoreFrom,
-  savedClaim,
-  settle,
-  startCluster,
-} from './support.ts';
+import { asReceived } from '../../protocol/as-received.ts';
+import { createRestore, NEVER, restoreFrom, savedClaim, settle, startCluster } from './support.ts';
 
 const LOCAL = {
   metadata: { name: 'local' },
@@ -50,18 +44,19 @@ const DATABASE = {
 /** A node that takes 3 s to fill a volume, and a Restore of a namespace with `claims`. */
 async function setUp(t: Test, claims = ['data']) {
   const disk = { content: 'empty', isFull: false, wasExposed: false, sourcesToLose: 0 };
-  const orders: Order[] = [];
+  const orders: RestoreOrder[] = [];
   const restorers: Restorers = {
     self: 'a',
-    send: async (_node, order) => jobs.obey(order),
+    send: async (_node, order) =>
+      asReceived(RESTORE_ORDER.report, jobs.obey(asReceived(RESTORE_ORDER.message, order))),
     cancel: async (_node, id) => jobs.cancel(id),
   };
   const cluster = await startCluster(t, {
     features: (deps) => [createRestoresController(deps, restorers)],
   });
   const { client, clock, random } = cluster;
-  const current = () => cluster.list(KIND)[0] as Restore;
-  const work = async (order: Order, signal: AbortSignal) => {
+  const current = () => cluster.list('restores.skein.io')[0] as Restore;
+  const work = async (order: RestoreOrder, signal: AbortSignal) => {
     const { task } = order;
     orders.push(order);
     if (task.kind === 'run') return { run: { name: 'nightly-1', index: 'i', time: 'today' } };
@@ -136,7 +131,7 @@ t.test('restores: deleting one ends its fill, and leaves the claim blocked', asy
   const { cluster, disk } = await setUp(t);
   await cluster.lead(...CONTROLLERS);
   await cluster.until('the fill', () => disk.content === 'half');
-  await cluster.client.delete(KIND, { name: 'shop' });
+  await cluster.client.delete('restores.skein.io', { name: 'shop' });
   await cluster.pass(4_000);
   t.match(disk, { content: 'half', wasExposed: false });
 
@@ -182,7 +177,7 @@ t.test('restores: an order of a deleted Restore is void for one of the same name
     { client: cluster.client, readNamespace: unused, loadImage: unused },
     '/unused',
   );
-  const begin = async (order: Order | undefined) => {
+  const begin = async (order: RestoreOrder | undefined) => {
     if (order?.task.kind !== 'volume') throw new Error('no fill was ordered');
     await settle(cluster, reader.archive({ ...order.task, restore: 'shop' }, 'a', NEVER).next());
   };
@@ -190,7 +185,7 @@ t.test('restores: an order of a deleted Restore is void for one of the same name
   await cluster.lead(...CONTROLLERS);
   await until('TaskFailed');
   const former = orders.at(-1);
-  await cluster.client.delete(KIND, { name: 'shop' });
+  await cluster.client.delete('restores.skein.io', { name: 'shop' });
   await createRestore(cluster, 'shop', { keepExisting: true });
   await until('Running');
   await until('TaskFailed');
@@ -203,9 +198,9 @@ t.test('restores: a claim whose StatefulSet never reaches its pod is reported', 
   await cluster.until('the Restore', () => current() !== undefined);
   await restoreFrom(cluster, current(), [savedClaim('data-db-1')]);
   await cluster.client.create('StatefulSet', DATABASE);
-  const volumes = [{ namespace: 'shop', claim: 'data-db-1', state: 'Pending' }];
-  const status = { run: { name: 'nightly-1' }, volumes };
-  await cluster.client.updateStatus(KIND, { ...current(), status } as KindMap[KindName]);
+  const volumes = [{ namespace: 'shop', claim: 'data-db-1', state: 'Pending' } as const];
+  const status = { run: { name: 'nightly-1', index: 'i', time: 'today' }, volumes };
+  await cluster.client.updateStatus('restores.skein.io', { ...current(), status });
   await cluster.lead('restores');
   await cluster.pass(300_000);
   await until('AwaitingPod');

@@ -1,20 +1,17 @@
 /** A cluster in memory with the kind Restore, and the objects of a backup. */
 
 import type { Test } from 'tap';
-import type { KindMap, KindName } from '../../../../../src/client/types.ts';
 import {
   RESTORES,
   type Restore,
   type RestoreSpec,
 } from '../../../../../src/features/backups/kinds/restore.ts';
-import { RESTORE_DEFINITION } from '../../../../../src/features/backups/kinds/restore-definition.ts';
 import type { Saved } from '../../../../../src/features/backups/node/restores/decide-objects.ts';
 import { restoreObjects } from '../../../../../src/features/backups/node/restores/restore-objects.ts';
 import type { RunIndex } from '../../../../../src/features/backups/restic/layout.ts';
 import { TestCluster, type TestClusterOptions } from '../../../../agents/cluster/support.ts';
 import { putDefinitions } from '../../../../support/stored-definitions.ts';
 
-export const KIND = RESTORES as KindName;
 export const NEVER = new AbortController().signal;
 
 const PART = { snapshot: 'abcd1234', bytes: 1 };
@@ -50,7 +47,7 @@ export async function startCluster(
 ): Promise<TestCluster> {
   const cluster = await TestCluster.start(options);
   t.teardown(() => cluster.stop());
-  await putDefinitions(cluster.store, [RESTORE_DEFINITION]);
+  await putDefinitions(cluster.store, [RESTORES.definition()]);
   await cluster.pass(20);
   return cluster;
 }
@@ -80,10 +77,7 @@ export async function createRestore(
     metadata: { name },
     spec: { repository, namespace: 'shop', ...spec },
   };
-  return (await settle(
-    cluster,
-    cluster.client.create(KIND, restore as KindMap[KindName]),
-  )) as Restore;
+  return (await settle(cluster, cluster.client.create('restores.skein.io', restore))) as Restore;
 }
 
 /** Restores from a run that has the namespace `shop` with `objects`. */

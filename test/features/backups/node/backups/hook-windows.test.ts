@@ -32,9 +32,9 @@ async function startNode(t: Test, directory: string, isDown?: () => boolean) {
   } as BackupPorts;
   const { agent, obey } = createBackupsAgent(agentDeps(t, cluster, 'a'), ports);
   await agent.start();
-  const order = (action: 'PreHook' | 'PostHook', window = 'w', term = 2) => {
+  const order = (action: 'PreHook' | 'PostHook', window = 'w') => {
     const task = { action, window, pre: hook('freeze'), post: hook('thaw') };
-    return obey({ kind: 'perform', term, id: action + window, task }, signal);
+    return obey({ kind: 'perform', id: action + window, task }, signal);
   };
   const thawed = async () => {
     while (!commands.includes('thaw') && t.passing())
@@ -51,9 +51,8 @@ t.test(
     await order('PreHook');
     for (let round = 0; round < 3; round++) {
       clock.advance(BACKUP_LEASE_MS - 1);
-      await obey({ kind: 'renew', term: 2, window: 'w' }, signal);
+      await obey({ kind: 'renew', window: 'w' }, signal);
     }
-    await t.rejects(order('PostHook', 'w', 1), /another node leads/);
     t.same(
       [await order('PostHook'), await order('PostHook')],
       [{ kind: 'done' }, { kind: 'done' }],

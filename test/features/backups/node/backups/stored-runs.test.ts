@@ -12,10 +12,10 @@ import {
   listRuns,
   PART_FILES,
   type RunIndex,
-  type RunName,
   tagsOf,
 } from '../../../../../src/features/backups/restic/layout.ts';
 import type { Restic, Snapshot } from '../../../../../src/features/backups/restic/restic.ts';
+import type { RunName } from '../../../../../src/features/backups/restic/schemas.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 type Task = Parameters<typeof pruneRuns>[1];

@@ -4,7 +4,6 @@ import { Reader } from '../../../../../src/features/backups/node/restores/reader
 import { awaitedRestore, RESTORING } from '../../../../../src/resources/storage/restored-claims.ts';
 import {
   createRestore,
-  KIND,
   NEVER,
   restoreFrom,
   saved,
@@ -115,7 +114,7 @@ t.test(
     const attempt = { number: 2, node: 'a', volume: 'pvc-1' };
     const setState = (state: string) =>
       client.patch(
-        KIND,
+        'restores.skein.io',
         { name: 'second' },
         { type: 'merge', body: { status: { volumes: [{ ...volumes[0], state, attempt }] } } },
         { subresource: 'status' },
@@ -125,7 +124,7 @@ t.test(
       '',
     );
     const volume = { kind: 'directory', name: 'pvc-1' } as const;
-    const restoreUid = (await client.get(KIND, { name: 'second' })).metadata.uid;
+    const restoreUid = (await client.get('restores.skein.io', { name: 'second' })).metadata.uid;
     const ask = (node: string, attempt: number) =>
       reader.archive({ restore: 'second', restoreUid, volume, attempt }, node, NEVER).next();
     await setState('Restored');
@@ -204,7 +203,7 @@ t.test('restore: a spec that cannot work is refused', async (t) => {
     /whole namespace/,
   );
   const patch = (spec: object) =>
-    client.patch(KIND, { name: 'copy' }, { type: 'merge', body: { spec } });
+    client.patch('restores.skein.io', { name: 'copy' }, { type: 'merge', body: { spec } });
   await t.rejects(patch({ run: 'other' }), /create another Restore/);
   await t.resolves(patch({ schedule: 'other' }));
 });

@@ -1,7 +1,7 @@
 /** A summary on its way from a site into its Site and the hub's metrics. */
 
 import t from 'tap';
-import { BACKUP_SCHEDULE_DEFINITION } from '../../../../../src/features/backups/kinds/definitions.ts';
+import { BACKUP_SCHEDULES } from '../../../../../src/features/backups/kinds/backup-schedule.ts';
 import type { FoundProblem } from '../../../../../src/features/fleet/cluster/summary/summarize.ts';
 import { runSummaryHub } from '../../../../../src/features/fleet/cluster/summary/summary-hub.ts';
 import { runSummarySite } from '../../../../../src/features/fleet/cluster/summary/summary-site.ts';
@@ -33,7 +33,7 @@ t.test(
     const fleet = await TestFleet.start({
       hubParts: () => [(context) => runSummaryHub(context, { instruments })],
       siteParts: () => [(context) => runSummarySite(context, ports)],
-      definitions: [BACKUP_SCHEDULE_DEFINITION],
+      definitions: [BACKUP_SCHEDULES.definition()],
     });
     t.teardown(() => fleet.stop());
     const north = await fleet.join('north');
