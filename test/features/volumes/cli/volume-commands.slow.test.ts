@@ -6,6 +6,7 @@ import t from 'tap';
 import { PROGRAM } from '../../../../src/cli/service-unit.ts';
 import { callControl, controlSocketPath } from '../../../../src/control/client.ts';
 import { serveControl } from '../../../../src/control/server.ts';
+import { volumeRoutes } from '../../../../src/features/volumes/api/control-routes.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -39,7 +40,11 @@ const socket = controlSocketPath(dataDir);
 const core = { store, cluster: { clusterId: 'test' }, mesh: new MemoryNetwork().start('a') };
 const parts = { core, client, config: { nodeName: 'a' }, clock: systemClock, log: silentLogger };
 const status = { node: 'a', quorum: true };
-const routes = { ...controlRoutes(parts as never), 'GET /status': () => status };
+const routes = {
+  ...controlRoutes(parts as never),
+  ...volumeRoutes({ ...core, client, clock: systemClock }),
+  'GET /status': () => status,
+};
 const server = await serveControl(socket, routes, silentLogger);
 t.teardown(async () => {
   await server.close();
