@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import * as v from 'valibot';
 import { declareOrder, METHODS } from '../../src/extension/orders/order.ts';
@@ -54,6 +55,7 @@ async function startScene(t: Test) {
   orders.serve(REBOOT, async ({ boot }) => {
     if (boot === 'bug') throw new TypeError('a bug');
     if (boot === 'refused') throw new SkeinError('config-invalid', 'it may not');
+    if (boot === 'missing') await readFile('/no/such/file');
     if (boot === 'nested') throw new SkeinError('remote-failed', 'another node failed');
     obeyed.push(boot);
     return { ended: boot === 'garbled' ? (7 as never) : boot };
@@ -129,6 +131,8 @@ t.test('orders: a refusal is an answer, and a bug restarts the actor', async (t)
   const send = leader(a);
   await t.rejects(send(1, 'refused'), { code: 'config-invalid' });
   await t.rejects(send(1, 'nested'), { code: 'command-failed' }, 'and is not sent once more');
+  await t.rejects(send(1, 'missing'), { code: 'command-failed', message: /ENOENT/ });
+  await send(1, 'after them');
   t.equal(actor()?.restarts, 0);
   await t.rejects(send(1, 'bug'), { code: 'command-failed', message: /a bug/ });
   await until(() => actor()?.restarts === 1);

@@ -21,7 +21,7 @@ export type OrderMessage = Delivery | { readonly kind: 'answered' };
 
 const MAILBOX_CAPACITY = 256;
 
-/** An operational error of `obey` is its answer. Any other is a failure of the actor as well. */
+/** An error of `obey` is its answer. A bug is a failure of the actor as well. */
 export function orderActor(obey: Obey): Behaviour<OrderMessage, undefined> {
   return {
     mailbox: { capacity: MAILBOX_CAPACITY },
@@ -47,6 +47,8 @@ async function answer(obey: Obey, { message, signal, replyTo }: Delivery): Promi
       ? cause
       : new SkeinError('command-failed', messageOf(cause), { cause });
     replyTo.tell({ kind: 'refused', error });
-    if (!(cause instanceof SkeinError) && !signal.aborted) throw cause;
+    const isOperational =
+      cause instanceof SkeinError || (cause instanceof Error && 'syscall' in cause);
+    if (!isOperational && !signal.aborted) throw cause;
   }
 }

@@ -16,10 +16,9 @@ export type Order<
   readonly deadlineMs: number;
   /** Default false: it is never sent to a witness. */
   readonly reachesWitnesses?: boolean;
-  /** The mesh methods by which release 0.4.0 sends and takes it. Default: none. */
+  /** The mesh method by which nodes of release 0.4.0 send and take it. Default: none. */
   readonly formerly?: {
     readonly method: string;
-    readonly witnessMethod?: string;
     /** The body of such a request. Default: the message. */
     body?(message: Infer<M>, term: number): unknown;
   };
@@ -44,11 +43,3 @@ export const METHODS = {
 export type Role = keyof typeof METHODS;
 
 export const ENVELOPE = v.object({ actor: v.string(), term: amount, message: v.unknown() });
-
-/** The method of release 0.4.0 for a receiver in that role, if there is one. */
-export function formerMethodOf(
-  { formerly }: Pick<Order, 'formerly'>,
-  role: Role,
-): string | undefined {
-  return role === 'node' ? formerly?.method : formerly?.witnessMethod;
-}

@@ -5,7 +5,7 @@ import type { ActorRef, ActorSystem } from '../../actors/types.ts';
 import { hasCode, SkeinError } from '../../lib/errors.ts';
 import { expectValid, type Infer } from '../../lib/schema.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
-import { ENVELOPE, formerMethodOf, METHODS, type Order, type Role } from './order.ts';
+import { ENVELOPE, METHODS, type Order, type Role } from './order.ts';
 import { type Obey, type OrderMessage, type Outcome, orderActor } from './order-actor.ts';
 
 export type ReceiverComponents = {
@@ -22,6 +22,9 @@ type Arrival = {
   readonly term: number | null;
   readonly signal: AbortSignal;
 };
+
+/** An order that keeps failing must not make the others wait past their deadlines. */
+const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY, backoffMaxMs: 500 };
 
 export class OrderReceiver {
   readonly #components: ReceiverComponents;
@@ -47,12 +50,14 @@ export class OrderReceiver {
     obey: (message: Infer<M>, signal: AbortSignal) => Promise<Infer<R>>,
   ): void {
     const { mesh, actors } = this.#components;
-    const actor = actors.spawn(orderActor(obey as Obey), { name: order.actor });
+    const actor = actors.spawn(orderActor(obey as Obey), {
+      name: order.actor,
+      supervision: SUPERVISION,
+    });
     const served = { order, actor };
     this.#served.set(order.actor, served);
-    const former = formerMethodOf(order, this.#role);
-    if (former === undefined) return;
-    mesh.serve(former, (message, from, signal) =>
+    if (order.formerly === undefined || this.#role === 'witness') return;
+    mesh.serve(order.formerly.method, (message, from, signal) =>
       this.#deliver(served, message, { from, term: null, signal }),
     );
   }

@@ -8,7 +8,7 @@ import { peerOfNode } from '../../membership/members.ts';
 import { witnessOfName } from '../../membership/witness-records.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { Store, StoreReader } from '../../store/types.ts';
-import { formerMethodOf, METHODS, type Order } from './order.ts';
+import { METHODS, type Order } from './order.ts';
 
 export type SenderComponents = {
   readonly mesh: Pick<Mesh, 'serve' | 'request'>;
@@ -53,12 +53,12 @@ export class OrderSender {
       mesh.request(peer, method, body, { deadlineMs, signal });
     const report = await request(METHODS[role].deliver, { actor, term, message }).catch(
       async (error: unknown) => {
-        const former = formerMethodOf(order, role);
-        if (former === undefined || !hasCode(error, 'remote-failed')) throw error;
+        const { formerly } = order;
+        if (formerly === undefined || witness || !hasCode(error, 'remote-failed')) throw error;
         // Release 0.4.0 checks no term, so the sender does.
         if (!(await this.#leadsIn(term, signal)))
           throw new SkeinError('fenced', 'this node does not lead the cluster');
-        return request(former, order.formerly?.body?.(message, term) ?? message);
+        return request(formerly.method, formerly.body?.(message, term) ?? message);
       },
     );
     return expectValid(order.report, report, `the report of ${node}`);
