@@ -9,7 +9,7 @@ import { hasCondition } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { APIService } from '../../common/kinds.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { sameStatus, writeStatus } from '../../common/writes.ts';
 import { type ClusterAuthority, followAuthority } from '../common/cluster-authority.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { type Availability, decideConditions, serviceProblem } from './decide-api-services.ts';
@@ -98,9 +98,7 @@ async function reconcile(context: Context, name: string): Promise<ReconcileResul
   const found = await check(context, apiService);
   const present = apiService.status?.conditions ?? [];
   const conditions = decideConditions(present, found, clock.nowMs());
-  if (!sameStatus(present, conditions)) {
-    await client.updateStatus('APIService', { ...apiService, status: { conditions } });
-  }
+  await writeStatus(client, 'APIService', apiService, { conditions });
   if (found.reason === 'FailedDiscoveryCheck') return { kind: 'retry', reason: found.message };
   return found.reason === 'Local' ? { kind: 'done' } : { kind: 'again', afterMs: CHECK_MS };
 }

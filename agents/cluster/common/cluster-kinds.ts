@@ -103,7 +103,5 @@ export class KindsInUse {
 /** The informer of any kind, typed as metadata only. */
 export function metadataInformer(client: Client, kind: KindName): Informer<KubeObject> {
   if (kind === 'CustomResourceDefinition') return client.definitionOutlines();
-  // An informer returns objects of its own kind, all of which are KubeObjects; they are only read
-  // here.
-  return client.informer(kind) as unknown as Informer<KubeObject>;
+  return client.informer(kind);
 }

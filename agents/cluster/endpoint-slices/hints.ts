@@ -38,8 +38,7 @@ export function zoneOfNode(node: Node | undefined): string | undefined {
 export function capacityOf(node: Node): Capacity | undefined {
   const { name, labels = {} } = node.metadata;
   const { allocatable } = node.status ?? {};
-  const isReady = isConditionTrue(node, 'Ready');
-  if (!isReady || EXCLUDED_ROLES.some((role) => role in labels)) return undefined;
+  if (!isConditionTrue(node, 'Ready') || EXCLUDED_ROLES.some((role) => role in labels)) return;
   return {
     name,
     zone: zoneOfNode(node) ?? '',

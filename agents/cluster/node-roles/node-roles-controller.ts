@@ -73,8 +73,7 @@ export function createNodeRolesController(
   });
 }
 
-const readyOf = (node: Node | undefined): string | undefined =>
-  findCondition(node, 'Ready')?.status;
+const readyOf = (node: Node | undefined) => findCondition(node, 'Ready')?.status;
 
 const zoneOf = (node: Node | undefined): string | undefined => node?.metadata.labels?.[ZONE];
 

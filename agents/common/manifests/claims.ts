@@ -7,9 +7,7 @@ import type { Manifest } from '../../../src/resources/manifest.ts';
 export const MANIFEST_KIND = 'manifests.skein.io';
 
 /** The informer of Manifests; empty while the kind is not defined. */
-export function manifestsOf(client: Client): Informer<Manifest> {
-  return client.informer(MANIFEST_KIND);
-}
+export const manifestsOf = (client: Client): Informer<Manifest> => client.informer(MANIFEST_KIND);
 
 /** True if the file is being applied, and has the object with this key. */
 export function claims({ status }: Manifest, key: string): boolean {

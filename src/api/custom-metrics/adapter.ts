@@ -188,9 +188,7 @@ function measured(
   );
 }
 
-function isReady(pod: Pod): boolean {
-  return findCondition(pod, 'Ready')?.status === 'True';
-}
+const isReady = (pod: Pod): boolean => findCondition(pod, 'Ready')?.status === 'True';
 
 /** Kinds of the core group select by a plain map. */
 function podSelectorOf(object: unknown, group: string): Selector {

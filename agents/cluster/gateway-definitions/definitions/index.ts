@@ -14,9 +14,9 @@ import {
   GATEWAY_KINDS,
   type GatewayKind,
 } from '../../../common/routing/gateway/kinds.ts';
-import { Gateway, GatewayClass, ListenerSet } from './gateways.ts';
-import { BackendTLSPolicy, ReferenceGrant } from './policies.ts';
-import { GRPCRoute, HTTPRoute, TCPRoute, TLSRoute, UDPRoute } from './routes.ts';
+import * as gateways from './gateways.ts';
+import * as policies from './policies.ts';
+import * as routes from './routes.ts';
 import type { KindSchema } from './shared.ts';
 
 const ANNOTATIONS = {
@@ -25,18 +25,7 @@ const ANNOTATIONS = {
   [`${GATEWAY_GROUP}/channel`]: 'standard',
 };
 
-const SCHEMAS: Readonly<Record<GatewayKind, KindSchema>> = {
-  GatewayClass,
-  Gateway,
-  ListenerSet,
-  HTTPRoute,
-  GRPCRoute,
-  TLSRoute,
-  TCPRoute,
-  UDPRoute,
-  ReferenceGrant,
-  BackendTLSPolicy,
-};
+const SCHEMAS: Readonly<Record<GatewayKind, KindSchema>> = { ...gateways, ...routes, ...policies };
 
 /** The definition of a kind. It shares its parts with others, and must not be modified. */
 export function definitionOf(kind: GatewayKind): CustomResourceDefinition {
