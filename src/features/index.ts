@@ -10,7 +10,9 @@ import { fleet } from './fleet/feature.ts';
 import { maintenance } from './maintenance/feature.ts';
 import { volumes } from './volumes/feature.ts';
 
+/** Among equally severe problems, `skein why` lists those of an earlier one first. */
 export const FEATURES: readonly Feature[] = [
+  volumes,
   charts,
   certificates,
   alerts,
@@ -18,5 +20,4 @@ export const FEATURES: readonly Feature[] = [
   maintenance,
   fleet,
   chaos,
-  volumes,
 ];

@@ -251,7 +251,7 @@ async function createAgents(
     settings: () => bindProblem(config, isBehindNat),
   };
   const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems, cutOff });
-  return { created, health, agentDeps: basics };
+  return { created, health, agentDeps: basics, cutOff };
 }
 
 /** Finds the logs, exec and ports of a node's pods: here, or over the mesh. */

@@ -37,7 +37,7 @@ const AGES: Record<string, readonly string[]> = {
   CertificateIssuer: [CERTIFICATES],
   'Local claim': ['agents/node/volumes/local/volume-checks.ts CHECK_MS sound'],
   'Claim not full': ['agents/node/volumes/full-volumes.ts MEASURE_MS'],
-  ReplicatedVolume: ['src/features/volumes/node/copy-watch.ts LOOK_INTERVAL_MS'],
+  ReplicatedVolume: ['src/features/volumes/node/copy-watch.ts CHECK_INTERVAL_MS'],
   'Copies equal': ['src/resources/storage/replicated/scrub.ts SCRUB_INTERVAL_SECONDS'],
   Manifest: ['agents/node/manifests/folder.ts POLL_MS'],
   'Site and Hub': [

@@ -6,21 +6,23 @@ import type { NodeExtension } from '../../extension/feature.ts';
 import type { NodeBasics, NodeHost } from '../../extension/host.ts';
 import { OrderReceiver } from '../../extension/orders/receiver.ts';
 import { readMembers } from '../../membership/members.ts';
+import { readBarrierUnless } from './pod-ports.ts';
 
 type Sources = Pick<NodeHost, 'agentDeps' | 'images' | 'health'> & {
   readonly actors: ActorSystem;
   readonly created: NodeAgents;
+  /** Why this replica has lost its site's network. Absent on a worker. */
+  readonly cutOff?: () => string | undefined;
 };
 
 /** Returns the host, which takes the leader's orders from now on. */
 export function nodeHost<Context extends NodeBasics>(
   context: Context,
-  { actors, created, ...parts }: Sources,
+  { actors, created, cutOff, ...parts }: Sources,
 ): Context & NodeHost {
   const { mesh, store } = context.core;
   const isReplica = (from: string) => readMembers(store).some(({ peer }) => peer === from);
-  const readBarrier: NodeHost['pods']['readBarrier'] = async (options) =>
-    void (await store.readBarrier(options));
+  const readBarrier = readBarrierUnless(cutOff, store);
   const { pods, runningPods: running, spareBytes } = created;
   return {
     ...context,

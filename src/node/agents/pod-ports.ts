@@ -37,6 +37,18 @@ type PodTokenComponents = {
 /** The purpose of the key that encrypts a node's checkpoints. */
 export const VAULT = 'pods on disk';
 
+/** The barrier by which leases are renewed. A node that is cut off fails it, also if a witness relays. */
+export function readBarrierUnless(
+  cutOff: Parts['cutOff'],
+  store: Pick<CommonCore['store'], 'readBarrier'>,
+) {
+  return async (options: { readonly deadlineMs: number }): Promise<void> => {
+    const why = cutOff?.();
+    if (why !== undefined) throw new SkeinError('no-leader', why);
+    await store.readBarrier(options);
+  };
+}
+
 /** Starts to keep the pods' fencing leases, to which every start of a container is subject. */
 export async function openPodPorts(
   { core, config, paths, shared, stops }: NodeContext<CommonCore>,
@@ -61,11 +73,7 @@ export async function openPodPorts(
     random,
   });
   const watchdogs = new ProcessWatchdogs({ root, cgroupRoot });
-  const readBarrier = async (options: { readonly deadlineMs: number }): Promise<void> => {
-    const why = cutOff?.();
-    if (why !== undefined) throw new SkeinError('no-leader', why);
-    await core.store.readBarrier(options);
-  };
+  const readBarrier = readBarrierUnless(cutOff, core.store);
   const fencing = await startFencing(
     { client, runtime, watchdogs, clock, log, readBarrier },
     { nodeName, root },

@@ -9,15 +9,24 @@ import { serveInstaller } from './installers.ts';
 /** These do not fail a trial: a sound release may warn of an obsolete setting, for example. */
 const ADVISORY_CHECKS = ['priority', 'settings'];
 
-/** Health is served from `onStarted` on, so that an answer means a complete start. */
+/** Reboots and health are served from `onStarted` on, so that an answer means a complete start. */
 export function serveMaintenance(host: NodeHost) {
+  return {
+    packageRoutes: serveInstaller(host),
+    onStarted() {
+      serveReboots(host);
+      serveHealth(host);
+    },
+  };
+}
+
+function serveReboots(host: NodeHost): void {
   let rebooter: Rebooter | undefined;
   host.orders.serve(REBOOT_ORDER, async (order) => {
     const { Rebooter, THIS_MACHINE } = await import('../node/reboots/rebooter.ts');
     rebooter ??= new Rebooter({ ...host.shared, machine: THIS_MACHINE });
     return rebooter.obey(order);
   });
-  return { packageRoutes: serveInstaller(host), onStarted: () => serveHealth(host) };
 }
 
 function serveHealth({ core: { mesh, store }, orders, health }: NodeHost): void {
