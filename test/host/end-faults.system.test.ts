@@ -2,7 +2,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { openLeases } from '../../src/faults/lease.ts';
-import { removeFaults, stopFaults } from '../../src/host/end-faults.ts';
+import { stopFaults } from '../../src/features/chaos/node/stop-faults.ts';
+import { removeFaults } from '../../src/host/end-faults.ts';
 import { leaseDirectory, testLease } from '../faults/support/lease.ts';
 import { scratch } from '../support/data-dir.ts';
 

@@ -1,10 +1,10 @@
 /** Writes the objects of a file, a Bundle or a chart by server-side apply. */
 
 import { isTransient } from '../../../src/client/errors.ts';
-import { whyUnsupported } from '../../../src/features/chaos/kinds/kinds.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { parseJson } from '../../../src/lib/exact-json.ts';
+import { whyUnsupported } from '../../../src/resources/foreign/chaos-mesh.ts';
 import { adviceForGroup } from '../../../src/resources/foreign/object-settings.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { ContestedFields } from './contested-fields.ts';

@@ -3,7 +3,7 @@
  * declaration and conversion for each group version and plural.
  */
 
-import { CHAOS_MESH_GROUP } from '../../features/chaos/kinds/kinds.ts';
+import { CHAOS_MESH_GROUP } from '../../resources/foreign/chaos-mesh.ts';
 import type { ResourceKind, ServedVersion } from '../../resources/types.ts';
 
 /** A kind as one group version serves it; `served` is absent for the storage version. */

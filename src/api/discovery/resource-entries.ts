@@ -4,8 +4,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import { CHAOS_MESH_GROUP, UNSUPPORTED_KINDS } from '../../features/chaos/kinds/kinds.ts';
 import { scaleFormOf } from '../../resources/apps/scale-forms.ts';
+import { CHAOS_MESH_GROUP, UNSUPPORTED_KINDS } from '../../resources/foreign/chaos-mesh.ts';
 import type { ResourceKind, ServedVersion } from '../../resources/types.ts';
 import { REVIEW_RESOURCES } from '../auth/reviews.ts';
 import { compareGroups, type KindCatalog, REPLACED_GROUP, type Serving } from './catalog.ts';

@@ -6,7 +6,6 @@
  */
 
 import { createHash } from 'node:crypto';
-import { unsupportedChaosParts } from '../../features/chaos/api/unsupported-chaos.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { KUBERNETES_VERSION } from '../../lib/version.ts';
@@ -27,6 +26,7 @@ import {
   writePart,
 } from './document-writer.ts';
 import { encodeInWorker } from './protobuf.ts';
+import { unsupportedChaosParts } from './unsupported-chaos.ts';
 import { OPENAPI_PROTOBUF, OPENAPI_PROTOBUF_ASKED } from './v2-protobuf.ts';
 import { OPENAPI_V3_PROTOBUF, OPENAPI_V3_PROTOBUF_ASKED } from './v3-protobuf.ts';
 

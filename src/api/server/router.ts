@@ -6,8 +6,8 @@
 import type { Duplex } from 'node:stream';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { OpenSite } from '../../contracts/site-access.ts';
-import { whyNotServed, whyUnsupported } from '../../features/chaos/kinds/kinds.ts';
 import { joinHostPort, unmappedIp } from '../../lib/ip.ts';
+import { whyNotServed, whyUnsupported } from '../../resources/foreign/chaos-mesh.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Backend } from '../aggregation/backend.ts';
 import { forward } from '../aggregation/forward.ts';

@@ -13,9 +13,9 @@ import {
   needsProvisioning,
   volumeFor,
 } from '../../../agents/node/volumes/local/provisioning.ts';
+import { INJECTION_KIND } from '../../api/auth/nodes/authorizer.ts';
 import { failure, notFound } from '../../api/status.ts';
 import type { Client, ObjectKey, PatchBody } from '../../client/types.ts';
-import { INJECTION_KIND } from '../../features/chaos/kinds/injection.ts';
 import { exactObject } from '../../lib/schema.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import {

@@ -1,9 +1,9 @@
 /** What one worker holds beyond the shared view: its Node, its pods, and what they refer to. */
 
 import { coversNamespace, type PodPeer, parsePolicy } from '../../../agents/node/policy/policy.ts';
+import { INJECTION_KIND, type Injection } from '../../api/auth/nodes/authorizer.ts';
 import { NodePods } from '../../api/auth/nodes/node-pods.ts';
 import { referencesOf } from '../../api/auth/nodes/pod-references.ts';
-import { INJECTION_KIND, type Injection } from '../../features/chaos/kinds/injection.ts';
 import { nodeOfLocalVolume, SELECTED_NODE } from '../../resources/core/volumes/storage.ts';
 import type {
   Namespace,

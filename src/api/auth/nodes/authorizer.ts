@@ -4,12 +4,12 @@
  * of the cluster.
  */
 
-import type { Injection } from '../../../features/chaos/kinds/injection.ts';
 import type {
   PersistentVolume,
   ResourceSlice,
   VolumeAttachment,
 } from '../../../resources/generated/kinds.ts';
+import type { KubeObject } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import type { UserInfo } from '../../types.ts';
@@ -68,7 +68,11 @@ const FOR_REFERENCES: Readonly<Record<string, readonly string[]>> = {
   'resource.k8s.io/resourceclaims': ['get'],
 };
 
-/** Verbs on the Injections of chaos experiments that name the node. */
+/** An Injection orders one node to carry out a fault of a chaos experiment. */
+export const INJECTION_KIND = 'injections.skein.io';
+export type Injection = KubeObject & { readonly spec: { readonly nodeName: string } };
+
+/** Verbs on the Injections that name the node. */
 const FOR_OWN_INJECTIONS: Readonly<Record<string, readonly string[]>> = {
   'skein.io/injections': ['get'],
   'skein.io/injections/status': ['update', 'patch'],

@@ -7,8 +7,8 @@ import { escapeControls } from '../../../cli/describe-why.ts';
 import { say, sayAside } from '../../../cli/output.ts';
 import { callControl, controlSocketPath } from '../../../control/client.ts';
 import { dataPaths, readNodeFile } from '../../../data-directory/data-dir.ts';
-import { stopFaults } from '../../../host/end-faults.ts';
 import { hasCode, messageOf } from '../../../lib/errors.ts';
+import { stopFaults } from '../node/stop-faults.ts';
 import type { ChaosStopReport, StoppedObject } from '../protocol/chaos-stop.ts';
 
 /** Two rounds over all nodes, and two waits for a quorum. */

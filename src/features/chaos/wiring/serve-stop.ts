@@ -42,7 +42,7 @@ export function serveStop(
 /** Never rejects with remote-failed, which is the answer of a node that cannot have faults. */
 async function endOwnFaults(): Promise<EndedFault[]> {
   try {
-    return await (await import('../../../host/end-faults.ts')).stopFaults();
+    return await (await import('../node/stop-faults.ts')).stopFaults();
   } catch (cause) {
     throw new SkeinError('command-failed', messageOf(cause), { cause });
   }

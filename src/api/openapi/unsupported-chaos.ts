@@ -3,9 +3,14 @@
  * kind, it lists the cluster's definitions first, and a user who may not would never see the refusal.
  */
 
-import type { Serving } from '../../../api/discovery/catalog.ts';
-import type { Part } from '../../../api/openapi/document-writer.ts';
-import { apiVersionOf, CHAOS_KINDS, UNSUPPORTED_KINDS } from '../kinds/kinds.ts';
+import {
+  CHAOS_MESH_GROUP,
+  CHAOS_MESH_KINDS,
+  CHAOS_MESH_VERSION,
+  UNSUPPORTED_KINDS,
+} from '../../resources/foreign/chaos-mesh.ts';
+import type { Serving } from '../discovery/catalog.ts';
+import type { Part } from './document-writer.ts';
 
 const parameter = (name: string, place: 'path' | 'query') => ({
   name,
@@ -16,8 +21,9 @@ const parameter = (name: string, place: 'path' | 'query') => ({
 
 /** For a document of version 3; none unless it has PodChaos. A later part replaces these paths. */
 export function unsupportedChaosParts(servings: readonly Serving[]): Part[] {
-  if (!servings.some(({ kind }) => kind.custom?.definition === CHAOS_KINDS.PodChaos)) return [];
-  const [group, version] = apiVersionOf('PodChaos').split('/');
+  if (!servings.some(({ kind }) => kind.custom?.definition === CHAOS_MESH_KINDS.PodChaos))
+    return [];
+  const [group, version] = [CHAOS_MESH_GROUP, CHAOS_MESH_VERSION];
   const paths = UNSUPPORTED_KINDS.filter(({ namespaced }) => namespaced).map(({ kind, plural }) => {
     const patch = {
       parameters: [parameter('fieldValidation', 'query')],
