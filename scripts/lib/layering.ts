@@ -225,10 +225,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Features that other code still imports. Their imports are not checked. */
-const OPEN_FEATURES: readonly string[] = [
-  'chaos',
-  //
-];
+const OPEN_FEATURES: readonly string[] = [];
 
 /** The list of features, and the only file that imports it. */
 const FEATURE_LIST = 'src/features/index.ts';

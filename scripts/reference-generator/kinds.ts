@@ -9,14 +9,15 @@ import {
   GATEWAY_KINDS,
   type GatewayKind,
 } from '../../agents/common/routing/gateway/kinds.ts';
-import { apiVersionOf, CHAOS_KINDS, type ChaosKind } from '../../src/features/chaos/kinds/kinds.ts';
-import { definitionOf as chaosDefinitionOf } from '../../src/features/chaos/kinds/schemas/index.ts';
+import { CHAOS_LOADERS } from '../../src/features/chaos/kinds/index.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
 import { MANIFESTS } from '../../src/resources/manifest.ts';
 import { POD_RANGE } from '../../src/resources/networking/pod-range-kind.ts';
 import { allKinds } from '../../src/resources/registry.ts';
-import { DEFINITIONS } from '../lib/definitions.ts';
+import { DEFINITIONS, definitionsOf } from '../lib/definitions.ts';
 import { blocks, code, item, sentence, wrap } from './markdown.ts';
+
+const CHAOS_DEFINITIONS = await definitionsOf(CHAOS_LOADERS);
 
 type Schema = {
   readonly type?: string;
@@ -43,17 +44,16 @@ export function kindsText(): string {
     definitionText(POD_RANGE.definition()),
     ...Object.values(DEFINITIONS).map(definitionText),
     '## Kinds of chaos experiments',
-    (Object.keys(CHAOS_KINDS) as ChaosKind[]).map(chaosItem).join('\n'),
+    Object.values(CHAOS_DEFINITIONS).map(chaosItem).join('\n'),
     '## Kinds of Kubernetes',
     served.sort().join('\n'),
   );
 }
 
-function chaosItem(kind: ChaosKind): string {
-  const [version] = chaosDefinitionOf(kind).spec.versions;
-  return item(
-    `${kind} (${code(apiVersionOf(kind))}): ${version?.schema?.openAPIV3Schema?.description}`,
-  );
+function chaosItem({ spec }: CustomResourceDefinition): string {
+  const [version] = spec.versions;
+  const description = version?.schema?.openAPIV3Schema?.description;
+  return item(`${spec.names.kind} (${code(`${spec.group}/${version?.name}`)}): ${description}`);
 }
 
 function definitionText({ spec }: CustomResourceDefinition): string {

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap';
 import { volumeFor } from '../../agents/node/volumes/local/provisioning.ts';
 import type { Client } from '../../src/client/types.ts';
-import { INJECTIONS } from '../../src/features/chaos/node/ports.ts';
+import { CHAOS_KINDS } from '../../src/features/chaos/kinds/kinds.ts';
 import type { Transition } from '../../src/features/volumes/kinds/transitions.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { CALL_METHOD, type CallAnswer } from '../../src/workers/protocol.ts';
@@ -147,14 +147,14 @@ t.test('calls: a worker holds its own Injections, and writes only their status',
   await world.finish(order(skein, 'own', { nodeName: 'w' }));
   await world.finish(order(skein, 'other', { nodeName: 'a', fault: { nodeName: 'w' } }));
   const report = (name: string) => (as: Client) =>
-    as.patch(INJECTIONS, { name }, merge({ status: { started: true } }), STATUS);
+    as.patch(CHAOS_KINDS.Injection, { name }, merge({ status: { started: true } }), STATUS);
   t.equal(await outcomeOf(report('own')), '200, written');
   t.equal(await outcomeOf(report('other')), 403);
   const stop = merge({ spec: { stop: true } });
-  t.equal(await outcomeOf((as) => as.patch(INJECTIONS, { name: 'own' }, stop)), 403);
-  const held = () => [...client.informer(INJECTIONS).keys()].map(({ name }) => name);
+  t.equal(await outcomeOf((as) => as.patch(CHAOS_KINDS.Injection, { name: 'own' }, stop)), 403);
+  const held = () => [...client.informer(CHAOS_KINDS.Injection).keys()].map(({ name }) => name);
   t.same(held(), ['own']);
-  await world.finish(skein.delete(INJECTIONS, { name: 'own' }));
+  await world.finish(skein.delete(CHAOS_KINDS.Injection, { name: 'own' }));
   t.equal(await outcomeOf(report('own')), 404);
   t.same(held(), []);
 });

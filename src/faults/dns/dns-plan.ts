@@ -3,7 +3,8 @@
 import { fileURLToPath } from 'node:url';
 import { familyOf } from '../../lib/ip.ts';
 import { type ProxyPlan, WHILE_LEASED } from '../proxy/pod-proxies.ts';
-import { FIRST_UID, LOOPBACK, type ProxyReport, SLOTS } from '../proxy/report.ts';
+import type { ProxyReport } from '../proxy/report.ts';
+import { FIRST_UID, LOOPBACK, SLOTS } from '../proxy/slots.ts';
 import type { DnsFault } from './wrong-answer.ts';
 
 export type DnsProxyConfig = { readonly fault: DnsFault; readonly servers: readonly string[] };

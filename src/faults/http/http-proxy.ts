@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { systemClock } from '../../lib/clock.ts';
 import { familyOf, type IpFamily } from '../../lib/ip.ts';
 import { becomeProxy } from '../proxy/proxy-process.ts';
-import { LOOPBACK } from '../proxy/report.ts';
+import { LOOPBACK } from '../proxy/slots.ts';
 import { Connection } from './connection.ts';
 import type { HttpCounter } from './http-fault.ts';
 import type { HttpProxyConfig } from './http-plan.ts';

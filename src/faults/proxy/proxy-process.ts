@@ -5,7 +5,8 @@ import { openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setPriority } from 'node:os';
 import { koffi } from '../../lib/linux/ffi.ts';
-import { FIRST_UID, type ProxyReport, SLOTS } from './report.ts';
+import type { ProxyReport } from './report.ts';
+import { FIRST_UID, SLOTS } from './slots.ts';
 
 export type ProxyProcess<Config, Counter extends string> = {
   readonly config: Config;

@@ -1,35 +1,24 @@
-/** What a proxy and the process that started it agree on. */
+/** What a proxy tells the process that started it. */
 
-import { isRecord } from '../../lib/is-record.ts';
-import { isAmount, listOf, withFields } from '../../lib/shapes.ts';
+import * as v from 'valibot';
+import { amount, type Infer, recordOf } from '../../lib/schema.ts';
+import { SLOTS } from './slots.ts';
 
 /** A proxy writes it as JSON when it listens, and again whenever a counter rises. */
-export type ProxyReport = {
-  readonly slot: number;
-  /** On the loopback address; their meaning and order depend on the kind of proxy. */
-  readonly ports: readonly number[];
-  readonly counters: Readonly<Record<string, number>>;
-};
+export type ProxyReport = Infer<typeof REPORT>;
 
-/** Proxies of one kind in one pod. */
-export const SLOTS = 4;
-
-/** The user of the proxy in slot 0. systemd leaves this range unassigned. */
-export const FIRST_UID = 2_000_530_000;
-
-export const LOOPBACK = { IPv4: '127.0.0.1', IPv6: '::1' } as const;
-
-const isReport = withFields({
-  slot: (slot) => isAmount(slot) && (slot as number) < SLOTS,
-  ports: listOf(Number.isInteger),
-  counters: (counters) => isRecord(counters) && Object.values(counters).every(isAmount),
+const REPORT = v.object({
+  slot: v.pipe(amount, v.ltValue(SLOTS)),
+  // On the loopback address; their meaning and order depend on the kind of proxy.
+  ports: v.array(v.pipe(v.number(), v.integer())),
+  counters: recordOf(amount),
 });
 
 /** Undefined unless `text` is a report: its writer has no privileges, and its reader has all. */
 export function parseReport(text: string): ProxyReport | undefined {
   try {
     const report: unknown = JSON.parse(text);
-    return isReport(report) ? (report as ProxyReport) : undefined;
+    return v.is(REPORT, report) ? report : undefined;
   } catch {
     return undefined;
   }

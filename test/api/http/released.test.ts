@@ -5,8 +5,7 @@ import t from 'tap';
 import { definitionOf as gatewayDefinition } from '../../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { GATEWAY_KINDS, type GatewayKind } from '../../../agents/common/routing/gateway/kinds.ts';
 import { DEFINITIONS, definitionsOf } from '../../../scripts/lib/definitions.ts';
-import { CHAOS_KINDS, type ChaosKind } from '../../../src/features/chaos/kinds/kinds.ts';
-import { definitionOf as chaosDefinition } from '../../../src/features/chaos/kinds/schemas/index.ts';
+import { CHAOS_LOADERS } from '../../../src/features/chaos/kinds/index.ts';
 import { CHART_KINDS } from '../../../src/features/charts/kinds/index.ts';
 import { putDefinitions } from '../../support/stored-definitions.ts';
 import { startServer } from './harness.ts';
@@ -16,7 +15,7 @@ const CHART_DEFINITIONS = await definitionsOf(CHART_KINDS);
 /** What a leader installs in every cluster. */
 const PREINSTALLED = [
   ...Object.values({ ...DEFINITIONS, ...CHART_DEFINITIONS }),
-  ...(Object.keys(CHAOS_KINDS) as ChaosKind[]).map(chaosDefinition),
+  ...Object.values(await definitionsOf(CHAOS_LOADERS)),
   ...(Object.keys(GATEWAY_KINDS) as GatewayKind[]).map(gatewayDefinition),
 ];
 

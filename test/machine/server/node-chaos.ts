@@ -1,7 +1,7 @@
 /** NodeChaos under systemd, and its actions on a real clock, disk and kernel: those of the guest. */
 
 import type { Test } from 'tap';
-import type { NodeChaosSpec } from '../../../src/features/chaos/kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../../src/features/chaos/kinds/schemas/node-chaos.ts';
 import type { Experiment } from '../../../src/features/chaos/kinds/status.ts';
 import { eventually, type Server } from '../support/server.ts';
 

@@ -9,8 +9,11 @@ import {
   type RunController,
 } from '../../../../agents/cluster/common/controller.ts';
 import type { Node } from '../../../../agents/common/kinds.ts';
+
 import { DRAIN_ANNOTATION } from '../../../../agents/common/node-maintenance.ts';
-import type { Informer, KindName } from '../../../client/types.ts';
+
+import type { Informer } from '../../../client/types.ts';
+
 import {
   CHAOS_ACCOUNT,
   CHAOS_KINDS,
@@ -119,7 +122,7 @@ async function runPart(
 ): Promise<void> {
   const { client, signal } = context;
   const outlines = client.definitionOutlines();
-  const objects = client.informer(CHAOS_KINDS[kind] as KindName);
+  const objects = client.informer(CHAOS_KINDS[kind]);
   const isOurs = () => isCarriedOut(kind, (name) => outlines.get({ name }));
   const hasRecords = (of?: ChaosKind) => of !== undefined && !recordsOfKind(client, of).next().done;
   const isUnfinished = (await hasLeftovers?.(context)) ?? false;

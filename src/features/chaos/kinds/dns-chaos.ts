@@ -3,15 +3,7 @@
 import { invalid, tooMany } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import type { SpecRules } from './rules.ts';
-import type { ContainerSelector } from './selector.ts';
-import type { PodFaultSpec } from './status.ts';
-
-export type DnsChaosSpec = PodFaultSpec &
-  ContainerSelector & {
-    readonly action: 'error' | 'random';
-    /** Absent or empty: all names. */
-    readonly patterns?: readonly string[];
-  };
+import type { DnsChaosSpec } from './schemas/pod-faults.ts';
 
 const PATTERNS_MAX = 100;
 const PATTERN = /^[\w.?*-]{1,254}$/;

@@ -22,11 +22,6 @@ export const EMBEDDING_FIELDS = {
 
 export type EmbeddedKind = keyof typeof EMBEDDING_FIELDS;
 
-/** An object with the fields for these kinds. */
-export type Embedding<Kind extends EmbeddedKind> = {
-  readonly [K in Kind as (typeof EMBEDDING_FIELDS)[K]]?: Readonly<Record<string, unknown>>;
-};
-
 /** The spec of that kind in `holder`. */
 export function specIn(holder: object, kind: EmbeddedKind): Record<string, unknown> | undefined {
   return (holder as Record<string, Record<string, unknown>>)[EMBEDDING_FIELDS[kind]];

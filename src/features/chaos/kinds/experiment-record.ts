@@ -46,6 +46,6 @@ export type ExperimentRecordSpec = Pick<InjectionSpec, 'addresses'> & {
 };
 
 /** Its name is the experiment's uid. It has no namespace. */
-export type ExperimentRecord = Pick<KubeObject, 'apiVersion' | 'kind' | 'metadata'> & {
+export type ExperimentRecord = KubeObject & {
   readonly spec: ExperimentRecordSpec;
 };

@@ -2,8 +2,8 @@
 
 import { seededRandom } from '../../../lib/random.ts';
 import { parseDurationMs } from './duration.ts';
-import type { GameDayFault, GameDaySpec, SteadyProbe } from './game-day.ts';
 import type { Check, Sampling } from './probes.ts';
+import type { GameDayFault, GameDaySpec, SteadyProbe } from './schemas/game-day.ts';
 
 export type PlannedProbe = Sampling & {
   readonly name: string;

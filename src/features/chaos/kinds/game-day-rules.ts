@@ -9,10 +9,16 @@ import {
 } from '../../../resources/common/values-validation.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import { parseDurationMs } from './duration.ts';
-import type { GameDayFault, GameDaySpec, MetricProbe, ProbePods, SteadyProbe } from './game-day.ts';
 import { planProbe, steadyForMsOf } from './game-day-plan.ts';
 import { destinationOf, rightsFor, validateRequest, validateStatusCodes } from './probes.ts';
 import type { Access, SpecRules } from './rules.ts';
+import type {
+  GameDayFault,
+  GameDaySpec,
+  MetricProbe,
+  ProbePods,
+  SteadyProbe,
+} from './schemas/game-day.ts';
 
 type Range = readonly [min: string, max: string];
 

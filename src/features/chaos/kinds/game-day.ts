@@ -1,114 +1,14 @@
 /**
  * GameDays: a steady state, faults, and the verdict on whether the one survived the others.
- * Durations in the spec are Go's (`500ms`, `1m`). In the status, `...Time` is ISO 8601, and
- * `...AtMs` counts milliseconds from `startTime`.
+ * In the status, `...Time` is ISO 8601, and `...AtMs` counts milliseconds from `startTime`.
  */
 
 import type { KubeObject } from '../../../resources/types.ts';
-import type { Counters, FaultKind } from './injection.ts';
+import type { Counters } from './injection.ts';
+import type { GameDayFault, GameDaySpec } from './schemas/game-day.ts';
 
-/** The name of the definition, by which the client knows the kind. It has a namespace. */
-export const GAME_DAY_KIND = 'gamedays.skein.io';
 /** With any value, this annotation ends a GameDay and its fault. The value may give the reason. */
 export const ABORT_ANNOTATION = 'skein.io/abort';
-
-/** Pods of the GameDay's namespace. The steady state needs a sample of each. */
-export type ProbePods = { readonly labelSelectors: Readonly<Record<string, string>> };
-
-export type HttpProbe = {
-  /** Its host is a Service (`shop`, `shop.prod.svc`); other hosts are for cluster administrators. */
-  readonly url: string;
-  /** Default: GET. */
-  readonly method?: 'GET' | 'POST';
-  readonly headers?: Readonly<Record<string, readonly string[]>>;
-  readonly body?: string;
-  /** A code, or a range with both ends. Default: `200-399`. Redirects are not followed. */
-  readonly statusCode?: string;
-  /** Connects from the network of these pods. Default: from two nodes. */
-  readonly from?: ProbePods;
-};
-
-export type TcpProbe = {
-  /** `host:port`, with a host as in `HttpProbe`. */
-  readonly address: string;
-  readonly from?: ProbePods;
-};
-
-export type ReadyProbe = {
-  readonly kind: 'Deployment' | 'StatefulSet' | 'DaemonSet' | 'ReplicaSet' | 'Pod';
-  readonly name: string;
-  /** Ready pods. Default: all that the object asks for. */
-  readonly minReady?: number;
-};
-
-/** Passes if the command exits with 0. */
-export type ExecProbe = ProbePods & {
-  /** Default: the pod's first. */
-  readonly container?: string;
-  readonly command: readonly string[];
-};
-
-/** A metric as autoscalers read it. Every value must be within `min` and `max`, which are quantities. */
-export type MetricProbe = {
-  readonly name: string;
-  /** A custom metric of these pods. Without `pods` and `object` it is an external metric. */
-  readonly pods?: ProbePods;
-  readonly object?: { readonly apiVersion?: string; readonly kind: string; readonly name: string };
-  /** Labels of the metric's series. */
-  readonly selector?: Readonly<Record<string, string>>;
-  readonly min?: string | number;
-  readonly max?: string | number;
-};
-
-/** One part of the steady state. It has exactly one of `http`, `tcp`, `ready`, `exec` and `metric`. */
-export type SteadyProbe = {
-  readonly name: string;
-  readonly http?: HttpProbe;
-  readonly tcp?: TcpProbe;
-  readonly ready?: ReadyProbe;
-  readonly exec?: ExecProbe;
-  readonly metric?: MetricProbe;
-  /**
-   * `Continuous`: the limits hold over the worst seconds of each step. `Edge`: they hold
-   * before the fault and after the recovery. Default: `Continuous` for `http` and `tcp`, else `Edge`.
-   */
-  readonly mode?: 'Continuous' | 'Edge';
-  /** Default: `200ms` for `http` and `tcp`, else `1s`. */
-  readonly interval?: string;
-  /** Default: `1s` for `http` and `tcp`, else `5s`. */
-  readonly timeout?: string;
-  /** The share of samples that may fail. Default: 0. */
-  readonly maxErrorPercent?: number;
-  /** For `http`, `tcp` and `exec`. Default: only the timeout. */
-  readonly maxLatency?: string;
-  /** The share of the answers and timeouts that must be within `maxLatency`. Default: 99. */
-  readonly latencyPercentile?: number;
-};
-
-export type GameDayFault = {
-  readonly name: string;
-  readonly kind: Exclude<FaultKind, 'Probe'>;
-  /** The spec of that kind. It needs a `duration`, unless its action is over at once. */
-  readonly spec: Readonly<Record<string, unknown>>;
-  /** Default: the GameDay's. */
-  readonly recovery?: string;
-};
-
-/** It cannot be changed. */
-export type GameDaySpec = {
-  readonly steadyState: readonly SteadyProbe[];
-  readonly faults: readonly GameDayFault[];
-  /** Runs this many faults, drawn from `faults` by the seed. Default: each once, in order. */
-  readonly draw?: number;
-  /** Decides the draw and the choice of targets: 0 to 2^31 - 1. Default: random; see the status. */
-  readonly seed?: number;
-  /** The time from the end of a fault until the steady state must be back. Default: `60s`. */
-  readonly recovery?: string;
-  /** How long the steady state must hold, before the first fault and after each. Default: `5s`. */
-  readonly steadyFor?: string;
-  /** `Continue` goes on after a step that did not pass, if the steady state is back. Default: `Stop`. */
-  readonly onFailure?: 'Stop' | 'Continue';
-};
 
 /** `Baseline` verifies the steady state. Only `Finished` has a verdict. */
 export type GameDayPhase = 'Baseline' | 'Running' | 'Paused' | 'Finished';
@@ -268,7 +168,7 @@ export type GameDayStatus = {
   readonly verdict?: Verdict;
 };
 
-export type GameDay = Pick<KubeObject, 'apiVersion' | 'kind' | 'metadata'> & {
+export type GameDay = KubeObject & {
   readonly spec: GameDaySpec;
   readonly status?: GameDayStatus;
 };

@@ -10,38 +10,9 @@ import {
 import type { FieldError } from '../../../resources/types.ts';
 import { validateDuration } from './duration.ts';
 import type { IgnoredField, SpecRules } from './rules.ts';
-import type { PodFaultSpec } from './status.ts';
+import type { HttpChaosSpec } from './schemas/pod-faults.ts';
 
-type Values = Readonly<Record<string, string>>;
 type Pairs = readonly (readonly [name: string, value: string])[];
-
-export type HttpChaosSpec = PodFaultSpec & {
-  readonly target: 'Request' | 'Response';
-  /** The pod's port, not a Service's. */
-  readonly port: number;
-  readonly path?: string;
-  readonly method?: string;
-  readonly code?: number;
-  readonly request_headers?: Values;
-  readonly response_headers?: Values;
-  readonly abort?: boolean;
-  readonly delay?: string;
-  readonly replace?: {
-    readonly path?: string;
-    readonly method?: string;
-    readonly code?: number;
-    /** In Base64. */
-    readonly body?: string;
-    readonly queries?: Values;
-    readonly headers?: Values;
-  };
-  readonly patch?: {
-    readonly body?: { readonly type: string; readonly value: string };
-    readonly queries?: Pairs;
-    readonly headers?: Pairs;
-  };
-  readonly tls?: unknown;
-};
 
 const PATH_BYTES_MAX = 2048;
 const BODY_BYTES_MAX = 256 * 1024;

@@ -3,30 +3,27 @@
  * cannot read would keep it from pausing the experiment on the other nodes.
  */
 
+import * as v from 'valibot';
 import { isRecord } from '../../../lib/is-record.ts';
-import { isText, listOf, optional, type Shape, withFields } from '../../../lib/shapes.ts';
+import { finite, recordOf } from '../../../lib/schema.ts';
 
 const COUNTERS_MAX = 32;
 const COUNTER_NAME_LENGTH_MAX = 63;
 
-const isCounters: Shape = (value) =>
-  isRecord(value) &&
-  Object.keys(value).length <= COUNTERS_MAX &&
-  Object.entries(value).every(
-    ([name, count]) => name.length <= COUNTER_NAME_LENGTH_MAX && Number.isFinite(count),
-  );
-
-const FIELDS: Readonly<Record<string, Shape>> = {
-  targets: listOf(
-    withFields({ id: isText, selectorKey: isText, phase: isText, message: optional(isText) }),
+const COUNTERS = v.pipe(
+  recordOf(finite),
+  v.maxEntries(COUNTERS_MAX),
+  v.check((counters) =>
+    Object.keys(counters).every((name) => name.length <= COUNTER_NAME_LENGTH_MAX),
   ),
-  counters: isCounters,
-  ended: isText,
-};
+);
+const text = v.string();
+const TARGET = v.object({ id: text, selectorKey: text, phase: text, message: v.optional(text) });
+const STATUS = v.partial(v.object({ targets: v.array(TARGET), counters: COUNTERS, ended: text }));
 
 /** The path of the first field that does not have its form; undefined if all have. */
 export function malformedFieldOf(status: unknown = {}): string | undefined {
   if (!isRecord(status)) return 'status';
-  const found = Object.entries(FIELDS).find(([name, fits]) => !optional(fits)(status[name]));
-  return found && `status.${found[0]}`;
+  const { issues } = v.safeParse(STATUS, status, { abortEarly: true });
+  return issues && `status.${issues[0].path?.[0].key}`;
 }

@@ -4,21 +4,10 @@
  */
 
 import type { KubeObject } from '../../../resources/types.ts';
-
-/** The name of the definition, by which the client knows the kind. It has no namespace. */
-export const INJECTION_KIND = 'injections.skein.io';
+import type { PodFaultKind } from './kinds.ts';
 
 /** The kinds of experiment that nodes carry out. A `Probe` measures instead of disturbing. */
-export type FaultKind =
-  | 'PodChaos'
-  | 'NetworkChaos'
-  | 'StressChaos'
-  | 'DNSChaos'
-  | 'HTTPChaos'
-  | 'IOChaos'
-  | 'TimeChaos'
-  | 'NodeChaos'
-  | 'Probe';
+export type FaultKind = PodFaultKind | 'NodeChaos' | 'Probe';
 
 export type ExperimentReference = {
   readonly kind: string;
@@ -96,7 +85,7 @@ export type InjectionStatus = {
   readonly ended?: EndReason;
 };
 
-export type Injection = Pick<KubeObject, 'apiVersion' | 'kind' | 'metadata'> & {
+export type Injection = KubeObject & {
   readonly spec: InjectionSpec;
   readonly status?: InjectionStatus;
 };

@@ -9,31 +9,9 @@ import {
 import type { FieldError } from '../../../resources/types.ts';
 import { parseDurationMs, validateDuration } from './duration.ts';
 import type { SpecRules } from './rules.ts';
-import type { ContainerSelector } from './selector.ts';
-import type { PodFaultSpec } from './status.ts';
+import type { IOChaosSpec } from './schemas/pod-faults.ts';
 
-type Timespec = { readonly sec: number; readonly nsec: number };
-
-type Attr = { readonly [Name in keyof typeof NUMBER_LIMITS]?: number } & {
-  readonly [Name in (typeof TIMES)[number]]?: Timespec;
-} & { readonly kind?: string };
-
-export type IOChaosSpec = PodFaultSpec &
-  ContainerSelector & {
-    readonly action: keyof typeof PARAMETERS;
-    readonly volumePath: string;
-    readonly path?: string;
-    readonly methods?: readonly string[];
-    readonly percent?: number;
-    readonly delay?: string;
-    readonly errno?: number;
-    readonly attr?: Attr;
-    readonly mistake?: {
-      readonly filling?: 'zero' | 'random';
-      readonly maxOccurrences?: number;
-      readonly maxLength?: number;
-    };
-  };
+type Attr = NonNullable<IOChaosSpec['attr']>;
 
 /** The field that each action needs. */
 const PARAMETERS = {

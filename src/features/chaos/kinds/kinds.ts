@@ -7,7 +7,6 @@ import {
   CHAOS_MESH_VERSION,
 } from '../../../resources/foreign/chaos-mesh.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import { INJECTION_KIND } from './injection.ts';
 
 /** The name of each kind's definition, by which the client knows the kind. */
 export const CHAOS_KINDS = {
@@ -15,7 +14,7 @@ export const CHAOS_KINDS = {
   NodeChaos: 'nodechaos.skein.io',
   GameDay: 'gamedays.skein.io',
   ExperimentRecord: 'experimentrecords.skein.io',
-  Injection: INJECTION_KIND,
+  Injection: 'injections.skein.io',
 } as const;
 
 export type ChaosKind = keyof typeof CHAOS_KINDS;
@@ -91,6 +90,6 @@ export function hasOptedIn(namespace: WithMetadata | undefined): boolean {
   return namespace?.metadata.annotations?.[INJECT_ANNOTATION] === 'enabled';
 }
 
-function isOfChaosMesh(kind: ChaosKind): boolean {
+export function isOfChaosMesh(kind: ChaosKind): boolean {
   return CHAOS_KINDS[kind].endsWith(CHAOS_MESH_GROUP);
 }

@@ -1,4 +1,4 @@
-/** NetworkChaos: its spec, the parsers of its values, and its validation. */
+/** NetworkChaos: the parsers of its values, and its validation. */
 
 import { isIP } from 'node:net';
 import { canonicalIp, formatRange, parsePort, parseRange } from '../../../lib/ip.ts';
@@ -6,39 +6,7 @@ import { invalid, required, tooMany } from '../../../resources/common/field-erro
 import type { FieldError } from '../../../resources/types.ts';
 import { parseDurationMs } from './duration.ts';
 import type { IgnoredField, SpecRules } from './rules.ts';
-import type { PodSelector } from './selector.ts';
-import type { PodFaultSpec } from './status.ts';
-
-/** Percentages are decimal numbers in strings, from 0 to 100. */
-type Correlated = { readonly correlation?: string };
-
-export type NetworkChaosSpec = PodFaultSpec & {
-  readonly action: 'netem' | 'delay' | 'loss' | 'duplicate' | 'corrupt' | 'partition' | 'bandwidth';
-  /** Seen from the selected pods. Default `to`. */
-  readonly direction?: 'to' | 'from' | 'both';
-  readonly target?: PodSelector;
-  readonly externalTargets?: readonly string[];
-  readonly device?: string;
-  readonly targetDevice?: string;
-  readonly delay?: Correlated & {
-    readonly latency: string;
-    readonly jitter?: string;
-    readonly reorder?: Correlated & { readonly reorder: string; readonly gap: number };
-  };
-  readonly loss?: Correlated & { readonly loss: string };
-  readonly duplicate?: Correlated & { readonly duplicate: string };
-  readonly corrupt?: Correlated & { readonly corrupt: string };
-  readonly rate?: { readonly rate: string };
-  readonly bandwidth?: {
-    readonly rate: string;
-    /** In bytes, as are `buffer` and `minburst`. */
-    readonly limit: number;
-    readonly buffer: number;
-    /** In bits per second. */
-    readonly peakrate?: number;
-    readonly minburst?: number;
-  };
-};
+import type { NetworkChaosSpec } from './schemas/pod-faults.ts';
 
 /** `address` is an address or a CIDR block in canonical form. */
 export type ExternalTarget = ({ readonly address: string } | { readonly name: string }) & {
@@ -150,7 +118,7 @@ function validateDelay(delay: NetworkChaosSpec['delay'], field: string): FieldEr
 }
 
 function validateChance<Name extends string>(
-  chance: (Correlated & Readonly<Record<Name, string>>) | undefined,
+  chance: (Record<Name, string> & { correlation?: string }) | undefined,
   name: Name,
   field: string,
 ): FieldError[] {

@@ -4,56 +4,13 @@ import { DRAIN_ANNOTATION } from '../../../../agents/common/node-maintenance.ts'
 import { isRecord } from '../../../lib/is-record.ts';
 import { forbidden, invalid, required } from '../../../resources/common/field-errors.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
-import type { LabelSelector } from '../../../resources/generated/kinds.ts';
 import type { FieldError, KubeObject } from '../../../resources/types.ts';
 import { parseDurationMs, validateDuration } from './duration.ts';
 import { IGNORE_BUDGETS_ANNOTATION } from './kinds.ts';
 import type { SpecRules } from './rules.ts';
-import { type Mode, validateMode } from './selector.ts';
+import type { NodeAction, NodeChaosSpec } from './schemas/node-chaos.ts';
+import { validateMode } from './selector.ts';
 import type { Experiment } from './status.ts';
-
-export const NODE_ACTIONS = [
-  'kill',
-  'pause',
-  'restart',
-  'partition',
-  'slow-disk',
-  'fill-disk',
-  'clock-shift',
-  'drain',
-  'reboot',
-  'power-cut',
-] as const;
-
-export type NodeAction = (typeof NODE_ACTIONS)[number];
-
-/** It has exactly one field. */
-export type NodeTarget = {
-  /** `minority`: as many voters as the quorum can spare, the leader last. */
-  readonly role?: 'leader' | 'minority';
-  readonly zone?: string;
-  readonly nodes?: readonly string[];
-  readonly selector?: LabelSelector;
-};
-
-/** The default mode is `all`. */
-export type NodeChaosSpec = Partial<Mode> & {
-  readonly action: NodeAction;
-  readonly target: NodeTarget;
-  /** Without it, `kill` starts the process again at once. */
-  readonly duration?: string;
-  /** Default `skein`. */
-  readonly process?: 'skein' | 'docker';
-  /** `to` drops what the targets send to other nodes, `from` what they receive. Default `both`. */
-  readonly direction?: 'both' | 'to' | 'from';
-  /** Writes per second. */
-  readonly iops?: number;
-  /** Of the file system of the data directory. Default 100. */
-  readonly percent?: number;
-  readonly timeOffset?: string;
-  readonly allowQuorumLoss?: boolean;
-  readonly ignoreDisruptionBudgets?: boolean;
-};
 
 /** The value of a Node's DRAIN_ANNOTATION, as JSON. */
 export type DrainNote = {
@@ -112,7 +69,7 @@ export function drainNoteOf({ metadata }: Pick<KubeObject, 'metadata'>): DrainNo
   }
 }
 
-function validateTarget(target: NodeTarget, field: string): FieldError[] {
+function validateTarget(target: NodeChaosSpec['target'], field: string): FieldError[] {
   const detail = 'must have exactly one of role, zone, nodes and selector';
   const given = Object.keys(target).length;
   if (given !== 1) return [given === 0 ? required(field, detail) : forbidden(field, detail)];

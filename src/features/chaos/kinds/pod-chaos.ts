@@ -3,15 +3,7 @@
 import { required } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import type { IgnoredField, SpecRules } from './rules.ts';
-import type { ContainerSelector } from './selector.ts';
-
-export type PodChaosSpec = ContainerSelector & {
-  readonly action: 'pod-kill' | 'pod-failure' | 'container-kill';
-  /** For pod-kill and container-kill: how long they wait for a target. Default: a minute. */
-  readonly duration?: string;
-  /** For pod-kill: the seconds that a pod has to end. Default 0. */
-  readonly gracePeriod?: number;
-};
+import type { PodChaosSpec } from './schemas/pod-faults.ts';
 
 export const podChaosRules: SpecRules<PodChaosSpec> = { validate, ignored };
 

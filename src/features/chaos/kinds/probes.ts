@@ -7,8 +7,9 @@ import { isIP } from 'node:net';
 import { parsePort } from '../../../lib/ip.ts';
 import { invalid } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
-import type { HttpProbe, Tally } from './game-day.ts';
+import type { Tally } from './game-day.ts';
 import { type Access, asAdministrator } from './rules.ts';
+import type { HttpProbe } from './schemas/game-day.ts';
 
 export type Check =
   | ({ readonly type: 'http' } & Omit<HttpProbe, 'from'> & { readonly statusCode: string })

@@ -7,13 +7,13 @@ import { compileSchema } from '../../../resources/custom/schema.ts';
 import { validateValue } from '../../../resources/custom/validate.ts';
 import type { SchemaNode } from '../../../resources/schema-types.ts';
 import type { FieldError } from '../../../resources/types.ts';
+import { specSchemaOf } from './declarations.ts';
 import { validateDuration } from './duration.ts';
 import { CHAOS_KINDS, type ExperimentKind, isPodFaultKind } from './kinds.ts';
 import { RULES } from './registry.ts';
 import { type Access, asAdministrator, type EmbeddedSpec } from './rules.ts';
-import { specSchemaOf } from './schemas/index.ts';
-import { namespacesOf, type PodSelector, validatePodSelector } from './selector.ts';
-import type { PodFaultSpec } from './status.ts';
+import type { PodFaultSpec, PodSelector } from './schemas/pod-faults.ts';
+import { namespacesOf, validatePodSelector } from './selector.ts';
 
 export type Review = {
   readonly errors: FieldError[];
@@ -44,7 +44,6 @@ function visit(part: EmbeddedSpec, namespace: string, review: Review): void {
   const misfits = fitToSchema(part);
   // The rules rely on the types.
   if (misfits.length > 0) return void review.errors.push(...misfits.slice(0, 1_000));
-  rules.complete?.(spec);
   const errors = [
     ...(isPodFaultKind(kind) ? visitPodFault(part, namespace, review) : []),
     ...rules.validate(spec, field),
@@ -61,10 +60,10 @@ function visit(part: EmbeddedSpec, namespace: string, review: Review): void {
 
 /** Sets the schema's defaults; returns unknown fields, and values that the schema does not allow. */
 function fitToSchema({ kind, spec, field }: EmbeddedSpec): FieldError[] {
-  const schema = specSchemaOf(kind);
   // Below a root, a field named `kind` or `metadata` is one like any other.
   const root =
-    compiled.get(kind) ?? compileSchema({ type: 'object', properties: { spec: schema } });
+    compiled.get(kind) ??
+    compileSchema({ type: 'object', properties: { spec: specSchemaOf(kind) } });
   compiled.set(kind, root);
   applyDefaults({ spec }, root);
   const unknown = prune({ spec: structuredClone(spec) }, root).map((path) =>
@@ -78,7 +77,7 @@ function fitToSchema({ kind, spec, field }: EmbeddedSpec): FieldError[] {
 
 function visitPodFault(part: EmbeddedSpec, namespace: string, review: Review): FieldError[] {
   const { kind, field } = part;
-  const spec = part.spec as PodFaultSpec & { target?: PodSelector; remoteCluster?: string };
+  const spec = part.spec as PodFaultSpec & { target?: PodSelector };
   const selectors: [PodSelector, string][] = [[spec, field]];
   if (kind === 'NetworkChaos' && spec.target) selectors.push([spec.target, `${field}.target`]);
   for (const [{ selector }, at] of selectors) {

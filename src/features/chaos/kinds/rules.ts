@@ -33,8 +33,6 @@ export type EmbeddedSpec = {
  * the spec: `spec`, or where it is embedded.
  */
 export type SpecRules<Spec> = {
-  /** Sets the defaults that the schema cannot express. Mutates `spec`, and must be idempotent. */
-  complete?(spec: Spec): void;
   validate(spec: Spec, field: string): FieldError[];
   /** The fields that are set and have no effect, as in Chaos Mesh. Its author gets a warning. */
   ignored?(spec: Spec): readonly IgnoredField[];

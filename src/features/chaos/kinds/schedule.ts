@@ -7,9 +7,11 @@ import {
 } from '../../../resources/batch/schedule.ts';
 import { invalid, notSupported } from '../../../resources/common/field-errors.ts';
 import type { ObjectReference } from '../../../resources/generated/kinds.ts';
-import { type Embedding, embeddedIn, validateEmbedding } from './embedding.ts';
+import { embeddedIn, validateEmbedding } from './embedding.ts';
 import { POD_FAULT_KINDS } from './kinds.ts';
 import type { SpecRules } from './rules.ts';
+import type { SCHEDULE } from './schemas/orchestration.ts';
+import type { DefaultedSpec } from './schemas/shared.ts';
 import type { Experiment, RunVerdict } from './status.ts';
 
 /** Marks a run whose pause is the Schedule's, and ends with the Schedule's. */
@@ -22,15 +24,7 @@ export const SCHEDULED_KINDS = [...POD_FAULT_KINDS, 'Workflow', 'GameDay'] as co
 
 export type ScheduledKind = (typeof SCHEDULED_KINDS)[number];
 
-export type ScheduleSpec = Embedding<ScheduledKind> & {
-  readonly schedule: string;
-  readonly type: ScheduledKind;
-  readonly concurrencyPolicy: 'Forbid' | 'Allow';
-  /** How many runs are kept. Unfinished ones always are. Default 1, and 10 for GameDays. */
-  readonly historyLimit?: number;
-  /** A run that could not start within this time is left out. Default: it starts late. */
-  readonly startingDeadlineSeconds?: number | null;
-};
+export type ScheduleSpec = DefaultedSpec<typeof SCHEDULE> & { readonly type: ScheduledKind };
 
 export type ScheduleStatus = {
   /** The unfinished runs. */

@@ -4,42 +4,15 @@ import { invalid, notSupported, required } from '../../../resources/common/field
 import { validateLabels } from '../../../resources/common/metadata-validation.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
 import { validateDnsLabel } from '../../../resources/common/values-validation.ts';
-import type { LabelSelector, Pod } from '../../../resources/generated/kinds.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import type { PodFaultKind } from './kinds.ts';
+import type { PodSelector } from './schemas/pod-faults.ts';
 
-type Strings = Readonly<Record<string, string>>;
-
-export const SELECTOR_MODES = [
-  'one',
-  'all',
-  'fixed',
-  'fixed-percent',
-  'random-max-percent',
-] as const;
-
-export type SelectorMode = (typeof SELECTOR_MODES)[number];
-
-export type PodSelectorSpec = {
-  /** Admission sets the experiment's own namespace if there is none. */
-  readonly namespaces?: readonly string[];
-  readonly fieldSelectors?: Strings;
-  readonly labelSelectors?: Strings;
-  readonly expressionSelectors?: LabelSelector['matchExpressions'];
-  readonly annotationSelectors?: Strings;
-  readonly nodes?: readonly string[];
-  /** Names of pods by namespace. With any of them, all other fields are ignored, as in Chaos Mesh. */
-  readonly pods?: Readonly<Record<string, readonly string[]>>;
-  readonly nodeSelectors?: Strings;
-  readonly podPhaseSelectors?: readonly string[];
-};
+export type PodSelectorSpec = PodSelector['selector'];
 
 /** `value` is the number or percentage that the mode takes. */
-export type Mode = { readonly mode: SelectorMode; readonly value?: string };
-
-export type PodSelector = Mode & { readonly selector: PodSelectorSpec };
-
-export type ContainerSelector = PodSelector & { readonly containerNames?: readonly string[] };
+export type Mode = Pick<PodSelector, 'mode' | 'value'>;
 
 const PHASES = ['Pending', 'Running', 'Succeeded', 'Failed', 'Unknown'];
 const POD_FIELDS = [

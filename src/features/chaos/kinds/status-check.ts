@@ -3,9 +3,10 @@
 import { invalid, required } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import { validateDuration } from './duration.ts';
-import type { HttpProbe } from './game-day.ts';
 import { type Check, rightsFor, validateRequest, validateStatusCodes } from './probes.ts';
 import type { SpecRules } from './rules.ts';
+import type { STATUS_CHECK } from './schemas/orchestration.ts';
+import type { DefaultedSpec } from './schemas/shared.ts';
 import type { Experiment, RunVerdict } from './status.ts';
 
 /**
@@ -16,20 +17,8 @@ export const GUARDS_ANNOTATION = 'skein.io/status-checks';
 /** Names the StatusCheck that has aborted the object. */
 export const ABORTED_BY_ANNOTATION = 'skein.io/aborted-by';
 
-/** With the defaults of its schema. */
-export type StatusCheckSpec = {
-  readonly mode: 'Synchronous' | 'Continuous';
-  readonly type: 'HTTP';
-  readonly duration?: string;
-  readonly timeoutSeconds: number;
-  readonly intervalSeconds: number;
-  readonly failureThreshold: number;
-  readonly successThreshold: number;
-  readonly recordsHistoryLimit: number;
-  readonly http: Omit<HttpProbe, 'statusCode' | 'from'> & {
-    readonly criteria: { readonly statusCode: string };
-  };
-};
+/** The kind's rules require `http`. */
+export type StatusCheckSpec = DefaultedSpec<typeof STATUS_CHECK> & { readonly http: object };
 
 export type StatusCheckRecord = {
   readonly startTime: string;

@@ -3,7 +3,7 @@
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Outcome } from './game-day.ts';
 import type { Counters } from './injection.ts';
-import type { PodSelector } from './selector.ts';
+import type { PodFaultSpec } from './schemas/pod-faults.ts';
 
 export type ChaosCondition = {
   /** The last two are Skein's own. `Blocked`: it has no target, for the given reason. */
@@ -61,10 +61,7 @@ export type RunVerdict = {
   readonly message: string;
 };
 
-/** The fields of every kind that disturbs pods. Without a duration it runs until it is deleted. */
-export type PodFaultSpec = PodSelector & { readonly duration?: string };
-
-export type Experiment<Spec = PodFaultSpec, Status = ChaosStatus> = Pick<
-  KubeObject,
-  'apiVersion' | 'kind' | 'metadata'
-> & { readonly spec: Spec; readonly status?: Status };
+export type Experiment<Spec = PodFaultSpec, Status = ChaosStatus> = KubeObject & {
+  readonly spec: Spec;
+  readonly status?: Status;
+};

@@ -4,22 +4,10 @@ import { SkeinError } from '../../../lib/errors.ts';
 import { invalid, required } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import { type Access, asAdministrator, type IgnoredField, type SpecRules } from './rules.ts';
-import type { ContainerSelector } from './selector.ts';
+import type { StressChaosSpec } from './schemas/pod-faults.ts';
 import { HDD_BYTES_MAX, parseStressOptions, STRESSORS } from './stress-options.ts';
 
-type Stressor = { readonly workers: number; readonly options?: readonly string[] };
-
-export type StressChaosSpec = ContainerSelector & {
-  readonly duration?: string;
-  readonly stressors?: {
-    /** `load` is each worker's percentage of a CPU. Default 100. */
-    readonly cpu?: Stressor & { readonly load?: number };
-    /** `size` is that of all workers together, or a percentage of the memory limit. Default 256MiB. */
-    readonly memory?: Stressor & { readonly size?: string; readonly oomScoreAdj?: number };
-  };
-  /** Arguments of stress-ng. */
-  readonly stressngStressors?: string;
-};
+type Stressor = Omit<NonNullable<NonNullable<StressChaosSpec['stressors']>['cpu']>, 'load'>;
 
 /** One run of stress-ng. */
 export type StressPlan = {

@@ -1,5 +1,7 @@
 /** The Task of a Workflow: a container that runs once, and branches that depend on its result. */
 
+import type * as v from 'valibot';
+import type { Infer } from '../../../lib/schema.ts';
 import type { Environment } from '../../../resources/cel/checker.ts';
 import { analyze, compile } from '../../../resources/cel/program.ts';
 import { BOOL, INT, STRING } from '../../../resources/cel/types.ts';
@@ -7,17 +9,12 @@ import type { Value } from '../../../resources/cel/values.ts';
 import { checkStructure } from '../../../resources/common/decode.ts';
 import { invalid, invalidWithoutValue, tooLong } from '../../../resources/common/field-errors.ts';
 import { podKind } from '../../../resources/core/pod/pod.ts';
-import type { Container, Pod, Volume } from '../../../resources/generated/kinds.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
 import type { FieldError } from '../../../resources/types.ts';
+import type { BRANCH, TASK } from './schemas/orchestration.ts';
 
-export type Task = {
-  readonly container: Container;
-  readonly volumes?: readonly Volume[];
-  readonly labels?: Readonly<Record<string, string>>;
-};
-
-/** Without an expression, the branch is always taken. */
-export type ConditionalBranch = { readonly target: string; readonly expression?: string };
+export type Task = Readonly<v.InferOutput<typeof TASK>>;
+export type ConditionalBranch = Infer<typeof BRANCH>;
 
 /** `stdout` is the container's log, trimmed. */
 export type TaskResult = { readonly exitCode: number; readonly stdout: string };

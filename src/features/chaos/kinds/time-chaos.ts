@@ -3,11 +3,7 @@
 import { invalid, notSupported } from '../../../resources/common/field-errors.ts';
 import { parseDurationMs } from './duration.ts';
 import type { SpecRules } from './rules.ts';
-import type { ContainerSelector } from './selector.ts';
-import type { PodFaultSpec } from './status.ts';
-
-export type TimeChaosSpec = PodFaultSpec &
-  ContainerSelector & { readonly timeOffset: string; readonly clockIds?: readonly string[] };
+import type { TimeChaosSpec } from './schemas/pod-faults.ts';
 
 /** In the order of their ids. */
 const CLOCKS = [

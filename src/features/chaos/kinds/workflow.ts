@@ -1,5 +1,6 @@
 /** Workflow: a tree of templates that run experiments, checks and tasks in series or in parallel. */
 
+import type { Infer } from '../../../lib/schema.ts';
 import {
   duplicate,
   forbidden,
@@ -11,24 +12,13 @@ import {
 import { validateDnsSubdomain } from '../../../resources/common/values-validation.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import { validateDuration } from './duration.ts';
-import {
-  EMBEDDING_FIELDS,
-  type Embedding,
-  embeddedIn,
-  specIn,
-  validateEmbedding,
-} from './embedding.ts';
+import { EMBEDDING_FIELDS, embeddedIn, specIn, validateEmbedding } from './embedding.ts';
 import type { Counters } from './injection.ts';
 import { isPodFaultKind, POD_FAULT_KINDS } from './kinds.ts';
 import type { Access, SpecRules } from './rules.ts';
+import type { TEMPLATE } from './schemas/orchestration.ts';
 import type { Experiment, RunVerdict } from './status.ts';
-import {
-  type ConditionalBranch,
-  readsStdout,
-  type Task,
-  validateExpression,
-  validateTask,
-} from './task.ts';
+import { readsStdout, type Task, validateExpression, validateTask } from './task.ts';
 
 /** With the value `true`, it ends the Workflow. */
 export const ABORT_WORKFLOW_ANNOTATION = 'workflow.chaos-mesh.org/abort';
@@ -46,15 +36,9 @@ const BRANCHES_MAX = 100;
 export type StepKind = (typeof STEP_KINDS)[number];
 export type TemplateType = (typeof TEMPLATE_TYPES)[number];
 
-export type Template = Embedding<StepKind> & {
-  readonly name: string;
+export type Template = Omit<Infer<typeof TEMPLATE>, 'task'> & {
   readonly templateType: TemplateType;
-  readonly deadline?: string;
-  readonly children?: readonly string[];
   readonly task?: Task;
-  readonly conditionalBranches?: readonly ConditionalBranch[];
-  /** Default true. */
-  readonly abortWithStatusCheck?: boolean;
 };
 
 export type WorkflowSpec = { readonly entry: string; readonly templates: readonly Template[] };

@@ -8,8 +8,8 @@ import {
 } from '../../../../agents/node/common/node-agent.ts';
 import { LEASE_DIRECTORY } from '../../../faults/types.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
-import type { Injection } from '../kinds/injection.ts';
-import { type ChaosPorts, INJECTIONS } from './ports.ts';
+import { CHAOS_KINDS } from '../kinds/kinds.ts';
+import type { ChaosPorts } from './ports.ts';
 
 export type ChaosAgentDeps = NodeAgentDeps & {
   /** Called at first use. */
@@ -26,9 +26,9 @@ export function createChaosAgent(deps: ChaosAgentDeps, runDirectory = LEASE_DIRE
     // Awaited, so that the pod agent starts with the pods that a lease holds down.
     if ((await readdir(runDirectory).catch(ifMissing([]))).length > 0) return run();
     let isRunning = false;
-    const unsubscribe = agent.client.informer(INJECTIONS).subscribe(
+    const unsubscribe = agent.client.informer(CHAOS_KINDS.Injection).subscribe(
       (event) => {
-        if (isRunning || (event.object as Injection).spec.nodeName !== agent.nodeName) return;
+        if (isRunning || event.object.spec.nodeName !== agent.nodeName) return;
         isRunning = true;
         agent.background(run());
       },

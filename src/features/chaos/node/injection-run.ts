@@ -15,9 +15,9 @@ import type {
   Injection,
   InjectionStatus,
 } from '../kinds/injection.ts';
+import { CHAOS_KINDS } from '../kinds/kinds.ts';
+import type { FaultQuota } from './fault-quota.ts';
 import { HeldFault, type HeldFaultComponents } from './held-fault.ts';
-import type { Places } from './places.ts';
-import { INJECTIONS } from './ports.ts';
 import { endStatus, isWorthWriting, nextStatus } from './status.ts';
 
 /** What a lease says about its Injection. */
@@ -31,7 +31,7 @@ export type LeaseNote = {
 
 export type RunComponents = HeldFaultComponents & {
   readonly runDirectory: string;
-  readonly places: Places;
+  readonly quota: FaultQuota;
 };
 
 const STEP_MS = 1000;
@@ -99,7 +99,7 @@ export class InjectionRun {
     else if (!injection.spec.stop) this.lease?.renew(untilMs);
   }
 
-  /** Replaces a watchdog that was killed, and notices an end that it has made. Never rejects. */
+  /** Replaces a killed watchdog, and notices if the watchdog has ended the lease. Never rejects. */
   async guard(): Promise<void> {
     if (this.lease?.remainingMs() === 0) this.end('LeaseExpired');
     await this.lease?.guard().catch((error: unknown) => {
@@ -122,7 +122,7 @@ export class InjectionRun {
       const waitedMs = this.#refusedAtMs === undefined ? 0 : bootMs() - this.#refusedAtMs;
       const remainingMs = (spec.remainingMs ?? Infinity) - waitedMs;
       if (remainingMs <= 0) return this.#report(injection, 'DurationOver');
-      const refusal = this.#components.places.take(this.note);
+      const refusal = this.#components.quota.take(this.note);
       if (refusal !== undefined) return this.#refuse(injection, refusal);
       this.lease = await this.#createLease(remainingMs);
     }
@@ -133,7 +133,7 @@ export class InjectionRun {
     return this.#report(this.#injection() ?? injection, 'Requested');
   }
 
-  /** The targets fail until a later step finds a place. The duration runs meanwhile. */
+  /** The targets fail until the namespace is below its quota. The duration runs meanwhile. */
   async #refuse({ metadata, spec, status = {} }: Injection, message: string): Promise<number> {
     this.#refusedAtMs ??= bootMs();
     const targets = spec.targets.map(({ id, selectorKey }) => {
@@ -194,7 +194,7 @@ export class InjectionRun {
     return STEP_MS;
   }
 
-  /** The lease stays until the API has its end: it is all that remembers the reason. */
+  /** The lease stays until `status.ended` is written: nothing else records the reason. */
   async #remove(): Promise<number | undefined> {
     const { lease, note } = this;
     const { agent, onChanged } = this.#components;
@@ -228,7 +228,8 @@ export class InjectionRun {
     const { client, clock, signal } = this.#components.agent;
     const { name, uid } = this.note;
     const patch = { type: 'merge', body: { metadata: { uid }, status } } as const;
-    const write = () => client.patch(INJECTIONS, { name }, patch, { subresource: 'status' });
+    const write = () =>
+      client.patch(CHAOS_KINDS.Injection, { name }, patch, { subresource: 'status' });
     const what = 'writing the status of an Injection';
     await withDeadline(write, { deadlineMs: WRITE_DEADLINE_MS, clock, signal, what });
     this.#writtenAtMs = bootMs();
@@ -236,8 +237,8 @@ export class InjectionRun {
 
   #injection(): Injection | undefined {
     const { name, uid } = this.note;
-    const informer = this.#components.agent.client.informer(INJECTIONS);
-    const found = informer.get({ name }) as Injection | undefined;
+    const informer = this.#components.agent.client.informer(CHAOS_KINDS.Injection);
+    const found = informer.get({ name });
     return found?.metadata.uid === uid ? found : undefined;
   }
 

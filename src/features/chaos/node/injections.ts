@@ -12,10 +12,11 @@ import { heldDown } from '../../../faults/pods/held-down.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { gauge } from '../../../lib/instruments.ts';
 import type { Injection } from '../kinds/injection.ts';
+import { CHAOS_KINDS } from '../kinds/kinds.ts';
+import { FaultQuota } from './fault-quota.ts';
 import { InjectionRun, type LeaseNote, noteOf } from './injection-run.ts';
 import { injectorOf } from './injectors.ts';
-import { Places } from './places.ts';
-import { type ChaosPorts, INJECTIONS } from './ports.ts';
+import type { ChaosPorts } from './ports.ts';
 
 const KEEP_MS = 1000;
 const RENEW_MS = 4000;
@@ -39,7 +40,7 @@ class Injections {
   readonly #runDirectory: string;
   /** By the uid of the Injection. */
   readonly #runs = new Map<string, InjectionRun>();
-  readonly #places = new Places();
+  readonly #quota = new FaultQuota();
   readonly #reconciler;
   readonly #keeper;
   /** When the newest successful read barrier began. Before the first, the replica may be outdated. */
@@ -68,16 +69,16 @@ class Injections {
       const note = lease.note() as LeaseNote | undefined;
       if (note?.node !== nodeName) continue;
       this.#add(note).lease = lease;
-      this.#places.hold(note);
+      this.#quota.hold(note);
     }
     this.#holdDown();
-    const onEvent = (event: InformerEvent<unknown>) => this.#observe(event);
-    defer(client.informer(INJECTIONS).subscribe(onEvent, [nodeName]));
+    const onEvent = (event: InformerEvent<Injection>) => this.#observe(event);
+    defer(client.informer(CHAOS_KINDS.Injection).subscribe(onEvent, [nodeName]));
     defer(client.instruments.collect(ACTIVE, () => this.#activeByKind()));
   }
 
-  #observe(event: InformerEvent<unknown>): void {
-    const injection = event.object as Injection;
+  #observe(event: InformerEvent<Injection>): void {
+    const injection = event.object;
     if (injection.spec.nodeName !== this.#agent.nodeName) return;
     const note = noteOf(injection);
     const isOver = event.type === 'deleted' || injection.status?.ended !== undefined;
@@ -86,7 +87,7 @@ class Injections {
     if (run === undefined) return;
     if (isOver) run.end('Requested');
     else if (injection.spec.stop) run.endSoon();
-    // The echo of a status write needs no step.
+    // The event of our own status write needs no step.
     else if (known && injection.metadata.generation === injection.status?.observedGeneration)
       return;
     this.#reconciler.add(note.uid);
@@ -97,7 +98,7 @@ class Injections {
       agent: this.#agent,
       injectorOf: this.#ports.injectorOf ?? injectorOf,
       runDirectory: this.#runDirectory,
-      places: this.#places,
+      quota: this.#quota,
       dataDirectory: this.#ports.dataDirectory,
       members: this.#ports.members,
       pods: () => this.#pods(),
@@ -114,7 +115,7 @@ class Injections {
     const afterMs = await run.step();
     if (afterMs !== undefined) return { kind: 'again', afterMs };
     this.#runs.delete(uid);
-    this.#places.free(uid);
+    this.#quota.free(uid);
     return { kind: 'done' };
   }
 
@@ -130,7 +131,7 @@ class Injections {
     return { kind: 'again', afterMs: KEEP_MS };
   }
 
-  /** Without a quorum it ends nothing: the deadlines do. */
+  /** Without a quorum it ends no lease; they expire. */
   async #renew(): Promise<void> {
     const askedAtMs = bootMs();
     try {

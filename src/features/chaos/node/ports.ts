@@ -1,12 +1,8 @@
 /** What the chaos agent needs of the rest of the node. */
 
 import type { WatchRunningPods } from '../../../../agents/node/common/running-pods.ts';
-import type { KindName } from '../../../client/types.ts';
-import { type FaultKind, INJECTION_KIND } from '../kinds/injection.ts';
+import type { FaultKind } from '../kinds/injection.ts';
 import type { Injector, InjectorContext } from './injector.ts';
-
-/** The client's types know only built-in kinds. */
-export const INJECTIONS = INJECTION_KIND as KindName;
 
 export type ChaosPorts = {
   /** Resolves when the informers show every write that was committed before the call. */

@@ -26,7 +26,7 @@ export function highestOf(known: Counters = {}, measured: Counters = {}): Counte
   return highest;
 }
 
-/** A target on which the injector is silent is recovered if it was injected: its pod has ended. */
+/** A target that the injector leaves out is recovered if it was injected: its pod has ended. */
 export function targetsAfter(
   wanted: readonly Target[],
   before: readonly TargetStatus[],

@@ -1,17 +1,10 @@
 /** The answer of `POST /skein/v1/chaos/stop`, and what `skein chaos stop -o json` prints. */
 
-export type StoppedObject = {
-  readonly kind: string;
-  readonly namespace?: string;
-  readonly name: string;
-};
+import * as v from 'valibot';
+import { exactObject, type Infer } from '../../../lib/schema.ts';
 
-export type EndedFault = {
-  readonly node: string;
-  readonly experiment: StoppedObject;
-  /** What the node could not undo, one line each. */
-  readonly failures: readonly string[];
-};
+export type EndedFault = Infer<typeof ENDED_FAULTS>[number];
+export type StoppedObject = EndedFault['experiment'];
 
 export type ChaosStopReport = {
   readonly ended: readonly EndedFault[];
@@ -22,3 +15,17 @@ export type ChaosStopReport = {
   /** Why experiments, Schedules, Workflows or GameDays may still start faults. */
   readonly notPaused?: string;
 };
+
+/** A node's answer to the request to end its faults. */
+export const ENDED_FAULTS = v.array(
+  exactObject({
+    node: v.string(),
+    experiment: exactObject({
+      kind: v.string(),
+      namespace: v.optional(v.string()),
+      name: v.string(),
+    }),
+    // What the node could not undo, one line each.
+    failures: v.array(v.string()),
+  }),
+);

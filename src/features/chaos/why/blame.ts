@@ -1,7 +1,7 @@
 /** Decides whether an experiment accounts for the failure of its target. Pure. */
 
 import type { Diagnosis } from '../../../diagnostics/why/common/explainer.ts';
-import type { NodeAction } from '../kinds/node-chaos.ts';
+import type { NodeAction } from '../kinds/schemas/node-chaos.ts';
 import type { AnyExperiment } from './experiment.ts';
 
 /** The strongest first. An `unrelated` experiment is only evidence. */

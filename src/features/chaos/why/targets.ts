@@ -2,7 +2,6 @@
 
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { matchesLabels } from '../../../../agents/cluster/common/selector-index.ts';
-import type { Informer, KindName } from '../../../client/types.ts';
 import { isFault } from '../../../diagnostics/why/common/diagnosis.ts';
 import type { Diagnosis, Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
 import { countOf, refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
@@ -12,7 +11,7 @@ import type { Node, Pod, Service } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { ExperimentRecord } from '../kinds/experiment-record.ts';
 import { CHAOS_KINDS, type ChaosKind } from '../kinds/kinds.ts';
-import type { NetworkChaosSpec } from '../kinds/network-chaos.ts';
+import type { NetworkChaosSpec } from '../kinds/schemas/pod-faults.ts';
 import { BLAMES, type Blame, blameForNode, blameForPod, blameForService } from './blame.ts';
 import { type AnyExperiment, CHAOS_REASON, pauseRemedy, titleWithAction } from './experiment.ts';
 
@@ -179,12 +178,11 @@ function isDuring(atMs: number, { spec }: ExperimentRecord): boolean {
 /** The experiments whose record has the value in the index, whether or not the user may get them. */
 function* experimentsOn({ client }: World, value: string): Generator<Running> {
   if (!client.definitionOutlines().get({ name: CHAOS_KINDS.ExperimentRecord })) return;
-  const informer: unknown = client.informer(CHAOS_KINDS.ExperimentRecord as KindName);
-  const records = informer as Informer<ExperimentRecord>;
+  const records = client.informer(CHAOS_KINDS.ExperimentRecord);
   records.addIndex(INDEX, targetIndex);
   for (const record of records.scanIndex(INDEX, value)) {
     const { kind, uid } = record.spec.experiment;
-    const definition = CHAOS_KINDS[kind as ChaosKind] as KindName;
+    const definition = CHAOS_KINDS[kind as ChaosKind];
     const found: unknown = client.informer(definition).get(record.spec.experiment);
     const experiment = found as AnyExperiment | undefined;
     if (experiment?.metadata.uid === uid) yield { record, experiment };

@@ -1,13 +1,13 @@
 /** Stops all chaos in the cluster: ends the faults of every node that answers, and pauses their causes. */
 
+import * as v from 'valibot';
 import { identityOf } from '../../../../agents/common/identity.ts';
 import { isNotFound } from '../../../client/errors.ts';
-import type { Client, KindName } from '../../../client/types.ts';
+import type { Client } from '../../../client/types.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { hasCode, messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { isText, listOf, optional, shaped } from '../../../lib/shapes.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { ABORT_ANNOTATION } from '../kinds/game-day.ts';
 import {
@@ -18,7 +18,12 @@ import {
   PAUSE_ANNOTATION,
   POD_FAULT_KINDS,
 } from '../kinds/kinds.ts';
-import type { ChaosStopReport, EndedFault, StoppedObject } from '../protocol/chaos-stop.ts';
+import {
+  type ChaosStopReport,
+  ENDED_FAULTS,
+  type EndedFault,
+  type StoppedObject,
+} from '../protocol/chaos-stop.ts';
 
 export type StopComponents = {
   readonly nodes: () => readonly { readonly node: string; readonly peer: string }[];
@@ -49,8 +54,6 @@ const ABORT = { [ABORT_ANNOTATION]: 'skein chaos stop was run' };
 const NODES_AT_ONCE = 128;
 /** Long enough for an election, after a fault that had cost the quorum. */
 const WRITE_DEADLINE_MS = 8000;
-const EXPERIMENT = shaped({ kind: isText, namespace: optional(isText), name: isText });
-const ANSWER = listOf(shaped({ node: isText, experiment: EXPERIMENT, failures: listOf(isText) }));
 
 /** Never rejects: the report says what was not done. */
 export async function stopChaos(components: StopComponents): Promise<ChaosStopReport> {
@@ -82,8 +85,7 @@ async function sweep({ nodes, endFaultsOf }: StopComponents): Promise<Sweep> {
     for (const { node, peer } of waiting) {
       try {
         const answer = await endFaultsOf(peer);
-        if (ANSWER(answer))
-          ended.push(...(answer as EndedFault[]).map((one) => ({ ...one, node })));
+        if (v.is(ENDED_FAULTS, answer)) ended.push(...answer.map((one) => ({ ...one, node })));
         else unreached.push({ node, why: 'its answer is malformed' });
       } catch (error) {
         // A node of an older release, or a hollow one, does not serve the request and has no faults.
@@ -105,7 +107,7 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
   let notPaused: string | undefined;
   try {
     for (const kind of PAUSED_KINDS.filter((one) => isCarriedOut(one, definitionNamed))) {
-      const definition = CHAOS_KINDS[kind] as KindName;
+      const definition = CHAOS_KINDS[kind];
       const body = { metadata: { annotations: kind === 'GameDay' ? ABORT : PAUSE } };
       const { items } = await limited(() => client.list(definition));
       const pause = async ({ metadata: { namespace, name = '' } }: Ending) => {

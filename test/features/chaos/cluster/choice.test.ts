@@ -8,10 +8,7 @@ import {
   TARGETS_MAX,
 } from '../../../../src/features/chaos/cluster/pods/rank-pods.ts';
 import { REPLACE_ANNOTATION, SEED_ANNOTATION } from '../../../../src/features/chaos/kinds/kinds.ts';
-import type {
-  PodSelectorSpec,
-  SelectorMode,
-} from '../../../../src/features/chaos/kinds/selector.ts';
+import type { Mode, PodSelectorSpec } from '../../../../src/features/chaos/kinds/selector.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { pod } from '../../../agents/cluster/support.ts';
 import { optIn } from './definitions/install.ts';
@@ -61,7 +58,7 @@ t.test('choice: each selector of Chaos Mesh', async (t) => {
 });
 
 t.test('choice: the number of pods of each mode', async (t) => {
-  const wanted = (mode: SelectorMode, value: string, count: number, seed = '') =>
+  const wanted = (mode: Mode['mode'], value: string, count: number, seed = '') =>
     countWanted({ mode, value }, count, seed);
   t.same([wanted('one', '', 5), wanted('one', '', 0), wanted('all', '', 5)], [1, 0, 5]);
   t.same([wanted('fixed', '3', 5), wanted('fixed', '9', 5)], [3, 5]);

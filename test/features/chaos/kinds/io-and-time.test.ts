@@ -1,10 +1,10 @@
 import t from 'tap';
-import { type IOChaosSpec, ioChaosRules } from '../../../../src/features/chaos/kinds/io-chaos.ts';
-import {
-  type TimeChaosSpec,
-  timeChaosRules,
-  timeFaultOf,
-} from '../../../../src/features/chaos/kinds/time-chaos.ts';
+import { ioChaosRules } from '../../../../src/features/chaos/kinds/io-chaos.ts';
+import type {
+  IOChaosSpec,
+  TimeChaosSpec,
+} from '../../../../src/features/chaos/kinds/schemas/pod-faults.ts';
+import { timeChaosRules, timeFaultOf } from '../../../../src/features/chaos/kinds/time-chaos.ts';
 import { fieldErrorText } from '../../../../src/resources/common/field-errors.ts';
 
 const io = (fields: object): string => {

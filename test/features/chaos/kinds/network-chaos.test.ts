@@ -1,11 +1,11 @@
 import t from 'tap';
 import {
-  type NetworkChaosSpec,
   networkChaosRules,
   parseExternalTarget,
   parseRate,
   withoutIgnored,
 } from '../../../../src/features/chaos/kinds/network-chaos.ts';
+import type { NetworkChaosSpec } from '../../../../src/features/chaos/kinds/schemas/pod-faults.ts';
 
 const faultyFields = (spec: Partial<NetworkChaosSpec>): string[] =>
   networkChaosRules

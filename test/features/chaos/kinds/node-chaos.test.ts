@@ -1,8 +1,6 @@
 import t from 'tap';
-import {
-  type NodeChaosSpec,
-  nodeChaosRules,
-} from '../../../../src/features/chaos/kinds/node-chaos.ts';
+import { nodeChaosRules } from '../../../../src/features/chaos/kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../../../src/features/chaos/kinds/schemas/node-chaos.ts';
 import { fieldErrorText } from '../../../../src/resources/common/field-errors.ts';
 
 const errorsOf = (spec: Partial<NodeChaosSpec>): string[] =>

@@ -1,9 +1,6 @@
 import t from 'tap';
-import {
-  planStress,
-  type StressChaosSpec,
-  stressChaosRules,
-} from '../../../../src/features/chaos/kinds/stress-chaos.ts';
+import type { StressChaosSpec } from '../../../../src/features/chaos/kinds/schemas/pod-faults.ts';
+import { planStress, stressChaosRules } from '../../../../src/features/chaos/kinds/stress-chaos.ts';
 
 const spec = (fields: Partial<StressChaosSpec>): StressChaosSpec => ({
   ...{ selector: {}, mode: 'all' },

@@ -1,14 +1,12 @@
 /** The validation of DNSChaos and HTTPChaos. */
 
 import t from 'tap';
-import {
-  type DnsChaosSpec,
-  dnsChaosRules,
-} from '../../../../src/features/chaos/kinds/dns-chaos.ts';
-import {
-  type HttpChaosSpec,
-  httpChaosRules,
-} from '../../../../src/features/chaos/kinds/http-chaos.ts';
+import { dnsChaosRules } from '../../../../src/features/chaos/kinds/dns-chaos.ts';
+import { httpChaosRules } from '../../../../src/features/chaos/kinds/http-chaos.ts';
+import type {
+  DnsChaosSpec,
+  HttpChaosSpec,
+} from '../../../../src/features/chaos/kinds/schemas/pod-faults.ts';
 
 const refusedFields = (parts: object) => {
   const spec = { target: 'Request', port: 80, delay: '1s', ...parts } as HttpChaosSpec;

@@ -6,8 +6,9 @@ import { readBootId } from '../../../../src/faults/boot-id.ts';
 import { bootMs, type Lease, openLeases } from '../../../../src/faults/lease.ts';
 import { readText, recordOf } from '../../../../src/faults/lease-files.ts';
 import type { InjectionSpec } from '../../../../src/features/chaos/kinds/injection.ts';
+import { CHAOS_KINDS } from '../../../../src/features/chaos/kinds/kinds.ts';
 import type { Injector } from '../../../../src/features/chaos/node/injector.ts';
-import { type ChaosPorts, INJECTIONS } from '../../../../src/features/chaos/node/ports.ts';
+import type { ChaosPorts } from '../../../../src/features/chaos/node/ports.ts';
 import { leaseDirectory } from '../../../faults/support/lease.ts';
 import { scratch } from '../../../support/data-dir.ts';
 import { until } from '../../../support/until.ts';
@@ -58,7 +59,7 @@ t.test(
     const { client, start, status, faults, injected, ended, isLoaded } = await node(t);
     await start();
     await order(client, 'other', { nodeName: 'node-ab' });
-    await client.informer(INJECTIONS).whenSynced();
+    await client.informer(CHAOS_KINDS.Injection).whenSynced();
     t.notOk(isLoaded(), "another node's Injection loads nothing");
     await order(client, 'x');
     await injected();
@@ -96,7 +97,7 @@ for (const how of ['deletion', 'stop'] as const) {
     await order(client, 'x');
     await until(() => faults().length > 0);
     if (how === 'stop') await amend(client, 'x', { stop: true });
-    else await client.delete(INJECTIONS, { name: 'x' });
+    else await client.delete(CHAOS_KINDS.Injection, { name: 'x' });
     await until(() => leases().length === 0, 'before the lease expires', { deadlineMs: 20_000 });
     t.same(faults(), []);
   });
@@ -183,7 +184,7 @@ for (const hasRebooted of [true, false]) {
       if (hasRebooted) {
         const patch = { type: 'merge', body: { status: { bootId: 'an earlier one' } } } as const;
         const asNode = rig.client.as(`system:node:${NODE}`, ['system:nodes']);
-        await asNode.patch(INJECTIONS, { name: 'x' }, patch, { subresource: 'status' });
+        await asNode.patch(CHAOS_KINDS.Injection, { name: 'x' }, patch, { subresource: 'status' });
       }
       await rig.start();
       await rig.ended();
@@ -200,7 +201,7 @@ t.test('chaos agent: it ends a lease whose Injection was replaced while it was d
   await order(client, 'x');
   await injected();
   await stop();
-  await client.delete(INJECTIONS, { name: 'x' });
+  await client.delete(CHAOS_KINDS.Injection, { name: 'x' });
   await order(client, 'x', { targets: targets('b') });
   await start();
   await injected();
@@ -254,7 +255,12 @@ t.test('chaos agent: a node may report only on its own Injections', async (t) =>
   const write = (name: string, body: object, subresource?: 'status') =>
     client
       .as(`system:node:${name}`, ['system:nodes'])
-      .patch(INJECTIONS, { name: 'x' }, { type: 'merge', body }, subresource && { subresource });
+      .patch(
+        CHAOS_KINDS.Injection,
+        { name: 'x' },
+        { type: 'merge', body },
+        subresource && { subresource },
+      );
   const forbidden = /is forbidden/;
   await t.rejects(write('node-b', { status: { ended: 'Stopped' } }, 'status'), forbidden);
   await t.rejects(write('node-a', { spec: { nodeName: 'node-b' } }), forbidden);
@@ -277,7 +283,7 @@ t.test(
     await until(() => names.every(phaseOf));
     const refused = names.filter((name) => phaseOf(name) === 'Failed');
     t.same([refused.length, leases().length], [1, 12], 'also at once');
-    for (const name of refused) await client.delete(INJECTIONS, { name });
+    for (const name of refused) await client.delete(CHAOS_KINDS.Injection, { name });
 
     await stop();
     await orderIn('shop', 'x', { remainingMs: 600_000 });

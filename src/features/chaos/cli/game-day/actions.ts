@@ -29,7 +29,7 @@ type Run = {
   readonly leftOut?: readonly LeftOut[];
 };
 
-/** CI cancels a job with the second, and a closed terminal sends the third. */
+/** CI cancels a job with SIGTERM, and a closed terminal sends SIGHUP. */
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 const progress = (line: string): void => sayAside(escapeControls(line));

@@ -1,7 +1,7 @@
 /** Takes those faults out of a plan that the API would refuse to this user. */
 
 import { SkeinError } from '../../../../lib/errors.ts';
-import type { GameDayFault } from '../../kinds/game-day.ts';
+import type { GameDayFault } from '../../kinds/schemas/game-day.ts';
 import type { Plan } from './application/plan.ts';
 import { type Api, isRefusal, type Refusal } from './kubectl-api.ts';
 import { dryRun } from './run.ts';

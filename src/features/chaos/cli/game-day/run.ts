@@ -3,7 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
-import { ABORT_ANNOTATION, GAME_DAY_KIND, type GameDay } from '../../kinds/game-day.ts';
+import { ABORT_ANNOTATION, type GameDay } from '../../kinds/game-day.ts';
+import { CHAOS_KINDS } from '../../kinds/kinds.ts';
 import { type Api, isRefusal } from './kubectl-api.ts';
 import { progressLines } from './progress.ts';
 
@@ -110,10 +111,12 @@ async function follow(components: RunComponents, created: GameDay): Promise<RunE
 async function abort(api: Api, gameDay: GameDay): Promise<void> {
   const { namespace = '', name } = gameDay.metadata;
   const annotation = `${ABORT_ANNOTATION}=skein chaos was interrupted`;
-  await api.annotate(namespace, `${GAME_DAY_KIND}/${name}`, annotation).catch((error: unknown) => {
-    if (!isRefusal(error, 'Forbidden')) throw error;
-    return api.delete(pathOf(gameDay));
-  });
+  await api
+    .annotate(namespace, `${CHAOS_KINDS.GameDay}/${name}`, annotation)
+    .catch((error: unknown) => {
+      if (!isRefusal(error, 'Forbidden')) throw error;
+      return api.delete(pathOf(gameDay));
+    });
 }
 
 /** The name is chosen here, not by `generateName`, so that a repeated request starts no second run. */

@@ -33,7 +33,7 @@ const INHERITED = [
 ];
 const REFUSALS = [400, 403, 422];
 /** Maximum delay until a time is evaluated again, since clocks may be adjusted. */
-const LOOK_AGAIN_MS = 600_000;
+const REQUEUE_MS_MAX = 600_000;
 
 /** An object that `parent` controls, with the parent's author. */
 export function childOf(
@@ -92,7 +92,7 @@ export function childWatch(kind: KindName, parentKind: ExperimentKind): Reconcil
 }
 
 /** The result of a reconcile that has to act after `afterMs` of the wall clock, if ever. */
-export function lookAgain(afterMs: number | undefined): ReconcileResult {
+export function requeueAfter(afterMs: number | undefined): ReconcileResult {
   if (afterMs === undefined) return { kind: 'done' };
-  return { kind: 'again', afterMs: Math.max(1, Math.min(afterMs, LOOK_AGAIN_MS)) };
+  return { kind: 'again', afterMs: Math.max(1, Math.min(afterMs, REQUEUE_MS_MAX)) };
 }

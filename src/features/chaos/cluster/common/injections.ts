@@ -4,23 +4,21 @@ import { createHash } from 'node:crypto';
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import { formatKey } from '../../../../client/keys.ts';
 import type { ReconcilerWatch } from '../../../../client/reconciler.ts';
-import type { Client, Informer, KindMap, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import type { ExperimentRecord, ExperimentRecordSpec } from '../../kinds/experiment-record.ts';
 import type { Injection, InjectionSpec } from '../../kinds/injection.ts';
 import { CHAOS_KINDS } from '../../kinds/kinds.ts';
 
 type OfExperiment = { readonly spec: Pick<InjectionSpec, 'experiment'> };
 
-const INJECTIONS = CHAOS_KINDS.Injection as KindName;
-const RECORDS = CHAOS_KINDS.ExperimentRecord as KindName;
+const INJECTIONS = CHAOS_KINDS.Injection;
+const RECORDS = CHAOS_KINDS.ExperimentRecord;
 const API_VERSION = 'skein.io/v1';
 /** By the experiment's kind, and by its kind and key. */
 const INDEX = 'chaos/experiment';
 
-const injections = (client: Client) =>
-  client.informer(INJECTIONS) as unknown as Informer<Injection>;
-const records = (client: Client) =>
-  client.informer(RECORDS) as unknown as Informer<ExperimentRecord>;
+const injections = (client: Client) => client.informer(INJECTIONS);
+const records = (client: Client) => client.informer(RECORDS);
 
 /** Registers the indexes that this module reads, and waits until they are complete. */
 export async function addExperimentIndexes(client: Client, signal: AbortSignal): Promise<void> {
@@ -56,12 +54,10 @@ export const injectionWatch = (kind: string): ReconcilerWatch => watchOf(INJECTI
 /** Likewise for records. */
 export const recordWatch = (kind: string): ReconcilerWatch => watchOf(RECORDS, kind);
 
-function watchOf(watched: KindName, kind: string): ReconcilerWatch {
-  const keys = (object: unknown) => {
-    const { experiment } = (object as OfExperiment).spec;
-    return experiment.kind === kind ? [formatKey(experiment)] : [];
-  };
-  return { kind: watched, keys, prefilter: [kind] } as ReconcilerWatch;
+function watchOf(watched: typeof INJECTIONS | typeof RECORDS, kind: string): ReconcilerWatch {
+  const keys = ({ spec: { experiment } }: OfExperiment) =>
+    experiment.kind === kind ? [formatKey(experiment)] : [];
+  return { kind: watched, keys, prefilter: [kind] };
 }
 
 /**
@@ -75,9 +71,7 @@ export async function createInjection(
 ): Promise<Injection> {
   const hash = createHash('sha256').update(`${spec.nodeName} ${part}`).digest('hex');
   const metadata = { name: `${spec.experiment.uid}-${hash.slice(0, 12)}` };
-  const injection: unknown = { apiVersion: API_VERSION, kind: 'Injection', metadata, spec };
-  const created: unknown = await client.create(INJECTIONS, injection as KindMap[KindName]);
-  return created as Injection;
+  return client.create(INJECTIONS, { apiVersion: API_VERSION, kind: 'Injection', metadata, spec });
 }
 
 /** Changes the spec of exactly this Injection. */
@@ -103,8 +97,6 @@ export async function writeRecord(
   spec: ExperimentRecordSpec,
 ): Promise<ExperimentRecord> {
   const metadata = stored?.metadata ?? { name: spec.experiment.uid };
-  const record: unknown = { apiVersion: API_VERSION, kind: 'ExperimentRecord', metadata, spec };
-  const verb = stored === undefined ? 'create' : 'update';
-  const written: unknown = await client[verb](RECORDS, record as KindMap[KindName]);
-  return written as ExperimentRecord;
+  const record = { apiVersion: API_VERSION, kind: 'ExperimentRecord', metadata, spec };
+  return client[stored === undefined ? 'create' : 'update'](RECORDS, record);
 }

@@ -28,7 +28,7 @@ const EXPOSURES = new Map([
   ['nodesCordoned', 'no pod was evicted'],
 ]);
 
-/** `Proven` takes a counter of a disturbance, and no doubt about any target. */
+/** `Proven` requires a counted disturbance, and that every target was hit. */
 export function decideEffect(observations: Observations): EffectVerdict {
   const { counters, isDue } = observations;
   const counted = Object.keys(counters).filter((name) => (counters[name] ?? 0) > 0);

@@ -1,4 +1,4 @@
-/** The Events that a change of an experiment's status is worth. Pure. */
+/** The Events for a change of an experiment's status. Pure. */
 
 import type { EventType } from '../../../../client/events.ts';
 import { findCondition, isConditionTrue } from '../../../../resources/common/conditions.ts';

@@ -109,7 +109,7 @@ export function withoutNodes(
   return { ...open, targets, blocked, ...endAfter(nowMs, plan.durationMs ?? WAIT_MS) };
 }
 
-/** Takes over what ended Injections have reported, each one once, so that they can be deleted. */
+/** Records what ended Injections have reported, each one once, so that they can be deleted. */
 export function withEnded(record: Record, ended: readonly Injection[], moment: Moment): Record {
   const fresh = ended.filter(({ metadata }) => !record.counted.includes(metadata.uid ?? ''));
   if (fresh.length === 0) return record;
@@ -129,7 +129,7 @@ export function withEnded(record: Record, ended: readonly Injection[], moment: M
   return isOver ? withEnd(next, moment.nowMs) : next;
 }
 
-/** Takes over what the leader did to the targets without a node. */
+/** Records what the leader did to the targets without a node. */
 export function withOutcome(record: Record, outcome: Outcome, { plan, nowMs }: Moment): Record {
   const reports = reportsByKey(outcome.targets);
   const targets = record.targets.map((target) =>

@@ -4,12 +4,11 @@ import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { isConflict, isNotFound, isTransient } from '../../../../client/errors.ts';
 import { parseKey } from '../../../../client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { Client, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
+import type { Client, ReconcileResult } from '../../../../client/types.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
 import { CHAOS_KINDS, isAdmitted } from '../../kinds/kinds.ts';
-import type { Experiment } from '../../kinds/status.ts';
 import {
   deleteInjection,
   deleteRecord,
@@ -29,12 +28,12 @@ export async function runExperiments(
 ): Promise<void> {
   const { client, clock } = context;
   const { kind } = targeting;
-  const definition = CHAOS_KINDS[kind] as KindName;
+  const definition = CHAOS_KINDS[kind];
   /** The experiments that have not finished, by key. */
   const runs = new Map<string, Run>();
 
   const reconcile = async (key: string): Promise<ReconcileResult> => {
-    const found = client.informer(definition).get(parseKey(key)) as Experiment<unknown> | undefined;
+    const found = client.informer(definition).get(parseKey(key));
     const isWanted = found && found.metadata.deletionTimestamp === undefined && isAdmitted(found);
     const uid = isWanted ? found.metadata.uid : undefined;
     if (runs.get(key)?.experiment.metadata.uid !== uid) runs.delete(key);
@@ -65,11 +64,7 @@ export async function runExperiments(
     ...(targeting.isExclusive && { concurrency: 1 }),
     // An abandoned call could overlap the next, and order what that one has counted as done.
     timeoutMs: 'none',
-    watches: [
-      { kind: definition, keys: OWN_KEY } as ReconcilerWatch,
-      injectionWatch(kind),
-      recordWatch(kind),
-    ],
+    watches: [{ kind: definition, keys: OWN_KEY }, injectionWatch(kind), recordWatch(kind)],
     reconcile,
   });
   const stopWatching = targeting.watch(context, (isConcerned) => {

@@ -3,9 +3,9 @@
 import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { sinceMs } from '../../../../../agents/common/times.ts';
-import { sameStatus } from '../../../../../agents/common/writes.ts';
+import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import type { KindName } from '../../../../client/types.ts';
+import type { KindMap } from '../../../../client/types.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { ExperimentRecordSpec } from '../../kinds/experiment-record.ts';
 import type { Injection } from '../../kinds/injection.ts';
@@ -20,7 +20,6 @@ import {
   writeRecord,
 } from '../common/injections.ts';
 import type { Targeting } from '../common/targeting.ts';
-import { writeStatus } from '../common/write-status.ts';
 import { decideEvents } from './decide-events.ts';
 import { decideInjections } from './decide-injections.ts';
 import {
@@ -102,8 +101,8 @@ function newRecord({ context, targeting: { kind }, experiment }: Run): Experimen
 }
 
 function hasChanged({ context, targeting, experiment: { metadata } }: Run): boolean {
-  const present = context.client.informer(CHAOS_KINDS[targeting.kind] as KindName).get(metadata);
-  return (present as Experiment | undefined)?.metadata.resourceVersion !== metadata.resourceVersion;
+  const present = context.client.informer(CHAOS_KINDS[targeting.kind]).get(metadata);
+  return present?.metadata.resourceVersion !== metadata.resourceVersion;
 }
 
 function momentOf({ context, targeting, experiment }: Run) {
@@ -175,7 +174,7 @@ async function orderInjections(
 async function pause({ context, targeting, experiment }: Run, nodeName: string): Promise<void> {
   const { namespace, name, uid } = experiment.metadata;
   const body = { metadata: { uid, annotations: { [PAUSE_ANNOTATION]: 'true' } } };
-  const definition = CHAOS_KINDS[targeting.kind] as KindName;
+  const definition = CHAOS_KINDS[targeting.kind];
   await context.client.patch(definition, { namespace, name }, { type: 'merge', body });
   const remedy =
     targeting.plan(experiment).course === 'lasting'
@@ -214,7 +213,8 @@ async function reportStatus(
   if (sameStatus(previous, status)) return;
   const isOnlyCounters = sameStatus({ ...previous, counters: status.counters }, status);
   if (isOnlyCounters && !timers.mayWriteCounters()) return;
-  await writeStatus(context.client, CHAOS_KINDS[targeting.kind], experiment, status);
+  const definition = CHAOS_KINDS[targeting.kind];
+  await writeStatus(context.client, definition, experiment as KindMap[typeof definition], status);
   for (const event of decideEvents(previous, status)) context.events.event(experiment, ...event);
 }
 

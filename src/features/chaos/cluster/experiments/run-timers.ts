@@ -1,4 +1,4 @@
-/** What the leader remembers of one experiment. A new leader starts without it, at no loss but time. */
+/** What the leader remembers of one experiment. A new leader starts without it, and only waits longer. */
 
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Injection } from '../../kinds/injection.ts';

@@ -20,7 +20,7 @@ export type ExplainedSecond = JoinedSecond & { readonly why?: Cause };
 type Limit = {
   readonly reason: Finding['reason'];
   readonly percent: number;
-  /** Follows `3 of 10`. */
+  /** The words after `3 of 10` in a message. */
   readonly text: string;
   countsOf(tally: Tally): readonly [bad: number, whole: number];
 };
@@ -79,7 +79,7 @@ export function unsteadiness(
   return firstBreach(everySecond, windows, seconds.length * 1000) ?? unsampled(windows);
 }
 
-/** The finding for a baseline with this unsteadiness. */
+/** The finding for a baseline that was not steady. */
 export function notSteady(
   unsteady: Finding,
   probes: readonly PlannedProbe[],
@@ -97,7 +97,7 @@ export function notSteady(
   return { ...unsteady, reason: 'NotSteady', message };
 }
 
-/** The finding for a recovery that ends with this unsteadiness; undefined if only samples are missing. */
+/** The finding for a recovery that did not become steady; undefined if only samples are missing. */
 export function notRecovered(unsteady: Finding, { allowedMs }: Settling): Finding | undefined {
   if (unsteady.reason === 'SamplesMissing') return undefined;
   const message = `The steady state was not back ${allowedMs / 1000} s after the fault. ${unsteady.message}`;

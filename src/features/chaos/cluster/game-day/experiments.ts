@@ -3,10 +3,11 @@
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { ReconcilerWatch } from '../../../../client/reconciler.ts';
-import type { Client, Informer, KindName } from '../../../../client/types.ts';
-import type { GameDay, GameDayFault } from '../../kinds/game-day.ts';
+import type { Client } from '../../../../client/types.ts';
+import type { GameDay } from '../../kinds/game-day.ts';
 import type { PlannedStep } from '../../kinds/game-day-plan.ts';
 import { CHAOS_KINDS, isCarriedOut, POD_FAULT_KINDS, SEED_ANNOTATION } from '../../kinds/kinds.ts';
+import type { GameDayFault } from '../../kinds/schemas/game-day.ts';
 import type { Experiment } from '../../kinds/status.ts';
 import { childOf, createChild } from '../common/children.ts';
 
@@ -19,9 +20,8 @@ const GAME_DAY_ANNOTATION = 'skein.io/game-day';
 const KINDS: readonly Kind[] = [...POD_FAULT_KINDS, 'NodeChaos'];
 const INDEX = 'chaos/game-day';
 
-const definitionOf = (kind: Kind) => CHAOS_KINDS[kind] as KindName;
-const informerOf = (client: Client, kind: Kind) =>
-  client.informer(definitionOf(kind)) as unknown as Informer<Child>;
+const definitionOf = (kind: Kind) => CHAOS_KINDS[kind];
+const informerOf = (client: Client, kind: Kind) => client.informer(definitionOf(kind));
 
 /** An annotation does not reach into another namespace. */
 function parentKeys({ metadata: { namespace, annotations } }: Child): readonly string[] {
@@ -34,7 +34,7 @@ export function watchExperiments(client: Client): ReconcilerWatch[] {
   const prefilter = [GAME_DAY_ANNOTATION];
   return KINDS.map((kind) => {
     informerOf(client, kind).addIndex(INDEX, parentKeys, prefilter);
-    return { kind: definitionOf(kind), keys: parentKeys, prefilter } as unknown as ReconcilerWatch;
+    return { kind: definitionOf(kind), keys: parentKeys, prefilter };
   });
 }
 
@@ -43,7 +43,7 @@ export function experimentsOf(client: Client, key: string): readonly Child[] {
   return KINDS.flatMap((kind) => informerOf(client, kind).byIndex(INDEX, key));
 }
 
-/** Its nodes undo the fault. */
+/** Deletes the experiment, whose nodes then undo the fault. */
 export async function deleteExperiment(client: Client, experiment: Child): Promise<void> {
   await deleteIfPresent(client, definitionOf(experiment.kind as Kind), experiment);
 }

@@ -1,14 +1,14 @@
 /** Runs GameDays. The status is the whole state, so any leader can take the next step. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
+import { writeStatus } from '../../../../../agents/common/writes.ts';
 import { parseKey } from '../../../../client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { Informer, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import type { GameDay } from '../../kinds/game-day.ts';
 import { SEED_MAX } from '../../kinds/game-day-plan.ts';
 import { CHAOS_KINDS, isAdmitted } from '../../kinds/kinds.ts';
 import { injectionWatch } from '../common/injections.ts';
-import { writeStatus } from '../common/write-status.ts';
 import { endProbes, prepareProbes } from '../probes/owners.ts';
 import { decideGameDay, initialStatus } from './decide-game-day.ts';
 import { deleteExperiment, experimentsOf, watchExperiments } from './experiments.ts';
@@ -16,13 +16,13 @@ import { GameDayRun, gameOf, wantedExperiment } from './game-day-run.ts';
 import type { GameDayPorts } from './ports.ts';
 
 const KIND = 'GameDay';
-const DEFINITION = CHAOS_KINDS.GameDay as KindName;
+const DEFINITION = CHAOS_KINDS.GameDay;
 const DONE: ReconcileResult = { kind: 'done' };
 
 /** Reconciles GameDays until the signal fires. */
 export async function runGameDays(context: ControllerContext, ports: GameDayPorts): Promise<void> {
   const { client, clock, random, events } = context;
-  const gameDays = client.informer(DEFINITION) as unknown as Informer<GameDay>;
+  const gameDays = client.informer(DEFINITION);
   const runs = new Map<string, GameDayRun>();
 
   /** Ends the faults and probes that the stored status does not ask for. */
@@ -64,7 +64,7 @@ export async function runGameDays(context: ControllerContext, ports: GameDayPort
   }
 
   await prepareProbes(context);
-  const own = { kind: DEFINITION, keys: OWN_KEY } as ReconcilerWatch;
+  const own = { kind: DEFINITION, keys: OWN_KEY } as const;
   const watches = [own, injectionWatch(KIND), ...watchExperiments(client)];
   await runReconciler({ ...context, name: 'chaos-game-day', watches, reconcile }).stopped;
 }

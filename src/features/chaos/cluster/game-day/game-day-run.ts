@@ -14,7 +14,7 @@ import { type Child, createExperiment, experimentsOf } from './experiments.ts';
 import { gatherTimeline } from './gather-timeline.ts';
 import { WatchedProbe, type Watcher } from './watch-probe.ts';
 
-/** The kinds of its namespace of which a GameDay's status may tell. The role `view` reads them all. */
+/** The kinds of its namespace that a GameDay's status may mention. The role `view` reads them all. */
 const TOLD_KINDS: ReadonlySet<string> = new Set([
   ...['Pod', 'Service', 'Endpoints', 'EndpointSlice', 'Event', 'PersistentVolumeClaim'],
   ...['Deployment', 'ReplicaSet', 'StatefulSet', 'DaemonSet', 'Job'],

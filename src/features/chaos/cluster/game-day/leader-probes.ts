@@ -4,7 +4,7 @@ import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/po
 import type { Client } from '../../../../client/types.ts';
 import type { MetricQuery, MetricValue } from '../../../../contracts/usage.ts';
 import { formatMilli, milliOf, quantityOf } from '../../../../resources/common/quantity.ts';
-import type { MetricProbe, ReadyProbe } from '../../kinds/game-day.ts';
+import type { MetricProbe, ReadyProbe } from '../../kinds/schemas/game-day.ts';
 
 export function checkReady(
   client: Client,

@@ -5,9 +5,10 @@ import { isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import type { ObjectRef } from '../../../../contracts/diagnostics.ts';
 import { withDeadline } from '../../../../lib/async.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import type { Cause, MetricProbe } from '../../kinds/game-day.ts';
+import type { Cause } from '../../kinds/game-day.ts';
 import type { PlannedProbe } from '../../kinds/game-day-plan.ts';
 import { destinationOf, secondOf, serviceNamedBy } from '../../kinds/probes.ts';
+import type { MetricProbe } from '../../kinds/schemas/game-day.ts';
 import { type ProbeOwner, ProbeRun } from '../probes/probe-run.ts';
 import { podsWith } from '../probes/probers.ts';
 import type { ExplainedSecond } from './evaluate.ts';
@@ -17,7 +18,7 @@ import type { GameDayPorts } from './ports.ts';
 export type Watcher = ProbeOwner & {
   readonly context: ControllerContext;
   readonly ports: GameDayPorts;
-  /** Whether the status may tell of the object. */
+  /** Whether the status may mention the object. */
   readonly mayRead: (object: ObjectRef) => boolean;
 };
 

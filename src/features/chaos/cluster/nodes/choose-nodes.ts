@@ -2,7 +2,7 @@
 
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import type { Obstacle } from '../../kinds/experiment-record.ts';
-import type { NodeChaosSpec } from '../../kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
 import { rankOf } from '../common/targeting.ts';
 import { countWanted, TARGETS_MAX } from '../pods/rank-pods.ts';
 

@@ -7,16 +7,13 @@ import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
 import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import { type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { KindName, ReconcileResult } from '../../../../client/types.ts';
-import type { Injection } from '../../kinds/injection.ts';
+
+import { runReconciler } from '../../../../client/reconciler.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import { CHAOS_KINDS } from '../../kinds/kinds.ts';
-import {
-  type DrainNote,
-  drainNoteOf,
-  ignoresBudgets,
-  type NodeChaosSpec,
-} from '../../kinds/node-chaos.ts';
+import { type DrainNote, drainNoteOf, ignoresBudgets } from '../../kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
+
 import type { Experiment } from '../../kinds/status.ts';
 import { injectionsOfKind } from '../common/injections.ts';
 
@@ -25,12 +22,11 @@ const EVICT_AGAIN_MS = 2000;
 /** Runs until the context's signal fires. The keys are the names of nodes. */
 export function runDrains(context: ControllerContext): Promise<void> {
   addNodeIndex(context.client.informer('Pod'));
-  const keys = (injection: unknown) => [(injection as Injection).spec.nodeName];
   return runReconciler({
     ...context,
     name: 'chaos-drains',
     watches: [
-      { kind: CHAOS_KINDS.Injection, keys, prefilter: ['drain'] } as unknown as ReconcilerWatch,
+      { kind: CHAOS_KINDS.Injection, keys: ({ spec }) => [spec.nodeName], prefilter: ['drain'] },
       {
         kind: 'Node',
         keys: (node) => (drainNoteOf(node) ? [node.metadata.name] : []),
@@ -85,10 +81,7 @@ function runningDrain({ client }: ControllerContext, nodeName: string) {
     );
   });
   if (injection === undefined) return undefined;
-  const found: unknown = client
-    .informer(CHAOS_KINDS.NodeChaos as KindName)
-    .get(injection.spec.experiment);
-  const experiment = found as Experiment<NodeChaosSpec> | undefined;
+  const experiment = client.informer(CHAOS_KINDS.NodeChaos).get(injection.spec.experiment);
   return experiment?.metadata.uid === injection.spec.experiment.uid ? experiment : undefined;
 }
 

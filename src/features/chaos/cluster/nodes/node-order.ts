@@ -4,7 +4,8 @@ import { isAlreadyExists } from '../../../../client/errors.ts';
 import type { Client } from '../../../../client/types.ts';
 import type { ExperimentRecordSpec } from '../../kinds/experiment-record.ts';
 import type { NodeOrder } from '../../kinds/injection.ts';
-import { durationMsOf, type NodeChaosSpec } from '../../kinds/node-chaos.ts';
+import { durationMsOf } from '../../kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
 import type { NodeChaosPorts } from './ports.ts';
 
 export type OrderSources = { readonly client: Client; readonly ports: NodeChaosPorts };

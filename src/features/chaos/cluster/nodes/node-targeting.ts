@@ -8,18 +8,14 @@ import {
 } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import { addSelectorIndex } from '../../../../../agents/cluster/common/selector-index.ts';
-import type { Client, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import type { Timer } from '../../../../lib/clock.ts';
 import { runInSharedBudget, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { ExperimentRecordSpec, Obstacle } from '../../kinds/experiment-record.ts';
 import { CHAOS_KINDS } from '../../kinds/kinds.ts';
-import {
-  durationMsOf,
-  ignoresBudgets,
-  type NodeChaosSpec,
-  takesPods,
-} from '../../kinds/node-chaos.ts';
+import { durationMsOf, ignoresBudgets, takesPods } from '../../kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
 import type { Experiment } from '../../kinds/status.ts';
 import { injectionsOfKind, recordsOfKind } from '../common/injections.ts';
 import type { Choice, ChoiceRequest, Instructions, Targeting } from '../common/targeting.ts';
@@ -166,8 +162,7 @@ function occupantsOf(client: Client): Occupants {
   for (const { spec: record } of recordsOfKind(client, 'NodeChaos')) {
     if (record.endedAtMs !== undefined) continue;
     const { name, uid } = record.experiment;
-    const found: unknown = client.informer(CHAOS_KINDS.NodeChaos as KindName).get({ name });
-    const experiment = found as Experiment<NodeChaosSpec> | undefined;
+    const experiment = client.informer(CHAOS_KINDS.NodeChaos).get({ name });
     if (experiment?.metadata.uid !== uid) continue;
     for (const { id, done } of record.targets) if (!done) occupy(id, name, experiment.spec);
   }

@@ -10,7 +10,8 @@ import { isConditionTrue } from '../../../../resources/common/conditions.ts';
 import type { Obstacle } from '../../kinds/experiment-record.ts';
 import type { Target } from '../../kinds/injection.ts';
 import { INJECT_ANNOTATION } from '../../kinds/kinds.ts';
-import { namespacesOf, type PodSelector, type PodSelectorSpec } from '../../kinds/selector.ts';
+import type { PodSelector } from '../../kinds/schemas/pod-faults.ts';
+import { namespacesOf, type PodSelectorSpec } from '../../kinds/selector.ts';
 import type { BudgetGuard } from './budget-guard.ts';
 import { matchesMetadata, matchesState, type NodeLookup, namesPods } from './match-pods.ts';
 import { type Candidate, countWanted, rankCandidates, TARGETS_MAX } from './rank-pods.ts';
@@ -43,13 +44,13 @@ export type PodChoice = {
   readonly vacancies: number | undefined;
 };
 
-/** The candidates of a selector, and the first reason of each sort why a pod is none. */
+/** The candidates of a selector, and the first reason of each sort why a pod is excluded. */
 type Search = {
   readonly candidates: Candidate[];
   /** A namespace that has not opted in. */
   closed?: string;
   refused?: string;
-  /** Every new pod is refused for a moment, which is worth a word only if there is no other. */
+  /** Every new pod is refused for a moment, which is reported only if there is no other reason. */
   pending?: string;
 };
 

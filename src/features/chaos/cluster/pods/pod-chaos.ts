@@ -7,7 +7,7 @@ import { ApiError, isConflict, isTransient } from '../../../../client/errors.ts'
 import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
 import type { ChosenTarget } from '../../kinds/experiment-record.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
-import type { PodChaosSpec } from '../../kinds/pod-chaos.ts';
+import type { PodChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { injectionsOfKind, recordsOfKind } from '../common/injections.ts';
 import type { Outcome } from '../common/targeting.ts';
 import { BudgetGuard } from './budget-guard.ts';

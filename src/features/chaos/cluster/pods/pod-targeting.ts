@@ -5,7 +5,7 @@ import { addLabelIndex } from '../../../../../agents/cluster/common/pod-index.ts
 import { addSelectorIndex } from '../../../../../agents/cluster/common/selector-index.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import type { Client, InformerEvent, KindName } from '../../../../client/types.ts';
+import type { Client, InformerEvent } from '../../../../client/types.ts';
 import type { Timer } from '../../../../lib/clock.ts';
 import { runInSharedBudget, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
@@ -19,13 +19,8 @@ import {
   type PodFaultKind,
   REPLACE_ANNOTATION,
 } from '../../kinds/kinds.ts';
-import type { PodChaosSpec } from '../../kinds/pod-chaos.ts';
-import {
-  type ContainerSelector,
-  hostRefusal,
-  namespacesOf,
-  type PodSelector,
-} from '../../kinds/selector.ts';
+import type { PodChaosSpec, PodSelector } from '../../kinds/schemas/pod-faults.ts';
+import { hostRefusal, namespacesOf } from '../../kinds/selector.ts';
 import { recordsOf } from '../common/injections.ts';
 import type { Choice, ChoiceRequest, Targeting, Wake } from '../common/targeting.ts';
 import { choosePods, type PodWorld } from './choose-pods.ts';
@@ -33,7 +28,7 @@ import { matchesMetadata } from './match-pods.ts';
 import { guardOf, KILL_SHOWS_MS, killPods } from './pod-chaos.ts';
 
 /** The fields of all these kinds that matter for a choice. */
-type Spec = ContainerSelector & {
+type Spec = Pick<PodChaosSpec, keyof PodSelector | 'containerNames'> & {
   readonly action?: string;
   readonly duration?: string;
   /** A selector in a NetworkChaos, and a word in an HTTPChaos. */
@@ -217,7 +212,7 @@ function watch(
       timer?.cancel();
       timer = clock.after(KILL_SHOWS_MS, () => wake(() => true));
     };
-    const injections = client.informer(CHAOS_KINDS.Injection as KindName);
+    const injections = client.informer(CHAOS_KINDS.Injection);
     ends.push(injections.subscribe(onInjection, ...changes), () => timer?.cancel());
   }
   return () => {

@@ -6,7 +6,7 @@ import { addSeconds, type ProbeSecond } from '../../kinds/probes.ts';
 export type ExpectedPod = {
   readonly id: string;
   readonly seconds: readonly ProbeSecond[];
-  /** Since when it is ready on a sound node; undefined if it is not. */
+  /** Since when it is ready on a healthy node; undefined if it is not. */
   readonly ableSinceMs: number | undefined;
   /** Why it has no prober. */
   readonly obstacle?: string | undefined;

@@ -1,20 +1,19 @@
 /** Bounds the probes of a namespace: they cost nodes processes and time outside its quota. */
 
-import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import type { Injection } from '../../kinds/injection.ts';
 import { CHAOS_KINDS } from '../../kinds/kinds.ts';
 import type { ProbeOrder } from '../../kinds/probes.ts';
 
 /** Two GameDays with all their probes. Those that start in the same moment can exceed it. */
 const PROBES_MAX = 20;
-/** Of all probes together. Each writes its results once a second. */
+/** The probers of all probes of a namespace. Each writes its results once a second. */
 export const PROBERS_MAX = 60;
 const INDEX = 'chaos/probes-of-namespace';
 
-const injections = (client: Client) =>
-  client.informer(CHAOS_KINDS.Injection as KindName) as unknown as Informer<Injection>;
+const injections = (client: Client) => client.informer(CHAOS_KINDS.Injection);
 
-/** Registers the index that `lackOfRoom` reads, and waits until it is complete. Idempotent. */
+/** Registers the index that `whyAtProbeLimit` reads, and waits until it is complete. Idempotent. */
 export async function addProbeIndex(client: Client, signal: AbortSignal): Promise<void> {
   injections(client).addIndex(INDEX, probeIndex);
   await injections(client).whenIndexed(signal);
@@ -25,7 +24,7 @@ function probeIndex({ spec: { faultKind, experiment } }: Injection): readonly st
 }
 
 /** Why the namespace cannot start a further probe; undefined if it can. */
-export function lackOfRoom(client: Client, namespace: string): string | undefined {
+export function whyAtProbeLimit(client: Client, namespace: string): string | undefined {
   const probes = new Set(
     injections(client)
       .byIndex(INDEX, namespace)

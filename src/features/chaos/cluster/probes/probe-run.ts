@@ -23,16 +23,16 @@ import {
 } from '../common/injections.ts';
 import { type ExpectedPod, type JoinedSecond, joinSeconds } from './join-seconds.ts';
 import type { OwnerClock } from './owner-clock.ts';
-import { hasRoomForProber, lackOfRoom, PROBERS_MAX } from './probe-limit.ts';
+import { hasRoomForProber, PROBERS_MAX, whyAtProbeLimit } from './probe-limit.ts';
 import {
   chooseProbers,
+  healthyNodes,
   nodeProbers,
   type PodChoice,
   PROBERS,
   type Prober,
   podProbers,
   proberKey,
-  soundNodes,
 } from './probers.ts';
 import { type Resolved, resolveService } from './resolve-service.ts';
 
@@ -88,7 +88,7 @@ export class ProbeRun {
     if (oldest !== undefined && this.#own.size > OWN_SECONDS_MAX) this.#own.delete(oldest);
   }
 
-  /** Replaces unsound probers. Returns the samples of the others, and until when they are complete. */
+  /** Replaces unhealthy probers. Returns the samples of the others, and until when they are complete. */
   async observe(): Promise<{ untilMs: number; seconds: readonly JoinedSecond[] }> {
     const { time } = this.#owner;
     const { check, intervalMs, timeoutMs } = this.#options;
@@ -115,9 +115,9 @@ export class ProbeRun {
     );
     const problem =
       problemOf(resolved, pods, able) ??
-      (present.length === 0 ? lackOfRoom(client, reference.namespace) : undefined);
-    const isSound = soundNodes(client);
-    const candidates = problem ? [] : able.filter(({ nodeName }) => isSound(nodeName));
+      (present.length === 0 ? whyAtProbeLimit(client, reference.namespace) : undefined);
+    const isHealthy = healthyNodes(client);
+    const candidates = problem ? [] : able.filter(({ nodeName }) => isHealthy(nodeName));
     const keys = new Set(candidates.map(({ target }) => proberKey(target)));
     const addresses = resolved && 'addresses' in resolved && { '.': resolved.addresses };
     const kept: Injection[] = [];

@@ -4,17 +4,16 @@ import { candidatePods } from '../../../../../agents/cluster/common/pod-index.ts
 import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
 import { isWorker } from '../../../../../agents/common/node-role.ts';
-import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import type { Target } from '../../kinds/injection.ts';
 import { CHAOS_KINDS } from '../../kinds/kinds.ts';
-import type { Experiment } from '../../kinds/status.ts';
 
 export type Prober = {
   readonly nodeName: string;
   readonly target: Target;
-  /** Two probers should differ in it: a zone, or a node. */
+  /** The failure domain, a zone or a node, in which two probers should differ. */
   readonly domain: string;
   readonly isReady: boolean;
 };
@@ -26,21 +25,17 @@ export type PodChoice = {
   readonly container?: string;
 };
 
-type NodeFault = Experiment<{ readonly action: string; readonly process?: string }>;
-
 /** Nodes that run a probe. It runs in as many pods even if their namespace has no room. */
 export const PROBERS = 2;
-/** Candidates that are looked at, of any number. */
+/** At most this many candidates are considered. */
 const CANDIDATES_MAX = 200;
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 /** The actions of NodeChaos that leave a node's Skein process and its network alone. */
 const HARMLESS_ACTIONS = ['drain', 'slow-disk', 'fill-disk', 'clock-shift'];
 
-/** Returns a test for nodes whose errors are not their own: they are ready and under no fault. */
-export function soundNodes(client: Client): (name: string) => boolean {
-  const faults = client.informer(
-    CHAOS_KINDS.NodeChaos as KindName,
-  ) as unknown as Informer<NodeFault>;
+/** Returns a test for nodes that are ready and under no fault, and so cause no errors of a probe. */
+export function healthyNodes(client: Client): (name: string) => boolean {
+  const faults = client.informer(CHAOS_KINDS.NodeChaos);
   const disturbed = new Set(
     faults
       .list()

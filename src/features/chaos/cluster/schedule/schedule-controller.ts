@@ -3,21 +3,20 @@
 import { metadataInformer } from '../../../../../agents/cluster/common/cluster-kinds.ts';
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../../../../../agents/cluster/common/owner-index.ts';
-import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { deleteIfPresent, writeStatus } from '../../../../../agents/common/writes.ts';
 import { parseKey } from '../../../../client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
 import type { Client, KindName, ReconcileResult } from '../../../../client/types.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { CHAOS_KINDS, type ChaosKind, isAdmitted, PAUSE_ANNOTATION } from '../../kinds/kinds.ts';
 import { PAUSED_WITH_SCHEDULE, SCHEDULED_KINDS, type Schedule } from '../../kinds/schedule.ts';
-import { childWatch, createChild, lookAgain } from '../common/children.ts';
-import { writeStatus } from '../common/write-status.ts';
+import { childWatch, createChild, requeueAfter } from '../common/children.ts';
 import { decideSchedule, type Run } from './decide-schedule.ts';
 import { resultsOf } from './verdict.ts';
 
-const SCHEDULES = CHAOS_KINDS.Schedule as KindName;
+const SCHEDULES = CHAOS_KINDS.Schedule;
 /** `spec.type` may change, so the runs of one Schedule may be of several kinds. */
-const RUN_KINDS = SCHEDULED_KINDS.map((kind) => CHAOS_KINDS[kind] as KindName);
+const RUN_KINDS = SCHEDULED_KINDS.map((kind) => CHAOS_KINDS[kind]);
 
 /** Runs until the context's signal fires. */
 export function runSchedules(context: ControllerContext): Promise<void> {
@@ -27,13 +26,11 @@ export function runSchedules(context: ControllerContext): Promise<void> {
     ...context,
     name: 'chaos-schedule',
     watches: [
-      { kind: SCHEDULES, keys: OWN_KEY } as ReconcilerWatch,
+      { kind: SCHEDULES, keys: OWN_KEY },
       ...RUN_KINDS.map((kind) => childWatch(kind, 'Schedule')),
     ],
     reconcile: async (key) => {
-      const schedule = metadataInformer(client, SCHEDULES).get(parseKey(key)) as
-        | Schedule
-        | undefined;
+      const schedule = client.informer(SCHEDULES).get(parseKey(key));
       if (!schedule || !isAdmitted(schedule) || schedule.metadata.deletionTimestamp)
         return { kind: 'done' };
       return reconcile(context, schedule);
@@ -72,7 +69,7 @@ async function reconcile(
   });
   // Only now: until the status has the time of a run, its name keeps it from starting again.
   for (const run of decision.delete) await deleteIfPresent(client, kindOf(run), run);
-  return lookAgain(againMs === undefined ? undefined : nowMs + againMs - clock.nowMs());
+  return requeueAfter(againMs === undefined ? undefined : nowMs + againMs - clock.nowMs());
 }
 
 /** The oldest first. */
@@ -98,7 +95,7 @@ async function setPause(client: Client, run: Run, value: 'true' | null): Promise
 }
 
 function kindOf({ kind }: KubeObject): KindName {
-  return CHAOS_KINDS[kind as ChaosKind] as KindName;
+  return CHAOS_KINDS[kind as ChaosKind];
 }
 
 function referenceTo({ apiVersion, kind, metadata: { namespace, name, uid } }: Run) {

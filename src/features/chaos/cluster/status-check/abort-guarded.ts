@@ -4,7 +4,6 @@ import { metadataInformer } from '../../../../../agents/cluster/common/cluster-k
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { isNotFound } from '../../../../client/errors.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import type { KindName } from '../../../../client/types.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { ABORT_ANNOTATION } from '../../kinds/game-day.ts';
 import {
@@ -42,7 +41,7 @@ export async function abortGuarded(
 ): Promise<void> {
   const errors: unknown[] = [];
   for (const kind of GUARDED) {
-    const informer = metadataInformer(context.client, CHAOS_KINDS[kind] as KindName);
+    const informer = metadataInformer(context.client, CHAOS_KINDS[kind]);
     await informer.whenSynced(context.signal);
     for (const object of informer.scan()) {
       if (!isGuardedBy(object, check) || hasEnded(object)) continue;
@@ -61,12 +60,12 @@ async function abort(
   // The cause is only for those who can read the check.
   const cause = namespace === check.metadata.namespace ? `: ${failure}` : '';
   const message = `StatusCheck ${keyOf(check)} failed${cause}`;
-  const [name, value] = abortionOf(kind, message);
+  const [name, value] = abortAnnotationOf(kind, message);
   if (annotations[name] === value) return;
   const marks = { [name]: value, [ABORTED_BY_ANNOTATION]: keyOf(check) };
   const body = { metadata: { uid, annotations: marks } };
   try {
-    await client.patch(CHAOS_KINDS[kind] as KindName, object.metadata, { type: 'merge', body });
+    await client.patch(CHAOS_KINDS[kind], object.metadata, { type: 'merge', body });
     events.event(object, 'Warning', 'Aborted', message);
   } catch (error) {
     if (isNotFound(error)) return;
@@ -76,7 +75,7 @@ async function abort(
   }
 }
 
-function abortionOf(kind: ExperimentKind, message: string): readonly [string, string] {
+function abortAnnotationOf(kind: ExperimentKind, message: string): readonly [string, string] {
   if (kind === 'GameDay') return [ABORT_ANNOTATION, message];
   return [kind === 'Workflow' ? ABORT_WORKFLOW_ANNOTATION : PAUSE_ANNOTATION, 'true'];
 }

@@ -1,6 +1,7 @@
 /** A StatusCheck's records and conditions, from the samples of its probers. Pure. */
 
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
+import { findCondition } from '../../../../resources/common/conditions.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import type { ProbeResults } from '../../kinds/probes.ts';
 import type { RunVerdict } from '../../kinds/status.ts';
@@ -48,7 +49,7 @@ export function decideStatusCheck(
   if (status.conditions && count === (status.count ?? 0) && ending === undefined) return status;
   const time = isoSeconds(originMs + nowMs);
   const condition = (type: StatusCheckCondition['type'], holds: boolean, reason = '') => {
-    const before = status.conditions?.find((one) => one.type === type);
+    const before = findCondition({ status }, type);
     const now = holds ? 'True' : 'False';
     const lastTransitionTime = before?.status === now ? before.lastTransitionTime : time;
     return { type, status: now, reason, lastProbeTime: time, lastTransitionTime } as const;

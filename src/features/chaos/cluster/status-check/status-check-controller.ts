@@ -2,15 +2,15 @@
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { controllerOf } from '../../../../../agents/common/owners.ts';
+import { writeStatus } from '../../../../../agents/common/writes.ts';
 import { parseKey } from '../../../../client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type { Informer, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
 import { CHAOS_KINDS, isAdmitted } from '../../kinds/kinds.ts';
 import { checkOf, type StatusCheck } from '../../kinds/status-check.ts';
 import { injectionWatch } from '../common/injections.ts';
-import { writeStatus } from '../common/write-status.ts';
 import { type OwnerClock, ownerClock } from '../probes/owner-clock.ts';
 import { endProbes, prepareProbes, referenceTo } from '../probes/owners.ts';
 import { ProbeRun } from '../probes/probe-run.ts';
@@ -21,13 +21,13 @@ import { decideStatusCheck } from './decide-status-check.ts';
 type Run = { readonly uid: string; readonly time: OwnerClock; readonly probe: ProbeRun };
 
 const KIND = 'StatusCheck';
-const DEFINITION = CHAOS_KINDS.StatusCheck as KindName;
+const DEFINITION = CHAOS_KINDS.StatusCheck;
 const TICK: ReconcileResult = { kind: 'again', afterMs: 1_000 };
 
 /** Reconciles StatusChecks until the signal fires. */
 export async function runStatusChecks(context: ControllerContext): Promise<void> {
   const { client, clock } = context;
-  const checks = client.informer(DEFINITION) as unknown as Informer<StatusCheck>;
+  const checks = client.informer(DEFINITION);
   const runs = new Map<string, Run>();
 
   async function reconcile(key: string): Promise<ReconcileResult> {
@@ -61,7 +61,7 @@ export async function runStatusChecks(context: ControllerContext): Promise<void>
   }
 
   await prepareProbes(context);
-  const watches = [{ kind: DEFINITION, keys: OWN_KEY } as ReconcilerWatch, injectionWatch(KIND)];
+  const watches = [{ kind: DEFINITION, keys: OWN_KEY } as const, injectionWatch(KIND)];
   await runReconciler({ ...context, name: 'chaos-status-check', watches, reconcile }).stopped;
 }
 

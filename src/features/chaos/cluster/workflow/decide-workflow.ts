@@ -132,7 +132,7 @@ class Run {
     for (const child of this.#childrenOf(index)) this.#advance(child, this.#nowMs);
   }
 
-  /** Takes in what has become of the step's object. */
+  /** Updates the step from the state of its object. */
   #observe(index: number, template: Template): void {
     const seen = this.#observed.get(index);
     const { object, branches } = this.#steps[index] as Step;

@@ -34,7 +34,7 @@ export function stepObjectsOf(workflow: Workflow): StepObject[] {
     const template = templateOf(workflow, step);
     const type = template.templateType;
     if (type !== 'Task' && !isStepKind(type)) return [];
-    const kind = type === 'Task' ? 'Pod' : (CHAOS_KINDS[type] as KindName);
+    const kind = type === 'Task' ? 'Pod' : CHAOS_KINDS[type];
     const hash = createHash('sha256').update(`${uid} ${index}`).digest('hex').slice(0, 8);
     const name = step.object ?? `${namePart(prefix, 20)}-${namePart(step.template, 22)}-${hash}`;
     return [{ index, step, template, kind, key: { namespace, name } }];
@@ -66,8 +66,7 @@ export function observationOf(
 ): Observation {
   const { name } = object.metadata;
   if (type === 'StatusCheck') {
-    const holds = (condition: string) =>
-      isConditionTrue(object as Parameters<typeof isConditionTrue>[0], condition);
+    const holds = (condition: string) => isConditionTrue(object as StatusCheck, condition);
     const gaveUp =
       holds('Completed') &&
       statusCheck?.['mode'] !== 'Continuous' &&

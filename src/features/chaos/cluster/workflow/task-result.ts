@@ -22,7 +22,7 @@ type Context = {
 /** The Workflow's other steps wait meanwhile. */
 const LOG_TIMEOUT_MS = 10_000;
 
-/** A result that cannot be had breaks the step: a guess could take the wrong branch. */
+/** A result that cannot be read fails the step: a guess could take the wrong branch. */
 export async function observeTask(
   context: Context,
   template: Template,

@@ -7,18 +7,13 @@ import { isControlledBy } from '../../../../../agents/common/owners.ts';
 import { deleteIfPresent, sameStatus } from '../../../../../agents/common/writes.ts';
 import { isNotFound } from '../../../../client/errors.ts';
 import { parseKey } from '../../../../client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
-import type {
-  Client,
-  KindMap,
-  KindName,
-  ObjectKey,
-  ReconcileResult,
-} from '../../../../client/types.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
+import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../../client/types.ts';
+import { findCondition, isConditionTrue } from '../../../../resources/common/conditions.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { CHAOS_KINDS, isAdmitted } from '../../kinds/kinds.ts';
 import { STEP_KINDS, type Workflow, type WorkflowStatus } from '../../kinds/workflow.ts';
-import { childWatch, createChild, lookAgain } from '../common/children.ts';
+import { childWatch, createChild, requeueAfter } from '../common/children.ts';
 import { decideWorkflow, type Observation } from './decide-workflow.ts';
 import {
   draftOf,
@@ -31,7 +26,7 @@ import { observeTask, type ReadLog } from './task-result.ts';
 
 type Context = ControllerContext & { readonly readLog: ReadLog | undefined };
 
-const WORKFLOWS = CHAOS_KINDS.Workflow as KindName;
+const WORKFLOWS = CHAOS_KINDS.Workflow;
 
 /** Runs until the context's signal fires. Without `readLog`, a branch that reads stdout fails. */
 export function runWorkflows(context: ControllerContext, readLog?: ReadLog): Promise<void> {
@@ -39,15 +34,13 @@ export function runWorkflows(context: ControllerContext, readLog?: ReadLog): Pro
     ...context,
     name: 'chaos-workflow',
     watches: [
-      { kind: WORKFLOWS, keys: OWN_KEY } as ReconcilerWatch,
-      ...STEP_KINDS.map((kind) => childWatch(CHAOS_KINDS[kind] as KindName, 'Workflow')),
+      { kind: WORKFLOWS, keys: OWN_KEY },
+      ...STEP_KINDS.map((kind) => childWatch(CHAOS_KINDS[kind], 'Workflow')),
       { ...childWatch('Pod', 'Workflow'), prefilter: [WORKFLOW_LABEL] },
     ],
     reconcile: async (key, signal) => {
       // A cache that is behind our own write could start a step again that has ended.
-      const workflow = (await find(context.client, WORKFLOWS, parseKey(key))) as
-        | Workflow
-        | undefined;
+      const workflow = await find(context.client, WORKFLOWS, parseKey(key));
       if (!workflow || !isAdmitted(workflow) || workflow.metadata.deletionTimestamp)
         return { kind: 'done' };
       return reconcile({ ...context, signal, readLog }, workflow);
@@ -80,7 +73,7 @@ async function reconcile(context: Context, before: Workflow): Promise<ReconcileR
       return { kind: 'done' };
     }
   }
-  return lookAgain(againMs === undefined ? undefined : nowMs + againMs - clock.nowMs());
+  return requeueAfter(againMs === undefined ? undefined : nowMs + againMs - clock.nowMs());
 }
 
 async function observe(
@@ -116,27 +109,24 @@ async function record(
   status: WorkflowStatus,
 ): Promise<Workflow> {
   if (sameStatus(workflow.status, status)) return workflow;
-  const changed: unknown = { ...workflow, status };
-  const written: unknown = await client.updateStatus(WORKFLOWS, changed as KindMap[KindName]);
+  const written = await client.updateStatus(WORKFLOWS, { ...workflow, status });
   const subject = {
     apiVersion: 'chaos-mesh.org/v1alpha1',
     kind: 'Workflow',
     metadata: workflow.metadata,
   };
-  const abort = status.conditions?.find(
-    ({ type, status }) => type === 'Aborted' && status === 'True',
-  );
+  const abort = isConditionTrue({ status }, 'Aborted') && findCondition({ status }, 'Aborted');
   if (abort) events.event(subject, 'Warning', abort.reason, `Aborted: ${abort.message}`);
   else if (status.endTime)
     events.event(subject, 'Normal', 'WorkflowAccomplished', 'All steps have ended');
   const { outcome, message = '' } = status.verdict ?? {};
   if (!abort && (outcome === 'Failed' || outcome === 'Inconclusive'))
     events.event(subject, 'Warning', outcome, message);
-  return written as Workflow;
+  return written;
 }
 
-function find(client: Client, kind: KindName, key: ObjectKey): Promise<KubeObject | undefined> {
-  return (client.get(kind, key) as Promise<KubeObject>).catch((error: unknown) => {
+function find<K extends KindName>(client: Client, kind: K, key: ObjectKey) {
+  return client.get(kind, key).catch((error: unknown) => {
     if (isNotFound(error)) return undefined;
     throw error;
   });

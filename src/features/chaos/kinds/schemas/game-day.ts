@@ -1,29 +1,39 @@
 /** The spec of a GameDay. */
 
+import * as v from 'valibot';
 import {
   about,
   choice,
-  type Fields,
   int32,
+  intOrString,
   list,
   map,
   object,
-  type Schema,
-} from '../../../../resources/apiextensions/schema-builders.ts';
+} from '../../../../resources/declared/schema.ts';
 import { POD_FAULT_KINDS } from '../kinds.ts';
-import { anything, string, stringMap, strings } from './shared.ts';
+import { anything, type Spec, string, stringMap, strings } from './shared.ts';
+
+export type GameDaySpec = Spec<typeof GAME_DAY>;
+export type GameDayFault = Spec<typeof fault>;
+/** One part of the steady state. It has exactly one of `http`, `tcp`, `ready`, `exec` and `metric`. */
+export type SteadyProbe = Spec<typeof probe>;
+export type HttpProbe = NonNullable<SteadyProbe['http']>;
+export type ReadyProbe = NonNullable<SteadyProbe['ready']>;
+export type MetricProbe = NonNullable<SteadyProbe['metric']>;
+/** Pods of the GameDay's namespace. The steady state needs a sample of each. */
+export type ProbePods = Spec<typeof from>;
 
 const PROBES_MAX = 10;
 const STEPS_MAX = 50;
 
-const percent: Schema = { type: 'number', minimum: 0, maximum: 100 };
-const quantity: Schema = { 'x-kubernetes-int-or-string': true };
-const PODS: Fields = { 'labelSelectors!': stringMap };
+const percent = v.pipe(v.number(), v.minValue(0), v.maxValue(100));
+const PODS = { 'labelSelectors!': stringMap };
 const from = about('Connects from the network of these pods. Default: from nodes.', object(PODS));
 
 const probe = object({
   'name!': string,
   http: object({
+    // Other hosts are for cluster administrators. Redirects are not followed.
     'url!': about('Its host is a Service: NAME or NAME.NAMESPACE.svc.', string),
     method: choice('GET', 'POST'),
     headers: map(strings),
@@ -37,15 +47,19 @@ const probe = object({
     'name!': string,
     minReady: about('Default: all its pods.', int32(1)),
   }),
+  // Passes if the command exits with 0. The default container is the pod's first.
   exec: object({ ...PODS, container: string, 'command!': list(string, 100, 1) }),
+  // A custom metric of `pods` or `object`, else an external one. `selector` has labels of its
+  // series, and every value must be within `min` and `max`.
   metric: object({
     'name!': string,
     pods: object(PODS),
     object: object({ apiVersion: string, 'kind!': string, 'name!': string }),
     selector: stringMap,
-    min: quantity,
-    max: quantity,
+    min: intOrString,
+    max: intOrString,
   }),
+  // Continuous: over the worst seconds of each step. Edge: before the fault and after the recovery.
   mode: about(
     'Whether the limits also hold during faults. Default: Continuous for http and tcp, else Edge.',
     choice('Continuous', 'Edge'),
@@ -53,6 +67,7 @@ const probe = object({
   interval: about('Default: 200ms for http and tcp, else 1s.', string),
   timeout: about('Default: 1s for http and tcp, else 5s.', string),
   maxErrorPercent: about('Default: 0.', percent),
+  // For `http`, `tcp` and `exec`. Default: only the timeout.
   maxLatency: string,
   latencyPercentile: about('The share that must be within maxLatency. Default: 99.', percent),
 });
@@ -60,16 +75,20 @@ const probe = object({
 const fault = object({
   'name!': string,
   'kind!': choice(...POD_FAULT_KINDS, 'NodeChaos'),
+  // It needs a `duration`, unless its action is over at once.
   'spec!': about('The spec of that kind.', anything),
+  // Default: the GameDay's.
   recovery: string,
 });
 
-export const GameDay = object({
+/** Durations are Go's (`500ms`, `1m`). */
+export const GAME_DAY = object({
   'steadyState!': about('What must hold before, during and after.', list(probe, PROBES_MAX, 1)),
   'faults!': list(fault, STEPS_MAX, 1),
   draw: about('Runs this many faults, drawn by the seed. Default: each.', int32(1, STEPS_MAX)),
   seed: about('Decides the draw and the targets. Default: random.', int32(0)),
   recovery: about('The time allowed for recovery after each fault. Default: 60s.', string),
   steadyFor: about('How long the steady state must hold to count. Default: 5s.', string),
+  // Continue goes on after a step that did not pass, if the steady state is back.
   onFailure: about('Default: Stop.', choice('Stop', 'Continue')),
 });

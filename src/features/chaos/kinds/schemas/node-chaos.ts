@@ -1,17 +1,26 @@
 /** The spec of a NodeChaos. */
 
-import {
-  about,
-  choice,
-  int32,
-  list,
-  object,
-} from '../../../../resources/apiextensions/schema-builders.ts';
-import { NODE_ACTIONS } from '../node-chaos.ts';
-import { SELECTOR_MODES } from '../selector.ts';
-import { boolean, string, stringMap, strings } from './shared.ts';
+import { about, choice, flag, int32, list, object } from '../../../../resources/declared/schema.ts';
+import { SELECTOR_MODES, type Spec, string, stringMap, strings } from './shared.ts';
+
+export type NodeChaosSpec = Spec<typeof NODE_CHAOS>;
+export type NodeAction = NodeChaosSpec['action'];
+
+const NODE_ACTIONS = [
+  'kill',
+  'pause',
+  'restart',
+  'partition',
+  'slow-disk',
+  'fill-disk',
+  'clock-shift',
+  'drain',
+  'reboot',
+  'power-cut',
+] as const;
 
 const target = object({
+  // Of a minority, the leader is chosen last.
   role: about(
     'The leader, or as many voters as the quorum can spare.',
     choice('leader', 'minority'),
@@ -27,11 +36,12 @@ const target = object({
   ),
 });
 
-export const NodeChaos = object({
+export const NODE_CHAOS = object({
   'action!': choice(...NODE_ACTIONS),
   'target!': about('The nodes to choose from. It has exactly one field.', target),
   mode: about('How many of them are chosen. Default: all.', choice(...SELECTOR_MODES)),
   value: about('The number or percentage for the mode.', string),
+  // Without it, `kill` starts the process again at once.
   duration: about('How long it lasts, such as 30s. Not for restart, reboot and power-cut.', string),
   process: about('For kill, pause and restart. Default: skein.', choice('skein', 'docker')),
   direction: about(
@@ -39,11 +49,12 @@ export const NodeChaos = object({
     choice('both', 'to', 'from'),
   ),
   iops: about('For slow-disk: writes per second.', int32(2, 1000)),
+  // Of the file system of the data directory.
   percent: about('For fill-disk: how full it becomes. Default: 100.', int32(1, 100)),
   timeOffset: about('For clock-shift, such as -10m.', string),
-  allowQuorumLoss: about('Run even if the cluster loses its quorum.', boolean),
+  allowQuorumLoss: about('Run even if the cluster loses its quorum.', flag),
   ignoreDisruptionBudgets: about(
     'For drain, partition, reboot, power-cut, and kill or restart of docker.',
-    boolean,
+    flag,
   ),
 });

@@ -1,18 +1,22 @@
 /** The specs of Schedule, Workflow and StatusCheck, with Chaos Mesh's fields and defaults. */
 
+import * as v from 'valibot';
 import {
   about,
+  anyObject,
   choice,
-  type Fields,
+  flag,
   int32,
+  integer,
   list,
   map,
   object,
   orElse,
-} from '../../../../resources/apiextensions/schema-builders.ts';
-import { anything, boolean, duration, integer, string, stringMap, strings } from './shared.ts';
+} from '../../../../resources/declared/schema.ts';
+import type { Container, Volume } from '../../../../resources/generated/kinds.ts';
+import { anything, duration, string, stringMap, strings } from './shared.ts';
 
-const EMBEDDED: Fields = {
+const EMBEDDED = {
   podChaos: anything,
   networkChaos: anything,
   stressChaos: anything,
@@ -22,18 +26,29 @@ const EMBEDDED: Fields = {
   timeChaos: anything,
 };
 
-export const Schedule = object({
+export const SCHEDULE = object({
   'schedule!': about('A cron schedule in UTC, or an interval such as @every 5m.', string),
   'type!': about('The kind to create. Its spec is in the field of that name.', string),
   concurrencyPolicy: orElse('Forbid', choice('Forbid', 'Allow')),
+  // Unfinished ones always are. Default: 1, and 10 for GameDays.
   historyLimit: about('How many finished runs are kept.', int32(1)),
-  startingDeadlineSeconds: { ...integer, minimum: 1, nullable: true },
+  // A run that could not start within this time is left out. Default: it starts late.
+  startingDeadlineSeconds: v.nullable(integer(1)),
   ...EMBEDDED,
   workflow: anything,
   gameDay: anything,
 });
 
-const template = object({
+export const TASK = object({
+  'container!': anyObject<Container>(),
+  volumes: list(anyObject<Volume>()),
+  labels: stringMap,
+});
+
+/** Without an expression, the branch is always taken. */
+export const BRANCH = object({ 'target!': string, expression: string });
+
+export const TEMPLATE = object({
   'name!': string,
   'templateType!': about(
     'Serial, Parallel, Suspend, Task, Schedule, StatusCheck, or a kind of experiment.',
@@ -41,20 +56,21 @@ const template = object({
   ),
   deadline: about('The duration after which the step and those below it end.', string),
   children: strings,
-  task: object({ 'container!': anything, volumes: list(anything), labels: stringMap }),
-  conditionalBranches: list(object({ 'target!': string, expression: string })),
+  task: TASK,
+  conditionalBranches: list(BRANCH),
   ...EMBEDDED,
   schedule: anything,
   statusCheck: anything,
-  abortWithStatusCheck: boolean,
+  // Default: true.
+  abortWithStatusCheck: flag,
 });
 
-export const Workflow = object({
+export const WORKFLOW = object({
   'entry!': about('The name of the first template.', string),
-  'templates!': list(template),
+  'templates!': list(TEMPLATE),
 });
 
-export const StatusCheck = object({
+export const STATUS_CHECK = object({
   mode: orElse('Synchronous', choice('Synchronous', 'Continuous')),
   type: orElse('HTTP', choice('HTTP')),
   duration,

@@ -1,36 +1,53 @@
 /** The specs of Chaos Mesh's kinds that disturb pods, with its fields and defaults. */
 
+import type * as v from 'valibot';
 import {
   about,
   choice,
-  type Fields,
+  flag,
   int32,
+  integer,
   list,
+  type ObjectOf,
   object,
   orElse,
-} from '../../../../resources/apiextensions/schema-builders.ts';
-import { boolean, duration, integer, POD_SELECTOR, string, stringMap, strings } from './shared.ts';
+} from '../../../../resources/declared/schema.ts';
+import { duration, POD_SELECTOR, type Spec, string, stringMap, strings } from './shared.ts';
 
-const ON_PODS: Fields = {
+export type PodSelector = Spec<ObjectOf<typeof POD_SELECTOR>>;
+/** The fields of every kind that disturbs pods. */
+export type PodFaultSpec = Spec<ObjectOf<typeof ON_PODS>>;
+export type PodChaosSpec = Spec<typeof POD_CHAOS>;
+export type NetworkChaosSpec = Spec<typeof NETWORK_CHAOS>;
+export type StressChaosSpec = Spec<typeof STRESS_CHAOS>;
+export type DnsChaosSpec = Spec<typeof DNS_CHAOS>;
+export type HttpChaosSpec = Spec<typeof HTTP_CHAOS> & { readonly port: number };
+export type IOChaosSpec = Spec<typeof IO_CHAOS>;
+export type TimeChaosSpec = Spec<typeof TIME_CHAOS>;
+
+const ON_PODS = {
   ...POD_SELECTOR,
   duration,
   remoteCluster: about('Not supported.', string),
 };
-const ON_CONTAINERS: Fields = { ...ON_PODS, containerNames: strings };
+const ON_CONTAINERS = { ...ON_PODS, containerNames: strings };
 
-const natural = { ...integer, minimum: 0 };
-const positive = { ...integer, minimum: 1 };
+const natural = integer(0);
+const positive = integer(1);
 const correlation = orElse('0', string);
 
-export const PodChaos = object({
+/** For pod-kill and container-kill, `duration` is the wait for a target. Default: a minute. */
+export const POD_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('pod-kill', 'pod-failure', 'container-kill'),
   gracePeriod: about('For pod-kill, in seconds. Default: 0.', natural),
 });
 
-export const NetworkChaos = object({
+/** Percentages are decimal numbers in strings, from 0 to 100. */
+export const NETWORK_CHAOS = object({
   ...ON_PODS,
   'action!': choice('netem', 'delay', 'loss', 'duplicate', 'corrupt', 'partition', 'bandwidth'),
+  // Seen from the selected pods.
   direction: orElse('to', choice('to', 'from', 'both')),
   target: about('The pods at the other end.', object(POD_SELECTOR)),
   externalTargets: about('Addresses, ranges or names at the other end.', strings),
@@ -40,48 +57,57 @@ export const NetworkChaos = object({
     'latency!': string,
     jitter: orElse('0ms', string),
     correlation,
-    reorder: object({ 'reorder!': string, 'gap!': integer, correlation }),
+    reorder: object({ 'reorder!': string, 'gap!': integer(), correlation }),
   }),
   loss: object({ 'loss!': string, correlation }),
   duplicate: object({ 'duplicate!': string, correlation }),
   corrupt: object({ 'corrupt!': string, correlation }),
   bandwidth: object({
     'rate!': string,
+    // In bytes, as are `buffer` and `minburst`.
     'limit!': positive,
     'buffer!': positive,
+    // In bits per second.
     peakrate: natural,
     minburst: natural,
   }),
   rate: object({ 'rate!': string }),
 });
 
-const STRESSOR: Fields = { 'workers!': int32(undefined, 8192), options: strings };
+const STRESSOR = { 'workers!': int32(undefined, 8192), options: strings };
 
-export const StressChaos = object({
+export const STRESS_CHAOS = object({
   ...ON_CONTAINERS,
   stressors: object({
+    // `load` is each worker's percentage of a CPU. Default: 100.
     cpu: object({ ...STRESSOR, load: int32(0, 100) }),
+    // `size` is that of all workers together, or a percentage of the memory limit. Default: 256MiB.
     memory: object({ ...STRESSOR, size: string, oomScoreAdj: orElse(0, int32(-1000, 1000)) }),
   }),
+  // Arguments of stress-ng.
   stressngStressors: string,
 });
 
-export const DNSChaos = object({
+export const DNS_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('error', 'random'),
   patterns: about('The names that fail, such as shop.*. Default: all.', strings),
 });
 
-export const HTTPChaos = object({
+/** The kind's rules check that each item has two strings. */
+const pairs = list(strings as v.GenericSchema as v.GenericSchema<[name: string, value: string]>);
+
+export const HTTP_CHAOS = object({
   ...ON_PODS,
   'target!': choice('Request', 'Response'),
+  // The pod's port, not a Service's. The kind's rules require it.
   port: int32(),
   path: string,
   method: string,
   code: int32(),
   request_headers: stringMap,
   response_headers: stringMap,
-  abort: boolean,
+  abort: flag,
   delay: string,
   replace: object({
     path: string,
@@ -93,8 +119,8 @@ export const HTTPChaos = object({
   }),
   patch: object({
     body: object({ 'type!': string, 'value!': string }),
-    queries: list(strings),
-    headers: list(strings),
+    queries: pairs,
+    headers: pairs,
   }),
   tls: object({
     'secretName!': string,
@@ -105,9 +131,9 @@ export const HTTPChaos = object({
   }),
 });
 
-const time = object({ 'sec!': integer, 'nsec!': integer });
+const time = object({ 'sec!': integer(), 'nsec!': integer() });
 
-export const IOChaos = object({
+export const IO_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('latency', 'fault', 'attrOverride', 'mistake'),
   'volumePath!': about('Where the volume is mounted in the container.', string),
@@ -137,7 +163,7 @@ export const IOChaos = object({
   }),
 });
 
-export const TimeChaos = object({
+export const TIME_CHAOS = object({
   ...ON_CONTAINERS,
   'timeOffset!': about('Added to the clocks, such as -10m.', string),
   clockIds: orElse(['CLOCK_REALTIME'], strings),

@@ -1,36 +1,50 @@
 /** The parts that the schemas of several kinds have. */
 
+import * as v from 'valibot';
 import {
   about,
+  anyObject,
   choice,
-  type Fields,
   list,
   map,
   object,
-  type Schema,
-} from '../../../../resources/apiextensions/schema-builders.ts';
-import { SELECTOR_MODES } from '../selector.ts';
+} from '../../../../resources/declared/schema.ts';
+import type { LabelSelectorRequirement } from '../../../../resources/generated/kinds.ts';
 
-export const string: Schema = { type: 'string' };
-export const integer: Schema = { type: 'integer' };
-export const boolean: Schema = { type: 'boolean' };
+/** The type of a spec whose defaults may be missing. */
+export type Spec<S extends v.GenericSchema> = FromJson<v.InferInput<S>>;
+
+/** The same with its defaults. */
+export type DefaultedSpec<S extends v.GenericSchema> = FromJson<v.InferOutput<S>>;
+
+/** Read-only, and without `undefined`, which JSON lacks. The core's selectors take mutable lists. */
+type FromJson<T> = T extends LabelSelectorRequirement[]
+  ? T
+  : T extends object
+    ? { readonly [K in keyof T]: FromJson<Exclude<T[K], undefined>> }
+    : T;
+
+export const SELECTOR_MODES = [
+  'one',
+  'all',
+  'fixed',
+  'fixed-percent',
+  'random-max-percent',
+] as const;
+
+export const string = v.string();
 export const strings = list(string);
 export const stringMap = map(string);
 
 /** An object with any fields: a status, or an embedded spec, which has the schema of its own kind. */
-export const anything: Schema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
+export const anything = anyObject();
 
 export const duration = about(
   'How long it lasts, such as 30s. Default: until it is deleted.',
   string,
 );
 
-const MODE: Fields = {
-  'mode!': about('How many of the matches are chosen.', choice(...SELECTOR_MODES)),
-  value: about('The number or percentage for the mode.', string),
-};
-
-export const POD_SELECTOR: Fields = {
+export const POD_SELECTOR = {
   'selector!': about(
     'The pods to choose from. Default: all in the namespace of the experiment.',
     object({
@@ -42,8 +56,10 @@ export const POD_SELECTOR: Fields = {
       podPhaseSelectors: strings,
       nodes: strings,
       nodeSelectors: stringMap,
+      // Names by namespace. With any of them, all other fields are ignored, as in Chaos Mesh.
       pods: map(strings),
     }),
   ),
-  ...MODE,
+  'mode!': about('How many of the matches are chosen.', choice(...SELECTOR_MODES)),
+  value: about('The number or percentage for the mode.', string),
 };

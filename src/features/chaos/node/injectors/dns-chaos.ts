@@ -7,7 +7,7 @@ import { dnsPlan } from '../../../../faults/dns/dns-plan.ts';
 import type { DnsCounter } from '../../../../faults/dns/wrong-answer.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { familyOf, ofFamily } from '../../../../lib/ip.ts';
-import type { DnsChaosSpec } from '../../kinds/dns-chaos.ts';
+import type { DnsChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { type ProxiedPod, withProxies } from './with-proxies.ts';
 
 const COUNTERS: readonly DnsCounter[] = ['queriesFailed', 'queriesAnsweredWrongly'];

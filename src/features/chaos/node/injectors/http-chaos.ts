@@ -3,7 +3,7 @@
 import type { HttpCounter } from '../../../../faults/http/http-fault.ts';
 import { httpPlan } from '../../../../faults/http/http-plan.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
-import type { HttpChaosSpec } from '../../kinds/http-chaos.ts';
+import type { HttpChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { withProxies } from './with-proxies.ts';
 
 const COUNTERS: readonly HttpCounter[] = ['requestsAborted', 'requestsDelayed', 'requestsChanged'];

@@ -6,12 +6,8 @@ import { applyPodFault, measurePodFault } from '../../../../faults/network/pod-f
 import { renewNetworkFault } from '../../../../faults/network/tables.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
-import {
-  type NetworkChaosSpec,
-  parsePercent,
-  parseRate,
-  withoutIgnored,
-} from '../../kinds/network-chaos.ts';
+import { parsePercent, parseRate, withoutIgnored } from '../../kinds/network-chaos.ts';
+import type { NetworkChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import type { Injector, InjectorContext, LocalTarget } from '../injector.ts';
 import { resolveExternalTargets } from './external-targets.ts';
 

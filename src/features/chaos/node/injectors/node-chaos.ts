@@ -11,7 +11,8 @@ import { messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { invariant, unreachable } from '../../../../lib/invariant.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import type { Counters, NodeOrder } from '../../kinds/injection.ts';
-import { drainNoteOf, type NodeChaosSpec } from '../../kinds/node-chaos.ts';
+import { drainNoteOf } from '../../kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
 import type { Injector, InjectorContext } from '../injector.ts';
 import { cutOf, measurePartition } from './node-partition.ts';
 

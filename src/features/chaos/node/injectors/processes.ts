@@ -15,8 +15,9 @@ import { sleep } from '../../../../lib/async.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { readProcessStat } from '../../../../lib/linux/process-stat.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
-import { type IOChaosSpec, ioFaultOf } from '../../kinds/io-chaos.ts';
-import { type TimeChaosSpec, timeFaultOf } from '../../kinds/time-chaos.ts';
+import { ioFaultOf } from '../../kinds/io-chaos.ts';
+import type { IOChaosSpec, TimeChaosSpec } from '../../kinds/schemas/pod-faults.ts';
+import { timeFaultOf } from '../../kinds/time-chaos.ts';
 import type { Injector, InjectorContext, LocalTarget } from '../injector.ts';
 import { containerOf } from './per-target.ts';
 

@@ -5,11 +5,12 @@ import { addToTally, tallyOf } from '../../../../faults/pods/tally.ts';
 import type { CompanionState } from '../../../../faults/types.ts';
 import { sleep } from '../../../../lib/async.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
-import { planStress, type StressChaosSpec } from '../../kinds/stress-chaos.ts';
+import type { StressChaosSpec } from '../../kinds/schemas/pod-faults.ts';
+import { planStress } from '../../kinds/stress-chaos.ts';
 import type { Injector } from '../injector.ts';
 import { containerOf, injectEach } from './per-target.ts';
 
-/** stress-ng refuses a bad argument within this time, so that its words reach the status. */
+/** stress-ng refuses a bad argument within this time, so that its message reaches the status. */
 const START_MS = 200;
 
 export const stressChaos: Injector = {

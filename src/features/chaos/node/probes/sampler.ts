@@ -64,7 +64,7 @@ export class Sampler {
     return this.#components.clock.monotonicMs() + this.#offsetMs;
   }
 
-  /** Beats quickly while a sample is under way: a late beat shows that this process stood still. */
+  /** Runs a fast timer while a sample is under way: a late tick shows that this process stalled. */
   #beat(): void {
     const nowMs = this.#nowMs();
     const { intervalMs } = this.#order;

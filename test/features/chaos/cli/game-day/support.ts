@@ -2,10 +2,10 @@
 
 import type {
   GameDay,
-  GameDaySpec,
   GameDayStatus,
   StepStatus,
 } from '../../../../../src/features/chaos/kinds/game-day.ts';
+import type { GameDaySpec } from '../../../../../src/features/chaos/kinds/schemas/game-day.ts';
 
 /** What a pod could answer to a probe. */
 export const HOSTILE = `</title><script>alert(1)</script><img src="x" onerror='x'>]]>&\u001b[2J\u0000\ud800\uffff`;

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
+import { canonicalJson } from '../../../../../agents/common/writes.ts';
 import type { KindName } from '../../../../../src/client/types.ts';
 import {
   createChaosDefinitionsController,
@@ -71,7 +72,7 @@ t.test('chaos definitions: the leader installs them once the level allows it', a
 });
 
 t.test('chaos definitions: a change after a release needs a new revision', async (t) => {
-  const text = JSON.stringify(ALL_CHAOS_KINDS.map(preinstalled));
+  const text = canonicalJson(ALL_CHAOS_KINDS.map(preinstalled));
   const digest = createHash('sha256').update(text).digest('hex').slice(0, 12);
-  t.same([REVISION, digest], [2, 'ea40e8aae897'], 'or existing clusters keep the old ones');
+  t.same([REVISION, digest], [2, '7e0196c9d7f7'], 'or existing clusters keep the old ones');
 });

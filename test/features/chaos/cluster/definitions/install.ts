@@ -1,12 +1,12 @@
 /** The chaos kinds for tests. */
 
 import type { Client } from '../../../../../src/client/types.ts';
+import { declarationOf } from '../../../../../src/features/chaos/kinds/declarations.ts';
 import {
   CHAOS_KINDS,
   type ChaosKind,
   INJECT_ANNOTATION,
 } from '../../../../../src/features/chaos/kinds/kinds.ts';
-import { definitionOf } from '../../../../../src/features/chaos/kinds/schemas/index.ts';
 import { PREINSTALLED_LABEL } from '../../../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../../../src/resources/generated/kinds.ts';
 
@@ -14,7 +14,7 @@ export const ALL_CHAOS_KINDS = Object.keys(CHAOS_KINDS) as ChaosKind[];
 
 /** A definition as the leader installs it. */
 export function preinstalled(kind: ChaosKind): CustomResourceDefinition {
-  const { metadata, ...rest } = structuredClone(definitionOf(kind));
+  const { metadata, ...rest } = structuredClone(declarationOf(kind).definition());
   return { ...rest, metadata: { ...metadata, labels: { [PREINSTALLED_LABEL]: '1' } } };
 }
 

@@ -12,9 +12,7 @@ import {
 } from '../../../../../src/features/chaos/cluster/game-day/worst-seconds.ts';
 import { joinSeconds } from '../../../../../src/features/chaos/cluster/probes/join-seconds.ts';
 import type {
-  GameDaySpec,
   GameDayStatus,
-  SteadyProbe,
   StepStatus,
 } from '../../../../../src/features/chaos/kinds/game-day.ts';
 import {
@@ -22,6 +20,10 @@ import {
   planGameDay,
 } from '../../../../../src/features/chaos/kinds/game-day-plan.ts';
 import type { ProbeSecond } from '../../../../../src/features/chaos/kinds/probes.ts';
+import type {
+  GameDaySpec,
+  SteadyProbe,
+} from '../../../../../src/features/chaos/kinds/schemas/game-day.ts';
 
 type Terms = Partial<GameDaySpec> & {
   readonly probe?: Partial<SteadyProbe>;

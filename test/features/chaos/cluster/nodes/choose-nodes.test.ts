@@ -3,7 +3,7 @@ import {
   chooseNodes,
   type NodeWorld,
 } from '../../../../../src/features/chaos/cluster/nodes/choose-nodes.ts';
-import type { NodeChaosSpec } from '../../../../../src/features/chaos/kinds/node-chaos.ts';
+import type { NodeChaosSpec } from '../../../../../src/features/chaos/kinds/schemas/node-chaos.ts';
 
 const ZONES = { a: 'east', b: 'east', c: 'west', d: 'west', e: 'north', worker: 'north' };
 

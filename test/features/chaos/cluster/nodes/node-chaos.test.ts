@@ -2,19 +2,17 @@
 
 import t, { type Test } from 'tap';
 import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-import type { KindName } from '../../../../../src/client/types.ts';
+
 import type { Voters } from '../../../../../src/features/chaos/cluster/nodes/choose-nodes.ts';
 import type { NodeChaosPorts } from '../../../../../src/features/chaos/cluster/nodes/ports.ts';
-import {
-  INJECTION_KIND,
-  type Injection,
-} from '../../../../../src/features/chaos/kinds/injection.ts';
-import { PAUSE_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
+import type { Injection } from '../../../../../src/features/chaos/kinds/injection.ts';
+import { CHAOS_KINDS, PAUSE_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
+
 import { pod } from '../../../../agents/cluster/support.ts';
 import { ChaosCluster, NODES } from '../support.ts';
 
 const KIND = 'NodeChaos';
-const INJECTIONS = INJECTION_KIND as KindName;
+const INJECTIONS = CHAOS_KINDS.Injection;
 const on = (...nodes: string[]) => ({ target: { nodes } });
 
 async function start(t: Test) {

@@ -15,7 +15,7 @@ import type { ProberComponents } from '../../../../../src/diagnostics/traffic/pr
 import type { Lease } from '../../../../../src/faults/lease.ts';
 import { partitionHost } from '../../../../../src/faults/network/host-partition.ts';
 import { readCounters } from '../../../../../src/faults/network/tables.ts';
-import type { NetworkChaosSpec } from '../../../../../src/features/chaos/kinds/network-chaos.ts';
+import type { NetworkChaosSpec } from '../../../../../src/features/chaos/kinds/schemas/pod-faults.ts';
 import type {
   InjectorContext,
   LocalTarget,

@@ -12,9 +12,10 @@ import type {
   Injection,
   InjectionSpec,
 } from '../../../../../src/features/chaos/kinds/injection.ts';
+import { CHAOS_KINDS } from '../../../../../src/features/chaos/kinds/kinds.ts';
 import { createChaosAgent } from '../../../../../src/features/chaos/node/chaos-agent.ts';
 import type { Injector } from '../../../../../src/features/chaos/node/injector.ts';
-import { type ChaosPorts, INJECTIONS } from '../../../../../src/features/chaos/node/ports.ts';
+import type { ChaosPorts } from '../../../../../src/features/chaos/node/ports.ts';
 import { systemClock as clock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
@@ -71,15 +72,15 @@ export async function order(client: Client, name: string, spec: Partial<Injectio
     ...spec,
   };
   const object = { apiVersion: 'skein.io/v1', kind: 'Injection', metadata: { name }, spec: whole };
-  return (await client.create(INJECTIONS, object as never)) as Injection;
+  return (await client.create(CHAOS_KINDS.Injection, object as never)) as Injection;
 }
 
 export function amend(client: Client, name: string, spec: Partial<InjectionSpec>) {
-  return client.patch(INJECTIONS, { name }, { type: 'merge', body: { spec } });
+  return client.patch(CHAOS_KINDS.Injection, { name }, { type: 'merge', body: { spec } });
 }
 
 export function injectionOf(client: Client, name: string): Injection | undefined {
-  return client.informer(INJECTIONS).get({ name }) as Injection | undefined;
+  return client.informer(CHAOS_KINDS.Injection).get({ name }) as Injection | undefined;
 }
 
 /** An injector whose fault is a file in `host` for each target. It counts its changes in `log`. */

@@ -1,7 +1,8 @@
 /** Joins the faults that failed with the weaknesses that can explain them. Pure. */
 
-import type { GameDay, GameDayFault, SteadyProbe, StepStatus } from '../../../kinds/game-day.ts';
-import type { PodSelector } from '../../../kinds/selector.ts';
+import type { GameDay, StepStatus } from '../../../kinds/game-day.ts';
+import type { GameDayFault, SteadyProbe } from '../../../kinds/schemas/game-day.ts';
+import type { PodSelector } from '../../../kinds/schemas/pod-faults.ts';
 import type { Advice } from '../report/report.ts';
 import { type Application, isHit, isSelected } from './application.ts';
 import { type Weakness, weaknessesOf } from './weaknesses.ts';

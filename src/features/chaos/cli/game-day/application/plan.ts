@@ -2,7 +2,8 @@
 
 import { SkeinError } from '../../../../../lib/errors.ts';
 import type { Service } from '../../../../../resources/generated/kinds.ts';
-import type { GameDay, GameDayFault, SteadyProbe } from '../../../kinds/game-day.ts';
+import type { GameDay } from '../../../kinds/game-day.ts';
+import type { GameDayFault, SteadyProbe } from '../../../kinds/schemas/game-day.ts';
 import { LEADER_FAULT, type LeftOut, NO_DEPENDENCIES } from '../report/report.ts';
 import {
   hasSelector,

@@ -1,6 +1,7 @@
 /** The report as one HTML page, which has no script and loads nothing. Pure. */
 
-import type { Cause, GameDayStatus, SteadyProbe, StepStatus } from '../../../kinds/game-day.ts';
+import type { Cause, GameDayStatus, StepStatus } from '../../../kinds/game-day.ts';
+import type { SteadyProbe } from '../../../kinds/schemas/game-day.ts';
 import { formatOffset, plotOf } from '../../../plots/game-day.ts';
 import { type Markup, markup, markupOf } from './markup.ts';
 import type { Advice, Report } from './report.ts';

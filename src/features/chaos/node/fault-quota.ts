@@ -8,11 +8,11 @@ const FAULTS_MAX = 12;
 /** `uid` is that of the Injection. */
 type Claimant = Pick<InjectionSpec, 'faultKind' | 'experiment'> & { readonly uid: string };
 
-export class Places {
+export class FaultQuota {
   /** The namespace, by the uid of the Injection. */
   readonly #held = new Map<string, string>();
 
-  /** Takes a place, or returns why there is none. May be repeated. */
+  /** Counts the fault, or returns why its namespace may have no more. Idempotent. */
   take(claimant: Claimant): string | undefined {
     const namespace = limitedNamespaceOf(claimant);
     const own = [...this.#held.values()].filter((one) => one === namespace);
@@ -23,7 +23,7 @@ export class Places {
     return undefined;
   }
 
-  /** For a fault that has its lease already, and so cannot be refused. */
+  /** Counts a fault that has its lease already, and so cannot be refused. */
   hold(claimant: Claimant): void {
     const namespace = limitedNamespaceOf(claimant);
     if (namespace !== undefined) this.#held.set(claimant.uid, namespace);

@@ -1,0 +1,9 @@
+/** Where proxies listen, and as which user. A proxy loads this, so it imports nothing. */
+
+/** Proxies of one kind in one pod. */
+export const SLOTS = 4;
+
+/** The user of the proxy in slot 0. systemd leaves this range unassigned. */
+export const FIRST_UID = 2_000_530_000;
+
+export const LOOPBACK = { IPv4: '127.0.0.1', IPv6: '::1' } as const;

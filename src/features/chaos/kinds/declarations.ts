@@ -1,0 +1,205 @@
+/** The declarations of the chaos kinds. Their definitions leave the status opaque. */
+
+import {
+  AGE_COLUMN,
+  type DeclaredKind,
+  declareCustomKind,
+  rootSchema,
+} from '../../../resources/declared/kind.ts';
+import { annotated, object, type Schema, toOpenApi } from '../../../resources/declared/schema.ts';
+import { CHAOS_MESH_VERSION } from '../../../resources/foreign/chaos-mesh.ts';
+import type { JSONSchemaProps } from '../../../resources/generated/kinds.ts';
+import type { ExperimentRecord } from './experiment-record.ts';
+import type { GameDay } from './game-day.ts';
+import type { Injection } from './injection.ts';
+import { CHAOS_KINDS, type ChaosKind, isOfChaosMesh } from './kinds.ts';
+import type { Schedule } from './schedule.ts';
+import { GAME_DAY } from './schemas/game-day.ts';
+import { NODE_CHAOS, type NodeChaosSpec } from './schemas/node-chaos.ts';
+import { SCHEDULE, STATUS_CHECK, WORKFLOW } from './schemas/orchestration.ts';
+import * as faults from './schemas/pod-faults.ts';
+import { anything, string } from './schemas/shared.ts';
+import type { Experiment } from './status.ts';
+import type { StatusCheck } from './status-check.ts';
+import type { Workflow } from './workflow.ts';
+
+// The types hold for objects that admission has checked, for which `isAdmitted` is true.
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [CHAOS_KINDS.PodChaos]: Experiment<faults.PodChaosSpec>;
+    [CHAOS_KINDS.NetworkChaos]: Experiment<faults.NetworkChaosSpec>;
+    [CHAOS_KINDS.StressChaos]: Experiment<faults.StressChaosSpec>;
+    [CHAOS_KINDS.DNSChaos]: Experiment<faults.DnsChaosSpec>;
+    [CHAOS_KINDS.HTTPChaos]: Experiment<faults.HttpChaosSpec>;
+    [CHAOS_KINDS.IOChaos]: Experiment<faults.IOChaosSpec>;
+    [CHAOS_KINDS.TimeChaos]: Experiment<faults.TimeChaosSpec>;
+    [CHAOS_KINDS.NodeChaos]: Experiment<NodeChaosSpec>;
+    [CHAOS_KINDS.Schedule]: Schedule;
+    [CHAOS_KINDS.Workflow]: Workflow;
+    [CHAOS_KINDS.StatusCheck]: StatusCheck;
+    [CHAOS_KINDS.GameDay]: GameDay;
+    [CHAOS_KINDS.ExperimentRecord]: ExperimentRecord;
+    [CHAOS_KINDS.Injection]: Injection;
+  }
+}
+
+type KindSchema = {
+  readonly description: string;
+  readonly spec: Schema;
+  /** JSON paths by heading. The age follows. */
+  readonly columns: Readonly<Record<string, string>>;
+  /** Chaos Mesh writes the status of its other kinds with the object. */
+  readonly hasStatusSubresource?: true;
+  readonly isClusterScoped?: true;
+  readonly selectableField?: string;
+};
+
+const condition = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
+
+const VERDICT = { Verdict: '.status.verdict.outcome' };
+const TIMED = { Duration: '.spec.duration', Phase: '.status.phase', Effect: '.status.effect' };
+const ACTING = { Action: '.spec.action', ...TIMED };
+
+const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
+  PodChaos: {
+    description: 'Kills pods or containers, or makes pods fail.',
+    spec: faults.POD_CHAOS,
+    columns: ACTING,
+  },
+  NetworkChaos: {
+    description: 'Disturbs the packets of pods.',
+    spec: faults.NETWORK_CHAOS,
+    columns: ACTING,
+  },
+  StressChaos: {
+    description: 'Uses up the CPU or memory of containers.',
+    spec: faults.STRESS_CHAOS,
+    columns: TIMED,
+  },
+  DNSChaos: {
+    description: 'Gives pods errors or wrong addresses for DNS names.',
+    spec: faults.DNS_CHAOS,
+    columns: ACTING,
+  },
+  HTTPChaos: {
+    description: 'Aborts, delays or changes the HTTP requests of pods.',
+    spec: faults.HTTP_CHAOS,
+    columns: TIMED,
+  },
+  IOChaos: {
+    description: 'Disturbs the file operations of containers.',
+    spec: faults.IO_CHAOS,
+    columns: ACTING,
+  },
+  TimeChaos: {
+    description: 'Shifts the clocks of containers.',
+    spec: faults.TIME_CHAOS,
+    columns: TIMED,
+  },
+  Schedule: {
+    description: 'Creates an experiment, a Workflow or a GameDay again and again.',
+    spec: SCHEDULE,
+    columns: { Schedule: '.spec.schedule', Type: '.spec.type', Last: '.status.time', ...VERDICT },
+  },
+  Workflow: {
+    description: 'Runs experiments in series and in parallel.',
+    spec: WORKFLOW,
+    columns: { Accomplished: condition('Accomplished'), Aborted: condition('Aborted'), ...VERDICT },
+    hasStatusSubresource: true,
+  },
+  StatusCheck: {
+    description: 'Checks an application over HTTP.',
+    spec: STATUS_CHECK,
+    columns: {
+      Completed: condition('Completed'),
+      Failed: condition('FailureThresholdExceed'),
+      ...VERDICT,
+    },
+    hasStatusSubresource: true,
+  },
+  NodeChaos: {
+    description: 'Disturbs nodes.',
+    spec: NODE_CHAOS,
+    columns: ACTING,
+    hasStatusSubresource: true,
+    isClusterScoped: true,
+  },
+  GameDay: {
+    description: 'Runs faults against a steady state, and gives a verdict.',
+    spec: GAME_DAY,
+    columns: {
+      Phase: '.status.phase',
+      ...VERDICT,
+      Reason: '.status.verdict.reason',
+    },
+    hasStatusSubresource: true,
+  },
+  ExperimentRecord: {
+    description: 'The targets that an experiment has chosen and hit. Only Skein writes it.',
+    spec: anything,
+    columns: {},
+    isClusterScoped: true,
+  },
+  Injection: {
+    description: "One node's part of an experiment. Only Skein writes it.",
+    spec: object({ 'nodeName!': string }),
+    columns: {
+      Node: '.spec.nodeName',
+      Fault: '.spec.faultKind',
+      Experiment: '.spec.experiment.name',
+      Ended: '.status.ended',
+    },
+    hasStatusSubresource: true,
+    isClusterScoped: true,
+    selectableField: '.spec.nodeName',
+  },
+};
+
+/** The schema of a kind's spec, in which fields that it does not name are unknown. */
+export function specSchemaOf(kind: ChaosKind): JSONSchemaProps {
+  return toOpenApi(KINDS[kind].spec);
+}
+
+/** Declares a kind. */
+export function declarationOf(kind: ChaosKind): DeclaredKind {
+  const { description, spec, columns, selectableField, ...traits } = KINDS[kind];
+  const printed = Object.entries(columns).map(([name, jsonPath]) => ({
+    name,
+    type: 'string',
+    jsonPath,
+  }));
+  const declared = declareCustomKind({
+    name: CHAOS_KINDS[kind],
+    kind,
+    version: isOfChaosMesh(kind) ? CHAOS_MESH_VERSION : 'v1',
+    scope: traits.isClusterScoped ? 'Cluster' : 'Namespaced',
+    schema: rootSchema(description, {
+      'spec!': annotated(keepingUnknown(specSchemaOf(kind)), spec),
+      status: anything,
+    }),
+    columns: [...printed, AGE_COLUMN],
+  });
+  const definition = () => {
+    const built = declared.definition();
+    if (!traits.isClusterScoped) built.spec.names.categories = ['chaos'];
+    for (const version of built.spec.versions) {
+      if (!traits.hasStatusSubresource) version.subresources = {};
+      if (selectableField) version.selectableFields = [{ jsonPath: selectableField }];
+    }
+    return built;
+  };
+  return { ...declared, definition };
+}
+
+/** Pruned, a misspelt selector would match every pod. Admission refuses what is unknown instead. */
+function keepingUnknown(schema: JSONSchemaProps): JSONSchemaProps {
+  const { properties, items } = schema;
+  if (items !== undefined) return { ...schema, items: keepingUnknown(items as JSONSchemaProps) };
+  if (properties === undefined) return schema;
+  const fields = Object.entries(properties).map(([name, field]) => [name, keepingUnknown(field)]);
+  return {
+    ...schema,
+    'x-kubernetes-preserve-unknown-fields': true,
+    properties: Object.fromEntries(fields),
+  };
+}
