@@ -7,7 +7,7 @@ import { definitionOf } from '../../agents/cluster/gateway-definitions/definitio
 import { definitionsOf, DEFINITIONS as OWN_DEFINITIONS } from '../../scripts/lib/definitions.ts';
 import { INJECT_ANNOTATION } from '../../src/features/chaos/kinds/kinds.ts';
 import { CHART_KINDS } from '../../src/features/charts/kinds/index.ts';
-import { definitionOf as multiclusterDefinitionOf } from '../../src/features/fleet/cluster/services/cluster/definitions.ts';
+import { SERVICE_EXPORTS } from '../../src/features/fleet/kinds/multicluster.ts';
 import {
   CLASS_KIND,
   CONTENT_KIND,
@@ -39,7 +39,7 @@ t.test('docs: kubectl applies the manifests of the guides without a warning', as
     await api.create(DEFINITIONS, kind.definition());
   for (const definition of Object.values({ ...OWN_DEFINITIONS, ...CHART_DEFINITIONS }))
     await api.create(DEFINITIONS, definition);
-  await api.create(DEFINITIONS, multiclusterDefinitionOf('ServiceExport'));
+  await api.create(DEFINITIONS, SERVICE_EXPORTS.definition());
   await api.kubectl(['annotate', 'namespaces', '--all', `${INJECT_ANNOTATION}=enabled`]);
   await api.create('/apis/networking.k8s.io/v1/ingressclasses', {
     metadata: {

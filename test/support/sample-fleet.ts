@@ -1,8 +1,8 @@
 /** Sites and a Bundle as a hub stores them, for the tests of what shows them. */
 
-import { BUNDLE_DEFINITION } from '../../src/features/fleet/kinds/bundle-definition.ts';
+import { BUNDLES } from '../../src/features/fleet/kinds/bundle.ts';
 import { sequenceOf } from '../../src/features/fleet/kinds/bundle-sequence.ts';
-import { SITE_DEFINITION } from '../../src/features/fleet/kinds/site-definition.ts';
+import { SITES } from '../../src/features/fleet/kinds/site.ts';
 import { type SiteSummary, SUMMARY_REPORT } from '../../src/features/fleet/kinds/summary.ts';
 import { type putDefinitions, putObject } from './stored-definitions.ts';
 
@@ -54,7 +54,7 @@ export function sampleSite(
   };
   const fault = offlineSince
     ? { reason: 'Offline', message: 'it is offline; check its link' }
-    : SUMMARY_REPORT.fault(summary);
+    : SUMMARY_REPORT.fault?.(summary);
   const lastTransitionTime = offlineSince ?? LONG_AGO;
   return {
     ...named('Site', `shop-${n}`, { region: n % 2 ? 'south' : 'north' }),
@@ -92,4 +92,4 @@ export async function storeFleet(
   while (puts.length > 0) await store.transact({ checks: [], operations: puts.splice(0, BATCH) });
 }
 
-export const HUB_DEFINITIONS = [SITE_DEFINITION, BUNDLE_DEFINITION];
+export const HUB_DEFINITIONS = [SITES.definition(), BUNDLES.definition()];

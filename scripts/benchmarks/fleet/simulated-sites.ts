@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetchContent } from '../../../src/features/fleet/cluster/common/revision-fetch.ts';
-import { SERVICES_ASSIGNMENT } from '../../../src/features/fleet/cluster/services/sections.ts';
 import { SiteSession } from '../../../src/features/fleet/cluster/sites/site/site-session.ts';
 import type { FleetToken } from '../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
 import { HUB_ADDRESSES } from '../../../src/features/fleet/cluster/sites/wire/protocol.ts';
@@ -12,6 +11,7 @@ import {
   BUNDLE_REPORTS,
   type BundleState,
 } from '../../../src/features/fleet/kinds/bundle-sections.ts';
+import { SERVICES_ASSIGNMENT } from '../../../src/features/fleet/kinds/services.ts';
 import { SUMMARY_REPORT } from '../../../src/features/fleet/kinds/summary.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { systemClock as clock } from '../../../src/lib/clock.ts';

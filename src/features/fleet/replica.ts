@@ -5,7 +5,7 @@ import type { ReplicaHost } from '../../extension/host.ts';
 import { FLEET_PLUGINS } from './api/admission.ts';
 import { createFleetControllers } from './cluster/fleet-controllers.ts';
 import { ROLES } from './roles.ts';
-import { HubEntrance } from './wiring/hub-entrance.ts';
+import { HubListener } from './wiring/hub-listener.ts';
 import { membershipRoutes } from './wiring/membership-routes.ts';
 import type { SiteRouter } from './wiring/site-router.ts';
 
@@ -13,18 +13,18 @@ export const replica: ReplicaExtension = {
   roles: ROLES,
   admission: FLEET_PLUGINS,
   start(host) {
-    const entrance = new HubEntrance({ ...host.core, ...host.shared }, host.config);
-    host.stops.add('fleet port', () => entrance.stop());
+    const listener = new HubListener({ ...host.core, ...host.shared }, host.config);
+    host.stops.add('fleet port', () => listener.stop());
     let router: Promise<SiteRouter> | undefined;
     const siteRouter = () => (router ??= loadSiteRouter(host));
     return {
-      problems: { fleet: () => entrance.problem() },
+      problems: { fleet: () => listener.problem() },
       openSite: async (...call) => (await siteRouter()).open(...call),
       controlRoutes: membershipRoutes(host, host.client),
       controllers: ({ deps, orders }) =>
         createFleetControllers(deps, async (term) =>
           (await import('./wiring/fleet-ports.ts')).fleetPorts(host, {
-            port: entrance.port,
+            port: listener.port,
             access: await siteRouter(),
             leader: { orders, term },
           }),

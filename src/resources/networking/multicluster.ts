@@ -1,38 +1,4 @@
-/** ServiceExport and ServiceImport of the Multi-Cluster Services API (KEP-1645). Pure. */
-
-import type { Condition, ServiceSpec } from '../generated/kinds.ts';
-import type { KubeObject } from '../types.ts';
-
-export type ServiceExport = KubeObject & {
-  readonly spec?: {
-    readonly exportedLabels?: Readonly<Record<string, string>>;
-    readonly exportedAnnotations?: Readonly<Record<string, string>>;
-  };
-  readonly status?: { readonly conditions?: readonly Condition[] };
-};
-
-export type ServiceImport = KubeObject & {
-  readonly spec: Pick<
-    ServiceSpec,
-    | 'ports'
-    | 'sessionAffinity'
-    | 'sessionAffinityConfig'
-    | 'ipFamilies'
-    | 'internalTrafficPolicy'
-    | 'trafficDistribution'
-  > & { readonly type: 'ClusterSetIP' | 'Headless'; readonly ips?: readonly string[] | undefined };
-  readonly status?: {
-    readonly clusters?: readonly { readonly cluster: string }[];
-    readonly conditions?: readonly Condition[];
-  };
-};
-
-export const MULTICLUSTER_GROUP = 'multicluster.x-k8s.io';
-/** The name of each kind's definition. */
-export const MULTICLUSTER_KINDS = {
-  ServiceExport: `serviceexports.${MULTICLUSTER_GROUP}`,
-  ServiceImport: `serviceimports.${MULTICLUSTER_GROUP}`,
-};
+/** What nodes know of Services across clusters (KEP-1645), which the fleet imports. Pure. */
 
 export const CLUSTERSET_DOMAIN = 'clusterset.local';
 /** The name of the import, on the ServiceImports, Services and EndpointSlices that Skein derives. */

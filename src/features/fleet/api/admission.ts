@@ -4,7 +4,7 @@ import { type AdmissionPlugin, refuse, writing } from '../../../api/admission/ty
 import { barrier } from '../../../api/objects/freshness.ts';
 import { HUB_KEY_SECRET } from '../../../membership/hub-key.ts';
 import { resourcePrefix } from '../../../store/keys.ts';
-import { SITE_KEY_SECRET } from '../kinds/hub.ts';
+import { SITE_KEY_SECRET } from '../kinds/names.ts';
 
 const GROUP = 'skein.io';
 /** What the loss of all objects would do, by their plural. */

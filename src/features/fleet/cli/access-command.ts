@@ -3,9 +3,12 @@
 import type { Command } from 'commander';
 import { localCommand } from '../../../cli/arguments.ts';
 import { askKubectl, kubectlFlagsOf, withKubeconfig } from '../../../cli/cluster-access.ts';
+import type { KindName } from '../../../client/types.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { HUB_USERS, HUB_USERS_BINDING, hubUsersBinding } from '../kinds/access.ts';
-import { HUB_NAME, HUBS } from '../kinds/hub.ts';
+import { HUB_NAME } from '../kinds/names.ts';
+
+const HUBS = 'hubs.skein.io' satisfies KindName;
 
 export function addAccessCommand(fleet: Command): void {
   const summary = "at a site: let the hub's users in with a ClusterRole, or shut them out";

@@ -6,9 +6,14 @@ import { say, sayAside } from '../../../cli/output.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
 import { WITNESS_NOT_UPGRADED } from '../../maintenance/index.ts';
-import { type Bundle, type BundleStatus, SITE_COUNTS, sourceOf } from '../kinds/bundle.ts';
+import {
+  type Bundle,
+  type BundleStatus,
+  SITE_COUNTS,
+  type SiteCounts,
+  sourceOf,
+} from '../kinds/bundle.ts';
 import { revisionName } from '../kinds/bundle-revision.ts';
-import type { ReportedSite } from '../kinds/site-facts.ts';
 import type { BundleApi } from './bundle-api.ts';
 import type { WaitFlags } from './rollout-flags.ts';
 
@@ -69,7 +74,7 @@ async function warnOfWitnesses(api: BundleApi): Promise<void> {
     warn(`it is unknown whether a site has left its witness out: ${messageOf(error)}`);
     return [];
   });
-  for (const { metadata, status } of sites as ReportedSite[]) {
+  for (const { metadata, status } of sites) {
     const report = status?.bundles?.find(({ name }) => name === api.name);
     if (report?.reason === WITNESS_NOT_UPGRADED)
       warn(`site ${metadata.name} has left a witness out: ${report.message}`);
@@ -90,7 +95,7 @@ function hasSucceeded({ phase, sites, conditions: [healthy] = [] }: BundleStatus
 }
 
 function describeCounts({ sites, progress }: BundleStatus): string {
-  const others = SITE_COUNTS.filter(
+  const others = (Object.keys(SITE_COUNTS.entries) as (keyof SiteCounts)[]).filter(
     (name) => name !== 'selected' && name !== 'ready' && sites?.[name],
   );
   return [`${progress} sites ready`, ...others.map((name) => `${sites?.[name]} ${name}`)].join(

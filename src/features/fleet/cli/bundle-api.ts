@@ -5,10 +5,14 @@ import { askKubectl, type KubeconfigFlags, kubectlFlagsOf } from '../../../cli/c
 import { SkeinError } from '../../../lib/errors.ts';
 import { parseJson } from '../../../lib/exact-json.ts';
 import { CONFIRM_REMOVAL, confirmationsOf } from '../../../resources/common/removal.ts';
-import type { Bundle, BundleSpec } from '../kinds/bundle.ts';
+import {
+  BUNDLE_NAME_PATTERN,
+  BUNDLE_NAME_RULE,
+  type Bundle,
+  type BundleSpec,
+} from '../kinds/bundle.ts';
 import { isForSites } from '../kinds/bundle-confirmations.ts';
 import { canonicalText } from '../kinds/bundle-content.ts';
-import { BUNDLE_NAME_PATTERN, BUNDLE_NAME_RULE } from '../kinds/bundle-definition.ts';
 import type { BundleRevision } from '../kinds/bundle-revision.ts';
 import type { Site } from '../kinds/site.ts';
 

@@ -7,7 +7,6 @@ import type { CarriedImage } from '../kinds/artifacts.ts';
 import type { Bundle, BundleSpec } from '../kinds/bundle.ts';
 import { advanceToken } from '../kinds/bundle-confirmations.ts';
 import { type BundleContent, canonicalText } from '../kinds/bundle-content.ts';
-import type { BundleReport } from '../kinds/bundle-sections.ts';
 import { labelChangesOf } from '../kinds/label-changes.ts';
 import type { Site } from '../kinds/site.ts';
 import { objectNamesOf } from '../wiring/bundle-preview.ts';
@@ -34,7 +33,7 @@ const NAMES_SHOWN_MAX = 5;
 export function sitesWith(name: string, old: Bundle | undefined, sites: readonly Site[]): Site[] {
   // After a restore, the selector and the labels may be older than what sites were given.
   const mayBeOutdated = old === undefined || Boolean(old.status?.sites?.ahead);
-  const reportsIt = ({ status }: Site<{ bundles: readonly BundleReport[] }>) =>
+  const reportsIt = ({ status }: Site) =>
     status?.bundles?.some((one) => one.name === name && one.state !== 'Removed');
   return sites.filter(
     (site) =>
@@ -44,11 +43,7 @@ export function sitesWith(name: string, old: Bundle | undefined, sites: readonly
 }
 
 /** True if a later revision is held, and all sites that run the Bundle still run `revision`. */
-export function undoesHeldChange(
-  name: string,
-  revision: string,
-  sites: readonly Site<{ bundles: readonly BundleReport[] }>[],
-): boolean {
+export function undoesHeldChange(name: string, revision: string, sites: readonly Site[]): boolean {
   const reports = sites
     .flatMap(({ status }) => status?.bundles ?? [])
     .filter((one) => one.name === name && one.applied !== undefined);
@@ -97,7 +92,7 @@ export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec):
   return losses;
 }
 
-/** The words by which hub and sites learn of the user's consent; undefined if the old ones stay. */
+/** The confirmations that tell hub and sites of the user's consent; undefined if the old ones stay. */
 export function confirmationsFor(
   old: Bundle | undefined,
   { spec, revision, dropped, hasConsent }: Change,

@@ -4,15 +4,23 @@ import { parseJson } from '../../../lib/exact-json.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import { readYaml } from '../../../lib/read-yaml.ts';
-import { object, type Schema, text } from '../../../resources/apiextensions/schema-builders.ts';
 import { fieldErrorText } from '../../../resources/common/field-errors.ts';
 import { type LabelOperator, parseLabelSelector } from '../../../resources/common/labels.ts';
 import { applyDefaults } from '../../../resources/custom/defaults.ts';
 import { compileSchema } from '../../../resources/custom/schema.ts';
 import { validateValue } from '../../../resources/custom/validate.ts';
-import type { LabelSelector } from '../../../resources/generated/kinds.ts';
-import type { BundleSpec, RolloutPolicy, Settings, Values, Wave } from '../kinds/bundle.ts';
-import { BUNDLE_SPEC_SCHEMA, SELECTOR, SETTINGS_FIELDS } from '../kinds/bundle-definition.ts';
+import { object, text, toOpenApi } from '../../../resources/declared/schema.ts';
+import type { JSONSchemaProps, LabelSelector } from '../../../resources/generated/kinds.ts';
+import {
+  BUNDLE_SPEC_SCHEMA,
+  type BundleSpec,
+  type RolloutPolicy,
+  SELECTOR,
+  SETTINGS_FIELDS,
+  type Settings,
+  type Values,
+  type Wave,
+} from '../kinds/bundle.ts';
 import { checkSettings } from '../kinds/bundle-request.ts';
 import { invalid } from './bundle-api.ts';
 import type { RolloutFlags } from './rollout-flags.ts';
@@ -23,13 +31,16 @@ export type SettingsFile = Settings & {
   readonly releaseName?: string;
 };
 
-const FILE_SCHEMA = object({
-  name: text(1, 253),
-  namespace: text(1, 63),
-  releaseName: text(1, 53),
-  selector: SELECTOR,
-  ...SETTINGS_FIELDS,
-});
+const SPEC_SCHEMA = toOpenApi(BUNDLE_SPEC_SCHEMA);
+const FILE_SCHEMA = toOpenApi(
+  object({
+    name: text(1, 253),
+    namespace: text(1, 63),
+    releaseName: text(1, 53),
+    selector: SELECTOR,
+    ...SETTINGS_FIELDS,
+  }),
+);
 const VALUE = /^([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
 const VALUE_FOR_SOME = /^([^:]+):([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
 const OPERATORS: Partial<Record<LabelOperator, string>> = {
@@ -62,8 +73,8 @@ export function parseFields(bytes: Uint8Array, expected: string): Values {
 /** The spec as the API would store it. Throws with the field. */
 export function completeSpec(fields: object): BundleSpec {
   const spec = parseJson(JSON.stringify(fields)) as BundleSpec;
-  applyDefaults(spec, compileSchema(BUNDLE_SPEC_SCHEMA));
-  validate(spec, BUNDLE_SPEC_SCHEMA);
+  applyDefaults(spec, compileSchema(SPEC_SCHEMA));
+  validate(spec, SPEC_SCHEMA);
   return spec;
 }
 
@@ -158,11 +169,13 @@ function waveOf(written: string): Wave {
 }
 
 /** Expands selectors in text form, drops fields without a value, and refuses unknown ones. */
-function normalize(value: unknown, schema: Schema, path: string): unknown {
-  if (typeof value === 'string' && schema.properties === SELECTOR.properties)
-    return selectorOf(value, path);
+function normalize(value: unknown, schema: JSONSchemaProps, path: string): unknown {
+  const isSelector = schema.properties?.['matchLabels'] !== undefined;
+  if (typeof value === 'string' && isSelector) return selectorOf(value, path);
   if (Array.isArray(value) && schema.items)
-    return value.map((item, index) => normalize(item, schema.items as Schema, `${path}[${index}]`));
+    return value.map((item, index) =>
+      normalize(item, schema.items as JSONSchemaProps, `${path}[${index}]`),
+    );
   const { properties } = schema;
   if (!isRecord(value) || properties === undefined) return value;
   const known = Object.keys(properties);
@@ -173,14 +186,14 @@ function normalize(value: unknown, schema: Schema, path: string): unknown {
         `${field}: unknown field${didYouMean(key, known) || `; expected ${known.join(', ')}`}`,
       );
     // An empty matchLabels would select every site.
-    if (inner === null && properties === SELECTOR.properties)
+    if (inner === null && isSelector)
       throw invalid(`${field}: it is empty; to select every site, write "selector: all"`);
     return inner === null ? [] : [[key, normalize(inner, properties[key] ?? {}, field)]];
   });
   return Object.fromEntries(entries);
 }
 
-function validate(value: object, schema: Schema): void {
+function validate(value: object, schema: JSONSchemaProps): void {
   const [error] = validateValue(value, compileSchema(schema), '');
   if (error) throw invalid(fieldErrorText(error));
 }

@@ -9,10 +9,11 @@ import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { BundleReport } from '../kinds/bundle-sections.ts';
 import { roundOf } from '../kinds/bundle-sequence.ts';
+import { CONNECTED } from '../kinds/conditions.ts';
 import type { Hub } from '../kinds/hub.ts';
-import { CONNECTED } from '../kinds/site.ts';
+import type { Site } from '../kinds/site.ts';
 import type { SiteBundle } from '../kinds/site-bundle.ts';
-import { factsOf, type ReportedSite } from '../kinds/site-facts.ts';
+import { factsOf } from '../kinds/site-facts.ts';
 import type { SiteSummary } from '../kinds/summary.ts';
 
 /** Its content and values may be secret. */
@@ -20,7 +21,7 @@ export type BundleOutline = Pick<Bundle, 'metadata' | 'status'>;
 
 /** A cluster may be a hub, a site, or both. */
 export type FleetStatus = {
-  readonly sites: readonly ReportedSite[];
+  readonly sites: readonly Site[];
   readonly bundles: readonly BundleOutline[];
   readonly hub?: Hub;
   readonly siteBundles?: readonly SiteBundle[];
@@ -51,7 +52,7 @@ export function describeFleet(
   ]);
 }
 
-export function describeSite(site: ReportedSite, nowMs: number): string {
+export function describeSite(site: Site, nowMs: number): string {
   const { summary, bundles = [] } = site.status ?? {};
   const labels = Object.entries(site.metadata.labels ?? {}).map((pair) => pair.join('='));
   return print([
@@ -66,7 +67,7 @@ export function describeSite(site: ReportedSite, nowMs: number): string {
 }
 
 /** `sites` are those that it selects, or that still have it. */
-export function describeBundle(bundle: BundleOutline, sites: readonly ReportedSite[]): string {
+export function describeBundle(bundle: BundleOutline, sites: readonly Site[]): string {
   const rows = sites.map((site) => {
     const report = site.status?.bundles?.find(({ name }) => name === bundle.metadata.name);
     return [markedName(site), ...rolloutCells(bundle, site, report)];
@@ -102,7 +103,7 @@ function ownBlocks(hub: Hub, bundles: readonly SiteBundle[]): Lines[] {
   ];
 }
 
-function siteTable(sites: readonly ReportedSite[], nowMs: number): Lines {
+function siteTable(sites: readonly Site[], nowMs: number): Lines {
   const ago = (time: string | undefined) => (time ? `${ageOf(time, nowMs)} ago` : 'never');
   const rows = sites.map((site) => {
     const { summary, bundles = [], version, lastContactTime } = site.status ?? {};
@@ -124,7 +125,7 @@ function siteTable(sites: readonly ReportedSite[], nowMs: number): Lines {
 }
 
 /** What to do about the first site that a restored hub refuses. */
-function readmissionLines(sites: readonly ReportedSite[]): Lines {
+function readmissionLines(sites: readonly Site[]): Lines {
   const first = sites.find(
     ({ status }) => status?.readmission === 'Pending' || status?.laterLabels,
   );
@@ -165,7 +166,7 @@ function reportCells(report: BundleReport | undefined): Cell[] {
 /** A site's state may be that of another revision than the hub's, and Ready would read as done. */
 function rolloutCells(
   { status }: BundleOutline,
-  { metadata }: ReportedSite,
+  { metadata }: Site,
   report: BundleReport | undefined,
 ): Cell[] {
   const facts = [report?.applied, driftOf(report)];
@@ -186,23 +187,23 @@ function rolloutCells(
   return reportCells(report);
 }
 
-function conditionLines({ status }: ReportedSite | BundleOutline): Lines {
+function conditionLines({ status }: Site | BundleOutline): Lines {
   return (status?.conditions ?? []).map(
     (one) => `${one.type}: ${one.status}${one.message ? `: ${one.message}` : ''}`,
   );
 }
 
-function faultOf(object: Hub | ReportedSite | BundleOutline): Lines {
+function faultOf(object: Hub | Site | BundleOutline): Lines {
   const healthy = findCondition(object, 'Healthy');
   const faults = healthy?.status === 'False' ? [healthy, findCondition(object, REMOVAL_HELD)] : [];
   return faults.flatMap((one) => (one ? `${object.metadata.name}: ${one.message}` : []));
 }
 
-function markedName(site: ReportedSite): string {
+function markedName(site: Site): string {
   return factsOf(site).isConnected ? site.metadata.name : `${site.metadata.name}${OLD_MARK}`;
 }
 
-function footnote(sites: readonly ReportedSite[]): Lines {
+function footnote(sites: readonly Site[]): Lines {
   if (sites.every((site) => factsOf(site).isConnected)) return [];
   return [`${OLD_MARK} is offline: what it has reported is as old as its last contact.`];
 }

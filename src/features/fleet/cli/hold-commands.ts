@@ -3,8 +3,10 @@
 import type { Command } from 'commander';
 import { localCommand } from '../../../cli/arguments.ts';
 import { askKubectl, kubectlFlagsOf, withKubeconfig } from '../../../cli/cluster-access.ts';
+import type { KindName } from '../../../client/types.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { SITE_BUNDLES } from '../kinds/site-bundle.ts';
+
+const SITE_BUNDLES = 'sitebundles.skein.io' satisfies KindName;
 
 export function addHoldCommands(fleet: Command): void {
   const add = (name: string, summary: string, hold: boolean) =>

@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import { localCommand, oneOf } from '../../../cli/arguments.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import type { JoinOrder } from '../kinds/membership.ts';
-import { SERVICE_SHARING } from '../kinds/services.ts';
+import { SERVICE_SHARING } from '../kinds/names.ts';
 import {
   addLabels,
   addValues,

@@ -11,9 +11,9 @@ import {
   siteName,
   withKubeconfig,
 } from '../../../cli/cluster-access.ts';
+import type { KindName } from '../../../client/types.ts';
 import { isSiteServer, SITES_DOMAIN, sitePath } from '../../../contracts/site-access.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { SITES } from '../kinds/site.ts';
 
 type Flags = KubeconfigFlags & { readonly selector?: string; readonly prefix?: string };
 
@@ -23,6 +23,7 @@ type View = {
   readonly contexts: readonly [{ readonly context: { readonly user: string } }];
 };
 
+const SITES = 'sites.skein.io' satisfies KindName;
 const EXAMPLES = `
 Examples:
   skein fleet kubeconfig                    all sites of the current context's hub

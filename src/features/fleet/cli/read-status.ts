@@ -6,8 +6,9 @@ import { SkeinError } from '../../../lib/errors.ts';
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Hub } from '../kinds/hub.ts';
+import type { Site } from '../kinds/site.ts';
 import type { SiteBundle } from '../kinds/site-bundle.ts';
-import { factsOf, type ReportedSite } from '../kinds/site-facts.ts';
+import { factsOf } from '../kinds/site-facts.ts';
 import {
   type BundleOutline,
   describeBundle,
@@ -70,7 +71,7 @@ export async function readStatus(
       '--selector and --unhealthy choose among sites; leave them out, or the name',
     );
   }
-  const site = await find<ReportedSite>(flags, 'sites', name);
+  const site = await find<Site>(flags, 'sites', name);
   if (!site)
     throw absent(`Site ${name}; ${LIST_ALL}. For a Bundle: skein fleet status bundle/${name}`);
   return isJson ? toJson({ site }) : describeSite(site, Date.now());
@@ -102,15 +103,15 @@ async function readFleet(
 async function readSites(
   flags: KubeconfigFlags,
   { selector, unhealthy }: StatusQuestion,
-): Promise<ReportedSite[]> {
-  const sites = await list<ReportedSite>(flags, 'sites', selector);
+): Promise<Site[]> {
+  const sites = await list<Site>(flags, 'sites', selector);
   const { compare } = new Intl.Collator('en', { numeric: true });
   return sites
     .filter((site) => !unhealthy || factsOf(site).isUnhealthy)
     .sort((a, b) => compare(a.metadata.name, b.metadata.name));
 }
 
-function concerns({ metadata, spec }: Bundle, site: ReportedSite): boolean {
+function concerns({ metadata, spec }: Bundle, site: Site): boolean {
   const hasIt = site.status?.bundles?.some(({ name }) => name === metadata.name);
   return hasIt || matchesLabelSelector(spec.selector, site.metadata.labels ?? {});
 }

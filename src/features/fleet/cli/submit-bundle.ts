@@ -89,7 +89,7 @@ function specOf(submission: Submission, flags: RolloutFlags, old: Bundle | undef
     ? selectorOf(flags.to.join(','), '--to')
     : (submission.selector ?? old?.spec.selector);
   if (selector === undefined) throw invalid('choose the sites, with --to region=north or --to all');
-  // At a restored hub even the spec that it has is news to the sites.
+  // At a restored hub even an unchanged spec differs from what the sites run.
   const isRetry = flags.retry || Boolean(old?.status?.sites?.ahead);
   const { namespace, releaseName } = old?.spec.content ?? {};
   return completeSpec({

@@ -5,9 +5,13 @@ import { createReadStream } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { askKubectl, kubectlFlagsOf, usesKubeconfig } from '../../../cli/cluster-access.ts';
-import type { Upgrade } from '../../maintenance/index.ts';
-import { checkPackages, namePrefixOf, uploadPackages } from '../../maintenance/index.ts';
-import { HUB_UNDO_ANNOTATION } from '../kinds/artifacts.ts';
+import {
+  checkPackages,
+  namePrefixOf,
+  type Upgrade,
+  uploadPackages,
+} from '../../maintenance/index.ts';
+import { type CarriedPackage, HUB_UNDO_ANNOTATION } from '../kinds/artifacts.ts';
 import type { Bundle, RolloutPolicy } from '../kinds/bundle.ts';
 import type { BundleContent } from '../kinds/bundle-content.ts';
 import { BundleApi, invalid } from './bundle-api.ts';
@@ -91,7 +95,9 @@ async function upgrading(
   const call = { ...(await kubectlFlagsOf(command)), input: textOf(newName) };
   await askKubectl(call, 'create', '--filename=-', '--raw', DRY_RUN_PATH);
   if (!flags.dryRun) await uploadPackages(files, flags.dataDir);
-  return { files: [{ name: FILE, text: textOf(goesOn ? last.metadata.name : newName) }], packages };
+  const text = textOf(goesOn ? last.metadata.name : newName);
+  // The dry run has checked the architectures.
+  return { files: [{ name: FILE, text }], packages: packages as CarriedPackage[] };
 }
 
 /** It carries no package: each node has kept its old version. */

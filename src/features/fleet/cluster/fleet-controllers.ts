@@ -8,14 +8,12 @@ import {
 } from '../../../../agents/cluster/common/controller.ts';
 import { type Trigger, untilAny } from '../../../../agents/common/until-any.ts';
 import { formatKey } from '../../../client/keys.ts';
-import type { KindName } from '../../../client/types.ts';
 import { HUB_KEY_SECRET } from '../../../membership/hub-key.ts';
-import { HUBS } from '../kinds/hub.ts';
 import type { FleetPorts } from './ports.ts';
 
 const TRIGGERS = {
   hub: { kind: 'Secret', holds: ({ key }) => formatKey(key) === formatKey(HUB_KEY_SECRET) },
-  site: { kind: HUBS as KindName, holds: () => true },
+  site: { kind: 'hubs.skein.io', holds: () => true },
 } satisfies Record<string, Trigger>;
 
 /** Creates `fleet-hub` and `fleet-site`. */

@@ -5,14 +5,14 @@ import { Age } from '../../../console/ui/age.tsx';
 import { Badge, StatusBadge } from '../../../console/ui/badge.tsx';
 import { ObjectLink } from '../../../console/ui/object-link.tsx';
 import type { Bundle } from '../kinds/bundle.ts';
-import type { ReportedSite } from '../kinds/site-facts.ts';
+import type { Site } from '../kinds/site.ts';
 
 const link = (kind: string, name: string) => (
   <ObjectLink to={{ apiVersion: 'skein.io/v1', kind, name }} />
 );
 
 /** A site's commands are left out: copied here, they would be run against the hub. */
-export function SiteReports({ site }: { readonly site: ReportedSite }) {
+export function SiteReports({ site }: { readonly site: Site }) {
   const { summary, bundles = [], lastContactTime } = site.status ?? {};
   const { problems = [], problemCount = 0 } = summary ?? {};
   return (

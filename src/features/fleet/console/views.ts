@@ -7,7 +7,7 @@ import { useRequest } from '../../../console/api/live.ts';
 import type { FeatureViews } from '../../../console/extension.ts';
 import { lazy } from '../../../console/ui/lazy.tsx';
 import type { Bundle } from '../kinds/bundle.ts';
-import type { ReportedSite } from '../kinds/site-facts.ts';
+import type { Site } from '../kinds/site.ts';
 import { BundleFailures, SiteReports } from './summary.tsx';
 
 const SITE = { apiVersion: 'skein.io/v1', kind: 'Site' };
@@ -27,7 +27,7 @@ export const views: FeatureViews = {
     {
       isFor: (kind) => kind === 'Site.skein.io',
       place: 'below',
-      View: ({ object }) => h(SiteReports, { site: object as ReportedSite }),
+      View: ({ object }) => h(SiteReports, { site: object as Site }),
     },
     {
       isFor: (kind) => kind === 'Bundle.skein.io',

@@ -4,29 +4,22 @@ import { hash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { withSortedKeys } from '../../../lib/exact-json.ts';
+import type { Infer } from '../../../lib/schema.ts';
 import {
   about,
+  annotated,
   checked,
   keyedBy,
   list,
   object,
   rule,
   text,
-} from '../../../resources/apiextensions/schema-builders.ts';
-import { ARTIFACT_FIELDS, type Artifacts } from './artifacts.ts';
+} from '../../../resources/declared/schema.ts';
+import { ARTIFACT_FIELDS } from './artifacts.ts';
 
-/** A manifest file. It has either `text`, or `gzip` in base64. */
-export type BundleFile = { readonly name: string; readonly text?: string; readonly gzip?: string };
-
-export type BundleContent = Artifacts & {
-  /** Of the chart, and of objects that name none. Default: `default`. */
-  readonly namespace?: string;
-  readonly files?: readonly BundleFile[];
-  /** The archive in base64. */
-  readonly chart?: string;
-  /** Of the chart. Default: the Bundle's name. */
-  readonly releaseName?: string;
-};
+export type BundleFile = Infer<typeof FILE>;
+/** `namespace` defaults to `default`. */
+export type BundleContent = Infer<typeof CONTENT_SCHEMA>;
 
 /** As canonical JSON. A site keeps that in one Secret. */
 export const CONTENT_BYTES_MAX = 1_000_000;
@@ -36,7 +29,7 @@ const FILES_MAX = 256;
 /** A smaller file stays readable in the Bundle. */
 const PLAIN_BYTES_MAX = 16 * 1024;
 
-const BASE64 = { ...text(1, CONTENT_BYTES_MAX), format: 'byte' };
+const BASE64 = annotated({ format: 'byte' }, text(1, CONTENT_BYTES_MAX));
 const FILE = checked(
   object({
     'name!': about('Errors name it.', text(1, 253)),

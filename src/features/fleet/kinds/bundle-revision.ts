@@ -3,17 +3,11 @@
 import { hash } from 'node:crypto';
 import {
   AGE_COLUMN,
-  ownDefinition,
+  declareCustomKind,
   rootSchema,
-} from '../../../resources/apiextensions/own-definition.ts';
-import {
-  about,
-  checked,
-  object,
-  rule,
-  text,
-} from '../../../resources/apiextensions/schema-builders.ts';
-import type { KubeObject } from '../../../resources/types.ts';
+  type Stored,
+} from '../../../resources/declared/kind.ts';
+import { about, checked, object, rule, text } from '../../../resources/declared/schema.ts';
 import {
   type BundleContent,
   CONTENT_SCHEMA,
@@ -22,15 +16,13 @@ import {
   unpackFiles,
 } from './bundle-content.ts';
 
-export type BundleRevision = KubeObject & {
-  readonly spec: {
-    readonly bundle: string;
-    readonly content: BundleContent;
-    readonly digest: string;
-    readonly signature: string;
-    readonly settings: string;
-  };
-};
+export type BundleRevision = Stored<typeof BUNDLE_REVISIONS>;
+
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [BUNDLE_REVISIONS.name]: BundleRevision;
+  }
+}
 
 /** What a revision is made of. `settings`, such as the values by label, never leave the hub. */
 export type RevisionSource = {
@@ -40,6 +32,28 @@ export type RevisionSource = {
 };
 
 const NAME_DIGITS = 12;
+
+const SPEC = checked(
+  object({
+    'bundle!': text(1, 253),
+    'content!': CONTENT_SCHEMA,
+    'digest!': about('Of the content.', text(1, 71)),
+    'signature!': about("Of the Bundle's name and the digest, by the hub's key.", text(1, 256)),
+    'settings!': about('As JSON. A site gets only its own part of them.', text()),
+  }),
+  rule('a revision cannot change; change its Bundle', 'self == oldSelf'),
+);
+
+export const BUNDLE_REVISIONS = declareCustomKind({
+  name: 'bundlerevisions.skein.io',
+  kind: 'BundleRevision',
+  schema: rootSchema('One state of a Bundle. The hub writes it.', { 'spec!': SPEC }),
+  columns: [
+    { name: 'Bundle', type: 'string', jsonPath: '.spec.bundle' },
+    AGE_COLUMN,
+    { name: 'Digest', type: 'string', jsonPath: '.spec.digest', priority: 1 },
+  ],
+});
 
 /** Such as `shop-3fa85f64c2b1`. */
 export function revisionName({ bundle, content, settings }: RevisionSource): string {
@@ -66,23 +80,3 @@ export async function makeRevision(
     spec: { bundle, content, digest, signature, settings: canonicalText(settings) },
   };
 }
-
-const SPEC = checked(
-  object({
-    'bundle!': text(1, 253),
-    'content!': CONTENT_SCHEMA,
-    'digest!': about('Of the content.', text(1, 71)),
-    'signature!': about("Of the Bundle's name and the digest, by the hub's key.", text(1, 256)),
-    'settings!': about('As JSON. A site gets only its own part of them.', { type: 'string' }),
-  }),
-  rule('a revision cannot change; change its Bundle', 'self == oldSelf'),
-);
-
-export const BUNDLE_REVISION_DEFINITION = ownDefinition('BundleRevision', {
-  schema: rootSchema('One state of a Bundle. The hub writes it.', { 'spec!': SPEC }),
-  columns: [
-    { name: 'Bundle', type: 'string', jsonPath: '.spec.bundle' },
-    AGE_COLUMN,
-    { name: 'Digest', type: 'string', jsonPath: '.spec.digest', priority: 1 },
-  ],
-});

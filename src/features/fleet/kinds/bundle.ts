@@ -1,38 +1,56 @@
-/** Bundle (`skein.io/v1`): what a hub rolls out. `bundle-definition.ts` describes the fields. Pure. */
+/** The kind Bundle: what a hub rolls out to its sites. Pure. */
 
+import * as v from 'valibot';
 import { isRecord } from '../../../lib/is-record.ts';
+import type { Infer } from '../../../lib/schema.ts';
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
-import type { Condition, LabelSelector } from '../../../resources/generated/kinds.ts';
-import type { KubeObject } from '../../../resources/types.ts';
-import type { BundleContent } from './bundle-content.ts';
+import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
+import {
+  AGE_COLUMN,
+  declareCustomKind,
+  rootSchema,
+  type Stored,
+} from '../../../resources/declared/kind.ts';
+import {
+  about,
+  annotated,
+  anyObject,
+  checked,
+  choice,
+  type Fields,
+  flag,
+  int32,
+  integer,
+  intOrString,
+  list,
+  map,
+  object,
+  orElse,
+  rule,
+  type Schema,
+  text,
+} from '../../../resources/declared/schema.ts';
+import type { LabelSelector } from '../../../resources/generated/kinds.ts';
+import { CONTENT_SCHEMA } from './bundle-content.ts';
 import type { RevisionSource } from './bundle-revision.ts';
-import type { ReplicaShare } from './bundle-sections.ts';
+import { BUNDLE_NAME_CHARACTERS_MAX } from './bundle-sections.ts';
+import { FULL_CONDITIONS } from './conditions.ts';
+import type { Labels } from './messages.ts';
 
-export type Labels = Readonly<Record<string, string>>;
+export type Bundle = Omit<Stored<typeof BUNDLES>, 'spec'> & { readonly spec: BundleSpec };
+export type BundleSpec = WithSelectors<Infer<typeof BUNDLE_SPEC_SCHEMA>>;
+export type BundleStatus = Infer<typeof STATUS>;
 export type Values = Readonly<Record<string, unknown>>;
-export type Wave = { readonly selector?: LabelSelector; readonly sites?: number | string };
-
-export type RolloutPolicy = {
-  readonly waves: readonly Wave[];
-  readonly soakSeconds: number;
-  readonly deadlineSeconds: number;
-  readonly toleratedFailures: number | string;
-  readonly onFailure: 'Undo' | 'Stop';
-};
-
-export type Division = {
-  /** Each with its replicas at all sites together. */
-  readonly workloads: readonly ReplicaShare[];
-  readonly weights?: readonly { readonly selector: LabelSelector; readonly weight: number }[];
-  readonly moveAfterSeconds?: number;
-};
+export type Wave = RolloutPolicy['waves'][number];
+export type RolloutPolicy = BundleSpec['rollout'];
+export type Division = NonNullable<BundleSpec['divide']>;
+/** The open wave of a roll-out. */
+export type WaveState = NonNullable<BundleStatus['wave']>;
+export type Withdrawal = NonNullable<BundleStatus['withdrawal']>;
+export type SiteCounts = v.InferOutput<typeof SITE_COUNTS>;
 
 /** What belongs to a revision besides its content. */
-export type RevisionSettings = {
-  readonly values?: Values;
-  readonly valuesByLabel?: readonly { readonly selector: LabelSelector; readonly values: Values }[];
-  readonly divide?: Division;
-};
+export type RevisionSettings = Pick<BundleSpec, 'values' | 'valuesByLabel' | 'divide'>;
 
 /** What a user may give of a spec, besides the content. */
 export type Settings = RevisionSettings & {
@@ -40,91 +58,221 @@ export type Settings = RevisionSettings & {
   readonly rollout?: Partial<RolloutPolicy>;
 };
 
-export type BundleSpec = RevisionSettings & {
-  readonly content: BundleContent;
-  readonly selector: LabelSelector;
-  readonly rollout: RolloutPolicy;
-  readonly paused?: boolean;
-  readonly attempt?: number;
-};
-
-/** The open wave of a roll-out. */
-export type WaveState = {
-  readonly index: number;
-  readonly readyBefore: number;
-  readonly admitted: readonly string[];
-  readonly trimmed?: boolean;
-};
-
-/** The confirmed removal from sites that the selector no longer matches. */
-export type Withdrawal = {
-  readonly confirmed: readonly string[];
-  readonly admitted: readonly string[];
-  readonly nextWave: number;
-  readonly reached: number;
-};
-
-/** All that a new leader needs to go on. */
+/** The part of the status that a new leader needs to go on with a roll-out. */
 export type RolloutState = {
-  readonly phase: (typeof BUNDLE_PHASES)[number];
-  readonly revision: string;
-  readonly round: number;
-  readonly request: {
-    readonly revision: string;
-    readonly attempt: number;
-    readonly selector: string;
-  };
-  readonly goodRevisions: readonly string[];
-  readonly recentRevisions?: readonly string[] | undefined;
-  readonly formerSelector?: string | undefined;
-  readonly wave?: WaveState | undefined;
-  readonly isUndo?: boolean | undefined;
-  readonly failure?: string | undefined;
-  readonly lostUntil?: string | undefined;
-};
+  readonly [K in 'phase' | 'revision' | 'round' | 'request' | 'goodRevisions']: NonNullable<
+    BundleStatus[K]
+  >;
+} & Pick<
+  BundleStatus,
+  'recentRevisions' | 'formerSelector' | 'wave' | 'isUndo' | 'failure' | 'lostUntil'
+>;
 
-export type SiteCounts = Record<(typeof SITE_COUNTS)[number], number>;
+/** Gives each field `selector` the type that the functions on labels take, which is not read-only. */
+type WithSelectors<T> = T extends object
+  ? {
+      readonly [K in keyof T]: K extends 'selector' ? LabelSelector : WithSelectors<T[K]>;
+    }
+  : T;
 
-export type BundleStatus = Partial<RolloutState> & {
-  readonly observedGeneration?: number;
-  readonly withdrawal?: Withdrawal | undefined;
-  readonly progress?: string;
-  readonly waveProgress?: string | undefined;
-  readonly sites?: Readonly<SiteCounts>;
-  readonly failures?: readonly { readonly site: string; readonly message: string }[];
-  readonly conditions?: readonly Condition[];
-};
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [BUNDLES.name]: Bundle;
+  }
+}
 
-export type Bundle = KubeObject & { readonly spec: BundleSpec; readonly status?: BundleStatus };
-
-/** The name of the definition. */
-export const BUNDLES = 'bundles.skein.io';
-
-export const BUNDLE_PHASES = [
-  'Progressing',
-  'Waiting',
-  'Paused',
-  'Complete',
-  'Undone',
-  'Failed',
-] as const;
-export const SITE_COUNTS = [
-  'selected',
-  'ready',
-  'updating',
-  'pending',
-  'failed',
-  'ahead',
-  'removing',
-] as const;
-
-export const DEFAULT_POLICY: RolloutPolicy = {
+export const DEFAULT_POLICY = {
   waves: [{ sites: 1 }, { sites: '10%' }, { sites: '50%' }],
   soakSeconds: 60,
   deadlineSeconds: 600,
   toleratedFailures: '10%',
-  onFailure: 'Undo',
+  onFailure: 'Undo' as const,
 };
+
+const WEEK_SECONDS = 7 * 86_400;
+const RULES_MAX = 256;
+const VALUES = anyObject();
+
+const EXPRESSION = checked(
+  object({
+    'key!': text(1, 317),
+    'operator!': choice('In', 'NotIn', 'Exists', 'DoesNotExist'),
+    values: list(text(0, 63), 256, 1),
+  }),
+  rule(
+    'In and NotIn need values, and the other operators take none',
+    "has(self.values) == (self.operator in ['In', 'NotIn'])",
+  ),
+);
+export const SELECTOR = object({
+  matchLabels: map(text(0, 63), 16),
+  matchExpressions: list(EXPRESSION, 16),
+});
+
+/** A number of sites, or a percentage of them. */
+const share = (minimum: 0 | 1) =>
+  annotated({ minimum, pattern: `^(100|[1-9][0-9]|[${minimum}-9])%$` }, intOrString);
+
+/** The definition requires none of these fields, but the hub always writes them. */
+const alwaysWritten = <const F extends Fields>(fields: F) =>
+  object(fields) as Schema as v.ObjectSchema<F, undefined>;
+
+const WAVE = checked(
+  object({
+    selector: about('Default: all sites of the Bundle.', SELECTOR),
+    sites: about(
+      'How many of them have the revision after this wave, such as 5 or 10%. Default: all.',
+      share(1),
+    ),
+  }),
+  rule('set selector, sites or both', 'has(self.selector) || has(self.sites)'),
+);
+
+const POLICY = object({
+  waves: about(
+    'A last wave of all other sites follows them.',
+    orElse(DEFAULT_POLICY.waves, list(WAVE, 16)),
+  ),
+  soakSeconds: about(
+    'How long the sites of a wave have to stay ready.',
+    orElse(DEFAULT_POLICY.soakSeconds, int32(0, WEEK_SECONDS)),
+  ),
+  deadlineSeconds: about(
+    'How long a site may take to become ready, once it applies the revision.',
+    orElse(DEFAULT_POLICY.deadlineSeconds, int32(1, WEEK_SECONDS)),
+  ),
+  toleratedFailures: about(
+    'A count, or a percentage of the sites reached so far, rounded down.',
+    orElse(DEFAULT_POLICY.toleratedFailures, share(0)),
+  ),
+  onFailure: about(
+    'Undo returns to the last good revision. Stop leaves each site as it is.',
+    orElse(DEFAULT_POLICY.onFailure, choice('Undo', 'Stop')),
+  ),
+});
+
+const WORKLOAD = object({
+  kind: orElse('Deployment', text(1, 63)),
+  namespace: text(1, 63),
+  'name!': text(1, 253),
+  'replicas!': about('At all sites together.', int32(0, 1_000_000)),
+});
+
+const DIVISION = object({
+  'workloads!': list(WORKLOAD, 16, 1),
+  weights: about(
+    'The last that matches a site counts. Default: 1.',
+    list(object({ 'selector!': SELECTOR, 'weight!': int32(0, 1000) }), RULES_MAX),
+  ),
+  moveAfterSeconds: about(
+    'The replicas of a site that is offline for so long go to the others. Default: never.',
+    int32(1),
+  ),
+});
+
+/** The fields of the spec that a folder's settings file has too. */
+export const SETTINGS_FIELDS = {
+  values: about('For all sites.', VALUES),
+  valuesByLabel: about(
+    'Those that match a site are merged into its values, in order.',
+    list(object({ 'selector!': SELECTOR, 'values!': VALUES }), RULES_MAX),
+  ),
+  divide: about('Divides replicas among the sites.', DIVISION),
+  rollout: orElse({}, POLICY),
+};
+
+export const BUNDLE_SPEC_SCHEMA = object({
+  'content!': CONTENT_SCHEMA,
+  'selector!': about(
+    'Of Sites; {} selects all. A site that stops matching loses the objects once that is confirmed.',
+    SELECTOR,
+  ),
+  ...SETTINGS_FIELDS,
+  paused: about('The waves admit no further site.', flag),
+  attempt: about('Change it to roll out the same revision again.', int32(0)),
+});
+
+export const SITE_COUNTS = alwaysWritten({
+  selected: integer(),
+  ready: integer(),
+  updating: integer(),
+  pending: integer(),
+  failed: integer(),
+  ahead: integer(),
+  removing: integer(),
+});
+
+const STATUS = object({
+  observedGeneration: integer(),
+  phase: choice('Progressing', 'Waiting', 'Paused', 'Complete', 'Undone', 'Failed'),
+  revision: about('The BundleRevision that sites are to run.', text()),
+  round: about('Orders the assignments. It only grows.', integer()),
+  request: about(
+    'The spec that the hub acts on.',
+    alwaysWritten({ revision: text(), attempt: integer(), selector: text() }),
+  ),
+  goodRevisions: about('Those that passed all waves, the newest first.', list(text())),
+  recentRevisions: about('Good or not, the newest first.', list(text())),
+  formerSelector: about('That of the last complete roll-out, if it has changed since.', text()),
+  wave: about(
+    'Absent once every site may apply the revision.',
+    alwaysWritten({
+      index: integer(),
+      readyBefore: about('How many sites were ready when it opened.', integer()),
+      admitted: about('The sites that may apply the revision.', list(text())),
+      trimmed: v.optional(
+        about('The list omits sites that have reported that they apply it.', flag),
+      ),
+    }),
+  ),
+  withdrawal: about(
+    'The confirmed removal from sites that the selector no longer matches.',
+    object({
+      'confirmed!': about('The sites that wait for their wave.', list(text())),
+      'admitted!': about('The sites that are told to remove the Bundle.', list(text())),
+      'nextWave!': integer(),
+      'reached!': about('How many sites the waves have admitted.', integer()),
+    }),
+  ),
+  isUndo: about('The revision is an earlier one.', flag),
+  failure: about('Why the roll-out was stopped or undone.', text()),
+  lostUntil: about('A site whose last contact was no later has no share of replicas.', text()),
+  progress: about('Ready and selected sites.', text()),
+  waveProgress: text(),
+  sites: SITE_COUNTS,
+  failures: about(
+    'Some of the failed sites. Each Site has its own in status.bundles.',
+    list(alwaysWritten({ site: text(), message: text() })),
+  ),
+  conditions: FULL_CONDITIONS,
+});
+
+export const BUNDLE_NAME_PATTERN = `^[a-z0-9]([-a-z0-9]{0,${BUNDLE_NAME_CHARACTERS_MAX - 2}}[a-z0-9])?$`;
+export const BUNDLE_NAME_RULE = `the name must have at most ${BUNDLE_NAME_CHARACTERS_MAX} lower-case letters, digits and "-"`;
+
+export const BUNDLES = declareCustomKind({
+  name: 'bundles.skein.io',
+  kind: 'Bundle',
+  schema: checked(
+    rootSchema('Manifests or a chart that this hub rolls out to its sites.', {
+      'spec!': BUNDLE_SPEC_SCHEMA,
+      status: STATUS,
+    }),
+    rule(BUNDLE_NAME_RULE, `self.metadata.name.matches('${BUNDLE_NAME_PATTERN}')`),
+  ),
+  columns: [
+    { name: 'Phase', type: 'string', jsonPath: '.status.phase' },
+    { name: 'Wave', type: 'string', jsonPath: '.status.waveProgress' },
+    { name: 'Ready', type: 'string', jsonPath: '.status.progress' },
+    { name: 'Pending', type: 'integer', jsonPath: '.status.sites.pending' },
+    { name: 'Failed', type: 'integer', jsonPath: '.status.sites.failed' },
+    { name: 'Revision', type: 'string', jsonPath: '.status.revision' },
+    HEALTHY_COLUMN,
+    AGE_COLUMN,
+    { name: 'Selector', type: 'string', jsonPath: '.status.request.selector', priority: 1 },
+    { name: 'Message', type: 'string', jsonPath: '.status.conditions[0].message', priority: 1 },
+  ],
+});
 
 /** The part of a spec whose change makes a new revision. */
 export function sourceOf(bundle: string, spec: BundleSpec): RevisionSource {

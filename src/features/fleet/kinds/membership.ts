@@ -1,8 +1,7 @@
 /** What the `skein fleet` commands for joining and leaving ask of their node, and its answers. */
 
-import type { ServiceSharing } from './services.ts';
-
-type Labels = Readonly<Record<string, string>>;
+import type { Labels } from './messages.ts';
+import type { ServiceSharing } from './names.ts';
 
 export type TokenOrder = {
   readonly ttlSeconds: number;

@@ -1,11 +1,9 @@
 /** Reads a Site's status for those who show it. Pure. */
 
 import { findCondition } from '../../../resources/common/conditions.ts';
-import type { BundleReport, BundleState } from './bundle-sections.ts';
-import { CONNECTED, type Site } from './site.ts';
-import type { SiteSummary } from './summary.ts';
-
-export type ReportedSite = Site<{ summary: SiteSummary; bundles: readonly BundleReport[] }>;
+import type { BundleState } from './bundle-sections.ts';
+import { CONNECTED } from './conditions.ts';
+import type { Site } from './site.ts';
 
 export type SiteFacts = {
   readonly isConnected: boolean;
@@ -15,7 +13,7 @@ export type SiteFacts = {
   readonly bundleCounts: Readonly<Partial<Record<BundleState, number>>>;
 };
 
-export function factsOf(site: ReportedSite): SiteFacts {
+export function factsOf(site: Site): SiteFacts {
   const bundles = site.status?.bundles ?? [];
   const bundleCounts: Partial<Record<BundleState, number>> = {};
   for (const { state } of bundles) bundleCounts[state] = (bundleCounts[state] ?? 0) + 1;

@@ -1,42 +1,49 @@
-/** Site (`skein.io/v1`): a cluster as its hub knows it. `site-definition.ts` describes the fields. Pure. */
+/** The kind Site: a cluster as its hub knows it. Pure. */
 
-import type { Condition } from '../../../resources/generated/kinds.ts';
-import type { KubeObject } from '../../../resources/types.ts';
+import { SITE_NAME_PATTERN } from '../../../contracts/site-access.ts';
+import type { Infer } from '../../../lib/schema.ts';
+import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
+import {
+  AGE_COLUMN,
+  declareCustomKind,
+  rootSchema,
+  type Written,
+} from '../../../resources/declared/kind.ts';
+import {
+  about,
+  annotated,
+  checked,
+  choice,
+  int32,
+  list,
+  map,
+  object,
+  orElse,
+  rule,
+  text,
+} from '../../../resources/declared/schema.ts';
+import type { BundleReport } from './bundle-sections.ts';
+import { CONNECTED_COLUMN, FULL_CONDITIONS, MESSAGE_COLUMN } from './conditions.ts';
+import type { ServicesReport } from './services.ts';
+import type { SiteSummary } from './summary.ts';
 
-export type SiteSpec = { readonly key: string; readonly offlineToleranceSeconds?: number };
+export type Site = Omit<Written<typeof SITES>, 'status'> & { readonly status?: SiteStatus };
+
+/** With the sections that the site has reported. */
+export type SiteStatus = Infer<typeof STATUS> & {
+  readonly summary?: SiteSummary;
+  readonly bundles?: readonly BundleReport[];
+  readonly services?: ServicesReport;
+};
 
 /** A position of the ratchet by which a hub tells a site from its copies. */
-export type RatchetPosition = { readonly count: number; readonly mark: string };
+export type RatchetPosition = NonNullable<SiteStatus['ratchet']>;
 
-export type SiteStatus = {
-  readonly version?: string;
-  /** Absent while the site is connected. */
-  readonly lastContactTime?: string;
-  readonly ratchet?: RatchetPosition;
-  readonly copy?: { readonly mark: string; readonly address: string; readonly key?: string };
-  readonly formerKeys?: readonly string[];
-  readonly hubKey?: string;
-  /** Both are set after a restore of the hub, until the site has connected again. */
-  readonly readmission?: (typeof READMISSIONS)[number];
-  readonly laterLabels?: Readonly<Record<string, string>>;
-  readonly digests?: Readonly<Record<string, string>>;
-  readonly refusedReports?: Readonly<Record<string, string>>;
-  readonly conditions?: readonly Condition[];
-};
-
-/** `Reports` adds the sections of the status that the caller reads. */
-export type Site<Reports = unknown> = KubeObject & {
-  readonly spec: SiteSpec;
-  readonly status?: SiteStatus & Partial<Reports>;
-};
-
-/** The name of the definition. */
-export const SITES = 'sites.skein.io';
-
-export const READMISSIONS = ['Pending', 'Accepted', 'LabelsAccepted'] as const;
-
-/** The condition of a Site, and of a Hub, that follows their connection. */
-export const CONNECTED = 'Connected';
+declare module '../../../resources/declared/kind.ts' {
+  interface DeclaredKinds {
+    [SITES.name]: Site;
+  }
+}
 
 export const OFFLINE_TOLERANCE_SECONDS = 600;
 
@@ -45,6 +52,85 @@ export const ROTATIONS_MAX = 128;
 
 /** The peer id of an Ed25519 key. */
 export const PUBLIC_KEY_PATTERN = '^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$';
+
+const SPEC = object({
+  'key!': about(
+    "The site's public key: status.siteKey of its Hub object.",
+    text(1, 64, PUBLIC_KEY_PATTERN),
+  ),
+  offlineToleranceSeconds: about(
+    'How long the site may be offline and still count as healthy.',
+    orElse(OFFLINE_TOLERANCE_SECONDS, int32(0)),
+  ),
+});
+
+/** It keeps further fields, since each report is checked when it arrives. */
+const STATUS = annotated(
+  { 'x-kubernetes-preserve-unknown-fields': true },
+  object({
+    version: about("The release of Skein on the site's leader.", text()),
+    lastContactTime: about(
+      'When the connection ended. Absent while the site is connected.',
+      annotated({ format: 'date-time' }, text()),
+    ),
+    ratchet: about(
+      'Tells the site from its copies.',
+      object({ 'count!': int32(0), 'mark!': text() }),
+    ),
+    copy: about(
+      'A restored or copied cluster that has the key of this site, or had a former one, and is refused.',
+      object({ 'mark!': text(), 'address!': text(), key: text() }),
+    ),
+    formerKeys: about('The keys that the site has replaced.', list(text(1, 64), 2 * ROTATIONS_MAX)),
+    hubKey: about(
+      "After a rotation of the hub's key: the one that the site last connected to.",
+      text(),
+    ),
+    // These two are set until the site has connected again.
+    readmission: about(
+      'After a restore of the hub: whether the site may return.',
+      choice('Pending', 'Accepted', 'LabelsAccepted'),
+    ),
+    laterLabels: about('Those that the Site had in a state that the hub has lost.', map(text())),
+    digests: about('Of each report, so that the site need not send it again.', map(text())),
+    refusedReports: about('Why the newest report of a section was not stored.', map(text())),
+    conditions: FULL_CONDITIONS,
+  }),
+);
+
+export const SITES = declareCustomKind({
+  name: 'sites.skein.io',
+  kind: 'Site',
+  schema: checked(
+    rootSchema('A cluster that has joined this hub. Deleting it revokes the site.', {
+      'spec!': SPEC,
+      status: STATUS,
+    }),
+    rule(
+      'the name must be a DNS label such as shop-12, other than "hub"',
+      `self.metadata.name.matches('${SITE_NAME_PATTERN}') && self.metadata.name != 'hub'`,
+    ),
+    {
+      fieldPath: '.spec.key',
+      ...rule(
+        'cannot change; run "skein fleet rotate site" at the site, or revoke it and join it with a new token',
+        'self.spec.key == oldSelf.spec.key || has(oldSelf.status) && has(oldSelf.status.formerKeys) && oldSelf.spec.key in oldSelf.status.formerKeys',
+      ),
+    },
+  ),
+  columns: [
+    CONNECTED_COLUMN,
+    HEALTHY_COLUMN,
+    { name: 'Version', type: 'string', jsonPath: '.status.summary.versions' },
+    { name: 'Nodes', type: 'string', jsonPath: '.status.summary.nodes' },
+    { name: 'Problems', type: 'integer', jsonPath: '.status.summary.problemCount' },
+    { name: 'Last Backup', type: 'date', jsonPath: '.status.summary.lastBackupTime' },
+    { name: 'Drift', type: 'string', jsonPath: '.status.bundles[?(@.drift[0])].name' },
+    { name: 'Offline', type: 'date', jsonPath: '.status.lastContactTime' },
+    AGE_COLUMN,
+    MESSAGE_COLUMN,
+  ],
+});
 
 /** True if the site runs release 0.4.0, which reports 0.3 or 0.4. */
 export const runsRelease04 = ({ status }: Site): boolean =>

@@ -22,7 +22,7 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
 import { IMPORT_LABEL } from '../../../resources/networking/multicluster.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import { HUB_NAME } from '../kinds/hub.ts';
+import { HUB_NAME } from '../kinds/names.ts';
 
 type Shared = KubeObject & { readonly status?: unknown };
 

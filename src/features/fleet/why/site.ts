@@ -6,11 +6,12 @@ import type { Explainer } from '../../../diagnostics/why/common/explainer.ts';
 import { countOf } from '../../../diagnostics/why/common/refs.ts';
 import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
-import { factsOf, type ReportedSite } from '../kinds/site-facts.ts';
+import type { Site } from '../kinds/site.ts';
+import { factsOf } from '../kinds/site-facts.ts';
 import { PROBLEMS_REPORTED } from '../kinds/summary.ts';
 
 /** What a site says is only evidence: it may be stolen, and its commands are not for the hub. */
-export const siteExplainer: Explainer<ReportedSite> = {
+export const siteExplainer: Explainer<Site> = {
   mayHaveProblem: healthExplainer.mayHaveProblem,
   *explain(site, world) {
     const own = yield* healthExplainer.explain(site, world);
@@ -35,7 +36,7 @@ export const siteExplainer: Explainer<ReportedSite> = {
   },
 };
 
-function reportsOf(site: ReportedSite): Evidence[] {
+function reportsOf(site: Site): Evidence[] {
   const { summary, bundles = [] } = site.status ?? {};
   const says = factsOf(site).isConnected ? 'it reports' : 'before it went offline it reported';
   return [

@@ -91,7 +91,7 @@ function packagePorts(
   };
 }
 
-/** The store words every failure as a Refusal; the caller has to tell a cut link from the rest. */
+/** The store reports every failure as a Refusal; the caller has to tell a cut link from the rest. */
 async function receivePackage(
   { clock, directory }: { readonly clock: Clock; readonly directory: string },
   digest: string,

@@ -1,6 +1,6 @@
 /** The route of the `skein fleet` commands for joining and leaving. Their code is loaded at first use. */
 
-import type { Client } from '../../../client/types.ts';
+import type { Client, KindName } from '../../../client/types.ts';
 import {
   FLEET_ROTATION_LEVEL,
   OWN_KINDS_LEVEL,
@@ -11,10 +11,10 @@ import type { ReplicaHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { readMembers } from '../../../membership/members.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
-import { HUBS } from '../kinds/hub.ts';
 import { MEMBERSHIP_PATH, type MembershipCommands } from '../kinds/membership.ts';
-import { SITES } from '../kinds/site.ts';
 
+const SITES = 'sites.skein.io' satisfies KindName;
+const HUBS = 'hubs.skein.io' satisfies KindName;
 /** A new cluster installs its kinds in its first seconds. */
 const DEFINITIONS_WAIT_MS = 30_000;
 

@@ -1,4 +1,4 @@
-/** Lends the verdicts of the policy agent to the exporter of Services. */
+/** Evaluates NetworkPolicies for the exporter of Services, as the policy agent does. */
 
 import { nodeAliases, podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
 import { parsePolicy } from '../../../../agents/node/policy/policy.ts';

@@ -2,8 +2,8 @@
 
 import t from 'tap';
 import { readStatus, type StatusQuestion } from '../../../../src/features/fleet/cli/read-status.ts';
-import { HUB_DEFINITION } from '../../../../src/features/fleet/kinds/hub-definition.ts';
-import { SITE_BUNDLE_DEFINITION } from '../../../../src/features/fleet/kinds/site-bundle-definition.ts';
+import { HUBS } from '../../../../src/features/fleet/kinds/hub.ts';
+import { SITE_BUNDLES } from '../../../../src/features/fleet/kinds/site-bundle.ts';
 import { startServer } from '../../../api/http/harness.ts';
 import {
   HUB_DEFINITIONS,
@@ -16,7 +16,7 @@ import { putDefinitions } from '../../../support/stored-definitions.ts';
 t.setTimeout(0);
 t.beforeEach((t) => t.setTimeout(0));
 const api = await startServer(t);
-await putDefinitions(api.store, [...HUB_DEFINITIONS, HUB_DEFINITION, SITE_BUNDLE_DEFINITION]);
+await putDefinitions(api.store, [...HUB_DEFINITIONS, HUBS.definition(), SITE_BUNDLES.definition()]);
 const [, kubeconfig = ''] = api.kubectlBase;
 const warnings: string[] = [];
 const status = (question: StatusQuestion = {}) =>

@@ -1,7 +1,6 @@
 /** A hub and its sites in one process: TestClusters with chosen parts, on virtual time. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { KindName } from '../../../../src/client/types.ts';
 import type {
   FleetPart,
   HubContext,
@@ -21,15 +20,10 @@ import {
   type SitePorts,
 } from '../../../../src/features/fleet/cluster/sites/site/site-identity.ts';
 import { encodeFleetToken } from '../../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
-import {
-  HUB_NAME,
-  HUBS,
-  type Hub,
-  type HubSpec,
-} from '../../../../src/features/fleet/kinds/hub.ts';
-import { HUB_DEFINITION } from '../../../../src/features/fleet/kinds/hub-definition.ts';
-import { CONNECTED, type Site } from '../../../../src/features/fleet/kinds/site.ts';
-import { SITE_DEFINITION } from '../../../../src/features/fleet/kinds/site-definition.ts';
+import { CONNECTED } from '../../../../src/features/fleet/kinds/conditions.ts';
+import { HUBS, type Hub, type HubSpec } from '../../../../src/features/fleet/kinds/hub.ts';
+import { HUB_NAME } from '../../../../src/features/fleet/kinds/names.ts';
+import { SITES, type Site } from '../../../../src/features/fleet/kinds/site.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { CustomResourceDefinition } from '../../../../src/resources/generated/kinds.ts';
@@ -87,8 +81,10 @@ export class TestFleet {
     return this.#member(name).ports;
   }
 
-  site<Reports = unknown>(name: string): Site<Reports> | undefined {
-    return sitesOf<Reports>(this.hub.client).get({ name });
+  site<Reports = unknown>(
+    name: string,
+  ): (Site & { readonly status?: Partial<Reports> }) | undefined {
+    return sitesOf(this.hub.client).get({ name }) as Site & { readonly status?: Partial<Reports> };
   }
 
   /** Starts a cluster that is no site yet, in place of any other of that name. */
@@ -111,7 +107,7 @@ export class TestFleet {
       transport: this.network.transport(name, cluster.clock),
     };
     this.#members.set(name, { cluster, ports, leadership: new AbortController() });
-    await cluster.apply(structuredClone([SITE_DEFINITION, HUB_DEFINITION, ...definitions]));
+    await cluster.apply(structuredClone([SITES.definition(), HUBS.definition(), ...definitions]));
     await cluster.client.create('ServiceAccount', { metadata: { ...ACCOUNT } });
     await this.changeLeader(name);
     await this.until('the kinds are served', () =>
@@ -156,7 +152,7 @@ export class TestFleet {
       metadata: { name: HUB_NAME },
       spec: { addresses: ADDRESSES, site: name, labels, serviceAccount: ACCOUNT, ...spec },
     };
-    await client.create(HUBS as KindName, structuredClone(hub) as never);
+    await client.create(HUBS.name, structuredClone(hub) as never);
   }
 
   /** Starts a cluster, and resolves when it is a connected site. */
@@ -164,7 +160,7 @@ export class TestFleet {
     const cluster = await this.add(name);
     await this.declare(name, await this.token(), options);
     await this.until(`${name} is connected`, () =>
-      [this.site(name), cluster.list(HUBS as KindName)[0] as Hub].every(
+      [this.site(name), cluster.list(HUBS.name)[0] as Hub].every(
         (one) => one && isConditionTrue(one, CONNECTED),
       ),
     );

@@ -3,16 +3,18 @@
 import t, { type Test } from 'tap';
 import { exportConditions } from '../../../../src/features/fleet/cluster/services/cluster/decide-export.ts';
 import { derivedService } from '../../../../src/features/fleet/cluster/services/cluster/decide-import.ts';
-import { definitionOf } from '../../../../src/features/fleet/cluster/services/cluster/definitions.ts';
 import { refusalIn } from '../../../../src/features/fleet/cluster/services/hub/sharing-policy.ts';
-import { HUB_DEFINITION } from '../../../../src/features/fleet/kinds/hub-definition.ts';
-import { MULTICLUSTER_GROUP } from '../../../../src/resources/networking/multicluster.ts';
+import { HUBS } from '../../../../src/features/fleet/kinds/hub.ts';
+import {
+  SERVICE_EXPORTS,
+  SERVICE_IMPORTS,
+} from '../../../../src/features/fleet/kinds/multicluster.ts';
 import { Scene } from '../../../diagnostics/why/situations/harness.ts';
 import { DAY_MS } from '../../../diagnostics/why/situations/steps.ts';
 import { storeFleet } from '../../../support/sample-fleet.ts';
 import { putDefinitions, putObject } from '../../../support/stored-definitions.ts';
 
-const apiVersion = `${MULTICLUSTER_GROUP}/v1beta1`;
+const { apiVersion } = SERVICE_EXPORTS;
 const WEB = { namespace: 'default', name: 'web' };
 const properties = { type: 'ClusterSetIP', ports: [{ protocol: 'TCP', port: 80 }] } as const;
 const service = 'default/web';
@@ -21,14 +23,16 @@ const EXPORTED = { service, created: '', ready: true, properties };
 async function setUp(t: Test) {
   const scene = await Scene.start(t);
   const { store, clock } = scene.cluster;
-  const kinds = ['ServiceExport', 'ServiceImport'] as const;
-  await putDefinitions(store, [HUB_DEFINITION, ...kinds.map(definitionOf)]);
+  await putDefinitions(
+    store,
+    [HUBS, SERVICE_EXPORTS, SERVICE_IMPORTS].map((kind) => kind.definition()),
+  );
   /** Stores a new object, and explains it. */
   const put = async (kind: string, conditions: readonly object[]) => {
     const creationTimestamp = new Date(clock.nowMs()).toISOString();
     const metadata = { ...WEB, uid: kind, creationTimestamp };
     const object = { apiVersion, kind, metadata, status: { conditions } };
-    const where = { group: MULTICLUSTER_GROUP, plural: `${kind.toLowerCase()}s` };
+    const where = { group: 'multicluster.x-k8s.io', plural: `${kind.toLowerCase()}s` };
     await store.transact({ checks: [], operations: [putObject(object, where)] });
     return scene.explain({ apiVersion, kind, ...WEB });
   };
@@ -55,7 +59,7 @@ t.test('why: without the hub, exports, imports and their Services are one proble
   const { scene, put } = await setUp(t);
   await put('ServiceExport', exportConditions(EXPORTED, { service }, false));
   await put('ServiceImport', [{ type: 'Ready', status: 'False', reason: 'HubUnreachable' }]);
-  const owner = { metadata: { ...WEB, uid: 'ServiceImport' }, spec: { type: properties.type } };
+  const owner = { metadata: { ...WEB, uid: 'ServiceImport' }, spec: properties };
   const frontend = { owner, properties, host: undefined, local: undefined };
   await scene.client.create('Service', derivedService(frontend));
   scene.laterMs = DAY_MS;

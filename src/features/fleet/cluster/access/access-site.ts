@@ -1,15 +1,17 @@
 /** The site's end: decides who a user of the hub is here, and ends their streams with the grant. */
 
 import { once } from 'node:events';
+import * as v from 'valibot';
 import { CEILING_EXTRA } from '../../../../api/auth/ceiling.ts';
 import type { Client } from '../../../../client/types.ts';
 import type { MeshStream } from '../../../../contracts/channels.ts';
 import type { HubUser, Vouched } from '../../../../contracts/site-access.ts';
 import { decode } from '../../../../lib/codec.ts';
-import { isText, listOf, withFields } from '../../../../lib/shapes.ts';
+import { listOf } from '../../../../lib/schema.ts';
 import { HUB_USERS } from '../../kinds/access.ts';
+import { HUBS } from '../../kinds/hub.ts';
 import type { SiteContext } from '../common/context.ts';
-import { HUB_KIND, hubOf } from '../common/site-objects.ts';
+import { hubOf } from '../common/site-objects.ts';
 import { type AccessPorts, API_PROTOCOL, firstFrame, OPEN_MS, onClosed } from './protocol.ts';
 
 /** The user name of the service account that limits the hub's users, or why they are refused. */
@@ -20,17 +22,17 @@ type Grant =
 /** Before every name of the hub, so that none is `system:masters`, a node or a service account here. */
 const PREFIX = 'hub:';
 const GROUPS_MAX = 1000;
-const isUser = withFields({ name: isText, groups: listOf(isText, GROUPS_MAX) });
+const USER = v.object({ name: v.string(), groups: listOf(v.string(), GROUPS_MAX) });
 
 export async function runAccessSite(context: SiteContext, ports: AccessPorts): Promise<void> {
   const { client, channels, clock, signal, site } = context;
-  const informers = [client.informer(HUB_KIND), client.informer('ServiceAccount')];
+  const informers = [client.informer(HUBS.name), client.informer('ServiceAccount')];
   /** The streams that were granted, with their account. */
   const granted = new Map<MeshStream, string>();
 
   channels.handle(API_PROTOCOL, async (stream) => {
     const user = decode(await firstFrame(stream, { clock, deadlineMs: OPEN_MS, signal }));
-    if (!isUser(user)) return stream.abort();
+    if (!v.is(USER, user)) return stream.abort();
     await Promise.all(informers.map((informer) => informer.whenSynced(signal)));
     await stream.send(new Uint8Array());
     // No wait from here on, or the stream would miss a withdrawal.
@@ -38,7 +40,7 @@ export async function runAccessSite(context: SiteContext, ports: AccessPorts): P
     const grant = observeGrant(client, site);
     if (grant.account !== undefined) granted.set(stream, grant.account);
     onClosed(stream, () => granted.delete(stream));
-    ports.serve(stream, vouch(user as HubUser, grant));
+    ports.serve(stream, vouch(user, grant));
   });
 
   const endWithdrawn = () => {

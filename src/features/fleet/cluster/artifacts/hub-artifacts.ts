@@ -17,7 +17,7 @@ type Transfer = { readonly site: string; readonly sinceMs: number };
 
 /** Further sites are refused, and ask again. */
 export const TRANSFERS_MAX = 64;
-/** After this time a transfer gives way to a site that waits, or slow ones would take all places. */
+/** After this time a transfer gives way to a site that waits, or slow ones would take all slots. */
 const TURN_MS = 2 * 60_000;
 /** A site reads one blob at a time, but the hub may not have seen the end of the last one yet. */
 const SITE_TRANSFERS_MAX = 2;
@@ -89,7 +89,7 @@ export class HubArtifacts {
       ? this.#packageSource(request)
       : this.#imageSource(request, signal));
     const { sizeBytes, chunks } = await source.open(request, signal).catch((error: unknown) => {
-      // A site would take a full disk or an error of Docker for its own.
+      // A site would mistake the hub's full disk or Docker error for its own.
       const { code, message, retryable } = toOperational(error, 'reading it');
       throw new SkeinError(code, `at the hub: ${message}`, { retryable });
     });

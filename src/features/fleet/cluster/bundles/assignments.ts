@@ -1,13 +1,12 @@
-/** Stores the hub's word on one Bundle in its SiteBundle, unless the site has had a later one. */
+/** Stores the hub's assignment of one Bundle in its SiteBundle, unless the site has had a later one. */
 
 import { deleteIfPresent, sameStatus } from '../../../../../agents/common/writes.ts';
-import type { KindMap, KindName } from '../../../../client/types.ts';
 import { canonicalText, digestOfText } from '../../kinds/bundle-content.ts';
 import { assignmentId, type BundleAssignment } from '../../kinds/bundle-sections.ts';
-import type { SiteBundle, StoredAssignment } from '../../kinds/site-bundle.ts';
+import { SITE_BUNDLES, type SiteBundle, type StoredAssignment } from '../../kinds/site-bundle.ts';
 import type { SiteContext } from '../common/context.ts';
 import { hubOf } from '../common/site-objects.ts';
-import { type BundleStore, SITE_BUNDLE_KIND, SITE_BUNDLE_TYPE } from './bundle-store.ts';
+import { type BundleStore, SITE_BUNDLE_TYPE } from './bundle-store.ts';
 import type { SiteInputs } from './render.ts';
 
 /** SiteBundles that stay only to refuse older assignments. */
@@ -64,7 +63,7 @@ async function create(
     .filter(({ spec, status }) => status?.report?.state === 'Removed' && !spec.assignment?.release)
     .sort((one, other) => sequenceOf(other) - sequenceOf(one));
   for (const old of removed.slice(REMOVED_MAX))
-    await deleteIfPresent(client, SITE_BUNDLE_KIND, old);
-  const object = { ...SITE_BUNDLE_TYPE, metadata: { name }, spec: {} } as KindMap[KindName];
-  return (await client.create(SITE_BUNDLE_KIND, object)) as SiteBundle;
+    await deleteIfPresent(client, SITE_BUNDLES.name, old);
+  const object = { ...SITE_BUNDLE_TYPE, metadata: { name }, spec: {} };
+  return await client.create(SITE_BUNDLES.name, object);
 }

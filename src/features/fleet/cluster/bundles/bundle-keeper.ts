@@ -147,7 +147,7 @@ export class BundleKeeper {
       objects instanceof ReleaseObjects ? await this.#apply(pass, objects) : objects;
     const held = unapplied ? undefined : await confirmCharts(this.#remover(pass), applied);
     if (held !== undefined) {
-      // No deadline runs while a person is asked.
+      // No deadline runs while a confirmation is awaited.
       for (const stopwatch of Object.values(this.#since)) stopwatch.reset();
       return held;
     }
@@ -325,7 +325,7 @@ export class BundleKeeper {
       : failed({ reason: 'PruneFailed', message, remedy: 'delete it at the site' });
   }
 
-  /** An obsolete webhook, policy or quota of a failed revision must not bar the way out of it. */
+  /** An obsolete webhook, policy or quota of a failed revision must not block its replacement. */
   async #pruneAdmission(pass: Pass): Promise<void> {
     await pruneObsolete(this.#remover(pass), ADMISSION_KEY);
   }

@@ -1,14 +1,13 @@
 /** The SiteBundles, and the Secrets with their contents and inputs. */
 
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
-import type { Client, Informer, KindName } from '../../../../client/types.ts';
+import type { Client, Informer } from '../../../../client/types.ts';
 import { parseJson } from '../../../../lib/exact-json.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
 import { type BundleContent, digestOfText } from '../../kinds/bundle-content.ts';
 import { type Release, SITE_BUNDLES, type SiteBundle } from '../../kinds/site-bundle.ts';
 import type { SiteInputs } from './render.ts';
 
-export const SITE_BUNDLE_KIND = SITE_BUNDLES as KindName;
 export const SITE_BUNDLE_TYPE = { apiVersion: 'skein.io/v1', kind: 'SiteBundle' } as const;
 
 const NAMESPACE = 'kube-system';
@@ -32,7 +31,7 @@ export class BundleStore {
 
   constructor(client: Client) {
     this.#client = client;
-    this.bundles = client.informer(SITE_BUNDLE_KIND) as unknown as Informer<SiteBundle>;
+    this.bundles = client.informer(SITE_BUNDLES.name);
   }
 
   /** Calls `listener` with the Bundle whose Secret was deleted. Returns the function that ends that. */
@@ -111,7 +110,7 @@ export class BundleStore {
     ];
     const options = path === '/status' ? ({ subresource: 'status' } as const) : {};
     await this.#client.patch(
-      SITE_BUNDLE_KIND,
+      SITE_BUNDLES.name,
       { name: metadata.name },
       { type: 'json', body },
       options,

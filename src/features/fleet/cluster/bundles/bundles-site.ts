@@ -8,7 +8,6 @@ import {
   type Reconciler,
   type ReconcilerWatch,
   runReconciler,
-  type WatchOf,
 } from '../../../../client/reconciler.ts';
 import type { InformerEvent, KindName, ReconcileResult } from '../../../../client/types.ts';
 import { TimeBudget } from '../../../../lib/event-loop/time-budget.ts';
@@ -21,14 +20,15 @@ import {
   BUNDLE_REPORTS,
   type BundleAssignment,
 } from '../../kinds/bundle-sections.ts';
-import type { Release, SiteBundle } from '../../kinds/site-bundle.ts';
+import { HUBS } from '../../kinds/hub.ts';
+import { type Release, SITE_BUNDLES, type SiteBundle } from '../../kinds/site-bundle.ts';
 import type { ArtifactPorts } from '../artifacts/ports.ts';
 import { SiteArtifacts } from '../artifacts/site-artifacts.ts';
 import type { SiteContext } from '../common/context.ts';
-import { HUB_KIND, hubOf } from '../common/site-objects.ts';
+import { hubOf } from '../common/site-objects.ts';
 import { storeAssignment } from './assignments.ts';
 import { BundleKeeper } from './bundle-keeper.ts';
-import { BundleStore, releasesOf, SITE_BUNDLE_KIND } from './bundle-store.ts';
+import { BundleStore, releasesOf } from './bundle-store.ts';
 import { Downloads } from './downloads.ts';
 import { type BundlePorts, grantOf } from './grant.ts';
 import { reportsOf } from './reports.ts';
@@ -37,7 +37,7 @@ type Ports = { readonly bundles: BundlePorts; readonly artifacts: ArtifactPorts 
 
 const BACKOFF = { initialMs: 500, maxMs: 60_000 };
 const READ_KINDS: readonly KindName[] = [
-  SITE_BUNDLE_KIND,
+  SITE_BUNDLES.name,
   MANIFEST_KIND,
   'Secret',
   'Pod',
@@ -59,7 +59,7 @@ class SiteBundles {
   readonly #keepers = new Map<string, BundleKeeper>();
   readonly #driftWatch: DriftWatch;
   readonly #storing = new KeyedMutex();
-  /** The hub's last word to this leader, and the Bundles for which it may not be stored. */
+  /** The hub's last assignments to this leader, and the Bundles for which it may not be stored. */
   #assigned = new Map<string, BundleAssignment>();
   readonly #unstored = new Set<string>();
 
@@ -206,18 +206,19 @@ class SiteBundles {
 
 /** A write of a status alone queues nothing, so that it does not defeat the backoff. */
 function watches(all: () => string[]): ReconcilerWatch[] {
-  const changeOf = (part: (object: SiteBundle) => unknown) => (event: InformerEvent<unknown>) =>
-    event.type !== 'modified' ||
-    !sameStatus(part(event.object as SiteBundle), part(event.previous as SiteBundle));
-  const ofSpec = changeOf(({ metadata }: KubeObject) => [
-    metadata.generation,
-    confirmationsOf(metadata),
-  ]);
-  const list: WatchOf<KindName>[] = [
-    { kind: SITE_BUNDLE_KIND, keys: OWN_KEY, filter: ofSpec },
+  const changeOf =
+    <T extends KubeObject>(part: (object: T) => unknown) =>
+    (event: InformerEvent<T>) =>
+      event.type !== 'modified' || !sameStatus(part(event.object), part(event.previous));
+  const ofSpec = changeOf(({ metadata }) => [metadata.generation, confirmationsOf(metadata)]);
+  return [
+    { kind: SITE_BUNDLES.name, keys: OWN_KEY, filter: ofSpec },
     // Another Bundle may wait for an object that this one has given up, or for its definitions.
-    { kind: SITE_BUNDLE_KIND, keys: all, filter: changeOf(({ status }) => status?.objects) },
-    { kind: HUB_KIND, keys: all, filter: ofSpec },
+    {
+      kind: SITE_BUNDLES.name,
+      keys: all,
+      filter: changeOf(({ status }: SiteBundle) => status?.objects),
+    },
+    { kind: HUBS.name, keys: all, filter: ofSpec },
   ];
-  return list as ReconcilerWatch[];
 }

@@ -94,7 +94,7 @@ export function withSharesOf(wanted: Release, applied: Release): Release {
   return { ...applied, replicas };
 }
 
-/** What follows from one look at the applied release. */
+/** What follows from one check of the applied release. */
 export function assess(
   applied: Release,
   progress: BundleProgress,

@@ -114,7 +114,7 @@ export class ReleaseObjects {
     return result;
   }
 
-  /** A HelmChart answers for the objects of its release. */
+  /** The status of a HelmChart covers the objects of its release. */
   async health(): Promise<Trouble | undefined> {
     const trouble = this.#flaw ?? (await findTrouble(this.#components, this.#keys, UPGRADE_RULES));
     if (trouble?.reason === 'Progressing') return this.#withAwaitedWorkload(trouble);
@@ -169,7 +169,7 @@ export class ReleaseObjects {
     return uids.length > 0 ? uids : undefined;
   }
 
-  /** So that the next apply runs them again. Returns a trouble if a repetition may help. */
+  /** The next apply runs these Jobs again. Returns a trouble if a retry may help. */
   async deleteJobs(uids: readonly string[], signal: AbortSignal): Promise<Trouble | undefined> {
     const errors: string[] = [];
     for (const { key, job } of await this.#jobs()) {

@@ -63,7 +63,7 @@ export function reportOf(
   };
 }
 
-/** The report section. `assigned` is the hub's last word, by name. */
+/** The report section. `assigned` has the hub's last assignments, by name. */
 export function reportsOf(
   bundles: readonly SiteBundle[],
   assigned: ReadonlyMap<string, BundleAssignment>,

@@ -2,23 +2,10 @@
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import type { Channels } from '../../../../contracts/channels.ts';
-import type { Shape } from '../../../../lib/shapes.ts';
+import type { Section } from '../../kinds/messages.ts';
 
 /** The peer of a site's channels. At the hub, a peer is the name of a Site. */
 export const HUB = 'hub';
-
-/** The reason and message of a condition that is False. */
-export type Fault = { readonly reason: string; readonly message: string };
-
-/** A named JSON value that one side keeps current at the other, where `shape` checks it. */
-export type Section<T> = {
-  readonly name: string;
-  readonly shape: Shape;
-  /** Of a report: what it shows to be wrong at the site, which makes the Site unhealthy. */
-  fault?(value: T): Fault | undefined;
-  /** Never set: it carries the type. */
-  readonly value?: T;
-};
 
 export type HubContext = ControllerContext & {
   /** Reaches admitted, connected sites; fails at once with peer-unreachable for others. */

@@ -1,7 +1,8 @@
 /** Both ends of the request by which a site gets the content of a revision, piece by piece. */
 
+import * as v from 'valibot';
 import { SkeinError } from '../../../../lib/errors.ts';
-import { isAmount, isText, withFields } from '../../../../lib/shapes.ts';
+import { amount, type Infer } from '../../../../lib/schema.ts';
 import { CONTENT_BYTES_MAX, canonicalText, digestOfText } from '../../kinds/bundle-content.ts';
 import { type BundleRevision, signedText } from '../../kinds/bundle-revision.ts';
 import { HUB, type HubContext, type SiteContext } from './context.ts';
@@ -13,9 +14,7 @@ export type Download = {
   readonly pieces: Uint8Array[];
 };
 
-type Question = { readonly bundle: string; readonly digest: string; readonly offset: number };
-/** The last one has the signature. */
-type Piece = { readonly bytes: Uint8Array; readonly signature?: string };
+type Piece = Infer<typeof PIECE>;
 
 const METHOD = 'bundles/content';
 const PIECE_BYTES = 64 * 1024;
@@ -23,9 +22,13 @@ const PIECES_MAX = Math.ceil(CONTENT_BYTES_MAX / PIECE_BYTES);
 /** Enough for 5 kbit/s. */
 const PIECE_DEADLINE_MS = 120_000;
 
-const isQuestion = withFields({ bundle: isText, digest: isText, offset: isAmount });
-const isPiece = withFields({
-  bytes: (value) => value instanceof Uint8Array && value.length <= PIECE_BYTES,
+const QUESTION = v.object({ bundle: v.string(), digest: v.string(), offset: amount });
+const PIECE = v.object({
+  bytes: v.custom<Uint8Array>(
+    (value) => value instanceof Uint8Array && value.length <= PIECE_BYTES,
+  ),
+  /** Only the last piece has it. */
+  signature: v.optional(v.string()),
 });
 
 /** `find` must return only a revision that is assigned to the site. */
@@ -35,8 +38,8 @@ export function serveRevisions(
 ): void {
   const encoded = new WeakMap<BundleRevision, Buffer>();
   channels.serve(METHOD, async (body, site): Promise<Piece> => {
-    if (!isQuestion(body)) throw new SkeinError('remote-failed', 'the request is malformed');
-    const { bundle, digest, offset } = body as Question;
+    if (!v.is(QUESTION, body)) throw new SkeinError('remote-failed', 'the request is malformed');
+    const { bundle, digest, offset } = body;
     const revision = find(site, bundle, digest);
     if (revision === undefined)
       throw new SkeinError('remote-failed', 'the hub has no such revision for this site');
@@ -61,9 +64,9 @@ export async function fetchContent(
   while (signature === undefined && pieces.length < PIECES_MAX) {
     const offset = pieces.reduce((sum, { length }) => sum + length, 0);
     const answer = await context.channels.request(HUB, METHOD, { bundle, digest, offset }, options);
-    if (!isPiece(answer)) break;
-    pieces.push((answer as Piece).bytes);
-    signature = (answer as Piece).signature;
+    if (!v.is(PIECE, answer)) break;
+    pieces.push(answer.bytes);
+    signature = answer.signature;
   }
   const text = Buffer.concat(pieces.splice(0)).toString();
   if (digestOfText(text) !== digest)

@@ -3,8 +3,8 @@
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import { isDataKind } from '../../../../../agents/common/manifests/kept.ts';
 import type { ObjectName } from '../../../../../agents/common/manifests/object-api.ts';
-import { sameStatus } from '../../../../../agents/common/writes.ts';
-import type { KindMap, KindName, ReconcileResult } from '../../../../client/types.ts';
+import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
@@ -32,7 +32,7 @@ import type { Roster } from './roster.ts';
 import { nextRound } from './sequence.ts';
 
 export type RolloutPorts = {
-  /** Those of the content's files. Rejects if one cannot be read. */
+  /** The objects in the content's files. Rejects if one cannot be read. */
   objectNamesOf(content: BundleContent): Promise<ObjectName[]>;
 };
 
@@ -46,14 +46,13 @@ type Memory = {
   objects?: { readonly revision: string; readonly names: readonly string[] };
 };
 
-export const BUNDLE_KIND = BUNDLES as KindName;
 const FINALIZER = 'skein.io/tombstone';
-/** Absent sites become gone without an event. */
+/** No event marks when an offline site stops being expected back, so the pass is repeated. */
 const WAITING_CHECK_MS = 3_600_000;
 /** How long a deletion waits for the Bundle that may take over its objects. */
 const SUCCESSOR_WAIT_MS = 30_000;
 
-/** One pass serves all reports of this time. It grows with the sites, as the cost of a pass does. */
+/** How long reports are gathered for one pass. It grows with the sites, as a pass's cost does. */
 export const gatherMs = (sites: number): number => 200 + sites;
 
 export class BundleReconciler {
@@ -70,7 +69,7 @@ export class BundleReconciler {
 
   /** Gives the roster what is stored under this name, and returns the Bundle. */
   async load(name: string): Promise<Bundle | undefined> {
-    const bundle = this.#context.client.informer(BUNDLE_KIND).get({ name }) as Bundle | undefined;
+    const bundle = this.#context.client.informer(BUNDLES.name).get({ name });
     const state = bundle && this.#stateOf(bundle);
     const removedInRound = this.#revisions.removedInRound(name);
     const isLive = state !== undefined && state.round > (removedInRound ?? 0);
@@ -189,13 +188,16 @@ export class BundleReconciler {
   #mayBeRenamed(deletionTimestamp: string): boolean {
     const { client, clock } = this.#context;
     if (Math.abs(clock.nowMs() - Date.parse(deletionTimestamp)) >= SUCCESSOR_WAIT_MS) return false;
-    return (client.informer(BUNDLE_KIND).list() as Bundle[]).some(
-      ({ metadata, status }) =>
-        !metadata.deletionTimestamp && status?.observedGeneration !== metadata.generation,
-    );
+    return client
+      .informer(BUNDLES.name)
+      .list()
+      .some(
+        ({ metadata, status }) =>
+          !metadata.deletionTimestamp && status?.observedGeneration !== metadata.generation,
+      );
   }
 
-  /** Checks and hashes the spec once a generation, and sees that its revision exists. */
+  /** Checks and hashes the spec once a generation, and ensures that its revision exists. */
   async #readSpec({ metadata, spec }: Bundle): Promise<Memory> {
     const { name } = metadata;
     const generation = `${metadata.uid}/${metadata.generation}`;
@@ -220,7 +222,7 @@ export class BundleReconciler {
   #stateOf({ status = {} }: Bundle): RolloutState | undefined {
     const { phase, revision, round, request, wave, isUndo, failure, lostUntil } = status;
     if (!phase || !revision || !round || !request) return undefined;
-    // That of the spec is made again if it is missing.
+    // The spec's own revision is created again if it is missing.
     const exists = (name: string) => name === request.revision || this.#revisions.get(name);
     const goodRevisions = status.goodRevisions?.filter(exists) ?? [];
     const { recentRevisions, formerSelector } = status;
@@ -256,8 +258,7 @@ export class BundleReconciler {
   async #write(bundle: Bundle, next: BundleStatus): Promise<void> {
     const { client, clock, events } = this.#context;
     const status = withTransitionTimes(next, bundle.status, isoSeconds(clock.nowMs()));
-    if (sameStatus(status, bundle.status)) return;
-    await client.updateStatus(BUNDLE_KIND, { ...bundle, status } as KindMap[KindName]);
+    if (!(await writeStatus(client, BUNDLES.name, bundle, status))) return;
     const [now, before] = [next.conditions?.[0], bundle.status?.conditions?.[0]];
     if (now && now.reason !== before?.reason)
       events.event(bundle, now.status === 'True' ? 'Normal' : 'Warning', now.reason, now.message);
@@ -266,7 +267,7 @@ export class BundleReconciler {
   async #setFinalizers({ metadata }: Bundle, finalizers: readonly string[]): Promise<void> {
     const { name, resourceVersion } = metadata;
     const body = { metadata: { resourceVersion, finalizers } };
-    await this.#context.client.patch(BUNDLE_KIND, { name }, { type: 'merge', body });
+    await this.#context.client.patch(BUNDLES.name, { name }, { type: 'merge', body });
   }
 }
 

@@ -23,7 +23,7 @@ export function decideRequest(
   const { revision, attempt } = request;
   const ahead = standings.filter((one) => one.state === 'ahead');
   const others = standings.filter((one) => one.state !== 'ahead' && one.site.link === 'up');
-  // What a restored hub takes for good is older than what its sites run, and no way back for them.
+  // A restored hub's good revisions are older than what its sites run, so no undo may use them.
   const isRestored = ahead.length >= Math.max(1, others.length);
   const good = isRestored ? [] : (state?.goodRevisions ?? []);
   const depth = good.slice(0, UNDO_DEPTH).indexOf(revision);

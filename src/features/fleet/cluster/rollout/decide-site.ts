@@ -96,7 +96,7 @@ function decideRemoval(plan: Plan, site: SiteFacts, report: BundleReport): SiteD
   return { standing: { ...standing, hasStaleLabels } };
 }
 
-/** Who has confirmed a revision has not confirmed what it drops with the values of later labels. */
+/** Confirming a revision does not confirm what it drops under the values of later labels. */
 function confirmationsAt({ relabelledAt = 0 }: SiteFacts, plan: RolloutPlan): readonly string[] {
   return plan.isRevisionConfirmed && relabelledAt < plan.round ? [ALWAYS] : plan.confirmations;
 }

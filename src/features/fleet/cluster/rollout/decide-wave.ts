@@ -24,7 +24,7 @@ export type WaveDecision = {
 /** The sites that count for a wave, how many are to have the revision, and where more come from. */
 type Pool = { readonly sites: Census; readonly goal: number; readonly source: Census };
 
-/** At so many sites at most a revision is on its way at one time, until the waves are over. */
+/** The most sites that apply a revision at one time, until the waves are over. */
 export const ADMITTED_MAX = 256;
 /** However small a wave is, it may replace or do without so many sites. */
 export const SPARE_SITES = 2;
@@ -103,7 +103,7 @@ function stepWave(
   // has yet to show what that does.
   if (isSoaking || all.applying.some((one) => one.wasReady || one.removalToken))
     return { state: next, soakSinceMs };
-  // Staying open delays nobody then, and those who return still go wave by wave.
+  // An open wave then delays nobody, and sites that return still go wave by wave.
   if (isThin && all.staged.length === 0) return { ...waiting('SitesAway'), soakSinceMs };
   if (index >= policy.waves.length) return { state: complete(next) };
   return {
@@ -161,7 +161,7 @@ function exposureLeft({ sites, goal }: Pool): number {
   );
 }
 
-/** Sites that can tell the most go first; then those that have waited longest. */
+/** Sites whose result says the most about the revision go first; then those that have waited longest. */
 function choose({ staged, preparing }: Census, count: number): TimedStanding[] {
   if (count <= 0) return [];
   const doubt = (one: TimedStanding) => Number(Boolean(one.isExcused || one.isIdle));

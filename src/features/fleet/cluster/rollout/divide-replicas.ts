@@ -78,7 +78,7 @@ function apportion(
     const most = Math.floor(((replicas + weights.size) * weight) / sum);
     seats.set(site, least);
     left -= least;
-    // By lot, so that the odd replicas of all workloads do not gather at the same sites.
+    // A hash breaks ties, so that the odd replicas of all workloads do not gather at the same sites.
     const lot = crc32(`${site}/${name}`);
     for (let seat = least + 1; seat <= most; seat++)
       claims.push({ site, quotient: weight / seat, lot });

@@ -2,8 +2,9 @@
 
 import { matchesLabelSelector, type Selector } from '../../../../resources/common/labels.ts';
 import type { Artifacts } from '../../kinds/artifacts.ts';
-import { type Labels, type RevisionSettings, type Values, valuesFor } from '../../kinds/bundle.ts';
+import { type RevisionSettings, type Values, valuesFor } from '../../kinds/bundle.ts';
 import type { BundleReport, ReplicaShare } from '../../kinds/bundle-sections.ts';
+import type { Labels } from '../../kinds/messages.ts';
 
 /** A BundleRevision without its files. */
 export type Revision = {
@@ -40,7 +41,7 @@ export type RolloutPlan = {
   readonly admitted: ReadonlySet<string>;
   /** The sites that are no longer selected, and may remove the Bundle. */
   readonly withdrawn: ReadonlySet<string>;
-  /** The Bundle's words for its sites, and whether all that this revision drops is confirmed. */
+  /** The Bundle's confirmations for its sites, and whether all that this revision drops is confirmed. */
   readonly confirmations: readonly string[];
   readonly isRevisionConfirmed: boolean;
   readonly shares: ReadonlyMap<string, readonly ReplicaShare[]>;

@@ -2,16 +2,16 @@
 
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import { isAlreadyExists } from '../../../../client/errors.ts';
-import type { Informer, KindMap, KindName } from '../../../../client/types.ts';
+import type { Informer } from '../../../../client/types.ts';
 import { parseJson } from '../../../../lib/exact-json.ts';
 import type { Artifacts } from '../../kinds/artifacts.ts';
 import type { RevisionSettings, RolloutState } from '../../kinds/bundle.ts';
 import {
+  BUNDLE_REVISIONS,
   type BundleRevision,
   makeRevision,
   type RevisionSource,
 } from '../../kinds/bundle-revision.ts';
-import { BUNDLE_REVISIONS } from '../../kinds/site-bundle.ts';
 import type { HubContext } from '../common/context.ts';
 import { type Revision, sharedValues } from './plan.ts';
 
@@ -21,8 +21,7 @@ type Outline = Revision & {
   readonly removedInRound: number | undefined;
 };
 
-const REVISION_KIND = BUNDLE_REVISIONS as KindName;
-/** Kept besides those whose Bundle a site reports: a site may have one that it never reported. */
+/** Tombstones kept beyond those of reported Bundles: a site may have one that it never reported. */
 const TOMBSTONES_MAX = 100;
 const TOMBSTONE = {
   files: [{ name: 'deleted', text: '# Sites that still have this Bundle remove it.' }],
@@ -37,7 +36,7 @@ export class Revisions {
   }
 
   get #informer(): Informer<BundleRevision> {
-    return this.#context.client.informer(REVISION_KIND) as unknown as Informer<BundleRevision>;
+    return this.#context.client.informer(BUNDLE_REVISIONS.name);
   }
 
   /** Resolves once all are known, and follows them until the context ends. */
@@ -76,7 +75,7 @@ export class Revisions {
   async create(source: RevisionSource): Promise<void> {
     const revision = await makeRevision(source, (text) => this.#context.sign(text));
     try {
-      await this.#context.client.create(REVISION_KIND, revision as KindMap[KindName]);
+      await this.#context.client.create(BUNDLE_REVISIONS.name, revision);
     } catch (error) {
       if (!isAlreadyExists(error)) throw error;
     }
@@ -103,7 +102,7 @@ export class Revisions {
 
   async #delete(isObsolete: (one: Outline) => boolean): Promise<void> {
     for (const { name } of [...this.#outlines.values()].filter(isObsolete)) {
-      await deleteIfPresent(this.#context.client, REVISION_KIND, { metadata: { name } });
+      await deleteIfPresent(this.#context.client, BUNDLE_REVISIONS.name, { metadata: { name } });
       this.#outlines.delete(name);
     }
   }

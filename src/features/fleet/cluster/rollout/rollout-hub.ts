@@ -1,23 +1,18 @@
 /** The part of a hub that rolls out Bundles. See README.md. */
 
 import { sameStatus } from '../../../../../agents/common/writes.ts';
-import {
-  OWN_KEY,
-  type Reconciler,
-  type ReconcilerWatch,
-  runReconciler,
-} from '../../../../client/reconciler.ts';
+import { OWN_KEY, type Reconciler, runReconciler } from '../../../../client/reconciler.ts';
 import type { InformerEvent } from '../../../../client/types.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { confirmationsOf } from '../../../../resources/common/removal.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
+import { BUNDLES } from '../../kinds/bundle.ts';
 import { BUNDLE_ASSIGNMENTS, BUNDLE_REPORTS } from '../../kinds/bundle-sections.ts';
-
 import { HubArtifacts } from '../artifacts/hub-artifacts.ts';
 import type { ArtifactPorts } from '../artifacts/ports.ts';
 import type { HubContext } from '../common/context.ts';
 import { serveRevisions } from '../common/revision-fetch.ts';
-import { BUNDLE_KIND, BundleReconciler, gatherMs, type RolloutPorts } from './bundle-reconciler.ts';
+import { BundleReconciler, gatherMs, type RolloutPorts } from './bundle-reconciler.ts';
 import { Revisions } from './revisions.ts';
 import { Roster } from './roster.ts';
 import { stampLabels, watchSites } from './watch-sites.ts';
@@ -54,7 +49,7 @@ export async function runRolloutHub(
     artifacts.changed();
     queue?.add(bundle);
   });
-  const stored = client.informer(BUNDLE_KIND);
+  const stored = client.informer(BUNDLES.name);
   await stored.whenSynced(signal);
   const bundles = new BundleReconciler({ ...context, ...ports.rollout }, roster, revisions);
   const names = new Set([...stored.keys().map(({ name }) => name), ...revisions.bundles()]);
@@ -64,7 +59,7 @@ export async function runRolloutHub(
     ...context,
     name: 'bundles',
     timeoutMs: 'none',
-    watches: [{ kind: BUNDLE_KIND, keys: OWN_KEY, filter: needsPass } as ReconcilerWatch],
+    watches: [{ kind: BUNDLES.name, keys: OWN_KEY, filter: needsPass }],
     reconcile: (name) => bundles.reconcile(name),
   });
   for (const name of names) queue.add(name);

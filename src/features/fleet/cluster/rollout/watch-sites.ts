@@ -1,12 +1,12 @@
 /** Keeps the roster's facts current, and counts the changes of each Site's labels. */
 
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../client/reconciler.ts';
+import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
-import type { BundleReport } from '../../kinds/bundle-sections.ts';
+import { CONNECTED } from '../../kinds/conditions.ts';
 import { LABEL_STAMP, labelChangesOf } from '../../kinds/label-changes.ts';
-import { CONNECTED } from '../../kinds/site.ts';
+import { SITES } from '../../kinds/site.ts';
 import type { HubContext } from '../common/context.ts';
-import { SITE_KIND, sitesOf } from '../common/site-objects.ts';
+import { sitesOf } from '../common/site-objects.ts';
 import type { Roster } from './roster.ts';
 
 /** On a Site: when its labels last changed, in seconds since 1970. */
@@ -14,7 +14,7 @@ const RELABELLED_AT = 'skein.io/relabelled-at';
 
 /** Resolves once the roster knows all sites; it is kept current until the context ends. */
 export async function watchSites(context: HubContext, roster: Roster): Promise<void> {
-  const sites = sitesOf<{ bundles: readonly BundleReport[] }>(context.client);
+  const sites = sitesOf(context.client);
   const observe = (name: string): void => {
     const site = sites.get({ name });
     if (site === undefined || site.metadata.deletionTimestamp) {
@@ -51,7 +51,7 @@ export function stampLabels(context: HubContext): Promise<void> {
   return runReconciler({
     ...context,
     name: 'site-labels',
-    watches: [{ kind: SITE_KIND, keys: OWN_KEY } as ReconcilerWatch],
+    watches: [{ kind: SITES.name, keys: OWN_KEY }],
     async reconcile(name) {
       const site = sitesOf(client).get({ name });
       const stamp = site && labelChangesOf(site).stamp;
@@ -63,7 +63,7 @@ export function stampLabels(context: HubContext): Promise<void> {
           [RELABELLED_AT]: `${Math.floor(clock.nowMs() / 1000)}`,
         },
       };
-      await client.patch(SITE_KIND, { name }, { type: 'merge', body: { metadata } });
+      await client.patch(SITES.name, { name }, { type: 'merge', body: { metadata } });
       return { kind: 'done' };
     },
   }).stopped;

@@ -5,9 +5,16 @@ import { untilAny } from '../../../../../agents/common/until-any.ts';
 import { runReconciler } from '../../../../client/reconciler.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
-import type { ServicesReport } from '../../kinds/services.ts';
+import { HUBS } from '../../kinds/hub.ts';
+import { fits } from '../../kinds/messages.ts';
+import {
+  SERVICES_ASSIGNMENT,
+  SERVICES_REPORT,
+  type ServicesAssignment,
+  type ServicesReport,
+} from '../../kinds/services.ts';
 import { HUB, type HubContext } from '../common/context.ts';
-import { HUB_KIND, hubOf, sitesOf } from '../common/site-objects.ts';
+import { hubOf, sitesOf } from '../common/site-objects.ts';
 import { ClusterServices } from './cluster/cluster-services.ts';
 import type { FleetSide } from './cluster/objects.ts';
 import { HUB_FLOWS_MAX } from './flows/flow.ts';
@@ -16,7 +23,6 @@ import { Catalog } from './hub/catalog.ts';
 import { Router } from './hub/router.ts';
 import { EXPORTING_SITES, IMPORTING_SITES, sharingPolicyOf } from './hub/sharing-policy.ts';
 import type { ServicePorts } from './ports.ts';
-import { SERVICES_ASSIGNMENT, SERVICES_REPORT, type ServicesAssignment } from './sections.ts';
 
 /** For a site to connect to a pod. */
 const SITE_ANSWER_MS = 5000;
@@ -57,7 +63,7 @@ export async function runServicesHub(context: HubContext, ports: ServicePorts): 
     concurrency: 1,
     watches: [],
     async reconcile() {
-      // From a part of the exports, a new leader would have sites delete the other imports.
+      // A new leader that knew only some exports would have sites delete the other imports.
       if (!hasOwnReport) return { kind: 'done' };
       const afterMs = Math.ceil(restUntilMs - clock.monotonicMs());
       if (afterMs > 0) return { kind: 'again', afterMs };
@@ -100,14 +106,14 @@ export async function runServicesHub(context: HubContext, ports: ServicePorts): 
 /** Keeps the catalog equal to the Sites and Namespaces. Resolves when it has all that exist. */
 async function follow(context: HubContext, catalog: Catalog, changed: () => void): Promise<void> {
   const { client, events, signal } = context;
-  const sites = sitesOf<{ services: ServicesReport }>(client);
+  const sites = sitesOf(client);
   const namespaces = client.informer('Namespace');
   const stopSites = sites.subscribe(({ key }) => {
     if (key.name === HUB) return;
     const { metadata, status } = sites.get(key) ?? {};
     const report = metadata?.deletionTimestamp ? undefined : status?.services;
     // An administrator may write a status too.
-    const isSound = report !== undefined && SERVICES_REPORT.shape(report);
+    const isSound = fits(SERVICES_REPORT.schema, report);
     catalog.setCluster(key.name, isSound ? { labels: metadata?.labels ?? {}, report } : undefined);
     changed();
   });
@@ -124,7 +130,7 @@ async function follow(context: HubContext, catalog: Catalog, changed: () => void
     changed();
   });
   for (const stop of [stopSites, stopNamespaces]) signal.addEventListener('abort', stop);
-  for (const informer of [sites, namespaces, client.informer(HUB_KIND)])
+  for (const informer of [sites, namespaces, client.informer(HUBS.name)])
     await informer.whenSynced(signal);
 }
 
@@ -135,7 +141,7 @@ async function untilRoleChanges(
 ): Promise<void> {
   const ended = new AbortController();
   const stop = client
-    .informer(HUB_KIND)
+    .informer(HUBS.name)
     .subscribe(({ type }) => type !== 'modified' && ended.abort(), undefined, {
       changesOnly: true,
     });

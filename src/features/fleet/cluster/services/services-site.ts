@@ -1,11 +1,11 @@
 /** A site's part: connects the cluster's exports and imports with the hub. */
 
+import { SERVICES_ASSIGNMENT, SERVICES_REPORT } from '../../kinds/services.ts';
 import { HUB, type SiteContext } from '../common/context.ts';
 import { ClusterServices } from './cluster/cluster-services.ts';
 import { SITE_FLOWS_MAX } from './flows/flow.ts';
 import { connectThrough, serveFlows } from './flows/protocol.ts';
 import type { ServicePorts } from './ports.ts';
-import { SERVICES_ASSIGNMENT, SERVICES_REPORT } from './sections.ts';
 
 /** Longer than all attempts of the hub. */
 const HUB_ANSWER_MS = 18_000;

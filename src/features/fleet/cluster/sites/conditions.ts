@@ -6,8 +6,10 @@ import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { Condition } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import { CONNECTED } from '../../kinds/site.ts';
-import type { Fault } from '../common/context.ts';
+import { CONNECTED } from '../../kinds/conditions.ts';
+import type { Hub } from '../../kinds/hub.ts';
+import type { Fault } from '../../kinds/messages.ts';
+import type { Site } from '../../kinds/site.ts';
 
 export type Verdict = {
   /** Why there is no connection; undefined if there is one. */
@@ -42,7 +44,7 @@ export function conditionsFor(
 /** Records an event if `conditions` begin, change or end a fault of `object`. */
 export function recordHealth(
   events: EventRecorder,
-  object: KubeObject & { readonly status?: { readonly conditions?: readonly Condition[] } },
+  object: Hub | Site,
   conditions: readonly Condition[] | undefined,
 ): void {
   const before = findCondition(object, 'Healthy');

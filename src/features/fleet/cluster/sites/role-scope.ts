@@ -9,7 +9,7 @@ const ENDING_MS = 30_000;
 const RESTART_GAP_MS = 60_000;
 
 export class RoleScope {
-  /** The controller's, with a signal that also fires at the end of the role. */
+  /** The controller's context, with a signal that also fires at the end of the role. */
   readonly context: ControllerContext;
   readonly #ending = new AbortController();
 

@@ -1,4 +1,4 @@
-/** Decides which changes of a site are worth their bytes; the README has the rules. Pure. */
+/** Decides when a change of a site's summary is sent; the README has the rules. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { SiteSummary } from '../../kinds/summary.ts';
@@ -15,7 +15,7 @@ const LINGER_MS = 60_000;
 const REWORD_MS = 3_600_000;
 const BYTES_PER_MS = 500_000 / 86_400_000;
 const BURST_BYTES = 64_000;
-/** So that restless pods cannot delay the news of a lost node. */
+/** A reserve, so that flapping pods cannot delay the report of a lost node. */
 const RESERVE_BYTES = BURST_BYTES / 2;
 /** The packets around a report. It also bounds the writes at the hub. */
 const OVERHEAD_BYTES = 1_000;

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { gauge, type Instruments } from '../../../../lib/instruments.ts';
 import { BUNDLE_STATES } from '../../kinds/bundle-sections.ts';
-import { factsOf, type ReportedSite, type SiteFacts } from '../../kinds/site-facts.ts';
+import { factsOf, type SiteFacts } from '../../kinds/site-facts.ts';
 import { SUMMARY_REPORT } from '../../kinds/summary.ts';
 import type { HubContext } from '../common/context.ts';
 import { sitesOf } from '../common/site-objects.ts';
@@ -31,7 +31,7 @@ export async function runSummaryHub(
   const ends = [
     sitesOf(client).subscribe((event) => {
       if (event.type === 'deleted') sites.delete(event.key.name);
-      else sites.set(event.key.name, factsOf(event.object as ReportedSite));
+      else sites.set(event.key.name, factsOf(event.object));
     }),
     instruments.collect(SITES, () => [
       [sum((site) => site.isConnected), 'connected'],

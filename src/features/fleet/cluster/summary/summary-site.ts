@@ -1,4 +1,4 @@
-/** A site's part: looks at its cluster, and reports what has changed. */
+/** A site's part: checks its cluster, and reports what has changed. */
 
 import type { Client, KindName } from '../../../../client/types.ts';
 import { sleep } from '../../../../lib/async.ts';
@@ -21,7 +21,7 @@ export type SummarySitePorts = {
 };
 
 const PERIOD_MS = 15_000;
-/** A large site looks less often. */
+/** A large site checks less often. */
 const PAUSE_PER_COST = 10;
 const PAUSE_MAX_MS = 60_000;
 const SURVEY_FAILED: FoundProblem = {

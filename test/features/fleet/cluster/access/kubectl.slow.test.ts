@@ -8,7 +8,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
-import { HUB_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
 import { type KubectlOptions, startServer } from '../../../../api/http/harness.ts';
 import { until } from '../../../../support/until.ts';
 import { NORTH, startNorth } from './support.ts';
@@ -158,6 +158,6 @@ await t.test('fleet access: changes the role, ends sessions, and kubectl says wh
   t.match((await kubectl(uncached)).stderr, 'north does not allow access');
   link.isUp = false;
   t.match((await kubectl(uncached)).stderr, 'north is offline');
-  await client.delete(HUB_KIND, { name: 'hub' });
+  await client.delete(HUBS.name, { name: 'hub' });
   t.match(await skein('fleet access view', site), 'this cluster has joined no hub');
 });

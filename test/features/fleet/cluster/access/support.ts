@@ -13,13 +13,9 @@ import type {
   HubContext,
   SiteContext,
 } from '../../../../../src/features/fleet/cluster/common/context.ts';
-import {
-  HUB_KIND,
-  SITE_KIND,
-} from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import { hubUsersBinding } from '../../../../../src/features/fleet/kinds/access.ts';
-import { HUB_DEFINITION } from '../../../../../src/features/fleet/kinds/hub-definition.ts';
-import { SITE_DEFINITION } from '../../../../../src/features/fleet/kinds/site-definition.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
 import { SiteRouter } from '../../../../../src/features/fleet/wiring/site-router.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
@@ -60,10 +56,10 @@ export async function startNorth(t: Test, options: HarnessOptions = {}) {
 
   const serve = async (hub: Harness) => {
     const client = clientOf(t, hub);
-    await client.create('CustomResourceDefinition', SITE_DEFINITION);
+    await client.create('CustomResourceDefinition', SITES.definition());
     const spec = { key: remote.self };
-    await client.create(SITE_KIND, ownObject('Site', 'north', spec));
-    await client.informer(SITE_KIND).whenSynced();
+    await client.create(SITES.name, ownObject('Site', 'north', spec));
+    await client.informer(SITES.name).whenSynced();
     const openStream: Channels['openStream'] = (_, ...rest) =>
       leader.openStream(remote.self, ...rest);
     const isConnected = (name: string) => name === 'north' && link.isUp;
@@ -73,7 +69,7 @@ export async function startNorth(t: Test, options: HarnessOptions = {}) {
   };
   const openSite: OpenSite<Duplex> = (call, signal) => entry.open(call, signal);
   const changeHub = (spec: object) =>
-    client.patch(HUB_KIND, { name: 'hub' }, { type: 'merge', body: { spec } });
+    client.patch(HUBS.name, { name: 'hub' }, { type: 'merge', body: { spec } });
   return { site, client, containers, link, leadership, openSite, serve, changeHub };
 }
 
@@ -84,10 +80,10 @@ async function furnish(site: Harness, client: Client): Promise<void> {
   await client.create('ClusterRoleBinding', binding);
   const subjects = [{ kind: 'ServiceAccount', ...ACCOUNT }];
   await client.create('ClusterRoleBinding', { ...binding, metadata: { name: 'hub' }, subjects });
-  await client.create('CustomResourceDefinition', HUB_DEFINITION);
+  await client.create('CustomResourceDefinition', HUBS.definition());
   const policy = { serviceAccount: ACCOUNT, access: { enabled: true } };
   const spec = { addresses: ['127.0.0.1:1'], site: 'north', ...policy };
-  await client.create(HUB_KIND, ownObject('Hub', 'hub', spec));
+  await client.create(HUBS.name, ownObject('Hub', 'hub', spec));
   const metadata = { namespace: 'default', name: 'till' };
   const containers = [{ name: 'app', image: 'busybox' }];
   await client.create('Pod', { metadata, spec: { nodeName: 'n1', containers } });

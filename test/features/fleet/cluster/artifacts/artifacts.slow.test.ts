@@ -201,8 +201,11 @@ await t.test(
 await t.test('artifacts: a package crosses once, and only that for the nodes', LONG, async (t) => {
   const fleet = start(t);
   const digest = await hubNodes[1].upload(randomBytes(3 * MIB));
-  const other = { architecture: OTHER, digest: await hubNodes[1].upload(randomBytes(MIB)) };
-  const revision = { packages: [other, { architecture: ARCHITECTURE, digest }] };
+  const other = {
+    architecture: OTHER,
+    digest: await hubNodes[1].upload(randomBytes(MIB)),
+  } as const;
+  const revision = { packages: [other, { architecture: ARCHITECTURE, digest }] } as const;
   fleet.revisions.isGranted = false;
   await fleet.reach(revision, /Failed.*may not create upgrades/);
   link.bytesMax = MIB;

@@ -190,8 +190,8 @@ t.test('site artifacts: a package that is lost before its wave is fetched again'
     },
   };
   const site = new SiteArtifacts(contextOf(t) as never, ports as never, NO_REVISIONS);
-  const other = { architecture: 'arm64', digest: B };
-  const revision = { packages: [{ architecture: 'amd64', digest: A }, other] };
+  const other = { architecture: 'arm64', digest: B } as const;
+  const revision = { packages: [{ architecture: 'amd64', digest: A }, other] } as const;
   const fetched = () => until(() => site.obtain(revision).state === 'Ready', 'the package');
   await fetched();
   held.pop();

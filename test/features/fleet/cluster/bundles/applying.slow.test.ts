@@ -2,16 +2,14 @@
 
 import t from 'tap';
 import { MANIFEST_KIND } from '../../../../../agents/common/manifests/claims.ts';
-import type { KindName } from '../../../../../src/client/types.ts';
-import {
-  BundleStore,
-  SITE_BUNDLE_KIND,
-} from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
-import { HUB_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
+import { BundleStore } from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
+import { BUNDLE_REVISIONS } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
 import { BUNDLE_ASSIGNMENTS } from '../../../../../src/features/fleet/kinds/bundle-sections.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
 import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
+import { SITE_BUNDLES } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 import { MANIFESTS } from '../../../../../src/resources/manifest.ts';
-import { grant, map, REVISION_KIND, startBundles, workload } from './support.ts';
+import { grant, map, startBundles, workload } from './support.ts';
 
 const secret = (field: string) =>
   `---\n{apiVersion: v1, kind: Secret, metadata: {name: key}, ${field}}\n`;
@@ -50,7 +48,7 @@ t.test(
     t.notMatch(JSON.stringify([site.stored(), north.list('Event')]), 'sesame');
     await t.rejects(
       fleet.hub.client.patch(
-        REVISION_KIND,
+        BUNDLE_REVISIONS.name,
         { name: revision },
         { type: 'merge', body: { spec: { content: { namespace: 'other' } } } },
       ),
@@ -77,10 +75,10 @@ t.test(
     await fleet.pass(3_600_000);
     await site.until(() => !site.report()?.drift);
 
-    await fleet.hub.client.delete(SITES as KindName, { name: 'north' });
+    await fleet.hub.client.delete(SITES.name, { name: 'north' });
     await fleet.pass(60_000);
     const account = (name: string) =>
-      site.patch(HUB_KIND, 'hub', { spec: { serviceAccount: { name } } });
+      site.patch(HUBS.name, 'hub', { spec: { serviceAccount: { name } } });
     await account('absent');
     await site.until(() => site.stored()?.status?.report?.reason === 'AccountMissing');
     await client.delete('ConfigMap', { namespace: 'shop', name: 'a' });
@@ -92,7 +90,7 @@ t.test(
       'a revoked site goes on repairing',
     );
 
-    await client.delete(HUB_KIND, { name: 'hub' });
+    await client.delete(HUBS.name, { name: 'hub' });
     await fleet.pass(60_000);
     t.same(
       [site.maps(), site.images()],
@@ -251,7 +249,7 @@ t.test('bundles: content is verified, and fetched again if the site loses it', a
   t.match(await site.reaches('NotVerified', 'till'), { message: /not signed/ });
   for (const { metadata } of site.secrets()) await site.client.delete('Secret', metadata);
   await site.until(() => site.secrets().length === 3);
-  await site.client.delete(SITE_BUNDLE_KIND, { name: 'shop' });
+  await site.client.delete(SITE_BUNDLES.name, { name: 'shop' });
   await site.until(() => site.stored()?.status?.phase === 'Settled');
   t.same(site.maps(), { a: 'one' });
 });

@@ -2,18 +2,14 @@
 
 import t, { type Test } from 'tap';
 import { storeAssignment } from '../../../../../src/features/fleet/cluster/bundles/assignments.ts';
-import {
-  BundleStore,
-  SITE_BUNDLE_KIND,
-} from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
+import { BundleStore } from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
 import type { SiteContext } from '../../../../../src/features/fleet/cluster/common/context.ts';
-import { HUB_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import {
   canonicalText,
   digestOfText,
 } from '../../../../../src/features/fleet/kinds/bundle-content.ts';
-import { HUB_DEFINITION } from '../../../../../src/features/fleet/kinds/hub-definition.ts';
-import { SITE_BUNDLE_DEFINITION } from '../../../../../src/features/fleet/kinds/site-bundle-definition.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
+import { SITE_BUNDLES } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 import { silentLogger as logger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { isConditionTrue } from '../../../../../src/resources/common/conditions.ts';
@@ -37,7 +33,7 @@ async function start(
 ) {
   const site = await startSite(t, stockProgram(helm));
   const { client, clock, server } = site;
-  for (const one of [HUB_DEFINITION, SITE_BUNDLE_DEFINITION])
+  for (const one of [HUBS.definition(), SITE_BUNDLES.definition()])
     await client.create('CustomResourceDefinition', structuredClone(one));
   await site.until(() =>
     client
@@ -49,7 +45,7 @@ async function start(
   await server.createNamespace(serviceAccount.namespace);
   await client.create('ServiceAccount', { metadata: serviceAccount });
   const spec = { addresses: ['127.0.0.1:7945'], site: 'north', serviceAccount };
-  await client.create(HUB_KIND, {
+  await client.create(HUBS.name, {
     apiVersion: 'skein.io/v1',
     kind: 'Hub',
     metadata: { name: 'hub' },
@@ -75,7 +71,7 @@ async function start(
     leadership.abort();
     return running;
   });
-  for (const kind of [HUB_KIND, 'Secret'] as const) await client.informer(kind).whenSynced();
+  for (const kind of [HUBS.name, 'Secret'] as const) await client.informer(kind).whenSynced();
   await store.bundles.whenSynced();
   const name = 'shop';
   const status = () => store.bundles.get({ name })?.status;
@@ -243,7 +239,7 @@ t.test('bundles: a chart that drops most objects is held, except in an undo', as
   t.match(report?.message, 'configmaps web/a');
   t.equal(site.values('web/a'), 1);
   const body = { metadata: { annotations: { [CONFIRM_REMOVAL]: report?.removalToken } } };
-  await site.client.patch(SITE_BUNDLE_KIND, { name: 'shop' }, { type: 'merge', body });
+  await site.client.patch(SITE_BUNDLES.name, { name: 'shop' }, { type: 'merge', body });
   await site.until(() => site.status()?.report?.state === 'Ready');
   t.equal(site.values('web/a'), null);
 });

@@ -14,6 +14,7 @@ import {
   revisionName,
 } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
 import { BUNDLE_REPORTS } from '../../../../../src/features/fleet/kinds/bundle-sections.ts';
+import { fits } from '../../../../../src/features/fleet/kinds/messages.ts';
 
 t.test('bundles: placeholders keep text as text, and leave scripts alone', async (t) => {
   const odd = '"\n---\nkind: $& ${fleet.values.port}';
@@ -115,7 +116,7 @@ t.test('bundles: the report of a site at which everything fails fits its section
     return { metadata: { name }, spec: {}, status: { report } };
   });
   const reports = reportsOf(bundles, new Map());
-  t.ok(BUNDLE_REPORTS.shape(reports));
+  t.ok(fits(BUNDLE_REPORTS.schema, reports));
   t.ok(Buffer.byteLength(JSON.stringify(reports)) < 32 * 1024);
   t.match(message, /; the remedy$/);
 });

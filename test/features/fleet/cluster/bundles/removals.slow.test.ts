@@ -1,7 +1,7 @@
 /** Large removals and renamed Bundles at a site. */
 
 import t from 'tap';
-import { SITE_BUNDLE_KIND } from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
+import { SITE_BUNDLES } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 import { CONFIRM_REMOVAL } from '../../../../../src/resources/common/removal.ts';
 import { map, startBundles, workload } from './support.ts';
 
@@ -27,7 +27,7 @@ t.test(
 
     await site.publish(map('d'), { confirmations });
     const annotations = { [CONFIRM_REMOVAL]: (await site.reaches('RemovalHeld'))?.removalToken };
-    await site.patch(SITE_BUNDLE_KIND, 'shop', { metadata: { annotations } });
+    await site.patch(SITE_BUNDLES.name, 'shop', { metadata: { annotations } });
     await site.reaches('Ready');
     t.strictSame(site.maps(), { d: 'one' });
   },

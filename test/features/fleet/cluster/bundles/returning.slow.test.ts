@@ -1,8 +1,8 @@
 import t from 'tap';
 import { SiteArtifacts } from '../../../../../src/features/fleet/cluster/artifacts/site-artifacts.ts';
-import { SITE_BUNDLE_KIND } from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
 import { ReleaseObjects } from '../../../../../src/features/fleet/cluster/bundles/release-objects.ts';
-import { HUB_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
+import { SITE_BUNDLES } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 import { map, startBundles, workload } from './support.ts';
 
 const share = (replicas: number) => ({ replicas: [{ kind: 'Deployment', name: 'web', replicas }] });
@@ -73,7 +73,7 @@ t.test('bundles: every step survives a change of leader after each write', async
   const depose = (): void => {
     changes = changes.then(() => fleet.changeLeader('north'));
   };
-  const stops = ([SITE_BUNDLE_KIND, 'ConfigMap'] as const).map((kind) =>
+  const stops = ([SITE_BUNDLES.name, 'ConfigMap'] as const).map((kind) =>
     client.informer(kind).subscribe(depose),
   );
   await site.publish(workload('v1') + map('a') + map('b'));
@@ -115,7 +115,7 @@ t.test('bundles: a wave, a hold and a window postpone a revision, but not its fe
   t.same(site.images(), []);
   const first = site.assign({ ...staged, staged: false });
   await site.reaches('Ready');
-  await site.patch(SITE_BUNDLE_KIND, 'shop', { spec: { hold: true } });
+  await site.patch(SITE_BUNDLES.name, 'shop', { spec: { hold: true } });
   site.remove();
   await site.reaches('Held');
   await site.publish(workload('v2'), share(1));
@@ -126,10 +126,10 @@ t.test('bundles: a wave, a hold and a window postpone a revision, but not its fe
   north.clock.nowMs = () => Date.UTC(2027, 0) + north.clock.monotonicMs();
   const timeIn = (minutes: number) =>
     new Date(north.clock.nowMs() + minutes * 60_000).toISOString().slice(11, 16);
-  await site.patch(HUB_KIND, 'hub', {
+  await site.patch(HUBS.name, 'hub', {
     spec: { maintenanceWindows: [{ start: timeIn(5), end: timeIn(7) }] },
   });
-  await site.patch(SITE_BUNDLE_KIND, 'shop', { spec: { hold: false } });
+  await site.patch(SITE_BUNDLES.name, 'shop', { spec: { hold: false } });
   await site.reaches('OutsideWindow');
   await site.until(() => site.images().join() === 'v1');
   fleet.cut('north');

@@ -5,7 +5,6 @@ import { createPermissions } from '../../../../../src/api/auth/authorization-mod
 import { LiveKinds } from '../../../../../src/api/custom/live-kinds.ts';
 import { createVerbs } from '../../../../../src/api/verbs/index.ts';
 import type { Client, KindName } from '../../../../../src/client/types.ts';
-import { SITE_BUNDLE_KIND } from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
 import { runBundlesSite } from '../../../../../src/features/fleet/cluster/bundles/bundles-site.ts';
 import type {
   FleetPart,
@@ -15,7 +14,7 @@ import type {
 import { serveRevisions } from '../../../../../src/features/fleet/cluster/common/revision-fetch.ts';
 import type { BundleContent } from '../../../../../src/features/fleet/kinds/bundle-content.ts';
 import {
-  BUNDLE_REVISION_DEFINITION,
+  BUNDLE_REVISIONS,
   type BundleRevision,
   makeRevision,
 } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
@@ -28,10 +27,9 @@ import {
   type RevisionAssignment,
 } from '../../../../../src/features/fleet/kinds/bundle-sections.ts';
 import {
-  BUNDLE_REVISIONS,
+  SITE_BUNDLES,
   type SiteBundle,
 } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
-import { SITE_BUNDLE_DEFINITION } from '../../../../../src/features/fleet/kinds/site-bundle-definition.ts';
 import { bundlePorts } from '../../../../../src/features/fleet/wiring/bundle-ports.ts';
 import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
@@ -46,8 +44,6 @@ import { noArtifacts } from '../artifacts/support.ts';
 import { TestFleet } from '../support.ts';
 
 const DEADLINE_MS = 60_000;
-
-export const REVISION_KIND = BUNDLE_REVISIONS as KindName;
 
 export const map = (name: string, value = 'one'): string =>
   `---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: ${name}}, data: {key: ${value}}}\n`;
@@ -102,11 +98,11 @@ export async function startBundles(t: Test) {
   const started = Promise.withResolvers<HubContext>();
   const fleet = await TestFleet.start({
     controllers: ['deployment', 'replicaset', 'statefulset', 'service-account'],
-    definitions: [SITE_BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION, UPGRADES.definition()],
+    definitions: [SITE_BUNDLES.definition(), BUNDLE_REVISIONS.definition(), UPGRADES.definition()],
     siteParts: (cluster) => [bundlesPart(cluster)],
     hubParts: (cluster) => [
       async (context) => {
-        const revisions = cluster.client.informer(REVISION_KIND);
+        const revisions = cluster.client.informer(BUNDLE_REVISIONS.name);
         context.accept(BUNDLE_REPORTS);
         serveRevisions(context, (_site, _bundle, digest) =>
           (revisions.list() as BundleRevision[]).findLast(({ spec }) => spec.digest === digest),
@@ -144,7 +140,7 @@ export async function startBundles(t: Test) {
       const made = await makeRevision({ bundle: name, content, settings: { sequence } }, (text) =>
         hub.sign(text),
       );
-      await fleet.hub.client.create(REVISION_KIND, made as never);
+      await fleet.hub.client.create(BUNDLE_REVISIONS.name, made as never);
       return world.again({
         name,
         revision: made.metadata.name,
@@ -160,11 +156,9 @@ export async function startBundles(t: Test) {
       world.assign({ name, sequence: ++sequence, removed: true }),
     /** As the hub has it. */
     report: (name = 'shop') =>
-      fleet
-        .site<{ bundles?: BundleReport[] }>('north')
-        ?.status?.bundles?.find((one) => one.name === name),
+      fleet.site('north')?.status?.bundles?.find((one) => one.name === name),
     stored: (name = 'shop') =>
-      client.informer(SITE_BUNDLE_KIND).get({ name }) as SiteBundle | undefined,
+      client.informer(SITE_BUNDLES.name).get({ name }) as SiteBundle | undefined,
     /** The deadline is in real time, which an import or a parser's thread takes. */
     async until(condition: () => unknown): Promise<void> {
       const endMs = performance.now() + DEADLINE_MS;

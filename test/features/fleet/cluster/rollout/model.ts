@@ -17,7 +17,6 @@ import { Roster } from '../../../../../src/features/fleet/cluster/rollout/roster
 import { nextRound } from '../../../../../src/features/fleet/cluster/rollout/sequence.ts';
 import {
   DEFAULT_POLICY,
-  type Labels,
   type RevisionSettings,
   type RolloutPolicy,
   type RolloutState,
@@ -27,6 +26,7 @@ import type {
   BundleReport,
   RevisionAssignment,
 } from '../../../../../src/features/fleet/kinds/bundle-sections.ts';
+import type { Labels } from '../../../../../src/features/fleet/kinds/messages.ts';
 import { atOnce } from '../../../../../src/lib/event-loop/time-budget.ts';
 
 export type ModelSite = {

@@ -4,7 +4,7 @@ import t from 'tap';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
 import { Revisions } from '../../../../../src/features/fleet/cluster/rollout/revisions.ts';
 import type { RolloutState } from '../../../../../src/features/fleet/kinds/bundle.ts';
-import { BUNDLE_REVISIONS } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
+import { BUNDLE_REVISIONS } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
 
 /** A name is `<bundle>-<revision>`, or `<bundle>-removed-<round>` for a tombstone. */
@@ -13,7 +13,10 @@ async function hubWith(...names: string[]) {
   for (const name of names) {
     const [bundle, , round] = name.split('-');
     const settings = JSON.stringify({ removedInRound: round && Number(round) });
-    cache.put(BUNDLE_REVISIONS, { metadata: { name }, spec: { bundle, content: {}, settings } });
+    cache.put(BUNDLE_REVISIONS.name, {
+      metadata: { name },
+      spec: { bundle, content: {}, settings },
+    });
   }
   const deleted: string[] = [];
   const client = cache.clientWith({

@@ -1,9 +1,10 @@
 import t from 'tap';
-import { SITE_BUNDLE_KIND } from '../../../../../src/features/fleet/cluster/bundles/bundle-store.ts';
 import type { SiteContext } from '../../../../../src/features/fleet/cluster/common/context.ts';
 import { fetchContent } from '../../../../../src/features/fleet/cluster/common/revision-fetch.ts';
-import { BUNDLE_KIND } from '../../../../../src/features/fleet/cluster/rollout/bundle-reconciler.ts';
-import { grant, REVISION_KIND } from '../bundles/support.ts';
+import { BUNDLES } from '../../../../../src/features/fleet/kinds/bundle.ts';
+import { BUNDLE_REVISIONS } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
+import { SITE_BUNDLES } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
+import { grant } from '../bundles/support.ts';
 import { SHOP, startRollouts } from './support.ts';
 
 t.setTimeout(0);
@@ -32,7 +33,7 @@ t.test('rollout: values roll out and are undone, with a new leader after every s
   t.match(bundle()?.status?.conditions, [
     { status: 'False', message: /failed at site [ab]: .*web.*; accept that [^;]*--retry"$/ },
   ]);
-  await client.delete(BUNDLE_KIND, SHOP);
+  await client.delete(BUNDLES.name, SHOP);
   await stumble(() => images() === '- - -');
   t.match(
     revisions()
@@ -54,7 +55,7 @@ t.test(
     const hold = (hold: boolean) =>
       fleet
         .cluster('b')
-        .client.patch(SITE_BUNDLE_KIND, SHOP, { type: 'merge', body: { spec: { hold } } });
+        .client.patch(SITE_BUNDLES.name, SHOP, { type: 'merge', body: { spec: { hold } } });
     await create();
     await reaches('Complete', '4/4');
     fleet.cut('a');
@@ -110,7 +111,7 @@ t.test('rollout: only selected sites have a Bundle, or can read it', async (t) =
   await reaches('Complete', '2/2');
 
   fleet.cut('b');
-  await client.delete(BUNDLE_KIND, SHOP);
+  await client.delete(BUNDLES.name, SHOP);
   await until(() => bundle() === undefined && images() === '- v1');
   await fleet.changeLeader('hub');
   fleet.heal('b');
@@ -163,7 +164,7 @@ t.test('rollout: a bad spec is refused or reported, and the history stays bounde
     await reaches('Complete', '1/1');
   }
   await until(() => revisions().length === 5);
-  await client.delete(REVISION_KIND, { name: bundle()?.status?.revision ?? '' });
+  await client.delete(BUNDLE_REVISIONS.name, { name: bundle()?.status?.revision ?? '' });
   await until(() => revisions().length === 5);
   await change(region('no such'));
   t.match(await reaches('InvalidSpec', '1/1'), /selector.matchLabels/);
@@ -220,7 +221,7 @@ for (const [when, overlapMs] of [
       fleet.cut('e');
       await create();
       await fleet.pass(overlapMs);
-      await client.delete(BUNDLE_KIND, { name: 'former' });
+      await client.delete(BUNDLES.name, { name: 'former' });
       await fleet.pass(10_000);
       fleet.heal('e');
       await reaches('Complete', '5/5');

@@ -2,21 +2,19 @@
 
 import type { Test } from 'tap';
 import type { SiteContext } from '../../../../../src/features/fleet/cluster/common/context.ts';
-import { SITE_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
-import { BUNDLE_KIND } from '../../../../../src/features/fleet/cluster/rollout/bundle-reconciler.ts';
 import { runRolloutHub } from '../../../../../src/features/fleet/cluster/rollout/rollout-hub.ts';
-import type { Bundle } from '../../../../../src/features/fleet/kinds/bundle.ts';
-import { BUNDLE_DEFINITION } from '../../../../../src/features/fleet/kinds/bundle-definition.ts';
+import { BUNDLES, type Bundle } from '../../../../../src/features/fleet/kinds/bundle.ts';
 import {
-  BUNDLE_REVISION_DEFINITION,
+  BUNDLE_REVISIONS,
   type BundleRevision,
 } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
-import { SITE_BUNDLE_DEFINITION } from '../../../../../src/features/fleet/kinds/site-bundle-definition.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
+import { SITE_BUNDLES } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
 import { objectNamesOf } from '../../../../../src/features/fleet/wiring/bundle-preview.ts';
 import { CONFIRM_REMOVAL } from '../../../../../src/resources/common/removal.ts';
 import { FakeNodes, node } from '../../../../agents/cluster/support.ts';
 import { noArtifacts } from '../artifacts/support.ts';
-import { bundlesPart, grant, REVISION_KIND, workload } from '../bundles/support.ts';
+import { bundlesPart, grant, workload } from '../bundles/support.ts';
 import { TestFleet } from '../support.ts';
 
 export const SHOP = { name: 'shop' };
@@ -27,7 +25,7 @@ export async function startRollouts(t: Test, names: readonly string[]) {
   const contexts = new Map<string, SiteContext>();
   const fleet = await TestFleet.start({
     controllers: ['deployment', 'replicaset'],
-    definitions: [BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION, SITE_BUNDLE_DEFINITION],
+    definitions: [BUNDLES.definition(), BUNDLE_REVISIONS.definition(), SITE_BUNDLES.definition()],
     hubParts: () => [
       (context) => runRolloutHub(context, { artifacts: noArtifacts, rollout: { objectNamesOf } }),
     ],
@@ -51,7 +49,7 @@ export async function startRollouts(t: Test, names: readonly string[]) {
     await grant(site.client);
   }
   const { client } = fleet.hub;
-  const bundle = () => client.informer(BUNDLE_KIND).get(SHOP) as Bundle | undefined;
+  const bundle = () => client.informer(BUNDLES.name).get(SHOP) as Bundle | undefined;
   const deployments = () => names.map((name) => fleet.cluster(name).list('Deployment')[0]?.spec);
   const until = (condition: () => unknown): Promise<void> =>
     fleet.until(String(condition), condition, 400_000).catch((error: Error) => {
@@ -63,22 +61,22 @@ export async function startRollouts(t: Test, names: readonly string[]) {
       const content = { files: [{ name: 'web.yaml', text: workload(`"\${fleet.values.image}"`) }] };
       const rollout = { soakSeconds: 5, deadlineSeconds: 20 };
       const spec = { content, selector: {}, values: { image: 'v1' }, rollout, ...more };
-      return client.create(BUNDLE_KIND, {
+      return client.create(BUNDLES.name, {
         apiVersion: 'skein.io/v1',
         kind: 'Bundle',
         metadata: { ...metadata },
         spec,
       } as never);
     },
-    change: (spec: object) => client.patch(BUNDLE_KIND, SHOP, { type: 'merge', body: { spec } }),
+    change: (spec: object) => client.patch(BUNDLES.name, SHOP, { type: 'merge', body: { spec } }),
     confirm: (words: string) =>
-      client.patch(BUNDLE_KIND, SHOP, {
+      client.patch(BUNDLES.name, SHOP, {
         type: 'merge',
         body: { metadata: { annotations: { [CONFIRM_REMOVAL]: words } } },
       }),
     label: (name: string, region: string) =>
       client.patch(
-        SITE_KIND,
+        SITES.name,
         { name },
         { type: 'merge', body: { metadata: { labels: { region } } } },
       ),
@@ -102,6 +100,6 @@ export async function startRollouts(t: Test, names: readonly string[]) {
       deployments()
         .map((spec) => spec?.replicas)
         .join(' '),
-    revisions: () => fleet.hub.list(REVISION_KIND) as BundleRevision[],
+    revisions: () => fleet.hub.list(BUNDLE_REVISIONS.name) as BundleRevision[],
   };
 }

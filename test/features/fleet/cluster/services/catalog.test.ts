@@ -8,15 +8,14 @@ import {
   EXPORTING_SITES,
   sharingPolicyOf,
 } from '../../../../../src/features/fleet/cluster/services/hub/sharing-policy.ts';
+import { fits } from '../../../../../src/features/fleet/kinds/messages.ts';
 import {
+  type ExportedService,
   IMPORTS_MAX,
   SERVICES_ASSIGNMENT,
   SERVICES_REPORT,
+  type ServiceProperties,
   type ServicesAssignment,
-} from '../../../../../src/features/fleet/cluster/services/sections.ts';
-import type {
-  ExportedService,
-  ServiceProperties,
 } from '../../../../../src/features/fleet/kinds/services.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { atOnce } from '../../../../../src/lib/event-loop/time-budget.ts';
@@ -105,7 +104,7 @@ t.test(
     report('hub', web({}, { service: 'bank/web' }));
     const assignment = flush().get('site-0');
     t.match(assignment, { isTruncated: true, imports: { 0: { service: 'bank/web' } } });
-    t.ok(SERVICES_ASSIGNMENT.shape(assignment));
+    t.ok(fits(SERVICES_ASSIGNMENT.schema, assignment));
     report('stolen', web({ type: 'Headless' }, { ...OLD, service: 'bank/web' }));
     const told = flush();
     t.same([...told.keys()], ['stolen']);
@@ -114,7 +113,7 @@ t.test(
 );
 
 t.test('catalog: a report that would make invalid objects is refused', async (t) => {
-  t.ok(SERVICES_REPORT.shape({ exports: [web()] }));
+  t.ok(fits(SERVICES_REPORT.schema, { exports: [web()] }));
   for (const bad of [
     web({}, { service: 'shop/web/x' }),
     web({}, { created: 'never' }),
@@ -123,7 +122,7 @@ t.test('catalog: a report that would make invalid objects is refused', async (t)
     web({ labels: { 'a b': '' } }),
     web({ annotations: { a: 'x'.repeat(5000) } }),
   ])
-    t.notOk(SERVICES_REPORT.shape({ exports: [bad] }));
+    t.notOk(fits(SERVICES_REPORT.schema, { exports: [bad] }));
 });
 
 t.test('router: a silent site delays one connection, and is tried again later', async (t) => {

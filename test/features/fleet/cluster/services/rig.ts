@@ -9,18 +9,17 @@ import type { KindName } from '../../../../../src/client/types.ts';
 import type { HubContext } from '../../../../../src/features/fleet/cluster/common/context.ts';
 import { derivedName } from '../../../../../src/features/fleet/cluster/services/cluster/decide-import.ts';
 import {
-  EXPORT_KIND,
-  exportsOf,
-  importsOf,
-} from '../../../../../src/features/fleet/cluster/services/cluster/objects.ts';
-import {
   connectThrough,
   type FlowRequest,
 } from '../../../../../src/features/fleet/cluster/services/flows/protocol.ts';
-import type { Host } from '../../../../../src/features/fleet/cluster/services/sections.ts';
 import { runServicesHub } from '../../../../../src/features/fleet/cluster/services/services-hub.ts';
 import { runServicesSite } from '../../../../../src/features/fleet/cluster/services/services-site.ts';
 import type { HubSpec } from '../../../../../src/features/fleet/kinds/hub.ts';
+import {
+  SERVICE_EXPORTS,
+  SERVICE_IMPORTS,
+} from '../../../../../src/features/fleet/kinds/multicluster.ts';
+import type { Host } from '../../../../../src/features/fleet/kinds/services.ts';
 import { servicePorts } from '../../../../../src/features/fleet/wiring/service-ports.ts';
 import { findCondition, isConditionTrue } from '../../../../../src/resources/common/conditions.ts';
 import type { ServiceSpec } from '../../../../../src/resources/generated/kinds.ts';
@@ -98,12 +97,15 @@ export class ServicesRig {
   async export(at: string, spec: ServiceSpec | null = {}, key = WEB): Promise<void> {
     const { client } = this.fleet.cluster(at);
     await this.fleet.until('the kind is served', () =>
-      isConditionTrue(client.definitionOutlines().get({ name: EXPORT_KIND }) ?? {}, 'Established'),
+      isConditionTrue(
+        client.definitionOutlines().get({ name: SERVICE_EXPORTS.name }) ?? {},
+        'Established',
+      ),
     );
     const service = { metadata: key, spec: { selector: { app: 'web' }, ports: PORTS, ...spec } };
     if (spec) await client.create('Service', structuredClone(service));
     const type = { apiVersion: 'multicluster.x-k8s.io/v1beta1', kind: 'ServiceExport' };
-    await client.create(EXPORT_KIND, { ...type, metadata: { ...key } } as never);
+    await client.create(SERVICE_EXPORTS.name, { ...type, metadata: { ...key } } as never);
   }
 
   /** Starts a ready pod. By default it answers with its name, over UDP followed by the datagram. */
@@ -137,13 +139,14 @@ export class ServicesRig {
   }
 
   imported(at: string, key = WEB) {
-    return importsOf(this.fleet.cluster(at).client).get(key);
+    return this.fleet.cluster(at).client.informer(SERVICE_IMPORTS.name).get(key);
   }
 
   /** Waits until the ServiceExport or the ServiceImport has a condition such as `Ready=Exported`. */
   async condition(at: string, kind: 'export' | 'import', wanted: string): Promise<string> {
     const [type = '', reason] = wanted.split('=');
-    const informer = (kind === 'export' ? exportsOf : importsOf)(this.fleet.cluster(at).client);
+    const { name } = kind === 'export' ? SERVICE_EXPORTS : SERVICE_IMPORTS;
+    const informer = this.fleet.cluster(at).client.informer(name);
     const read = () => findCondition(informer.get(WEB) ?? {}, type);
     await this.until(`the ${kind} at ${at} has ${wanted}`, () => read()?.reason === reason);
     return read()?.message ?? '';

@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
-import { HUB_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
-import { EXPORT_KIND } from '../../../../../src/features/fleet/cluster/services/cluster/objects.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
+import { SERVICE_EXPORTS } from '../../../../../src/features/fleet/kinds/multicluster.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import type { ServiceSpec } from '../../../../../src/resources/generated/kinds.ts';
 import {
@@ -74,7 +74,7 @@ test('services: an export of the hub is imported, outlives leaders, and is remov
   const configMaps = fleet.cluster('north').client.informer('ConfigMap');
   const ownsZone = () => configMaps.get(ASSIGNMENT_CONFIG_MAP)?.metadata.labels?.[OWNS_ZONE_LABEL];
   t.ok(ownsZone());
-  await fleet.hub.client.delete(EXPORT_KIND, WEB);
+  await fleet.hub.client.delete(SERVICE_EXPORTS.name, WEB);
   await rig.until('the imports are gone', () => !rig.imported('north') && !rig.imported('hub'));
   t.same(derivedAt(rig, 'north'), []);
   t.notOk(ownsZone());
@@ -299,7 +299,7 @@ test('services: what cannot be exported says why, and opens nothing', async (t) 
     await rig.export('north', spec);
     await rig.condition('north', 'export', `Valid=${reason}`);
     t.equal(rig.imported('north'), undefined);
-    await client.delete(EXPORT_KIND, WEB);
+    await client.delete(SERVICE_EXPORTS.name, WEB);
     if (spec) await client.delete('Service', WEB);
   }
 });
@@ -372,7 +372,7 @@ test('services: the hub chooses who exports and imports, and a site may opt out'
   );
   t.same(derivedAt(rig, 'wary'), []);
   t.equal(
-    rig.fleet.cluster('off').client.definitionOutlines().get({ name: EXPORT_KIND }),
+    rig.fleet.cluster('off').client.definitionOutlines().get({ name: SERVICE_EXPORTS.name }),
     undefined,
   );
 
@@ -381,7 +381,7 @@ test('services: the hub chooses who exports and imports, and a site may opt out'
   await rig.until('the import is gone', () => !rig.imported('south'));
   t.ok(rig.fleet.hub.list('Event').some(({ reason }) => reason === 'InvalidSiteSelector'));
   t.equal(await rig.ask('hub'), 'n');
-  await rig.patch('north', HUB_KIND, { name: 'hub', body: { spec: { services: 'Import' } } });
+  await rig.patch('north', HUBS.name, { name: 'hub', body: { spec: { services: 'Import' } } });
   await rig.condition('north', 'export', 'Valid=ExportsDisabled');
   await rig.until('the export is withdrawn', () => !rig.imported('hub'));
 });
@@ -398,8 +398,8 @@ test('services: imports follow the namespace, other implementations, and leaving
     await rig.until(`${at} imports`, () => rig.imported(at, key)?.spec.ips);
   }
   const body = { spec: { names: { shortNames: ['theirs'] } } };
-  await rig.patch('north', 'CustomResourceDefinition', { name: EXPORT_KIND, body });
-  await rig.fleet.cluster('south').client.delete(HUB_KIND, { name: 'hub' });
+  await rig.patch('north', 'CustomResourceDefinition', { name: SERVICE_EXPORTS.name, body });
+  await rig.fleet.cluster('south').client.delete(HUBS.name, { name: 'hub' });
   for (const at of ['north', 'south'])
     await rig.until(
       `${at} has none left`,
@@ -419,7 +419,7 @@ test('services: a hub that becomes a site takes part as that site, until it leav
   await rig.fleet.declare('hub', await rig.fleet.token(), { spec: { site: 'office' } });
   await rig.until('the site exports', () => exporters() === 'office');
   await rig.answers('north', 'central');
-  await rig.fleet.hub.client.delete(HUB_KIND, { name: 'hub' });
+  await rig.fleet.hub.client.delete(HUBS.name, { name: 'hub' });
   await rig.until('the hub exports', () => exporters()?.includes('hub'));
   for (const at of ['north', 'hub']) await rig.answers(at, 'central');
 });

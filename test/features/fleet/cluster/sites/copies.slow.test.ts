@@ -1,11 +1,12 @@
 /** Restored and copied sites are detected; leader changes, lost answers and a restored hub are not. */
 
 import t from 'tap';
-import { hubOf, SITE_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
+import { hubOf } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import {
   type Hello,
   METHODS,
 } from '../../../../../src/features/fleet/cluster/sites/wire/protocol.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
 import { backUp, NOTE, startFixture, warningsOf } from './fixture.ts';
 
 const [GOOD, COPY] = ['True Connected', 'False CopyDetected'];
@@ -175,7 +176,7 @@ t.test('copies: no alarm if the hub commits a failed step after the next hello',
   await fleet.until('the next fails', () => marks.length === 2);
   const body = { status: { ratchet: { count: 2, mark: marks[0] } } };
   await fleet.hub.client.patch(
-    SITE_KIND,
+    SITES.name,
     { name: 'north' },
     { type: 'merge', body },
     { subresource: 'status' },

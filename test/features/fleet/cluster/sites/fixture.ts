@@ -1,21 +1,19 @@
 /** A fleet whose only part exchanges one section each way, with the commands of its clusters. */
 
 import type { Test } from 'tap';
+import * as v from 'valibot';
 import type { Client } from '../../../../../src/client/types.ts';
 import type {
   HubContext,
-  Section,
   SiteContext,
 } from '../../../../../src/features/fleet/cluster/common/context.ts';
-import {
-  HUB_KIND,
-  hubOf,
-  SITE_KIND,
-} from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
+import { hubOf } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import { stampLabels } from '../../../../../src/features/fleet/cluster/rollout/watch-sites.ts';
 import { membershipCommands } from '../../../../../src/features/fleet/cluster/sites/commands/membership-commands.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
 import type { MembershipCommands } from '../../../../../src/features/fleet/kinds/membership.ts';
-import { isText } from '../../../../../src/lib/shapes.ts';
+import type { Section } from '../../../../../src/features/fleet/kinds/messages.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
 import { markHub } from '../../../../../src/recovery/mark-hub.ts';
 import { findCondition } from '../../../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
@@ -24,14 +22,14 @@ import { TestFleet } from '../support.ts';
 
 export const NOTE: Section<string> = {
   name: 'note',
-  shape: isText,
+  schema: v.string(),
   fault: (text) => (text === 'fire' ? { reason: 'Fire', message: 'It burns.' } : undefined),
 };
 
 const BACKED_UP = [
-  { kind: SITE_KIND, group: 'skein.io', plural: 'sites' },
+  { kind: SITES.name, group: 'skein.io', plural: 'sites' },
   { kind: 'Secret', group: '', plural: 'secrets' },
-  { kind: HUB_KIND, group: 'skein.io', plural: 'hubs' },
+  { kind: HUBS.name, group: 'skein.io', plural: 'hubs' },
 ] as const;
 
 export async function startFixture(t: Test) {

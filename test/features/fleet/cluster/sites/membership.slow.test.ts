@@ -2,19 +2,17 @@
 
 import t from 'tap';
 import type { Client } from '../../../../../src/client/types.ts';
-import {
-  HUB_KIND,
-  hubOf,
-  SITE_KIND,
-} from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
+import { hubOf } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import { JOIN_SECRET } from '../../../../../src/features/fleet/cluster/sites/site/site-identity.ts';
 import {
   decodeFleetToken,
   encodeFleetToken,
   type FleetToken,
 } from '../../../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
-import { SITE_KEY_SECRET } from '../../../../../src/features/fleet/kinds/hub.ts';
+import { HUBS } from '../../../../../src/features/fleet/kinds/hub.ts';
 import type { JoinOrder } from '../../../../../src/features/fleet/kinds/membership.ts';
+import { SITE_KEY_SECRET } from '../../../../../src/features/fleet/kinds/names.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
 import { HUB_KEY_SECRET } from '../../../../../src/membership/hub-key.ts';
 import type { TestCluster } from '../../../../agents/cluster/support.ts';
 import { TestFleet } from '../support.ts';
@@ -108,7 +106,7 @@ t.test('join: a refused one grants nothing and makes no Site', async (t) => {
       why,
     );
   t.strictSame(
-    [bindingsOf(north), north.list(HUB_KIND), fleet.hub.list(SITE_KIND).length],
+    [bindingsOf(north), north.list(HUBS.name), fleet.hub.list(SITES.name).length],
     [[], [], 1],
   );
   await t.resolves(
@@ -144,7 +142,7 @@ t.test('token: it admits no more sites than its uses, also at the same moment', 
   );
   await Promise.allSettled(names.map((name) => run(name, (at) => at.join({ token }))));
   t.strictSame(
-    fleet.hub.list(SITE_KIND).map(({ metadata }) => metadata.labels?.['tier']),
+    fleet.hub.list(SITES.name).map(({ metadata }) => metadata.labels?.['tier']),
     ['shop', 'shop'],
   );
   t.match(await run('hub', (at) => at.tokens({})), { tokens: [{ uses: '2/2' }] });
@@ -160,7 +158,7 @@ t.test('revoke: deleting the Site cuts at once, and only a newer token lets it b
   const { fleet, hub, run, atSite } = await startFixture(t);
   const unused = await fleet.token({ usesMax: 5 });
   await fleet.join('north');
-  await fleet.hub.client.delete(SITE_KIND, { name: 'north' });
+  await fleet.hub.client.delete(SITES.name, { name: 'north' });
   t.notOk(hub().isConnected('north'));
   await fleet.changeLeader('hub');
   await fleet.until('its own token is refused', () => atSite('north') === 'False TokenRefused');
@@ -181,7 +179,7 @@ t.test('Hub: what is wrong with a declared join is refused or shown', async (t) 
   const setToken = (token: string) =>
     client.update('Secret', { metadata: { ...JOIN_SECRET }, stringData: { token } });
   const setSpec = (spec: object) =>
-    client.patch(HUB_KIND, { name: 'hub' }, { type: 'merge', body: { spec } });
+    client.patch(HUBS.name, { name: 'hub' }, { type: 'merge', body: { spec } });
   const shows = (health: string) => fleet.until(health, () => atSite('north') === health);
   await fleet.declare('north', 'no token', { labels: { 'a b': 'c' } });
   await shows('False NoToken');
@@ -247,7 +245,7 @@ t.test('leave: a part that never ends does not prevent the next join', async (t)
   const fleet = await TestFleet.start({ siteParts: () => [() => new Promise(() => {})] });
   t.teardown(() => fleet.stop());
   const { client } = await fleet.join('north');
-  await client.delete(HUB_KIND, { name: 'hub' });
+  await client.delete(HUBS.name, { name: 'hub' });
   await client.delete('Secret', JOIN_SECRET);
   await fleet.declare('north', await fleet.token(), { spec: { site: 'again' } });
   await fleet.until('it has joined', () => fleet.site('again'));

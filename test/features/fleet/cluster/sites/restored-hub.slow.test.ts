@@ -2,12 +2,12 @@
 
 import t, { type Test } from 'tap';
 import { describeFleet } from '../../../../../src/features/fleet/cli/describe-status.ts';
-import { SITE_KIND } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import { decodeFleetToken } from '../../../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
 import {
   type Hello,
   METHODS,
 } from '../../../../../src/features/fleet/cluster/sites/wire/protocol.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
 import { backUp, startFixture, warningsOf } from './fixture.ts';
 
 const [GOOD, WAITING, STALE] = ['True Connected', 'False HubRestored', 'False StaleLabels'];
@@ -37,7 +37,7 @@ async function start(t: Test) {
     until: (condition: () => unknown) => fleet.until(String(condition), condition, REDIAL_MS),
     label: (labels: object) =>
       fleet.hub.client.patch(
-        SITE_KIND,
+        SITES.name,
         { name: 'north' },
         { type: 'merge', body: { metadata: { labels } } },
       ),
@@ -47,7 +47,7 @@ async function start(t: Test) {
           Object.assign(body as Hello, { receipt: change((body as Hello).receipt) });
       };
     },
-    status: () => describeFleet({ sites: fleet.hub.list(SITE_KIND) as never, bundles: [] }, 0),
+    status: () => describeFleet({ sites: fleet.hub.list(SITES.name) as never, bundles: [] }, 0),
   };
 }
 
@@ -82,7 +82,7 @@ t.test('restored hub: no token of the backup admits a site, and a new one does',
 
 type Fixture = Awaited<ReturnType<typeof start>>;
 const LOST: Record<string, (fixture: Fixture) => Promise<unknown>> = {
-  'a revocation': ({ fleet }) => fleet.hub.client.delete(SITE_KIND, { name: 'stolen' }),
+  'a revocation': ({ fleet }) => fleet.hub.client.delete(SITES.name, { name: 'stolen' }),
   'the withdrawal of a token': ({ run, token }) =>
     run('hub', (at) => at.withdraw({ id: decodeFleetToken(token)?.id ?? '' })),
   async 'the restart of a site that keeps no receipts'({ fleet, changeReceipts, until }) {

@@ -4,7 +4,6 @@ import t, { type Test } from 'tap';
 import {
   hubOf,
   patchSiteStatus,
-  SITE_KIND,
 } from '../../../../../src/features/fleet/cluster/common/site-objects.ts';
 import {
   changeIdentity,
@@ -17,6 +16,7 @@ import {
   PROTOCOLS,
 } from '../../../../../src/features/fleet/cluster/sites/wire/protocol.ts';
 import type { HubRotationOrder } from '../../../../../src/features/fleet/kinds/membership.ts';
+import { SITES } from '../../../../../src/features/fleet/kinds/site.ts';
 import { backUp, startFixture, warningsOf } from './fixture.ts';
 
 const [GOOD, COPY] = ['True Connected', 'False CopyDetected'];
@@ -149,7 +149,7 @@ t.test(
     await until(() => atHub('north') === COPY);
     t.notOk(hub().isConnected('north'));
     const edit = { type: 'merge', body: { spec: { key: old } } } as const;
-    await t.rejects(fleet.hub.client.patch(SITE_KIND, { name: 'north' }, edit), /cannot change/);
+    await t.rejects(fleet.hub.client.patch(SITES.name, { name: 'north' }, edit), /cannot change/);
     fleet.heal('north');
     await until(() => atSite('north') === GOOD);
     await t.rejects(

@@ -6,6 +6,7 @@ import {
   type Observation,
   summarize,
 } from '../../../../../src/features/fleet/cluster/summary/summarize.ts';
+import { fits } from '../../../../../src/features/fleet/kinds/messages.ts';
 import {
   type SiteSummary,
   SUMMARY_REPORT,
@@ -89,13 +90,13 @@ t.test('summary: any problems fit what the hub accepts, the most severe first', 
   });
   t.equal(summary.problems[0]?.severity, 'critical');
   t.strictSame(Object.keys(summary.problems[1]?.remedies[0] ?? {}), ['text'], 'no half command');
-  t.ok(SUMMARY_REPORT.shape(summary) && bytesOf(summary) < 7000);
+  t.ok(fits(SUMMARY_REPORT.schema, summary) && bytesOf(summary) < 7000);
   for (const bad of [
     { versions: '\u009b2J' },
     { nodes: 3 },
     { problemCount: -1 },
     { problems: [{}] },
   ]) {
-    t.notOk(SUMMARY_REPORT.shape({ ...summary, ...bad }), `refuses bad ${Object.keys(bad)}`);
+    t.notOk(fits(SUMMARY_REPORT.schema, { ...summary, ...bad }), `refuses bad ${Object.keys(bad)}`);
   }
 });

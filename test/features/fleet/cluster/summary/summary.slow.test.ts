@@ -5,7 +5,7 @@ import { BACKUP_SCHEDULES } from '../../../../../src/features/backups/kinds/back
 import type { FoundProblem } from '../../../../../src/features/fleet/cluster/summary/summarize.ts';
 import { runSummaryHub } from '../../../../../src/features/fleet/cluster/summary/summary-hub.ts';
 import { runSummarySite } from '../../../../../src/features/fleet/cluster/summary/summary-site.ts';
-import type { ReportedSite } from '../../../../../src/features/fleet/kinds/site-facts.ts';
+import type { Site } from '../../../../../src/features/fleet/kinds/site.ts';
 import { Instruments } from '../../../../../src/lib/instruments.ts';
 import { findCondition } from '../../../../../src/resources/common/conditions.ts';
 import { putObject } from '../../../../support/stored-definitions.ts';
@@ -37,7 +37,7 @@ t.test(
     });
     t.teardown(() => fleet.stop());
     const north = await fleet.join('north');
-    const site = () => fleet.site('north') as ReportedSite;
+    const site = () => fleet.site('north') as Site;
     const summary = () => site().status?.summary;
     const health = () => findCondition(site(), 'Healthy');
     const series = () =>

@@ -1,7 +1,7 @@
 /** One cluster's share in the Services of the fleet: the watches and queues of exports and imports. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
-import { loadersOf, preinstall } from '../../../../../../agents/cluster/common/preinstall.ts';
+import { preinstall } from '../../../../../../agents/cluster/common/preinstall.ts';
 import { API_SERVER, identityOf } from '../../../../../../agents/common/identity.ts';
 import type { Node } from '../../../../../../agents/common/kinds.ts';
 import { formatKey, keyOf, parseKey } from '../../../../../client/keys.ts';
@@ -14,34 +14,24 @@ import {
 import type { InformerEvent, ReconcileResult } from '../../../../../client/types.ts';
 import { runInSharedBudget, TimeBudget } from '../../../../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
-import {
-  IMPORT_LABEL,
-  MULTICLUSTER_KINDS,
-} from '../../../../../resources/networking/multicluster.ts';
+import { IMPORT_LABEL } from '../../../../../resources/networking/multicluster.ts';
 import type { KubeObject } from '../../../../../resources/types.ts';
-import { HUB_KIND, hubOf } from '../../common/site-objects.ts';
+import { HUBS } from '../../../kinds/hub.ts';
+import { SERVICE_EXPORTS, SERVICE_IMPORTS } from '../../../kinds/multicluster.ts';
+import { type ServicesAssignment, TOO_MANY_IMPORTS } from '../../../kinds/services.ts';
+import { hubOf } from '../../common/site-objects.ts';
 import type { Flow } from '../flows/flow.ts';
 import type { FlowRequest } from '../flows/protocol.ts';
-import { type ServicesAssignment, TOO_MANY_IMPORTS } from '../sections.ts';
 import { exportConditions } from './decide-export.ts';
 import { importOfDerived } from './decide-import.ts';
 import { Exporter } from './exporter.ts';
 import { Gateway, sourcesOf } from './gateway.ts';
 import { Importer } from './importer.ts';
 import { selectingService } from './local-service.ts';
-import {
-  EXPORT_KIND,
-  exportsOf,
-  type FleetSide,
-  IMPORT_KIND,
-  importsOf,
-  standsAside,
-  whyNot,
-  writeStatus,
-} from './objects.ts';
+import { type FleetSide, publishStatus, standsAside, whyNot } from './objects.ts';
 import { readAssignment, writeAssignment } from './stored-assignment.ts';
 
-/** Counts the released changes of `definitions.ts`. */
+/** Counts the released changes of kinds/multicluster.ts. */
 const REVISION = 1;
 /** Keys of the queue, beside those of imports. The exports are one key, since they share limits. */
 const EXPORTS = 'exports';
@@ -79,7 +69,7 @@ export class ClusterServices {
       reconcile: (key) => this.#reconcile(key),
     });
     const stop = context.client.definitionOutlines().subscribe(({ key: { name } }) => {
-      if (name === EXPORT_KIND || name === IMPORT_KIND) this.reconcileAll();
+      if (name === SERVICE_EXPORTS.name || name === SERVICE_IMPORTS.name) this.reconcileAll();
     });
     this.reconcileAll();
     await Promise.all([this.#reconciler.stopped, installDefinitions(context)]).finally(stop);
@@ -121,7 +111,7 @@ export class ClusterServices {
     if (key === EXPORTS) await this.#reconcileExports();
     else if (key === EVERYTHING) {
       const assigned = this.#assignment.imports.map(({ service }) => service);
-      const stored = importsOf(client).keys().map(formatKey);
+      const stored = client.informer(SERVICE_IMPORTS.name).keys().map(formatKey);
       for (const one of [EXPORTS, ...assigned, ...stored]) this.#reconciler?.add(one);
     } else if (this.#knowsExports) {
       const imports = whyNot(client, 'Import') ? [] : this.#assignment.imports;
@@ -155,22 +145,22 @@ export class ClusterServices {
     for (const [exported, decided] of outcomes) {
       if (timeBudget.isSpent) await timeBudget.yieldNow();
       const verdict = verdicts.find(({ service }) => service === keyOf(exported));
-      await writeStatus(context, exported, {
+      await publishStatus(context, exported, {
         conditions: exportConditions(decided, verdict, this.#side.isConnected()),
       });
     }
   }
 
   #watches(): ReconcilerWatch[] {
-    const exports = exportsOf(this.#context.client);
+    const exports = this.#context.client.informer(SERVICE_EXPORTS.name);
     const ifExported = (key: string) => (exports.get(parseKey(key)) ? [EXPORTS, key] : []);
     const everything = { since: 'now', keys: () => [EVERYTHING] } as const;
     const isNewSpec = (event: InformerEvent<KubeObject>) =>
       event.type !== 'modified' ||
       event.previous.metadata.generation !== event.object.metadata.generation;
     return [
-      { kind: EXPORT_KIND, since: 'now', keys: () => [EXPORTS] } as ReconcilerWatch,
-      { kind: IMPORT_KIND, since: 'now', keys: OWN_KEY } as ReconcilerWatch,
+      { kind: SERVICE_EXPORTS.name, since: 'now', keys: () => [EXPORTS] },
+      { kind: SERVICE_IMPORTS.name, since: 'now', keys: OWN_KEY },
       { kind: 'Service', since: 'now', keys: (one) => ifExported(keyOf(one)) },
       {
         kind: 'EndpointSlice',
@@ -181,7 +171,7 @@ export class ClusterServices {
       { kind: 'EndpointSlice', prefilter: [IMPORT_LABEL], keys: importOfDerived },
       { kind: 'Namespace', ...everything },
       { kind: 'Node', ...everything, filter: (event) => this.#observeNode(event) },
-      { kind: HUB_KIND, ...everything, filter: isNewSpec } as ReconcilerWatch,
+      { kind: HUBS.name, ...everything, filter: isNewSpec },
     ];
   }
 
@@ -204,9 +194,10 @@ function installDefinitions(context: ControllerContext): Promise<void> {
     {
       name,
       revision: REVISION,
-      kinds: loadersOf(MULTICLUSTER_KINDS, async (kind) =>
-        (await import('./definitions.ts')).definitionOf(kind),
-      ),
+      kinds: {
+        [SERVICE_EXPORTS.name]: async () => SERVICE_EXPORTS,
+        [SERVICE_IMPORTS.name]: async () => SERVICE_IMPORTS,
+      },
       mayInstall: () => hubOf(client)?.spec.services !== 'None' && !standsAside(client),
     },
   );

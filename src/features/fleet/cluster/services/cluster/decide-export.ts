@@ -11,15 +11,17 @@ import {
   validateAnnotations,
   validateLabels,
 } from '../../../../../resources/common/metadata-validation.ts';
-import type { ServiceExport } from '../../../../../resources/networking/multicluster.ts';
-import type { ExportedService, ServiceProperties, SharedPort } from '../../../kinds/services.ts';
+import type { ServiceExport } from '../../../kinds/multicluster.ts';
 import {
   bytesOf,
+  type ExportedService,
   type ExportVerdict,
   HOSTS_MAX,
   PORTS_MAX,
   PROPERTIES_BYTES_MAX,
-} from '../sections.ts';
+  type ServiceProperties,
+  type SharedPort,
+} from '../../../kinds/services.ts';
 import { hostnameOf, type LocalService, readyEndpoints } from './local-service.ts';
 
 /** The entry of the report, or why the export is not valid. */

@@ -7,12 +7,16 @@ import { familyOf } from '../../../../../lib/ip.ts';
 import {
   IMPORT_LABEL,
   IMPORTED_HOST_ANNOTATION,
-  MULTICLUSTER_GROUP,
-  type ServiceImport,
 } from '../../../../../resources/networking/multicluster.ts';
 import type { KubeObject, ObjectMeta } from '../../../../../resources/types.ts';
-import type { ExportedService, ServiceProperties, SharedPort } from '../../../kinds/services.ts';
-import type { Host, ImportedService } from '../sections.ts';
+import { SERVICE_IMPORTS, type ServiceImport } from '../../../kinds/multicluster.ts';
+import type {
+  ExportedService,
+  Host,
+  ImportedService,
+  ServiceProperties,
+  SharedPort,
+} from '../../../kinds/services.ts';
 import {
   type LocalService,
   MANAGED_BY_LABEL,
@@ -37,7 +41,6 @@ export type GatewayEndpoint = {
   portOf(port: SharedPort): number | undefined;
 };
 
-const API_VERSION = `${MULTICLUSTER_GROUP}/v1beta1`;
 const MANAGER = 'fleet-services.skein.io';
 
 /** The key of the import from which a Service or EndpointSlice is derived; none for any other. */
@@ -75,7 +78,7 @@ export function serviceImportOf(
   const { type, ports, labels, annotations = {}, trafficDistribution } = properties;
   const { clusterIPs: ips, ipFamilies } = (type === 'ClusterSetIP' && derived?.spec) || {};
   return {
-    apiVersion: API_VERSION,
+    apiVersion: SERVICE_IMPORTS.apiVersion,
     kind: 'ServiceImport',
     metadata: { namespace, name, labels: { ...labels, [IMPORT_LABEL]: name }, annotations },
     spec: {
@@ -176,7 +179,13 @@ function derivedMetadata(owner: ServiceImport, name: string, labels = {}): Objec
     name,
     labels: { ...labels, [IMPORT_LABEL]: ownerName },
     ownerReferences: [
-      { apiVersion: API_VERSION, kind: 'ServiceImport', name: ownerName, uid, controller: true },
+      {
+        apiVersion: SERVICE_IMPORTS.apiVersion,
+        kind: 'ServiceImport',
+        name: ownerName,
+        uid,
+        controller: true,
+      },
     ],
   };
 }

@@ -9,13 +9,12 @@ import {
   runInSharedBudget,
   type Steps,
 } from '../../../../../lib/event-loop/time-budget.ts';
-import type { ServiceExport } from '../../../../../resources/networking/multicluster.ts';
-import { EXPORTS_MAX, type ExportedService } from '../../../kinds/services.ts';
+import { SERVICE_EXPORTS, type ServiceExport } from '../../../kinds/multicluster.ts';
+import { bytesOf, EXPORTS_MAX, type ExportedService } from '../../../kinds/services.ts';
 import { type Flow, FlowLimits, type SocketAddress, shareOf } from '../flows/flow.ts';
 import { byAffinity, type FlowRequest, refused } from '../flows/protocol.ts';
 import { TCP } from '../flows/tcp.ts';
 import { UDP } from '../flows/udp.ts';
-import { bytesOf } from '../sections.ts';
 import { decideExport } from './decide-export.ts';
 import {
   addressesOf,
@@ -24,7 +23,7 @@ import {
   selectingService,
   targetPortOf,
 } from './local-service.ts';
-import { exportsOf, type FleetSide, standsAside, whyNot } from './objects.ts';
+import { type FleetSide, standsAside, whyNot } from './objects.ts';
 
 type Backend = SocketAddress & { readonly pod: string };
 
@@ -58,7 +57,9 @@ export class Exporter {
   /** Checks all ServiceExports, the oldest first, and returns the outcome of each. */
   *refresh(): Steps<Map<ServiceExport, ExportedService | Problem>> {
     const { client } = this.#context;
-    const all = standsAside(client) ? [] : yield* collect(exportsOf(client).scan());
+    const all = standsAside(client)
+      ? []
+      : yield* collect(client.informer(SERVICE_EXPORTS.name).scan());
     const rank = (one: ServiceExport) => `${one.metadata.creationTimestamp} ${keyOf(one)}`;
     const disabled = whyNot(client, 'Export');
     const outcomes = new Map<ServiceExport, ExportedService | Problem>();
@@ -154,7 +155,7 @@ export class Exporter {
   }
 
   #warn({ service }: FlowRequest, reason: string, message: string): void {
-    const exported = exportsOf(this.#context.client).get(parseKey(service));
+    const exported = this.#context.client.informer(SERVICE_EXPORTS.name).get(parseKey(service));
     if (exported) this.#context.events.event(exported, 'Warning', reason, message);
   }
 

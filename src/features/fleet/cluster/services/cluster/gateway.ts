@@ -11,14 +11,15 @@ import {
   IMPORT_GATEWAY_PORTS,
   IMPORT_LABEL,
 } from '../../../../../resources/networking/multicluster.ts';
+import { SERVICE_IMPORTS } from '../../../kinds/multicluster.ts';
+import { portId } from '../../../kinds/services.ts';
 import { type Acceptor, type Flow, FlowLimits, Splicer, shareOf } from '../flows/flow.ts';
 import { hashOf, type Target } from '../flows/protocol.ts';
 import { TCP } from '../flows/tcp.ts';
 import { UDP } from '../flows/udp.ts';
-import { portId } from '../sections.ts';
 import { importOfDerived } from './decide-import.ts';
 import { addressesOf } from './local-service.ts';
-import { type FleetSide, importsOf } from './objects.ts';
+import type { FleetSide } from './objects.ts';
 
 type Listener = { readonly port: number; close(): void };
 
@@ -154,7 +155,7 @@ export class Gateway {
     const { client, events } = this.#context;
     const { cluster, flowsMax, connect } = this.#side;
     const key = parseKey(target.service);
-    const imported = importsOf(client).get(key);
+    const imported = client.informer(SERVICE_IMPORTS.name).get(key);
     const isSticky = imported?.spec?.sessionAffinity === 'ClientIP';
     const request = { ...target, ...(isSticky && { affinity: hashOf(`${cluster} ${address}`) }) };
     try {

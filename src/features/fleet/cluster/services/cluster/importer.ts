@@ -10,14 +10,12 @@ import { parseKey } from '../../../../../client/keys.ts';
 import type { Client, KindMap, KindName, ReconcileResult } from '../../../../../client/types.ts';
 import { messageOf } from '../../../../../lib/errors.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
-import {
-  IMPORT_LABEL,
-  type ServiceImport,
-} from '../../../../../resources/networking/multicluster.ts';
+import { IMPORT_LABEL } from '../../../../../resources/networking/multicluster.ts';
 import type { KubeObject } from '../../../../../resources/types.ts';
+import { SERVICE_IMPORTS, type ServiceImport } from '../../../kinds/multicluster.ts';
+import { CLUSTERS_LISTED_MAX, HOSTS_MAX, type ImportedService } from '../../../kinds/services.ts';
 import { hubOf } from '../../common/site-objects.ts';
 import type { Target } from '../flows/protocol.ts';
-import { CLUSTERS_LISTED_MAX, HOSTS_MAX, type ImportedService } from '../sections.ts';
 import {
   derivedName,
   derivedService,
@@ -29,7 +27,7 @@ import {
 } from './decide-import.ts';
 import type { Exporter } from './exporter.ts';
 import type { Gateway } from './gateway.ts';
-import { type FleetSide, hubOwners, IMPORT_KIND, importsOf, writeStatus } from './objects.ts';
+import { type FleetSide, hubOwners, publishStatus } from './objects.ts';
 
 type Parts = { readonly side: FleetSide; readonly exporter: Exporter; readonly gateway: Gateway };
 
@@ -65,14 +63,14 @@ export class Importer {
     const { client, events } = this.#context;
     const { side, exporter, gateway } = this.#parts;
     const imported = withOwnExport(assigned, exporter.valid.get(key), side.cluster);
-    const present = importsOf(client).get(parseKey(key));
+    const present = client.informer(SERVICE_IMPORTS.name).get(parseKey(key));
     const isForeign = present !== undefined && !present.metadata.labels?.[IMPORT_LABEL];
     const namespace = client.informer('Namespace').get({ name: parseKey(key).namespace ?? '' });
     const isDeleted = namespace?.metadata.deletionTimestamp ?? present?.metadata.deletionTimestamp;
     if (imported && namespace && !isDeleted && !isForeign) return this.#import(imported, assigned);
     gateway.closeOthers(key, []);
     await this.#deleteOthers(key, []);
-    if (present && !isForeign) await deleteIfPresent(client, IMPORT_KIND, present);
+    if (present && !isForeign) await deleteIfPresent(client, SERVICE_IMPORTS.name, present);
     if (imported && isForeign)
       events.event(
         present,
@@ -115,7 +113,7 @@ export class Importer {
     let problem = failure;
     if (isHeadless && assigned && !assigned.hosts) problem ??= TOO_MANY_PODS;
     if (mayLeave && slices.length === 0 && !side.isConnected()) problem ??= OFFLINE;
-    await writeStatus(this.#context, await this.#putImport(imported), {
+    await publishStatus(this.#context, await this.#putImport(imported), {
       clusters: imported.clusters?.map((cluster) => ({ cluster })),
       conditions: [holds('Ready', problem, describeRoutes(slices))],
     });
@@ -128,8 +126,8 @@ export class Importer {
     const derived = this.#derived('Service', { metadata: { ...key, name: derivedName(key.name) } });
     const wanted = serviceImportOf(imported, derived);
     const metadata = { ...wanted.metadata, ownerReferences: hubOwners(client) };
-    return put(client, IMPORT_KIND, {
-      present: importsOf(client).get(key),
+    return put(client, SERVICE_IMPORTS.name, {
+      present: client.informer(SERVICE_IMPORTS.name).get(key),
       wanted: { ...wanted, metadata },
     });
   }

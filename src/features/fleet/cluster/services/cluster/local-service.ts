@@ -1,6 +1,7 @@
 /** An exported Service of this cluster with its endpoints. Pure. */
 
 import { hash } from 'node:crypto';
+import * as v from 'valibot';
 import { isPodFinished } from '../../../../../../agents/cluster/common/pods.ts';
 import type {
   Endpoint,
@@ -8,8 +9,7 @@ import type {
   Pod,
   Service,
 } from '../../../../../../agents/common/kinds.ts';
-import type { SharedPort } from '../../../kinds/services.ts';
-import { isDnsLabel, portId } from '../sections.ts';
+import { DNS_LABEL, portId, type SharedPort } from '../../../kinds/services.ts';
 
 export type LocalService = { readonly service: Service; readonly slices: readonly EndpointSlice[] };
 
@@ -33,7 +33,7 @@ export const shortHash = (text: string): string => hash('sha256', text).slice(0,
 /** A DNS label for the pod, which is the same in both families. */
 export function hostnameOf({ hostname, targetRef }: Endpoint): string {
   const name = hostname ?? targetRef?.name ?? '';
-  return isDnsLabel(name) ? name : shortHash(name);
+  return v.is(DNS_LABEL, name) ? name : shortHash(name);
 }
 
 /** The ready endpoints of a slice: all, or those with this hostname. */

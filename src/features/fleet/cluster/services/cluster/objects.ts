@@ -1,25 +1,26 @@
-/** What the files of this folder share: their side of the fleet, the kinds, and status writes. */
+/** What the files of this folder share: their side of the fleet, and status writes. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../../../agents/cluster/common/transition-times.ts';
 import type { StatusCondition } from '../../../../../../agents/common/routing/gateway/conditions.ts';
-import { sameStatus } from '../../../../../../agents/common/writes.ts';
-import type { Client, Informer, KindMap, KindName } from '../../../../../client/types.ts';
+import { writeStatus } from '../../../../../../agents/common/writes.ts';
+import type { Client } from '../../../../../client/types.ts';
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
 import { PREINSTALLED_LABEL } from '../../../../../resources/apiextensions/preinstalled.ts';
 import { findCondition } from '../../../../../resources/common/conditions.ts';
+import type { OwnerReference } from '../../../../../resources/types.ts';
 import {
-  MULTICLUSTER_KINDS,
+  SERVICE_EXPORTS,
+  SERVICE_IMPORTS,
   type ServiceExport,
   type ServiceImport,
-} from '../../../../../resources/networking/multicluster.ts';
-import type { OwnerReference } from '../../../../../resources/types.ts';
+} from '../../../kinds/multicluster.ts';
 import type { ServicesReport } from '../../../kinds/services.ts';
 import { hubOf } from '../../common/site-objects.ts';
 import type { Connect } from '../flows/protocol.ts';
 import type { ServicePorts } from '../ports.ts';
 
-/** In what a site and the hub's own cluster differ. */
+/** What differs between a site and the hub's own cluster. */
 export type FleetSide = ServicePorts & {
   /** The name of the Site, or HUB. */
   readonly cluster: string;
@@ -31,19 +32,14 @@ export type FleetSide = ServicePorts & {
   report(report: ServicesReport): void;
 };
 
-type Status = { readonly conditions: readonly StatusCondition[]; readonly clusters?: unknown };
-
-export const EXPORT_KIND = MULTICLUSTER_KINDS.ServiceExport as KindName;
-export const IMPORT_KIND = MULTICLUSTER_KINDS.ServiceImport as KindName;
-
-export const exportsOf = (client: Client) =>
-  client.informer(EXPORT_KIND) as unknown as Informer<ServiceExport>;
-export const importsOf = (client: Client) =>
-  client.informer(IMPORT_KIND) as unknown as Informer<ServiceImport>;
+type Status = {
+  readonly conditions: readonly StatusCondition[];
+  readonly clusters?: readonly { readonly cluster: string }[] | undefined;
+};
 
 /** True if a definition is not Skein's: another implementation serves the API here. */
 export function standsAside(client: Client): boolean {
-  return [EXPORT_KIND, IMPORT_KIND].some((name) => {
+  return [SERVICE_EXPORTS.name, SERVICE_IMPORTS.name].some((name) => {
     const metadata = client.definitionOutlines().get({ name })?.metadata;
     return metadata !== undefined && metadata.labels?.[PREINSTALLED_LABEL] === undefined;
   });
@@ -65,7 +61,7 @@ export function hubOwners(client: Client): OwnerReference[] | undefined {
 }
 
 /** Writes the status if it differs, with a Warning event for the first new fault in it. */
-export async function writeStatus(
+export async function publishStatus(
   { client, clock, events }: ControllerContext,
   object: ServiceExport | ServiceImport,
   wanted: Status,
@@ -77,9 +73,8 @@ export async function writeStatus(
     object.status,
     isoSeconds(clock.nowMs()),
   );
-  if (sameStatus(status, object.status)) return;
-  const kind = object.kind === 'ServiceExport' ? EXPORT_KIND : IMPORT_KIND;
-  await client.updateStatus(kind, { ...object, status } as KindMap[KindName]);
+  const kind = object.kind === 'ServiceExport' ? SERVICE_EXPORTS.name : SERVICE_IMPORTS.name;
+  if (!(await writeStatus(client, kind, object, status))) return;
   const fault = conditions.find(
     ({ type, status, reason }) =>
       (status === 'True') === (type === 'Conflict') &&

@@ -6,7 +6,12 @@ import {
   ASSIGNMENT_CONFIG_MAP,
   OWNS_ZONE_LABEL,
 } from '../../../../../resources/networking/multicluster.ts';
-import { NOTHING_ASSIGNED, SERVICES_ASSIGNMENT, type ServicesAssignment } from '../sections.ts';
+import { fits } from '../../../kinds/messages.ts';
+import {
+  NOTHING_ASSIGNED,
+  SERVICES_ASSIGNMENT,
+  type ServicesAssignment,
+} from '../../../kinds/services.ts';
 import { hubOwners } from './objects.ts';
 
 const FIELD = 'assignment.json';
@@ -16,7 +21,7 @@ export function readAssignment(client: Client): ServicesAssignment {
   const text = client.informer('ConfigMap').get(ASSIGNMENT_CONFIG_MAP)?.data?.[FIELD];
   try {
     const value: unknown = JSON.parse(text ?? '');
-    return SERVICES_ASSIGNMENT.shape(value) ? (value as ServicesAssignment) : NOTHING_ASSIGNED;
+    return fits(SERVICES_ASSIGNMENT.schema, value) ? value : NOTHING_ASSIGNED;
   } catch {
     return NOTHING_ASSIGNED;
   }

@@ -31,7 +31,7 @@ export type Sockets = {
 export const FRAME_BYTES_MAX = 65_536;
 /** Of one site, in each direction. The fleet connection needs its other streams for other parts. */
 export const SITE_FLOWS_MAX = 120;
-/** That a hub carries at once. */
+/** The flows that a hub carries at once. */
 export const HUB_FLOWS_MAX = 8192;
 /** Each is less than the one before, so that whoever uses up a share leaves some of the wider ones. */
 const TWELFTHS = { toNamespace: 11, fromCluster: 10, fromNamespace: 9 };

@@ -1,45 +1,41 @@
 /** Opens a flow over the fleet connection: one frame of request, one of answer, then the payload. */
 
 import { crc32 } from 'node:zlib';
+import * as v from 'valibot';
 import type { Channels, MeshStream } from '../../../../../contracts/channels.ts';
 import { withDeadline } from '../../../../../lib/async.ts';
 import type { Clock } from '../../../../../lib/clock.ts';
 import { decode, encode } from '../../../../../lib/codec.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
-import { isAmount, isText, optional, type Shape, withFields } from '../../../../../lib/shapes.ts';
-import type { SharedPort } from '../../../kinds/services.ts';
-import { type Host, isHost, isServiceKey, PORT_FIELDS } from '../sections.ts';
+import { amount, type Infer } from '../../../../../lib/schema.ts';
+import { anyObject } from '../../../../../resources/declared/schema.ts';
+import { fits, type SchemaOf } from '../../../kinds/messages.ts';
+import { HOST, PORT_FIELDS, SERVICE_KEY } from '../../../kinds/services.ts';
 import { type Flow, FRAME_BYTES_MAX, Splicer } from './flow.ts';
 
+export type FlowRequest = Infer<typeof REQUEST>;
 /** A port of a Service. No address crosses clusters, so their ranges may overlap. */
-export type Target = Pick<SharedPort, 'protocol' | 'port'> & {
-  readonly service: string;
-  readonly host?: Host | undefined;
-};
-
-export type FlowRequest = Target & {
-  /** With session affinity: a number that stands for the client. */
-  readonly affinity?: number | undefined;
-};
+export type Target = Omit<FlowRequest, 'affinity'>;
 
 /** Resolves once a pod has taken the connection; rejects with the reason why none has. */
 export type Connect = (request: FlowRequest) => Promise<Flow>;
 
 type Link = { readonly channels: Channels; readonly clock: Clock; readonly signal: AbortSignal };
-type Answer = { readonly refusal?: string };
 
 const PROTOCOL = '/skein/fleet/services/1';
 const STREAM_OPTIONS = { frameBytesMax: FRAME_BYTES_MAX };
 /** For the opener's request, and for its reset after a refusal. */
 const OPENER_WAIT_MS = 10_000;
 
-const isAnswer = withFields({ refusal: optional(isText) });
-const isRequest = withFields({
+const REQUEST = v.object({
   ...PORT_FIELDS,
-  service: isServiceKey,
-  host: optional(isHost),
-  affinity: optional(isAmount),
+  service: SERVICE_KEY,
+  host: v.optional(HOST),
+  /** With session affinity: a number that stands for the client. */
+  affinity: v.optional(amount),
 });
+/** `v.object` alone would take an array for an answer without a refusal. */
+const ANSWER = v.pipe(anyObject(), v.object({ refusal: v.optional(v.string()) }));
 
 /** The error of a connection that nobody takes. */
 export const refused = (why: string): SkeinError => new SkeinError('peer-unreachable', why);
@@ -68,7 +64,7 @@ export function connectThrough(link: Link, peer: string, deadlineMs: number): Co
     try {
       signal.throwIfAborted();
       await flow.send(encode(request));
-      const { refusal } = await readMessage<Answer>(flow, isAnswer);
+      const { refusal } = await readMessage(flow, ANSWER);
       if (refusal !== undefined) throw refused(refusal);
       return flow;
     } catch (error) {
@@ -90,7 +86,7 @@ export function serveFlows(
   const serve = async (stream: MeshStream): Promise<void> => {
     const near = streamFlow(stream);
     const { service, protocol, port, host, affinity } = await withDeadline(
-      () => readMessage<FlowRequest>(near, isRequest),
+      () => readMessage(near, REQUEST),
       deadline,
     );
     const far = await connect({ service, protocol, port, host, affinity }, stream.peer).catch(
@@ -107,11 +103,12 @@ export function serveFlows(
   link.channels.handle(PROTOCOL, serve, STREAM_OPTIONS);
 }
 
-async function readMessage<T>(flow: Flow, fits: Shape): Promise<T> {
+async function readMessage<T>(flow: Flow, schema: SchemaOf<T>): Promise<T> {
   const frame = await flow.read();
   const message = frame && decode(frame);
-  if (!fits(message)) throw new SkeinError('remote-failed', `a malformed message of ${PROTOCOL}`);
-  return message as T;
+  if (!fits(schema, message))
+    throw new SkeinError('remote-failed', `a malformed message of ${PROTOCOL}`);
+  return message;
 }
 
 function streamFlow(stream: MeshStream): Flow {

@@ -13,7 +13,7 @@ type Transmit = (datagram: Uint8Array, done: () => void) => void;
 const IDLE_MS = 30_000;
 const QUEUED_MAX = 256;
 const QUEUED_BYTES_MAX = 256 * 1024;
-/** Of one listener. The longest silent gives way, since many clients use a port only once. */
+/** Flows of one listener. The longest idle one is ended, since many clients use a port only once. */
 const CLIENTS_MAX = 48;
 
 export const UDP: Sockets = {

@@ -3,17 +3,19 @@
 import { parseKey } from '../../../../../client/keys.ts';
 import type { Steps } from '../../../../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
-import type { ExportedService, ServicesReport } from '../../../kinds/services.ts';
-import { HUB } from '../../common/context.ts';
+import type { Labels } from '../../../kinds/messages.ts';
 import {
   bytesOf,
+  type ExportedService,
   type ExportVerdict,
   IMPORTS_MAX,
   type ImportedService,
   type ServicesAssignment,
-} from '../sections.ts';
+  type ServicesReport,
+} from '../../../kinds/services.ts';
+import { HUB } from '../../common/context.ts';
 import { type ClusterExport, conflictOf, type Merged, mergeExports } from './merge-exports.ts';
-import { type Labels, refusalIn, type SharingPolicy, sharingPolicyOf } from './sharing-policy.ts';
+import { refusalIn, type SharingPolicy, sharingPolicyOf } from './sharing-policy.ts';
 
 export type ClusterState = { readonly labels: Labels; readonly report: ServicesReport };
 

@@ -2,15 +2,17 @@
 
 import type { Steps } from '../../../../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
-import type { ExportedService, ServiceProperties, SharedPort } from '../../../kinds/services.ts';
-import type { Fault } from '../../common/context.ts';
+import type { Fault } from '../../../kinds/messages.ts';
 import {
   CLUSTERS_LISTED_MAX,
+  type ExportedService,
   HOSTS_MAX,
   type ImportedService,
   PORTS_MAX,
   portId,
-} from '../sections.ts';
+  type ServiceProperties,
+  type SharedPort,
+} from '../../../kinds/services.ts';
 
 export type ClusterExport = ExportedService & { readonly cluster: string };
 

@@ -3,10 +3,10 @@
 import type { Clock } from '../../../../../lib/clock.ts';
 import { hasCode } from '../../../../../lib/errors.ts';
 import { TimeBudget } from '../../../../../lib/event-loop/time-budget.ts';
+import { portId } from '../../../kinds/services.ts';
 import { HUB } from '../../common/context.ts';
 import { type Flow, FlowLimits, HUB_FLOWS_MAX, SITE_FLOWS_MAX, shareOf } from '../flows/flow.ts';
 import { byAffinity, type FlowRequest, refused } from '../flows/protocol.ts';
-import { portId } from '../sections.ts';
 import type { Catalog } from './catalog.ts';
 import type { ClusterExport } from './merge-exports.ts';
 
@@ -62,7 +62,7 @@ export class Router {
           this.#suspects.add(cluster);
           clock.after(SUSPECT_MS, () => this.#suspects.delete(cluster));
         }
-        // One site's words are not passed on to another.
+        // One site's error messages are not passed on to another.
         if (hasCode(error, 'overloaded')) failures.push(`${cluster} has too many connections`);
         else failures.push(isSilent ? `${cluster} did not answer` : `no pod of ${cluster} took it`);
       }

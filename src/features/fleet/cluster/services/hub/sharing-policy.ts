@@ -1,8 +1,7 @@
 /** Which sites export and import the Services of a namespace, by its annotations at the hub. Pure. */
 
 import { matchesSelector, parseLabelSelector } from '../../../../../resources/common/labels.ts';
-
-export type Labels = Readonly<Record<string, string>>;
+import type { Labels } from '../../../kinds/messages.ts';
 
 export type SharingPolicy = {
   mayExport(site: Labels): boolean;

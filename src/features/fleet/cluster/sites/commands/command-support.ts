@@ -1,5 +1,6 @@
 /** What the commands of a hub and of a site share: checks of their input, and waits. */
 
+import * as v from 'valibot';
 import { isNotFound } from '../../../../../client/errors.ts';
 import type { Client } from '../../../../../client/types.ts';
 import type { DialOptions, FleetConnection } from '../../../../../contracts/fleet-transport.ts';
@@ -12,7 +13,7 @@ import { HUB } from '../../common/context.ts';
 import { labelProblem } from '../hub/enrolment.ts';
 import { dialOrFollow, SERVES_NOTHING } from '../site/follow-hub-key.ts';
 import type { SitePorts } from '../site/site-identity.ts';
-import { isAddress, isLabels, isSiteName } from '../wire/protocol.ts';
+import { ADDRESS, LABELS, SITE_NAME } from '../wire/protocol.ts';
 
 /** A command runs on any replica, with the client of an administrator. */
 export type CommandComponents = SitePorts & {
@@ -34,12 +35,12 @@ export function checkNameAndLabels({
   site,
   labels = {},
 }: Pick<TokenOrder, 'site' | 'labels'>): void {
-  if (site !== undefined && !isSiteName(site)) {
+  if (site !== undefined && !v.is(SITE_NAME, site)) {
     throw invalid(
       `${JSON.stringify(site)} cannot name a site; use a DNS label such as shop-12, other than "${HUB}"`,
     );
   }
-  const problem = isLabels(labels) ? labelProblem(labels) : `give at most ${LABELS_MAX} labels`;
+  const problem = v.is(LABELS, labels) ? labelProblem(labels) : `give at most ${LABELS_MAX} labels`;
   if (problem !== undefined) throw invalid(problem);
 }
 
@@ -47,7 +48,7 @@ export function checkNameAndLabels({
 export function readAddresses(given: readonly string[], port: number): string[] {
   if (given.length > ADDRESSES_MAX) throw invalid(`give at most ${ADDRESSES_MAX} addresses`);
   return given.map((text) => {
-    const address = [text, `${text}:${port}`].find(isAddress);
+    const address = [text, `${text}:${port}`].find((one) => v.is(ADDRESS, one));
     if (address !== undefined) return address;
     throw invalid(
       `${JSON.stringify(text)} is no address; write hub.example.com, 192.0.2.1:${port} or [2001:db8::1]`,

@@ -6,8 +6,8 @@ import { HUB_KEY_SECRET } from '../../../../../membership/hub-key.ts';
 import { formatLabels } from '../../../../../resources/common/labels.ts';
 import { ADDRESSES_MAX } from '../../../kinds/hub.ts';
 import type { AcceptOrder, Outcome, TokenOrder, TokenRow } from '../../../kinds/membership.ts';
-import type { Site } from '../../../kinds/site.ts';
-import { patchSiteStatus, SITE_KIND, sitesOf } from '../../common/site-objects.ts';
+import { SITES, type Site } from '../../../kinds/site.ts';
+import { patchSiteStatus, sitesOf } from '../../common/site-objects.ts';
 import { readmissionFault } from '../hub/decide-readmission.ts';
 import { acceptCommand } from '../hub/decide-site.ts';
 import { newSite } from '../hub/enrolment.ts';
@@ -121,7 +121,7 @@ export async function announceAddresses(
 export async function revokeSite(components: CommandComponents, name: string): Promise<Outcome> {
   const { client, clock } = components;
   const { uid } = (await requireSite(components, name)).metadata;
-  await client.delete(SITE_KIND, { name });
+  await client.delete(SITES.name, { name });
   const isGone = () => sitesOf(client).get({ name })?.metadata.uid !== uid;
   if (!(await holdsWithin(clock, LEADER_WAIT_MS, isGone))) {
     throw invalid(
@@ -173,7 +173,7 @@ export async function acceptSite(
       throw invalid(
         `the Site ${name} exists; to replace its cluster, first run "skein fleet revoke ${name}"`,
       );
-    await client.create(SITE_KIND, newSite(name, key, labels ?? {}));
+    await client.create(SITES.name, newSite(name, key, labels ?? {}));
     return { lines: [`The cluster with that key is the site ${name}. ${soon}`] };
   }
   if (labels !== undefined)
@@ -223,7 +223,7 @@ export async function requireHubKey(client: Client): Promise<void> {
 
 async function requireSite({ client }: CommandComponents, name: string): Promise<Site> {
   checkNameAndLabels({ site: name });
-  const site = await ifFound(client.get(SITE_KIND, { name }));
+  const site = await ifFound(client.get(SITES.name, { name }));
   if (site === undefined) throw invalid(`this cluster has no Site ${name}; see: kubectl get sites`);
-  return site as Site;
+  return site;
 }

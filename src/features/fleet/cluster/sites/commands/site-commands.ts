@@ -1,19 +1,21 @@
 /** The node's side of `skein fleet join` and `leave`. Either can be repeated after any step. */
 
-import type { Client, KindMap, KindName } from '../../../../../client/types.ts';
+import type { Client } from '../../../../../client/types.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
 import { findCondition } from '../../../../../resources/common/conditions.ts';
 import { formatLabels } from '../../../../../resources/common/labels.ts';
 import { dnsLabelProblems } from '../../../../../resources/common/names-validation.ts';
 import { HUB_USERS_BINDING, hubUsersBinding } from '../../../kinds/access.ts';
-import { HUB_NAME, type Hub, type HubSpec, SITE_KEY_SECRET } from '../../../kinds/hub.ts';
+import { CONNECTED } from '../../../kinds/conditions.ts';
+import { HUBS, type Hub, type HubSpec } from '../../../kinds/hub.ts';
 import type { JoinOrder, Outcome } from '../../../kinds/membership.ts';
-import { CONNECTED } from '../../../kinds/site.ts';
-import { HUB_KIND, hubOf } from '../../common/site-objects.ts';
+import type { Labels } from '../../../kinds/messages.ts';
+import { HUB_NAME, SITE_KEY_SECRET } from '../../../kinds/names.ts';
+import { hubOf } from '../../common/site-objects.ts';
 import { ensureIdentity, identityIn, isKeyOfHub, JOIN_SECRET } from '../site/site-identity.ts';
 import { requestJoin } from '../site/site-session.ts';
 import { decodeFleetToken, type FleetToken } from '../wire/fleet-token.ts';
-import { type JoinRequest, type Labels, printable } from '../wire/protocol.ts';
+import { type JoinRequest, printable } from '../wire/protocol.ts';
 import {
   type CommandComponents,
   checkNameAndLabels,
@@ -83,7 +85,7 @@ export async function leaveFleet({ client }: CommandComponents): Promise<Outcome
   refuseIfDeclared(hub);
   const site = hub?.spec.site ?? identityIn(client)?.site;
   if (site === undefined) return { lines: ['This cluster is no site.'] };
-  await ifFound(client.delete(HUB_KIND, { name: HUB_NAME }));
+  await ifFound(client.delete(HUBS.name, { name: HUB_NAME }));
   await ifFound(client.delete('ClusterRoleBinding', { name: HUB_USERS_BINDING }));
   await removeGrant(client);
   for (const secret of [JOIN_SECRET, SITE_KEY_SECRET])
@@ -185,8 +187,8 @@ async function connect(
     annotations: { [JOIN_TIME]: new Date(clock.nowMs()).toISOString() },
   };
   const body = { apiVersion: 'skein.io/v1', kind: 'Hub', metadata, spec };
-  if (hubOf(client) === undefined) await client.create(HUB_KIND, body as KindMap[KindName]);
-  else await client.patch(HUB_KIND, { name: HUB_NAME }, { type: 'merge', body });
+  if (hubOf(client) === undefined) await client.create(HUBS.name, body as Hub);
+  else await client.patch(HUBS.name, { name: HUB_NAME }, { type: 'merge', body });
   const connected = () => findCondition(hubOf(client) ?? {}, CONNECTED);
   if (await holdsWithin(clock, CONNECT_WAIT_MS, () => connected()?.status === 'True')) return;
   const why = connected()?.message ?? 'See: skein why hub/hub';

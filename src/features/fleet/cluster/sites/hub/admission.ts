@@ -79,7 +79,7 @@ export class Admission {
     const compare = () => (standing() === 'retired' ? 'copy' : compareRatchet(position(), hello));
     const { session } = peer;
     if (session && session.instance !== hello.instance && compare() !== 'copy') {
-      // If the connected one still leads a cluster, its step leaves the caller behind.
+      // If the connected process still leads a cluster, its step voids the caller's ticket.
       const options = { deadlineMs: CHALLENGE_MS, signal };
       await session.connection.request(METHODS.challenge, {}, options).catch(() => undefined);
     }

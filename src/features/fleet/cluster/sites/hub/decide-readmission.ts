@@ -1,7 +1,7 @@
 /** Why a hub that was restored refuses a site that it knows. Pure. */
 
+import type { Fault } from '../../../kinds/messages.ts';
 import type { Site } from '../../../kinds/site.ts';
-import type { Fault } from '../../common/context.ts';
 
 /** Undefined if the site may connect. */
 export function readmissionFault({ metadata, status = {} }: Site): Fault | undefined {

@@ -2,14 +2,14 @@
 
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../../resources/common/conditions.ts';
+import { CONNECTED } from '../../../kinds/conditions.ts';
+import type { Fault } from '../../../kinds/messages.ts';
 import {
-  CONNECTED,
   OFFLINE_TOLERANCE_SECONDS,
   type RatchetPosition,
   type Site,
   type SiteStatus,
 } from '../../../kinds/site.ts';
-import type { Fault } from '../../common/context.ts';
 import { conditionsFor } from '../conditions.ts';
 import { COPY_DETECTED, type RatchetClaim, SECTION_REMEDY } from '../wire/protocol.ts';
 import { readmissionFault } from './decide-readmission.ts';

@@ -1,19 +1,18 @@
 /** Creates the Site of a cluster that presents a token, and bars a deleted one from all tokens. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
-import type { KindMap, KindName } from '../../../../../client/types.ts';
 import { TimeBudget } from '../../../../../lib/event-loop/time-budget.ts';
 import { KeyedMutex } from '../../../../../lib/keyed-mutex.ts';
 import {
   labelKeyProblems,
   labelValueProblems,
 } from '../../../../../resources/common/names-validation.ts';
-import type { Site } from '../../../kinds/site.ts';
-import { SITE_KIND, sitesOf } from '../../common/site-objects.ts';
+import type { Labels } from '../../../kinds/messages.ts';
+import { SITES, type Site } from '../../../kinds/site.ts';
+import { sitesOf } from '../../common/site-objects.ts';
 import {
   type Joined,
   type JoinRequest,
-  type Labels,
   printable,
   type Refusal,
   refusal,
@@ -72,7 +71,7 @@ export class Enrolment {
     } finally {
       release();
     }
-    const created = await client.create(SITE_KIND, newSite(name, key, labels));
+    const created = await client.create(SITES.name, newSite(name, key, labels));
     events.event(created, 'Normal', 'Joined', `The site has joined with the token ${id}.`);
     return { kind: 'joined', labels };
   }
@@ -91,7 +90,7 @@ export class Enrolment {
       ? before.filter((one) => one !== FINALIZER)
       : [...before, FINALIZER];
     const body = { metadata: { resourceVersion, finalizers } };
-    await this.#context.client.patch(SITE_KIND, { name }, { type: 'merge', body });
+    await this.#context.client.patch(SITES.name, { name }, { type: 'merge', body });
   }
 
   async #bar(site: string, key: string): Promise<void> {
@@ -111,9 +110,9 @@ export class Enrolment {
   }
 }
 
-export function newSite(name: string, key: string, labels: Labels): KindMap[KindName] {
+export function newSite(name: string, key: string, labels: Labels): Site {
   const metadata = { name, labels, finalizers: [FINALIZER] };
-  return { apiVersion: 'skein.io/v1', kind: 'Site', metadata, spec: { key } } as KindMap[KindName];
+  return { apiVersion: 'skein.io/v1', kind: 'Site', metadata, spec: { key } };
 }
 
 /** Describes the first label that the API would refuse. */

@@ -1,4 +1,4 @@
-/** Finds out that a hub has gone back in time, and withdraws its trust then. See ../README.md. */
+/** Detects that a hub was restored, and then stops trusting its tokens and Sites. See ../README.md. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import { isNotFound } from '../../../../../client/errors.ts';

@@ -1,48 +1,42 @@
 /** The Secret that makes a cluster a hub. */
 
+import * as v from 'valibot';
 import { isAlreadyExists, isConflict } from '../../../../../client/errors.ts';
 import type { Client } from '../../../../../client/types.ts';
 import type { FleetTransport } from '../../../../../contracts/fleet-transport.ts';
 import { SkeinError } from '../../../../../lib/errors.ts';
-import { isAmount, isText, listOf, optional, withFields } from '../../../../../lib/shapes.ts';
+import { amount, type Infer } from '../../../../../lib/schema.ts';
 import { HUB_KEY_SECRET, HUB_RESTORED } from '../../../../../membership/hub-key.ts';
 import type { KubeObject } from '../../../../../resources/types.ts';
 import { recordIn, secretWith } from '../secret-record.ts';
-import { digestOf, HUB_ADDRESSES, isSuccession, type Succession } from '../wire/protocol.ts';
+import { digestOf, HUB_ADDRESSES, SUCCESSION } from '../wire/protocol.ts';
 import { newKey } from '../wire/succession.ts';
 
-export type HubIdentity = {
-  /** The private key, in base64. */
-  readonly key: string;
-  /** Replaces `key` when the rotation is finished. Until then it is only in backups. */
-  readonly nextKey?: string;
-  /** Those that lead to `key`. Default: none. */
-  readonly successions?: readonly Succession[];
-  /** Those that the hub announces to its sites. */
-  readonly addresses?: readonly string[];
-  /** The `revocationOf` the Sites and tokens that were revoked last. Default: none. */
-  readonly revoked?: readonly string[];
-  /** Grows with each restore that the hub knows of, to the time in ms. Default: 0. */
-  readonly epoch?: number;
-};
+export type HubIdentity = Infer<typeof IDENTITY>;
 
 export const DAMAGED_KEY = `the Secret ${HUB_KEY_SECRET.namespace}/${HUB_KEY_SECRET.name} holds no key of a hub; restore its data from a backup, or delete it if there are no Sites`;
 
-/** They are part of each hello, whose size is limited. */
+/** Revocations are part of each hello, whose size is limited. */
 const REVOKED_MAX = 256;
 const CONFLICTS_MAX = 8;
 
-const isIdentity = withFields({
-  key: isText,
-  nextKey: optional(isText),
-  successions: optional(listOf(isSuccession)),
-  addresses: optional(HUB_ADDRESSES.shape),
-  revoked: optional(listOf(isText)),
-  epoch: optional(isAmount),
+const IDENTITY = v.object({
+  /** The private key, in base64. */
+  key: v.string(),
+  /** Replaces `key` when the rotation is finished. Until then it is only in backups. */
+  nextKey: v.optional(v.string()),
+  /** Those that lead to `key`. Default: none. */
+  successions: v.optional(v.array(SUCCESSION)),
+  /** Those that the hub announces to its sites. */
+  addresses: v.optional(HUB_ADDRESSES.schema),
+  /** The `revocationOf` the Sites and tokens that were revoked last. Default: none. */
+  revoked: v.optional(v.array(v.string())),
+  /** Grows with each restore that the hub knows of, to the time in ms. Default: 0. */
+  epoch: v.optional(amount),
 });
 
 export const hubIdentityIn = (client: Client): HubIdentity | undefined =>
-  recordIn(client.informer('Secret').get(HUB_KEY_SECRET), isIdentity);
+  recordIn(client.informer('Secret').get(HUB_KEY_SECRET), IDENTITY);
 
 /** Creates the key unless there is one. Rejects with data-damaged if the Secret holds something else. */
 export async function becomeHub(client: Client, transport: FleetTransport): Promise<HubIdentity> {
@@ -53,7 +47,7 @@ export async function becomeHub(client: Client, transport: FleetTransport): Prom
       if (!isAlreadyExists(error)) throw error;
       return client.get('Secret', HUB_KEY_SECRET);
     });
-  const identity = recordIn<HubIdentity>(secret, isIdentity);
+  const identity = recordIn(secret, IDENTITY);
   if (identity === undefined) throw new SkeinError('data-damaged', DAMAGED_KEY);
   return identity;
 }
@@ -82,7 +76,7 @@ export async function changeIdentity(
 ): Promise<void> {
   for (let conflicts = 0; ; conflicts++) {
     const secret = await client.get('Secret', HUB_KEY_SECRET);
-    const identity = recordIn<HubIdentity>(secret, isIdentity);
+    const identity = recordIn(secret, IDENTITY);
     if (identity === undefined) throw new SkeinError('data-damaged', DAMAGED_KEY);
     const { [HUB_RESTORED]: mark, ...annotations } = secret.metadata.annotations ?? {};
     if (isRestored ?? mark !== undefined) annotations[HUB_RESTORED] = 'true';

@@ -3,11 +3,14 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { canonicalText } from '../../../kinds/bundle-content.ts';
 import { labelChangesOf } from '../../../kinds/label-changes.ts';
+import type { Labels } from '../../../kinds/messages.ts';
 import type { Site } from '../../../kinds/site.ts';
-import type { Labels } from '../wire/protocol.ts';
 import type { HubIdentity } from './hub-identity.ts';
 
-export type Receipt = Required<Pick<HubIdentity, 'epoch' | 'revoked'>> & {
+export type Receipt = {
+  /** As in the HubIdentity. */
+  readonly epoch: number;
+  readonly revoked: readonly string[];
   /** Of the Site. */
   readonly uid: string | undefined;
   readonly labelChanges: number;

@@ -35,7 +35,7 @@ export async function storeReport(table: SiteTable, site: string, push: Push): P
     if (session === undefined || session !== peer?.session) {
       throw new SkeinError('not-admitted', 'the connection has been replaced');
     }
-    const read = readPush(push, section.shape, REPORT_BYTES_MAX);
+    const read = readPush(push, section.schema, REPORT_BYTES_MAX);
     if (read.kind === 'refused') return refuse(read);
     try {
       await table.write(site, ({ refusedReports = {}, ...status }) => {

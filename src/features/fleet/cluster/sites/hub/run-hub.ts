@@ -3,7 +3,7 @@
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import { deleteIfPresent } from '../../../../../../agents/common/writes.ts';
 import { formatKey } from '../../../../../client/keys.ts';
-import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../../client/reconciler.ts';
+import { OWN_KEY, runReconciler } from '../../../../../client/reconciler.ts';
 import type { ReconcileResult } from '../../../../../client/types.ts';
 import type {
   ConnectionHandlers,
@@ -15,21 +15,20 @@ import { sleep } from '../../../../../lib/async.ts';
 import { backoffMs } from '../../../../../lib/backoff.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
 import { HUB_KEY_SECRET } from '../../../../../membership/hub-key.ts';
+import { SITES } from '../../../kinds/site.ts';
 import type { FleetPart, HubContext } from '../../common/context.ts';
-import { SITE_KIND, sitesOf } from '../../common/site-objects.ts';
+import { sitesOf } from '../../common/site-objects.ts';
 import { RoleScope } from '../role-scope.ts';
 import { FleetChannels } from '../wire/fleet-channels.ts';
 import {
-  expectShape,
-  type Hello,
+  expectMessage,
+  HELLO,
   HUB_ADDRESSES,
   type HubKeys,
-  isHello,
-  isJoinRequest,
-  isMark,
-  isPush,
-  type JoinRequest,
+  JOIN_REQUEST,
+  MARK,
   METHODS,
+  PUSH,
   RECEIPT,
 } from '../wire/protocol.ts';
 import { Admission } from './admission.ts';
@@ -80,12 +79,12 @@ export async function runHub(
   const admission = new Admission({ ...context, table, history, transport, hubKey });
   const enrolment = new Enrolment(context);
   const hub = { ...context, transport, canRotate, hubKey, table, channels, admission, enrolment };
-  channels.serve(METHODS.step, (mark, site) => admission.step(site, expectShape(mark, isMark)));
-  channels.serve(METHODS.push, (push, site) => storeReport(table, site, expectShape(push, isPush)));
+  channels.serve(METHODS.step, (mark, site) => admission.step(site, expectMessage(mark, MARK)));
+  channels.serve(METHODS.push, (push, site) => storeReport(table, site, expectMessage(push, PUSH)));
   const reconciler = runReconciler({
     ...context,
     name: 'fleet-hub',
-    watches: [{ kind: SITE_KIND, keys: OWN_KEY } as ReconcilerWatch],
+    watches: [{ kind: SITES.name, keys: OWN_KEY }],
     reconcile: (name) => reconcileSite(hub, name),
   });
   const requeueAll = (): void => {
@@ -140,9 +139,9 @@ function handlersOf(hub: HubComponents, connection: FleetConnection): Connection
     throw new SkeinError('not-admitted', 'a connection is of one site');
   };
   const hello = async (body: unknown, signal: AbortSignal) =>
-    admission.hello(connection, named(expectShape<Hello>(body, isHello)), signal);
+    admission.hello(connection, named(expectMessage(body, HELLO)), signal);
   const join = async (body: unknown, signal: AbortSignal) => {
-    const request = named(expectShape<JoinRequest>(body, isJoinRequest));
+    const request = named(expectMessage(body, JOIN_REQUEST));
     return table.locked(request.site, () => enrolment.join(request, connection.peerId, signal));
   };
   const keys = async (trusted: unknown): Promise<HubKeys> => {
@@ -172,7 +171,7 @@ function reconcileSite(
     const identity = hubIdentityIn(client);
     if (!site || !peer || !identity) return { kind: 'done' };
     if (identity.revoked?.includes(revocationOf(site))) {
-      await deleteIfPresent(client, SITE_KIND, site);
+      await deleteIfPresent(client, SITES.name, site);
       events.event(
         site,
         'Normal',

@@ -1,8 +1,8 @@
 /** The keys of a Site: the one that admits it, and those that it has replaced. */
 
 import type { Client } from '../../../../../client/types.ts';
-import { ROTATIONS_MAX, type Site } from '../../../kinds/site.ts';
-import { patchSiteStatus, SITE_KIND } from '../../common/site-objects.ts';
+import { ROTATIONS_MAX, SITES, type Site } from '../../../kinds/site.ts';
+import { patchSiteStatus } from '../../common/site-objects.ts';
 
 /**
  * `successor`: the Site's key has named it. `retired`: it is a former key, or one that a former key
@@ -30,5 +30,5 @@ export async function replaceSiteKey(client: Client, site: Site, key: string): P
   const { name, uid } = site.metadata;
   await patchSiteStatus(client, name, { formerKeys: keysOf(site) });
   const body = { metadata: { uid }, spec: { key } };
-  await client.patch(SITE_KIND, { name }, { type: 'merge', body });
+  await client.patch(SITES.name, { name }, { type: 'merge', body });
 }

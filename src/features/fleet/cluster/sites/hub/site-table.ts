@@ -1,14 +1,13 @@
 /** A hub's Sites, each with its SitePeer. All writes of a Site's status go through it. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
-import { sameStatus } from '../../../../../../agents/common/writes.ts';
+import { writeStatus } from '../../../../../../agents/common/writes.ts';
 import { isConflict } from '../../../../../client/errors.ts';
-import type { KindMap, KindName } from '../../../../../client/types.ts';
 import { SkeinError } from '../../../../../lib/errors.ts';
 import { KeyedMutex } from '../../../../../lib/keyed-mutex.ts';
-import type { Site, SiteStatus } from '../../../kinds/site.ts';
-import type { Fault, Section } from '../../common/context.ts';
-import { SITE_KIND, sitesOf } from '../../common/site-objects.ts';
+import { type Fault, fits, type Section } from '../../../kinds/messages.ts';
+import { SITES, type Site, type SiteStatus } from '../../../kinds/site.ts';
+import { sitesOf } from '../../common/site-objects.ts';
 import { recordHealth } from '../conditions.ts';
 import { decideSiteStatus } from './decide-site.ts';
 import { SitePeer } from './site-peer.ts';
@@ -79,10 +78,9 @@ export class SiteTable {
         listenProblem: this.listenProblem,
       };
       const { status, againMs } = decideSiteStatus({ ...site, status: changed }, facts);
-      if (sameStatus(site.status, status)) return againMs;
       try {
-        await client.updateStatus(SITE_KIND, { ...site, status } as KindMap[KindName]);
-        recordHealth(events, site, status.conditions);
+        if (await writeStatus(client, SITES.name, site, status))
+          recordHealth(events, site, status.conditions);
         return againMs;
       } catch (error) {
         if (!isConflict(error) || conflicts >= CONFLICTS_MAX) throw error;
@@ -106,7 +104,7 @@ export class SiteTable {
     for (const section of this.sections.values()) {
       const value = status[section.name];
       const fault =
-        value !== undefined && section.fault && section.shape(value) && section.fault(value);
+        value !== undefined && section.fault && fits(section.schema, value) && section.fault(value);
       if (fault) return fault;
     }
     return undefined;

@@ -1,51 +1,37 @@
 /** The hub's records of the tokens that it has issued, each in a Secret. */
 
 import { hash, randomBytes } from 'node:crypto';
+import * as v from 'valibot';
 import type { Client } from '../../../../../client/types.ts';
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
-import { isAmount, isText, listOf, withFields } from '../../../../../lib/shapes.ts';
+import { amount, type Infer, recordOf } from '../../../../../lib/schema.ts';
 import { formatLabels } from '../../../../../resources/common/labels.ts';
 import { recordIn, secretWith } from '../secret-record.ts';
-import {
-  digestOf,
-  type JoinRequest,
-  type Labels,
-  type Refusal,
-  refusal,
-} from '../wire/protocol.ts';
+import { digestOf, type JoinRequest, type Refusal, refusal } from '../wire/protocol.ts';
 
-export type TokenTerms = {
-  readonly expiresMs: number;
-  readonly usesMax: number;
-  /** Absent: the site chooses. */
-  readonly site?: string | undefined;
-  readonly labels?: Labels | undefined;
-};
-
-export type TokenRecord = TokenTerms & {
-  readonly id: string;
-  readonly secretHash: string;
-  readonly uses: number;
-  /** Digests of the last names and keys, so that an interrupted join costs no second use. */
-  readonly recent: readonly string[];
-  /** Digests of the names and of the keys of the sites that were revoked since it was issued. */
-  readonly barred: readonly string[];
-  /** The hub was restored, so it may have been used or withdrawn. */
-  readonly isVoid?: boolean;
-};
+export type TokenRecord = Infer<typeof RECORD>;
+export type TokenTerms = Pick<TokenRecord, 'expiresMs' | 'usesMax' | 'site' | 'labels'>;
 
 const NAMESPACE = 'kube-system';
 const PREFIX = 'skein-fleet-token-';
 const RECENT_MAX = 32;
 const REMEDY = 'get a new one with "skein fleet token" at the hub.';
-const isRecord = withFields({
-  id: isText,
-  secretHash: isText,
-  expiresMs: isAmount,
-  usesMax: isAmount,
-  uses: isAmount,
-  recent: listOf(isText),
-  barred: listOf(isText),
+
+const RECORD = v.object({
+  id: v.string(),
+  secretHash: v.string(),
+  expiresMs: amount,
+  usesMax: amount,
+  uses: amount,
+  /** Absent: the site chooses. */
+  site: v.optional(v.string()),
+  labels: v.optional(recordOf(v.string())),
+  /** Digests of the last names and keys, so that an interrupted join costs no second use. */
+  recent: v.array(v.string()),
+  /** Digests of the names and of the keys of the sites that were revoked since it was issued. */
+  barred: v.array(v.string()),
+  /** The hub was restored, so it may have been used or withdrawn. */
+  isVoid: v.optional(v.boolean()),
 });
 
 export const tokenSecret = (id: string) => ({ namespace: NAMESPACE, name: PREFIX + id });
@@ -78,7 +64,7 @@ export function tokenIds(client: Client): string[] {
 }
 
 export const findToken = (client: Client, id: string): TokenRecord | undefined =>
-  recordIn(client.informer('Secret').get(tokenSecret(id)), isRecord);
+  recordIn(client.informer('Secret').get(tokenSecret(id)), RECORD);
 
 /** Replaces the record that `findToken` has returned in this turn of the event loop. */
 export async function saveToken(client: Client, record: TokenRecord): Promise<void> {

@@ -6,9 +6,9 @@ import type {
   FleetTransport,
 } from '../../../../../contracts/fleet-transport.ts';
 import {
-  expectShape,
+  expectMessage,
+  HUB_KEYS,
   type HubKeys,
-  isHubKeys,
   METHODS,
   REQUEST_DEADLINE_MS,
 } from '../wire/protocol.ts';
@@ -53,7 +53,7 @@ export async function askForKeys(
   const answer = await connection
     .request(METHODS.keys, trusted, { deadlineMs: REQUEST_DEADLINE_MS, ...(signal && { signal }) })
     .finally(() => connection.close('the keys are known'));
-  return expectShape(answer, isHubKeys);
+  return expectMessage(answer, HUB_KEYS);
 }
 
 /** Whoever answers is unknown, so it gets neither the site's key nor its handlers. */

@@ -3,11 +3,11 @@
 import { randomBytes } from 'node:crypto';
 import type { FleetConnection } from '../../../../../contracts/fleet-transport.ts';
 import {
-  expectShape,
-  isTicket,
+  expectMessage,
   METHODS,
   type RatchetClaim,
   REQUEST_DEADLINE_MS,
+  TICKET,
   type Ticket,
 } from '../wire/protocol.ts';
 
@@ -72,7 +72,7 @@ export class Ratchet {
       const answer = await connection.request(METHODS.step, nextMark, {
         deadlineMs: REQUEST_DEADLINE_MS,
       });
-      this.#claim = { ticket: expectShape<Ticket>(answer, isTicket) };
+      this.#claim = { ticket: expectMessage(answer, TICKET) };
     } catch (error) {
       // The next hello finds out whether the hub has the mark.
       connection.close('a step of the ratchet was not answered');

@@ -1,15 +1,16 @@
 /** Runs a site: its session, its parts, and the status of its Hub object. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
-import { canonicalJson, sameStatus } from '../../../../../../agents/common/writes.ts';
+import { canonicalJson, sameStatus, writeStatus } from '../../../../../../agents/common/writes.ts';
 import { formatKey } from '../../../../../client/keys.ts';
-import { type ReconcilerWatch, runReconciler } from '../../../../../client/reconciler.ts';
-import type { Client, KindMap, KindName, ReconcileResult } from '../../../../../client/types.ts';
+import { runReconciler } from '../../../../../client/reconciler.ts';
+import type { Client, ReconcileResult } from '../../../../../client/types.ts';
 import { SkeinError } from '../../../../../lib/errors.ts';
 import { KeyedMutex } from '../../../../../lib/keyed-mutex.ts';
-import { HUB_NAME, type Hub, type HubStatus, SITE_KEY_SECRET } from '../../../kinds/hub.ts';
+import { HUBS, type Hub } from '../../../kinds/hub.ts';
+import { HUB_NAME, SITE_KEY_SECRET } from '../../../kinds/names.ts';
 import type { FleetPart, SiteContext } from '../../common/context.ts';
-import { HUB_KIND, hubOf } from '../../common/site-objects.ts';
+import { hubOf } from '../../common/site-objects.ts';
 import { conditionsFor, recordHealth } from '../conditions.ts';
 import { RoleScope } from '../role-scope.ts';
 import { HUB_ADDRESSES, LEFT, RECEIPT } from '../wire/protocol.ts';
@@ -65,7 +66,7 @@ export async function runSite(
         { offline: NO_TOKEN, fault: NO_TOKEN },
         context.clock.nowMs(),
       );
-      await writeStatus(client, hub, { conditions });
+      await writeStatus(client, HUBS.name, hub, { conditions });
       return DONE;
     }
     const onChange = (): void => reconciler.add(HUB_NAME);
@@ -85,7 +86,7 @@ export async function runSite(
     name: 'fleet-site',
     reconcile,
     watches: [
-      { kind: HUB_KIND, keys } as ReconcilerWatch,
+      { kind: HUBS.name, keys },
       { kind: 'Secret', keys, since: 'now', filter: ({ key }) => SECRETS.includes(formatKey(key)) },
       {
         kind: 'ServiceAccount',
@@ -188,7 +189,7 @@ async function describeSession(
   });
   if (verdict !== undefined) {
     const conditions = conditionsFor(hub, verdict, clock.nowMs());
-    await writeStatus(client, hub, {
+    await writeStatus(client, HUBS.name, hub, {
       siteKey: publicKeyOf(transport, identity.key),
       ...(identity.ratchet.ticket && { hubKey }),
       ...(announcedAddresses && { announcedAddresses }),
@@ -197,9 +198,4 @@ async function describeSession(
     recordHealth(events, hub, conditions);
   }
   return againMs === undefined ? DONE : { kind: 'again', afterMs: againMs };
-}
-
-async function writeStatus(client: Client, hub: Hub, status: HubStatus): Promise<void> {
-  if (sameStatus(hub.status, status)) return;
-  await client.updateStatus(HUB_KIND, { ...hub, status } as KindMap[KindName]);
 }

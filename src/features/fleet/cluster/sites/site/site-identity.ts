@@ -1,30 +1,17 @@
 /** What a site stores about itself and its hub. */
 
+import * as v from 'valibot';
 import type { Client } from '../../../../../client/types.ts';
 import type { FleetTransport } from '../../../../../contracts/fleet-transport.ts';
-import { isRecord } from '../../../../../lib/is-record.ts';
-import { isText, withFields } from '../../../../../lib/shapes.ts';
-import { SITE_KEY_SECRET } from '../../../kinds/hub.ts';
+import type { Infer } from '../../../../../lib/schema.ts';
+import { anyObject } from '../../../../../resources/declared/schema.ts';
+import { SITE_KEY_SECRET } from '../../../kinds/names.ts';
 import { recordIn, secretWith, textIn } from '../secret-record.ts';
 import { decodeFleetToken, type FleetToken } from '../wire/fleet-token.ts';
-import type { RatchetClaim, Succession } from '../wire/protocol.ts';
+import { type RatchetClaim, SUCCESSION } from '../wire/protocol.ts';
 import { newKey } from '../wire/succession.ts';
 
-export type SiteIdentity = {
-  readonly site: string;
-  /** The private key, in base64. */
-  readonly key: string;
-  /** Those that lead to `key`. Default: none. */
-  readonly successions?: readonly Succession[];
-  readonly hubKey: string;
-  /** Not trusted: they only tell that an old token is of this hub. Default: none. */
-  readonly formerHubKeys?: readonly string[];
-  /** That of the cluster which stored `ratchet`. */
-  readonly clusterId: string;
-  readonly ratchet: RatchetClaim;
-  readonly announcedAddresses?: readonly string[];
-  readonly receipt?: string;
-};
+export type SiteIdentity = Infer<typeof IDENTITY>;
 
 export type SitePorts = {
   readonly transport: FleetTransport;
@@ -35,16 +22,24 @@ export type SitePorts = {
 /** Written by the user, with the key `token`, to join without the command. */
 export const JOIN_SECRET = { namespace: 'kube-system', name: 'skein-fleet-join' } as const;
 
-const isIdentity = withFields({
-  site: isText,
-  key: isText,
-  hubKey: isText,
-  clusterId: isText,
-  ratchet: isRecord,
+const IDENTITY = v.object({
+  site: v.string(),
+  /** The private key, in base64. */
+  key: v.string(),
+  /** Those that lead to `key`. Default: none. */
+  successions: v.optional(v.array(SUCCESSION)),
+  hubKey: v.string(),
+  /** Not trusted: they only tell that an old token is of this hub. Default: none. */
+  formerHubKeys: v.optional(v.array(v.string())),
+  /** That of the cluster which stored `ratchet`. */
+  clusterId: v.string(),
+  ratchet: anyObject<RatchetClaim>(),
+  announcedAddresses: v.optional(v.array(v.string())),
+  receipt: v.optional(v.string()),
 });
 
 export const identityIn = (client: Client): SiteIdentity | undefined =>
-  recordIn(client.informer('Secret').get(SITE_KEY_SECRET), isIdentity);
+  recordIn(client.informer('Secret').get(SITE_KEY_SECRET), IDENTITY);
 
 /** True if the site's hub has this key, or had it. */
 export const isKeyOfHub = ({ hubKey, formerHubKeys = [] }: SiteIdentity, key: string): boolean =>

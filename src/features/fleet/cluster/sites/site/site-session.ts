@@ -10,24 +10,24 @@ import { sleep } from '../../../../../lib/async.ts';
 import { backoffMs } from '../../../../../lib/backoff.ts';
 import { messageOf } from '../../../../../lib/errors.ts';
 import { KeyedMutex } from '../../../../../lib/keyed-mutex.ts';
-import type { Shape } from '../../../../../lib/shapes.ts';
 import { VERSION } from '../../../../../lib/version.ts';
-import { type Fault, HUB, type SiteContext } from '../../common/context.ts';
+import type { Fault, SchemaOf } from '../../../kinds/messages.ts';
+import { HUB, type SiteContext } from '../../common/context.ts';
 import { FleetChannels } from '../wire/fleet-channels.ts';
 import { Outbox } from '../wire/outbox.ts';
 import {
   ASSIGNMENT_BYTES_MAX,
   COPY_DETECTED,
-  expectShape,
+  expectMessage,
+  HELLO_ANSWER,
   HELLO_SUCCESSIONS_MAX,
   type Hello,
-  isHelloAnswer,
-  isJoinAnswer,
-  isPush,
+  JOIN_ANSWER,
   type Joined,
   type JoinRequest,
   METHODS,
   PROTOCOLS,
+  PUSH,
   type Push,
   type PushAnswer,
   printable,
@@ -69,7 +69,11 @@ export type SessionState =
   | { readonly kind: 'offline'; readonly why: string; readonly sinceMs: number }
   | ({ readonly kind: 'refused' } & Fault);
 
-type Inbox = { readonly shape: Shape; store(value: unknown): Promise<void>; digest: string };
+type Inbox = {
+  readonly schema: SchemaOf<unknown>;
+  store(value: unknown): Promise<void>;
+  digest: string;
+};
 
 const REDIAL = { initialMs: 1000, maxMs: 60_000, jitter: 0.9 };
 /** Each refusal costs a handshake, and lasts until a person acts. */
@@ -107,7 +111,7 @@ export class SiteSession {
       restMs: REPORT_REST_MS,
       onProblem: () => options.onChange?.(),
     });
-    this.#channels.serve(METHODS.push, (body) => this.#receive(expectShape(body, isPush)));
+    this.#channels.serve(METHODS.push, (body) => this.#receive(expectMessage(body, PUSH)));
     this.#channels.serve(METHODS.challenge, async () => {
       if (this.#connection) await this.#ratchet.step(this.#connection);
     });
@@ -117,8 +121,8 @@ export class SiteSession {
       isConnected: () => this.#connection !== undefined,
       onConnection: (listener) => void this.#listeners.push(listener),
       report: ({ name }, value) => this.#outbox.set(name, value),
-      onAssignment: ({ name, shape }, store) =>
-        void this.#inboxes.set(name, { shape, store, digest: '' }),
+      onAssignment: ({ name, schema }, store) =>
+        void this.#inboxes.set(name, { schema, store, digest: '' }),
       verify: (text, signature) => components.transport.verify(options.hubKey, text, signature),
     };
   }
@@ -227,13 +231,13 @@ export class SiteSession {
       digests: Object.fromEntries([...this.#inboxes].map(([name, { digest }]) => [name, digest])),
     };
     const options = { deadlineMs: REQUEST_DEADLINE_MS };
-    return expectShape(await connection.request(METHODS.hello, hello, options), isHelloAnswer);
+    return expectMessage(await connection.request(METHODS.hello, hello, options), HELLO_ANSWER);
   }
 
   async #receive(push: Push): Promise<PushAnswer> {
     const inbox = this.#inboxes.get(push.name);
     if (inbox === undefined) return refusal('UnknownSection', 'the site does not know it');
-    const read = readPush(push, inbox.shape, ASSIGNMENT_BYTES_MAX);
+    const read = readPush(push, inbox.schema, ASSIGNMENT_BYTES_MAX);
     if (read.kind === 'refused') return read;
     const release = await this.#storing.take(push.name, this.#components.signal);
     try {
@@ -261,5 +265,5 @@ export async function requestJoin(
 ): Promise<Joined | Refusal> {
   const options = { deadlineMs: REQUEST_DEADLINE_MS };
   const answer = await connection.request(METHODS.join, { site, labels, id, secret }, options);
-  return expectShape(answer, isJoinAnswer);
+  return expectMessage(answer, JOIN_ANSWER);
 }

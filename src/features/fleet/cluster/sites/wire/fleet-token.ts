@@ -1,26 +1,21 @@
 /** The text that `skein fleet token` prints. Pure. */
 
-import { isText, optional, withFields } from '../../../../../lib/shapes.ts';
+import * as v from 'valibot';
+import { type Infer, matching } from '../../../../../lib/schema.ts';
 import { PUBLIC_KEY_PATTERN } from '../../../kinds/site.ts';
-import { HUB_ADDRESSES, isSiteName, matching, parseShaped } from './protocol.ts';
+import { HUB_ADDRESSES, parseChecked, SITE_NAME } from './protocol.ts';
 
-export type FleetToken = {
-  /** The secret is sent only to a peer that proves this key. */
-  readonly hubKey: string;
-  readonly addresses: readonly string[];
-  readonly id: string;
-  readonly secret: string;
-  /** The name that the token fixes, as a default for the site; the hub has its own record of it. */
-  readonly site?: string | undefined;
-};
+export type FleetToken = Infer<typeof TOKEN>;
 
 const PREFIX = 'skein-fleet-1.';
-const isToken = withFields({
-  hubKey: matching(PUBLIC_KEY_PATTERN),
-  addresses: HUB_ADDRESSES.shape,
-  id: isText,
-  secret: isText,
-  site: optional(isSiteName),
+const TOKEN = v.object({
+  /** The secret is sent only to a peer that proves this key. */
+  hubKey: matching(new RegExp(PUBLIC_KEY_PATTERN)),
+  addresses: HUB_ADDRESSES.schema,
+  id: v.string(),
+  secret: v.string(),
+  /** The name that the token fixes, as a default for the site; the hub has its own record of it. */
+  site: v.optional(SITE_NAME),
 });
 
 export const encodeFleetToken = (token: FleetToken): string =>
@@ -30,5 +25,5 @@ export const encodeFleetToken = (token: FleetToken): string =>
 export function decodeFleetToken(text: string): FleetToken | undefined {
   const word = text.replace(/\s/g, '');
   if (!word.startsWith(PREFIX)) return undefined;
-  return parseShaped(Buffer.from(word.slice(PREFIX.length), 'base64url').toString(), isToken);
+  return parseChecked(Buffer.from(word.slice(PREFIX.length), 'base64url').toString(), TOKEN);
 }

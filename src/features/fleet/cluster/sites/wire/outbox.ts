@@ -10,11 +10,10 @@ import type { Random } from '../../../../../lib/random.ts';
 import {
   type Digests,
   digestOf,
-  expectShape,
-  isPushAnswer,
+  expectMessage,
   METHODS,
+  PUSH_ANSWER,
   type Push,
-  type PushAnswer,
   printable,
 } from './protocol.ts';
 
@@ -103,7 +102,7 @@ export class Outbox {
           { name, text: value.text },
           options,
         );
-        const answer = expectShape<PushAnswer>(body, isPushAnswer);
+        const answer = expectMessage(body, PUSH_ANSWER);
         if (answer.kind === 'later') {
           waitMs = Math.max(
             backoffMs(failures++, random, RETRY),

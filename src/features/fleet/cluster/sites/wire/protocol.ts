@@ -4,85 +4,32 @@
  */
 
 import { hash } from 'node:crypto';
+import * as v from 'valibot';
 import { SITE_NAME_PATTERN } from '../../../../../contracts/site-access.ts';
 import { SkeinError } from '../../../../../lib/errors.ts';
-import { isRecord } from '../../../../../lib/is-record.ts';
-import {
-  isAmount,
-  isText,
-  listOf,
-  optional,
-  type Shape,
-  withFields,
-} from '../../../../../lib/shapes.ts';
+import { amount, type Infer, listOf, matching, recordOf } from '../../../../../lib/schema.ts';
 import { ADDRESS_PATTERN, ADDRESSES_MAX, LABELS_MAX } from '../../../kinds/hub.ts';
-import { type RatchetPosition, ROTATIONS_MAX } from '../../../kinds/site.ts';
-import { type Fault, HUB, type Section } from '../../common/context.ts';
-
-export type Labels = Readonly<Record<string, string>>;
+import { fits, type SchemaOf, type Section } from '../../../kinds/messages.ts';
+import { ROTATIONS_MAX } from '../../../kinds/site.ts';
+import { HUB } from '../../common/context.ts';
 
 /** Each section that the sender takes, with the digest of the value that it has, or ''. */
-export type Digests = Readonly<Record<string, string>>;
-
-/** A position that the hub has signed for one name and key. */
-export type Ticket = RatchetPosition & { readonly signature: string };
-
+export type Digests = Infer<typeof DIGESTS>;
+/** A position of the ratchet that the hub has signed for one name and key. */
+export type Ticket = Infer<typeof TICKET>;
 /** What a site knows of its ratchet. */
-export type RatchetClaim = {
-  readonly ticket?: Ticket | undefined;
-  /** The mark of a step that the hub may or may not have taken. */
-  readonly nextMark?: string | undefined;
-  /** The site knows that its ticket is void, and asks a person to accept `nextMark`. */
-  readonly isCopy?: boolean | undefined;
-};
-
+export type RatchetClaim = Pick<Hello, 'ticket' | 'nextMark' | 'isCopy'>;
 /** The statement of one key that another replaces it. Both are peer ids. */
-export type Succession = { readonly from: string; readonly to: string; readonly signature: string };
-
+export type Succession = Infer<typeof SUCCESSION>;
 /** What a hub tells anyone about keys. */
-export type HubKeys = {
-  /** Its own, the oldest first. */
-  readonly successions: readonly Succession[];
-  /** True if it takes those of sites. */
-  readonly canRotate?: boolean;
-};
-
-export type JoinRequest = {
-  readonly site: string;
-  readonly labels: Labels;
-  readonly id: string;
-  readonly secret: string;
-};
-
-export type Hello = RatchetClaim & {
-  readonly protocols: readonly number[];
-  readonly site: string;
-  readonly version: string;
-  /** Random, and the same until the site's controller starts again. */
-  readonly instance: string;
-  /** The last ones of the site's key, the oldest first. */
-  readonly successions?: readonly Succession[] | undefined;
-  /** The last value of the section RECEIPT. */
-  readonly receipt?: string | undefined;
-  readonly digests: Digests;
-};
-
-export type Refusal = Fault & { readonly kind: 'refused' };
-export type Joined = { readonly kind: 'joined'; readonly labels: Labels };
-export type Welcome = {
-  readonly kind: 'welcome';
-  readonly protocol: number;
-  /** Absent before the first step. */
-  readonly ticket?: Ticket | undefined;
-  readonly digests: Digests;
-};
-
-/** A section's value in JSON. It is left out if it exceeds the limit, so that both sides know. */
-export type Push = { readonly name: string; readonly text?: string | undefined };
-export type PushAnswer =
-  | { readonly kind: 'stored' }
-  | { readonly kind: 'later'; readonly afterMs: number }
-  | Refusal;
+export type HubKeys = Infer<typeof HUB_KEYS>;
+export type JoinRequest = Infer<typeof JOIN_REQUEST>;
+export type Joined = Infer<typeof JOINED>;
+export type Hello = Infer<typeof HELLO>;
+export type Welcome = Infer<typeof WELCOME>;
+export type Refusal = Infer<typeof REFUSAL>;
+export type Push = Infer<typeof PUSH>;
+export type PushAnswer = Infer<typeof PUSH_ANSWER>;
 
 /** The versions that this release speaks, in ascending order. */
 export const PROTOCOLS: readonly number[] = [1];
@@ -120,68 +67,85 @@ const SECTIONS_MAX = 64;
 const DEPTH_MAX = 64;
 const MESSAGE_CHARACTERS_MAX = 600;
 
-export function matching(pattern: string | RegExp): Shape {
-  const expression = new RegExp(pattern);
-  return (value) => typeof value === 'string' && expression.test(value);
-}
+const textsOf = (entriesMax: number) =>
+  v.pipe(
+    recordOf(v.string()),
+    v.check((map) => Object.keys(map).length <= entriesMax),
+  );
 
-const textsOf =
-  (entriesMax: number): Shape =>
-  (value) =>
-    isRecord(value) && listOf(isText, entriesMax)(Object.values(value));
+export const SITE_NAME = v.pipe(matching(new RegExp(SITE_NAME_PATTERN)), v.notValue(HUB));
+export const ADDRESS = matching(new RegExp(ADDRESS_PATTERN));
+export const LABELS = textsOf(LABELS_MAX);
+export const MARK = matching(/^[\w-]{16,64}$/);
+export const TICKET = v.object({ count: amount, mark: MARK, signature: v.string() });
+export const SUCCESSION = v.object({ from: v.string(), to: v.string(), signature: v.string() });
+const DIGESTS = textsOf(SECTIONS_MAX);
 
-const isDnsLabel = matching(SITE_NAME_PATTERN);
-export const isSiteName: Shape = (value) => isDnsLabel(value) && value !== HUB;
-export const isAddress = matching(ADDRESS_PATTERN);
-export const isLabels = textsOf(LABELS_MAX);
-export const isMark = matching(/^[\w-]{16,64}$/);
-export const isTicket = withFields({ count: isAmount, mark: isMark, signature: isText });
-export const isSuccession = withFields({ from: isText, to: isText, signature: isText });
-export const isHubKeys = withFields({ successions: listOf(isSuccession, ROTATIONS_MAX) });
-export const isJoinRequest = withFields({
-  site: isSiteName,
-  labels: isLabels,
-  id: isText,
-  secret: isText,
+export const HUB_KEYS = v.object({
+  /** The hub's own, the oldest first. */
+  successions: listOf(SUCCESSION, ROTATIONS_MAX),
+  /** True if it takes those of sites. */
+  canRotate: v.optional(v.boolean()),
 });
-export const isHello = withFields({
-  protocols: listOf(isAmount),
-  site: isSiteName,
+
+export const JOIN_REQUEST = v.object({
+  site: SITE_NAME,
+  labels: LABELS,
+  id: v.string(),
+  secret: v.string(),
+});
+
+export const HELLO = v.object({
+  protocols: v.array(amount),
+  site: SITE_NAME,
   version: matching(/^[\w.+~-]{1,64}$/),
-  instance: isMark,
-  digests: textsOf(SECTIONS_MAX),
-  ticket: optional(isTicket),
-  nextMark: optional(isMark),
-  receipt: optional(isText),
-  successions: optional(listOf(isSuccession, HELLO_SUCCESSIONS_MAX)),
+  /** Random, and the same until the site's controller starts again. */
+  instance: MARK,
+  digests: DIGESTS,
+  ticket: v.optional(TICKET),
+  /** The mark of a step that the hub may or may not have taken. */
+  nextMark: v.optional(MARK),
+  /** The site knows that its ticket is void, and asks a person to accept `nextMark`. */
+  isCopy: v.optional(v.boolean()),
+  /** The last value of the section RECEIPT. */
+  receipt: v.optional(v.string()),
+  /** The last ones of the site's key, the oldest first. */
+  successions: v.optional(listOf(SUCCESSION, HELLO_SUCCESSIONS_MAX)),
 });
-export const isPush = withFields({ name: isText, text: optional(isText) });
 
-const isRefusal = withFields({
-  kind: matching(/^refused$/),
+/** A section's value in JSON. `text` is left out if it exceeds the limit, so that both sides know. */
+export const PUSH = v.object({ name: v.string(), text: v.optional(v.string()) });
+
+const REFUSAL = v.object({
+  kind: v.literal('refused'),
   reason: matching(/^\w{1,64}$/),
-  message: isText,
+  message: v.string(),
 });
-const answer =
-  (kind: string, fields: Readonly<Record<string, Shape>> = {}): Shape =>
-  (value) =>
-    isRefusal(value) || withFields({ ...fields, kind: (given) => given === kind })(value);
-export const isJoinAnswer = answer('joined', { labels: textsOf(Infinity) });
-export const isHelloAnswer = answer('welcome', {
-  ticket: optional(isTicket),
-  digests: textsOf(SECTIONS_MAX),
+const JOINED = v.object({ kind: v.literal('joined'), labels: recordOf(v.string()) });
+const WELCOME = v.object({
+  kind: v.literal('welcome'),
+  protocol: amount,
+  /** Absent before the first step. */
+  ticket: v.optional(TICKET),
+  digests: DIGESTS,
 });
-export const isPushAnswer: Shape = (value) =>
-  answer('stored')(value) || answer('later', { afterMs: isAmount })(value);
+
+export const JOIN_ANSWER = v.variant('kind', [JOINED, REFUSAL]);
+export const HELLO_ANSWER = v.variant('kind', [WELCOME, REFUSAL]);
+export const PUSH_ANSWER = v.variant('kind', [
+  v.object({ kind: v.literal('stored') }),
+  v.object({ kind: v.literal('later'), afterMs: amount }),
+  REFUSAL,
+]);
 
 /** Where the hub can be reached, besides the addresses that a site joined with. */
 export const HUB_ADDRESSES: Section<readonly string[]> = {
   name: 'addresses',
-  shape: listOf(isAddress, ADDRESSES_MAX),
+  schema: listOf(ADDRESS, ADDRESSES_MAX),
 };
 
 /** What the site is to bring back in each hello, unread. */
-export const RECEIPT: Section<string> = { name: 'receipt', shape: matching(/^[ -~]{1,12000}$/) };
+export const RECEIPT: Section<string> = { name: 'receipt', schema: matching(/^[ -~]{1,12000}$/) };
 
 export const refusal = (reason: string, message: string): Refusal => ({
   kind: 'refused',
@@ -196,17 +160,17 @@ export const digestOf = (text: string): string => hash('sha256', text, 'base64ur
 export const printable = (text: string): string =>
   text.slice(0, MESSAGE_CHARACTERS_MAX).replace(/\p{C}/gu, ' ');
 
-/** Returns a message of the peer; throws remote-failed if it has another shape. */
-export function expectShape<T>(message: unknown, shape: Shape): T {
-  if (shape(message)) return message as T;
+/** Returns a message of the peer; throws remote-failed unless it fits the schema. */
+export function expectMessage<T>(message: unknown, schema: SchemaOf<T>): T {
+  if (fits(schema, message)) return message;
   throw new SkeinError('remote-failed', 'a message of the fleet protocol cannot be read');
 }
 
-/** Undefined unless the text is JSON of that shape. */
-export function parseShaped<T>(text: string, shape: Shape): T | undefined {
+/** Undefined unless the text is JSON that fits the schema. */
+export function parseChecked<T>(text: string, schema: SchemaOf<T>): T | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    return isWithinDepth(value, DEPTH_MAX) && shape(value) ? (value as T) : undefined;
+    return isWithinDepth(value, DEPTH_MAX) && fits(schema, value) ? value : undefined;
   } catch {
     return undefined;
   }
@@ -215,13 +179,13 @@ export function parseShaped<T>(text: string, shape: Shape): T | undefined {
 /** Checks a pushed value against its section and a limit. */
 export function readPush(
   { text }: Push,
-  shape: Shape,
+  schema: SchemaOf<unknown>,
   bytesMax: number,
 ): Refusal | { readonly kind: 'value'; readonly value: unknown; readonly digest: string } {
   if (text === undefined || Buffer.byteLength(text) > bytesMax) {
     return refusal('TooLarge', `it exceeds ${bytesMax / 1024} KiB`);
   }
-  const value = parseShaped(text, shape);
+  const value = parseChecked(text, schema);
   if (value !== undefined) return { kind: 'value', value, digest: digestOf(text) };
   return refusal('Malformed', 'it cannot be read');
 }

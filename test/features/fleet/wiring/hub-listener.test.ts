@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import t, { type Test } from 'tap';
 import { whyNoHostPort } from '../../../../src/contracts/cluster-addresses.ts';
-import { HubEntrance } from '../../../../src/features/fleet/wiring/hub-entrance.ts';
+import { HubListener } from '../../../../src/features/fleet/wiring/hub-listener.ts';
 import { Instruments } from '../../../../src/lib/instruments.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { clusterAddressesOf } from '../../../../src/membership/cluster-addresses.ts';
@@ -42,12 +42,12 @@ async function startReplicas(t: Test) {
   });
   const start = (host: string, advertised = host) => {
     const metrics = { own: new Instruments() };
-    const entrance = new HubEntrance(
+    const listener = new HubListener(
       { store, consensus, clock, metrics, mesh: network.start(host) },
       { fleetPort: port, bindAddress: host, advertiseAddress: [advertised] },
     );
-    t.teardown(() => entrance.stop());
-    const transport = createFleetTransport({ clock, logger }, entrance.port, { handshakeGapMs: 0 });
+    t.teardown(() => listener.stop());
+    const transport = createFleetTransport({ clock, logger }, listener.port, { handshakeGapMs: 0 });
     const lead = async () => {
       leader = host;
       const listener = await transport.listen({ key, accept: () => answering(host) });
@@ -66,7 +66,7 @@ async function startReplicas(t: Test) {
       dial()
         .then((hub) => hub.request('who', null, WAIT))
         .then(String, String);
-    return { entrance, lead, dial, ask };
+    return { listener, lead, dial, ask };
   };
   const secret = putRecord(KEY, { metadata: { name: 'skein-fleet-hub' } });
   const setHub = (isHub: boolean) =>
@@ -74,7 +74,7 @@ async function startReplicas(t: Test) {
   return { network, clock, store, port, start, setHub };
 }
 
-t.test('hub entrance: the port is open, and kept from pods, only at a hub', async (t) => {
+t.test('hub listener: the port is open, and kept from pods, only at a hub', async (t) => {
   const { start, setHub, store, port } = await startReplicas(t);
   const a = start(A);
   const addresses = clusterAddressesOf(
@@ -91,7 +91,7 @@ t.test('hub entrance: the port is open, and kept from pods, only at a hub', asyn
   await until(async () => /refused/.test(await a.ask()));
 });
 
-t.test('hub entrance: every replica leads to the leader, also after a change', async (t) => {
+t.test('hub listener: every replica leads to the leader, also after a change', async (t) => {
   const { start, setHub, network } = await startReplicas(t);
   await setHub(true);
   const [a, b] = [start(A), start(B)];
@@ -106,29 +106,29 @@ t.test('hub entrance: every replica leads to the leader, also after a change', a
   t.match(await forwarded.ended, { by: 'network' }, 'although a dead leader closes nothing');
 });
 
-t.test('hub entrance: a port in use is a problem until it is free', async (t) => {
+t.test('hub listener: a port in use is a problem until it is free', async (t) => {
   const { start, setHub, port, clock } = await startReplicas(t);
   const other = await occupy(t, A, port);
   const a = start(A);
   await setHub(true);
-  await until(() => a.entrance.problem() !== undefined);
-  t.match(a.entrance.problem(), /EADDRINUSE.*--fleet-port/);
+  await until(() => a.listener.problem() !== undefined);
+  t.match(a.listener.problem(), /EADDRINUSE.*--fleet-port/);
   await t.rejects(a.lead(), { code: 'config-invalid' });
   other.close();
   clock.advance(10_000);
-  await until(() => a.entrance.problem() === undefined);
+  await until(() => a.listener.problem() === undefined);
   await a.lead();
   t.equal(await a.ask(), A);
 });
 
-t.test("hub entrance: a leader's port that is out of reach is a problem", async (t) => {
+t.test("hub listener: a leader's port that is out of reach is a problem", async (t) => {
   const { start, setHub, port } = await startReplicas(t);
   await setHub(true);
   await start(A, UNUSED).lead();
   const b = start(B);
-  await until(() => b.ask().then(() => b.entrance.problem() !== undefined));
+  await until(() => b.ask().then(() => b.listener.problem() !== undefined));
   t.match(
-    b.entrance.problem(),
+    b.listener.problem(),
     `${UNUSED}:${port} (the connection is refused): open that TCP port`,
   );
 });

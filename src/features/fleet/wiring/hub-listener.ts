@@ -20,7 +20,7 @@ type Phase =
 
 const RETRY_MS = 10_000;
 
-export class HubEntrance {
+export class HubListener {
   /** Shared with the hub's transport, which takes the connections while this node leads. */
   readonly port: FleetPort;
   readonly #components: Components;

@@ -1,0 +1,25 @@
+/** The conditions of the fleet's kinds. Pure. */
+
+import type * as v from 'valibot';
+import { CONDITIONS, HEALTHY_PATH } from '../../../resources/declared/conditions.ts';
+import type { Schema } from '../../../resources/declared/schema.ts';
+import type { Condition } from '../../../resources/generated/kinds.ts';
+
+/** The definition requires two fields of a condition, but the fleet always writes all. */
+export const FULL_CONDITIONS = CONDITIONS as Schema as v.GenericSchema<Condition[]>;
+
+/** The condition of a Site, and of a Hub, that follows their connection. */
+export const CONNECTED = 'Connected';
+
+export const CONNECTED_COLUMN = {
+  name: 'Connected',
+  type: 'string',
+  jsonPath: `.status.conditions[?(@.type=="${CONNECTED}")].status`,
+};
+
+export const MESSAGE_COLUMN = {
+  name: 'Message',
+  type: 'string',
+  jsonPath: `${HEALTHY_PATH}.message`,
+  priority: 1,
+};
