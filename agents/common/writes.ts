@@ -24,7 +24,8 @@ export type StatusOf<K extends KindName> = KindMap[K] extends { readonly status?
 
 /**
  * Writes `status` unless the object has it already, and resolves with whether it wrote. Rejects with
- * a conflict if the object has changed. A user's definition may lack the status subresource.
+ * a conflict if the object has changed. For a custom kind the account must be allowed to
+ * watch CustomResourceDefinitions, since not every definition has the status subresource.
  */
 export async function writeStatus<K extends KindName>(
   client: Client,

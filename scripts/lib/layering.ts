@@ -224,9 +224,6 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Features that other code still imports. Their imports are not checked. */
-const OPEN_FEATURES: readonly string[] = [];
-
 /** The list of features, and the only file that imports it. */
 const FEATURE_LIST = 'src/features/index.ts';
 const ENTRY_POINT = 'src/cli/main.ts';
@@ -404,7 +401,6 @@ export async function findViolations(root: string): Promise<Violation[]> {
         }
         const target = relative(root, resolve(root, dirname(file), specifier));
         const isAcross = featureOf(target) !== featureOf(file);
-        if (isAcross && OPEN_FEATURES.includes(featureOf(target) ?? '')) continue;
         // The entry point stands above the features, although it lies in a folder below them.
         if (target !== FEATURE_LIST) imports.push({ file, target });
         const needs = isAcross && featureOf(target) ? await needsOf(root, file) : [];

@@ -75,20 +75,6 @@ export async function preinstall(context: ControllerContext, bundle: Bundle): Pr
   await reconciler.stopped.finally(stopObjects).finally(stopOutlines);
 }
 
-/** The loaders of kinds whose definitions `load` builds. `names` has the name of each definition. */
-export function loadersOf<Kind extends string>(
-  names: Readonly<Record<Kind, string>>,
-  load: (kind: Kind) => Promise<CustomResourceDefinition>,
-): KindLoaders {
-  const loaderOf = (kind: string) => async () => {
-    const loaded = await load(kind as Kind);
-    return { definition: () => loaded };
-  };
-  return Object.fromEntries(
-    Object.entries<string>(names).map(([kind, name]) => [name, loaderOf(kind)]),
-  );
-}
-
 /** Creates the object; one of that name is no error. */
 export async function createUnlessPresent<K extends KindName>(
   client: Client,

@@ -87,6 +87,16 @@ export function int32(minimum?: number, maximum?: number): v.GenericSchema<numbe
   return annotated({ format: 'int32' }, integer(minimum, maximum));
 }
 
+/** An integer of 64 bits. The type fits those that Skein counts itself. */
+export function int64(minimum?: number): v.GenericSchema<number> {
+  return annotated({ format: 'int64' }, integer(minimum));
+}
+
+/** A time in RFC 3339, of at most `max` characters. */
+export function dateTime(max?: number): v.GenericSchema<string> {
+  return annotated({ format: 'date-time' }, text(0, max));
+}
+
 /** An object with fixed fields. */
 export function object<const F extends Fields>(fields: F): ObjectOf<F> {
   const names = Object.keys(fields);

@@ -2,12 +2,12 @@
 
 import {
   about,
-  annotated,
   checked,
   choice,
+  dateTime,
   type Fields,
   int32,
-  integer,
+  int64,
   keyedBy,
   list,
   object,
@@ -85,8 +85,8 @@ const CONDITION = object({
   'status!': choice('True', 'False', 'Unknown'),
   'reason!': text(1, 1024, '^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$'),
   'message!': text(0, 32_768),
-  'lastTransitionTime!': annotated({ format: 'date-time' }, text()),
-  observedGeneration: annotated({ format: 'int64' }, integer(0)),
+  'lastTransitionTime!': dateTime(),
+  observedGeneration: int64(0),
 });
 
 export const CONDITIONS = keyedBy('type', list(CONDITION, 8));

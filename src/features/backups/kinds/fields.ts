@@ -4,7 +4,7 @@ import type * as v from 'valibot';
 import type { Infer } from '../../../lib/schema.ts';
 import {
   about,
-  annotated,
+  dateTime,
   type Fields,
   flag,
   integer,
@@ -20,7 +20,7 @@ export type RepositorySpec = Infer<typeof REPOSITORY>;
 
 const name = text(1, 253);
 
-export const time = annotated({ format: 'date-time' }, text());
+export const time = dateTime();
 
 export const REPOSITORY = object({
   'url!': about(

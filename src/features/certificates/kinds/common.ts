@@ -7,12 +7,12 @@ import {
   HEALTHY_PATH,
 } from '../../../resources/declared/conditions.ts';
 import { AGE_COLUMN } from '../../../resources/declared/kind.ts';
-import { about, annotated, int32, object, text } from '../../../resources/declared/schema.ts';
+import { about, dateTime, int32, object, text } from '../../../resources/declared/schema.ts';
 
 /** A time in which the server is asked nothing, and why. */
 export type Pause = Infer<typeof PROGRESS.pause>;
 
-export const TIME = annotated({ format: 'date-time' }, text());
+export const TIME = dateTime();
 export const DNS_NAME = text(1, 253, '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$');
 export const NOTE = { 'reason!': text(), 'message!': text() };
 

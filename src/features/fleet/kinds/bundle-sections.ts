@@ -6,11 +6,10 @@ import { DRIFT_CHARACTERS_MAX, DRIFT_MAX } from '../../../extension/releases/dri
 import { type Infer, listOf, matching } from '../../../lib/schema.ts';
 import {
   about,
-  annotated,
   anyObject,
   choice,
   flag,
-  integer,
+  int64,
   list,
   object,
   text,
@@ -77,7 +76,7 @@ const REVISION_ASSIGNMENT = object({
 
 const REPORT_FIELDS = {
   'name!': NAME,
-  'sequence!': annotated({ format: 'int64' }, integer()),
+  'sequence!': int64(),
   // The `assignmentId` of what the state describes.
   'assignment!': about('Identifies the revision, values and replicas.', text(0, 64)),
   revision: about('The revision that the state describes.', NAME),

@@ -10,10 +10,9 @@ import {
 } from '../../../resources/declared/kind.ts';
 import {
   about,
-  annotated,
   choice,
   flag,
-  integer,
+  int64,
   list,
   object,
   orElse,
@@ -36,7 +35,7 @@ declare module '../../../resources/declared/kind.ts' {
   }
 }
 
-const count = annotated({ format: 'int64' }, integer(0));
+const count = int64(0);
 
 const RELEASE = object({
   'sequence!': count,

@@ -14,6 +14,7 @@ import {
   annotated,
   checked,
   choice,
+  dateTime,
   int32,
   list,
   map,
@@ -71,7 +72,7 @@ const STATUS = annotated(
     version: about("The release of Skein on the site's leader.", text()),
     lastContactTime: about(
       'When the connection ended. Absent while the site is connected.',
-      annotated({ format: 'date-time' }, text()),
+      dateTime(),
     ),
     ratchet: about(
       'Tells the site from its copies.',

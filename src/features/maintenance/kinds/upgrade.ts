@@ -10,9 +10,9 @@ import {
 } from '../../../resources/declared/kind.ts';
 import {
   about,
-  annotated,
   checked,
   choice,
+  dateTime,
   flag,
   int32,
   keyedBy,
@@ -43,7 +43,7 @@ declare module '../../../resources/declared/kind.ts' {
   }
 }
 
-const time = annotated({ format: 'date-time' }, text());
+const time = dateTime();
 const offByDefault = orElse(false, flag);
 
 const PACKAGE = object({

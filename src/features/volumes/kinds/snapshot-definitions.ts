@@ -12,6 +12,7 @@ import {
   annotated,
   checked,
   choice,
+  dateTime,
   flag,
   integer,
   intOrString,
@@ -33,7 +34,7 @@ const APPROVAL = 'https://github.com/kubernetes-csi/external-snapshotter/pull/81
 const READY: Column = ['ReadyToUse', '.status.readyToUse', 'boolean'];
 
 const string = text();
-const time = annotated({ format: 'date-time' }, string);
+const time = dateTime();
 /** The API keeps an integer beyond 2^53 as a bigint. */
 const int64 = annotated(
   { type: 'integer', format: 'int64' },

@@ -4,8 +4,8 @@ import * as v from 'valibot';
 import { AGE_COLUMN, declareCustomKind, rootSchema } from '../../declared/kind.ts';
 import {
   about,
-  annotated,
   choice,
+  dateTime,
   flag,
   int32,
   integer,
@@ -23,7 +23,7 @@ import {
   SIZE_UNIT_BYTES,
 } from './limits.ts';
 
-const time = annotated({ format: 'date-time' }, text(0, 40));
+const time = dateTime(40);
 const count = integer(0, Number.MAX_SAFE_INTEGER);
 const bytes = integer(0, SIZE_BYTES_MAX);
 const name = text(1, 253);
