@@ -9,6 +9,8 @@ const ROOT = new URL('../../', import.meta.url).pathname;
 const SOURCE_FILE = /(?<![\w./>*}-]|from ')(?:\.\.?\/)*\w[\w./-]*\.ts\b/g;
 /** A path from the repository's root, in backticks. */
 const ROOTED_PATH = /(?<=`)(?:src|agents|raft|scripts|test|docs)\/[\w./-]*(?=`)/g;
+/** A file that the reader is to create. test/e2e/extending.test.ts compiles these. */
+const EXAMPLE_FILE = /^```ts\n\/\/ src\/features\/.*?^```$/gms;
 
 const find = (pattern: string) =>
   globSync(pattern, { cwd: ROOT, exclude: (path) => path.includes('node_modules') });
@@ -22,7 +24,7 @@ function exists(page: string, name: string): boolean {
 
 t.test('docs: every source file and folder that a page names exists', async (t) => {
   const mentions = find('**/*.md').flatMap((page) => {
-    const text = readFileSync(join(ROOT, page), 'utf8');
+    const text = readFileSync(join(ROOT, page), 'utf8').replace(EXAMPLE_FILE, '');
     const names = [...(text.match(SOURCE_FILE) ?? []), ...(text.match(ROOTED_PATH) ?? [])];
     return [...new Set(names)].map((name) => ({ page, name }));
   });

@@ -1,7 +1,7 @@
 /**
  * The admission plugins in their order, which is upstream's: defaulting plugins before those that
- * check the result, quota last. Names and defaults are upstream's as well, so that the flags of
- * kube-apiserver mean the same here.
+ * check the result, then quota. Skein's own and those of features follow.
+ * Names and defaults are upstream's as well, so that the flags of kube-apiserver mean the same.
  */
 
 import { SkeinError } from '../../lib/errors.ts';
