@@ -5,6 +5,7 @@
 
 import * as v from 'valibot';
 import type { Infer } from '../../src/lib/schema.ts';
+import { expectValid } from '../../src/lib/schema.ts';
 import type { KubeObject } from '../../src/resources/types.ts';
 
 export type RebootNote = Infer<typeof REBOOT_NOTE>;
@@ -53,7 +54,7 @@ export function readAnnotation<S extends v.GenericSchema>(
   const text = metadata.annotations?.[name];
   if (text === undefined || text.length > ANNOTATION_CHARACTERS_MAX) return undefined;
   try {
-    return v.parse(schema, JSON.parse(text)) as Infer<S>;
+    return expectValid(schema, JSON.parse(text), name);
   } catch {
     return undefined;
   }

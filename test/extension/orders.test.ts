@@ -17,7 +17,7 @@ const REBOOT = declareOrder({
   message: v.object({ boot: v.string() }),
   report: v.object({ ended: v.string() }),
   deadlineMs: 10_000,
-  formerly: { method: 'test.reboot', body: (message, term) => ({ ...message, term }) },
+  formerly: { method: 'test.reboot', hasTerm: true },
 });
 const { signal } = new AbortController();
 const OPTIONS = { deadlineMs: 10_000 };
@@ -143,10 +143,15 @@ t.test('orders: a refusal is an answer, and a bug restarts the actor', async (t)
 t.test('orders: the methods of release 0.4.0 are served to that release alone', async (t) => {
   const { a, c, old, leader, obeyed } = await startScene(t);
   leader(a);
-  t.strictSame(await old.request(c.self, 'test.reboot', { boot: 'old' }, OPTIONS), {
+  t.strictSame(await old.request(c.self, 'test.reboot', { boot: 'old', term: 2 }, OPTIONS), {
     ended: 'old',
   });
-  await t.rejects(a.request(c.self, 'test.reboot', { boot: 'new' }, OPTIONS), { code: 'fenced' });
+  await t.rejects(a.request(c.self, 'test.reboot', { boot: 'new', term: 2 }, OPTIONS), {
+    code: 'fenced',
+  });
+  await t.rejects(old.request(c.self, 'test.reboot', { boot: 'late', term: 1 }, OPTIONS), {
+    code: 'fenced',
+  });
   const envelope = { actor: 'rebooter', term: 1, message: { boot: 'unconfirmed' } };
   await t.rejects(old.request(c.self, METHODS.node.deliver, envelope, OPTIONS), { code: 'fenced' });
   t.strictSame(obeyed, ['old']);

@@ -1,7 +1,7 @@
 /** The declaration of an order, and its form between two nodes. README.md has the protocol. */
 
 import * as v from 'valibot';
-import { amount, type Infer } from '../../lib/schema.ts';
+import { amount } from '../../lib/schema.ts';
 
 /** What the leader may tell one actor on another node, and what that answers. */
 export type Order<
@@ -19,8 +19,8 @@ export type Order<
   /** The mesh method by which nodes of release 0.4.0 send and take it. Default: none. */
   readonly formerly?: {
     readonly method: string;
-    /** The body of such a request. Default: the message. */
-    body?(message: Infer<M>, term: number): unknown;
+    /** The body has `term` beside the fields of the message. Default false. */
+    readonly hasTerm?: boolean;
   };
 };
 

@@ -1,6 +1,6 @@
 /** Takes the leader's orders on a replica, worker or witness: the one place where they are checked. */
 
-import type * as v from 'valibot';
+import * as v from 'valibot';
 import type { ActorRef, ActorSystem } from '../../actors/types.ts';
 import { hasCode, SkeinError } from '../../lib/errors.ts';
 import { expectValid, type Infer } from '../../lib/schema.ts';
@@ -32,6 +32,7 @@ export class OrderReceiver {
   readonly #served = new Map<string, Served>();
   /** The last term that its sender has confirmed. */
   #confirmed: { readonly term: number } | undefined;
+  #formerTerm = 0;
 
   constructor(components: ReceiverComponents, role: Role) {
     this.#components = components;
@@ -73,9 +74,9 @@ export class OrderReceiver {
     // A successor's order may have overtaken the confirmation. Older memories do not count: the
     // terms of a cluster that was rolled back are lower than they were.
     const newest = this.#confirmed === before ? undefined : this.#confirmed;
-    if (!isConfirmed || (term !== null && term < (newest?.term ?? 0)))
-      throw new SkeinError('fenced', 'the sender of the order does not lead the cluster');
+    if (!isConfirmed || (term !== null && term < (newest?.term ?? 0))) throw deposed();
     if (term !== null) this.#confirmed = { term };
+    else if (order.formerly?.hasTerm) this.#fenceFormer(body);
     const answer = await actor.ask<Outcome>(
       (replyTo) => ({ kind: 'order', message, signal, replyTo }),
       { deadlineMs, signal },
@@ -86,6 +87,13 @@ export class OrderReceiver {
     }
     if (answer.value.kind === 'refused') throw answer.value.error;
     return answer.value.report;
+  }
+
+  /** Release 0.4.0 confirms nothing, so its term is compared with the highest that was seen. */
+  #fenceFormer(body: unknown): void {
+    const { term } = expectValid(v.pick(ENVELOPE, ['term']), body, 'the order');
+    if (term < Math.max(this.#formerTerm, this.#confirmed?.term ?? 0)) throw deposed();
+    this.#formerTerm = term;
   }
 
   /** Asks the sender after the order has arrived, so that no delay can carry one into a later term. */
@@ -102,3 +110,5 @@ export class OrderReceiver {
     }
   }
 }
+
+const deposed = () => new SkeinError('fenced', 'the sender of the order does not lead the cluster');

@@ -58,7 +58,10 @@ export class OrderSender {
         // Release 0.4.0 checks no term, so the sender does.
         if (!(await this.#leadsIn(term, signal)))
           throw new SkeinError('fenced', 'this node does not lead the cluster');
-        return request(formerly.method, formerly.body?.(message, term) ?? message);
+        return request(
+          formerly.method,
+          formerly.hasTerm ? { ...(message as object), term } : message,
+        );
       },
     );
     return expectValid(order.report, report, `the report of ${node}`);

@@ -123,12 +123,12 @@ const RULES: ReadinessRules = {
 
 /**
  * The first of these objects that has failed, or else the first that is missing or not ready.
- * `ownRules` are for further kinds. Default: none.
+ * `ownRules` are for the kinds of features.
  */
 export async function findTrouble(
   reader: Reader,
   keys: Iterable<string>,
-  ownRules: ReadinessRules = {},
+  ownRules: ReadinessRules,
 ): Promise<Trouble | undefined> {
   const { objectApi, timeBudget } = reader;
   const lookUp = (key: string) => objectAt(reader, key);

@@ -4,13 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { familyOf } from '../../lib/ip.ts';
 import { type ProxyPlan, WHILE_LEASED } from '../proxy/pod-proxies.ts';
 import type { ProxyReport } from '../proxy/report.ts';
-import { FIRST_UID, LOOPBACK, SLOTS } from '../proxy/slots.ts';
+import { DNS_PORT, FIRST_UID, HEARTBEAT_MS, LOOPBACK, SLOTS } from '../proxy/slots.ts';
 import type { DnsFault } from './wrong-answer.ts';
 
 export type DnsProxyConfig = { readonly fault: DnsFault; readonly servers: readonly string[] };
-
-export const DNS_PORT = 53;
-export const HEARTBEAT_MS = 500;
 
 const PROGRAM = fileURLToPath(new URL('./dns-proxy.ts', import.meta.url));
 const ALIVE_MS = 4 * HEARTBEAT_MS;

@@ -7,8 +7,8 @@ import { type AddressInfo, connect, createServer, isIPv6, type Socket } from 'no
 import { type DnsServer, framed, messagesOf, overUdp } from '../../lib/dns-transport.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { becomeProxy } from '../proxy/proxy-process.ts';
-import { LOOPBACK } from '../proxy/slots.ts';
-import { DNS_PORT, type DnsProxyConfig, HEARTBEAT_MS } from './dns-plan.ts';
+import { DNS_PORT, HEARTBEAT_MS, LOOPBACK } from '../proxy/slots.ts';
+import type { DnsProxyConfig } from './dns-plan.ts';
 import { type DnsCounter, wrongAnswer } from './wrong-answer.ts';
 
 const REPLY_DEADLINE_MS = 10_000;

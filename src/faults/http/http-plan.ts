@@ -7,15 +7,12 @@ import { crc32 } from 'node:zlib';
 import { familyOf, joinHostPort } from '../../lib/ip.ts';
 import { type PodNetwork, type ProxyPlan, tableOf, WHILE_LEASED } from '../proxy/pod-proxies.ts';
 import type { ProxyReport } from '../proxy/report.ts';
-import { FIRST_UID, LOOPBACK, SLOTS } from '../proxy/slots.ts';
+import { FIRST_UID, LOOPBACK, SLOTS, SOURCE_PORT_MAX } from '../proxy/slots.ts';
 import type { Change, FaultLease } from '../types.ts';
 import { earlierRules, endEarlierConnections } from './earlier-connections.ts';
 import type { HttpFault } from './http-fault.ts';
 
 export type HttpProxyConfig = { readonly fault: HttpFault; readonly ips: readonly string[] };
-
-/** The proxy connects to the application from the ports up to this one. */
-export const SOURCE_PORT_MAX = 1023;
 
 const PROGRAM = fileURLToPath(new URL('./http-proxy.ts', import.meta.url));
 /** On the packets that the proxy of slot 0 sends to the application. */

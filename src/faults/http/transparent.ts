@@ -7,7 +7,7 @@ import { type Server, Socket, type SocketConstructorOpts } from 'node:net';
 import { SkeinError } from '../../lib/errors.ts';
 import { familyOf, type IpFamily } from '../../lib/ip.ts';
 import { koffi } from '../../lib/linux/ffi.ts';
-import { SOURCE_PORT_MAX } from './http-plan.ts';
+import { SOURCE_PORT_MAX } from '../proxy/slots.ts';
 
 const FAMILIES = {
   IPv4: { domain: 2, level: 0, transparent: 19 },

@@ -7,3 +7,11 @@ export const SLOTS = 4;
 export const FIRST_UID = 2_000_530_000;
 
 export const LOOPBACK = { IPv4: '127.0.0.1', IPv6: '::1' } as const;
+
+export const DNS_PORT = 53;
+
+/** How often the DNS proxy shows that it runs. */
+export const HEARTBEAT_MS = 500;
+
+/** The HTTP proxy connects to the application from the ports up to this one. */
+export const SOURCE_PORT_MAX = 1023;

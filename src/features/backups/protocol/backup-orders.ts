@@ -6,9 +6,9 @@
 import * as v from 'valibot';
 import type { VolumeRef } from '../../../contracts/volume-ref.ts';
 import { declareOrder } from '../../../extension/orders/order.ts';
-import { amount, type Infer, matching } from '../../../lib/schema.ts';
+import { amount, exactObject, type Infer, matching } from '../../../lib/schema.ts';
 import { ACCESS, RUN_NAME, RUN_PARTS, SAVED_PART, text, texts } from '../restic/schemas.ts';
-import { closedObject, type Leadership, VOLUME } from './common.ts';
+import { type Leadership, VOLUME } from './common.ts';
 
 export type BackupOrder = Infer<typeof ORDER>;
 export type BackupReport = Infer<typeof REPORT>;
@@ -137,7 +137,7 @@ const REPORT = v.variant('kind', [
 ]);
 
 /** The only fields that a worker may report, since it runs only hooks. */
-export const WORKER_REPORT = closedObject({
+export const WORKER_REPORT = exactObject({
   kind: text,
   message: v.optional(text),
   isFinal: v.optional(flag),
@@ -148,5 +148,5 @@ export const BACKUP_ORDER = declareOrder({
   message: ORDER,
   report: REPORT,
   deadlineMs: 10_000,
-  formerly: { method: 'backups.order', body: (order, term) => ({ ...order, term }) },
+  formerly: { method: 'backups.order', hasTerm: true },
 });

@@ -2,9 +2,9 @@
 
 import * as v from 'valibot';
 import { declareOrder } from '../../../extension/orders/order.ts';
-import { amount, type Infer, matching } from '../../../lib/schema.ts';
+import { amount, exactObject, type Infer, matching } from '../../../lib/schema.ts';
 import { IMAGE_PART, OWNERSHIP, SAVED_PART, text, texts } from '../restic/schemas.ts';
-import { closedObject, type Leadership, VOLUME } from './common.ts';
+import { type Leadership, VOLUME } from './common.ts';
 
 export type RestoreOrder = Infer<typeof RESTORE_ORDER.message>;
 export type RestoreReport = Infer<typeof RESTORE_ORDER.report>;
@@ -72,7 +72,7 @@ const RESULT = v.object({
 });
 
 /** It becomes a condition, whose other fields a worker must not set. */
-const FAULT = closedObject({
+const FAULT = exactObject({
   reason: matching(/^[A-Za-z]{1,64}$/),
   message: matching(/^.{1,2000}$/s),
 });

@@ -10,6 +10,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import { RELEASE_NAME, RELEASE_NAMESPACE } from '../../../resources/foreign/helm-releases.ts';
 import type { Job, Pod, StatefulSet } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+import { UPGRADE_RULES } from '../../maintenance/index.ts';
 import type { Fights } from './fights.ts';
 import { documentsOf, nameOf } from './record-documents.ts';
 import { dropCededFields, isEditedByHand, isStoppedWithClaims } from './repair-body.ts';
@@ -176,7 +177,7 @@ export class DeployedObjects {
         unseen ??= this.#missing(member);
       }
     }
-    const trouble = unseen ?? (await findTrouble(this.#components, present));
+    const trouble = unseen ?? (await findTrouble(this.#components, present, UPGRADE_RULES));
     return { trouble, unfinished, missing };
   }
 

@@ -7,11 +7,12 @@ import type { Command } from 'commander';
 import { askKubectl, kubectlFlagsOf, usesKubeconfig } from '../../../cli/cluster-access.ts';
 import {
   checkPackages,
+  HUB_UNDO_ANNOTATION,
   namePrefixOf,
   type Upgrade,
   uploadPackages,
 } from '../../maintenance/index.ts';
-import { type CarriedPackage, HUB_UNDO_ANNOTATION } from '../kinds/artifacts.ts';
+import type { CarriedPackage } from '../kinds/artifacts.ts';
 import type { Bundle, RolloutPolicy } from '../kinds/bundle.ts';
 import type { BundleContent } from '../kinds/bundle-content.ts';
 import { BundleApi, invalid } from './bundle-api.ts';

@@ -17,9 +17,6 @@ export type CarriedImage = Infer<typeof IMAGE>;
 export type CarriedPackage = Infer<typeof PACKAGE>;
 export type Artifacts = Infer<ObjectOf<typeof ARTIFACT_FIELDS>>;
 
-/** On the Upgrade of a Bundle: the hub has asked for its undo, and not a person at the site. */
-export const HUB_UNDO_ANNOTATION = 'skein.io/undone-by-hub';
-
 const IMAGES_MAX = 64;
 /** A SHA-256 digest, as `digestOfText` writes it. */
 export const DIGEST = text(0, 71, '^sha256:[0-9a-f]{64}$');

@@ -4,12 +4,10 @@ import type * as v from 'valibot';
 import { CONDITIONS, HEALTHY_PATH } from '../../../resources/declared/conditions.ts';
 import type { Schema } from '../../../resources/declared/schema.ts';
 import type { Condition } from '../../../resources/generated/kinds.ts';
+import { CONNECTED } from './names.ts';
 
 /** The definition requires two fields of a condition, but the fleet always writes all. */
 export const FULL_CONDITIONS = CONDITIONS as Schema as v.GenericSchema<Condition[]>;
-
-/** The condition of a Site, and of a Hub, that follows their connection. */
-export const CONNECTED = 'Connected';
 
 export const CONNECTED_COLUMN = {
   name: 'Connected',

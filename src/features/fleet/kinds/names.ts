@@ -9,3 +9,9 @@ export const SITE_KEY_SECRET = { namespace: 'kube-system', name: 'skein-fleet-si
 /** The values of `spec.services` of a Hub. */
 export const SERVICE_SHARING = ['ImportAndExport', 'Import', 'Export', 'None'] as const;
 export type ServiceSharing = (typeof SERVICE_SHARING)[number];
+
+/** The condition of a Site, and of a Hub, that follows their connection. */
+export const CONNECTED = 'Connected';
+
+/** The reason of a Site's condition Healthy while its summary has an error. */
+export const PROBLEMS_REPORTED = 'ProblemsReported';

@@ -2,7 +2,7 @@
 
 import { findCondition } from '../../../resources/common/conditions.ts';
 import type { BundleState } from './bundle-sections.ts';
-import { CONNECTED } from './conditions.ts';
+import { CONNECTED } from './names.ts';
 import type { Site } from './site.ts';
 
 export type SiteFacts = {

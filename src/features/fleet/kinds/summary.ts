@@ -4,6 +4,7 @@ import * as v from 'valibot';
 import { isOneLine } from '../../../lib/one-line.ts';
 import { type Infer, listOf, matching } from '../../../lib/schema.ts';
 import { count, type Section } from './messages.ts';
+import { PROBLEMS_REPORTED } from './names.ts';
 
 export type SiteProblem = Infer<typeof PROBLEM>;
 export type SiteSummary = Infer<typeof SUMMARY>;
@@ -13,9 +14,6 @@ export const PROBLEMS_MAX = 10;
 export const REMEDIES_MAX = 2;
 export const WORD_LENGTH_MAX = 64;
 export const TEXT_LENGTH_MAX = 400;
-
-/** The reason of a Site's condition Healthy while its summary has an error. */
-export const PROBLEMS_REPORTED = 'ProblemsReported';
 
 const line = (lengthMax: number) => v.pipe(v.string(), v.maxLength(lengthMax), v.check(isOneLine));
 const SENTENCE = line(TEXT_LENGTH_MAX);

@@ -6,9 +6,9 @@ import type { Explainer } from '../../../diagnostics/why/common/explainer.ts';
 import { countOf } from '../../../diagnostics/why/common/refs.ts';
 import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
+import { PROBLEMS_REPORTED } from '../kinds/names.ts';
 import type { Site } from '../kinds/site.ts';
 import { factsOf } from '../kinds/site-facts.ts';
-import { PROBLEMS_REPORTED } from '../kinds/summary.ts';
 
 /** What a site says is only evidence: it may be stolen, and its commands are not for the hub. */
 export const siteExplainer: Explainer<Site> = {

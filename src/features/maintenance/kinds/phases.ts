@@ -42,3 +42,6 @@ export function byCreation(a: KubeObject, b: KubeObject): number {
     `${metadata.creationTimestamp} ${metadata.name}`;
   return key(a) < key(b) ? -1 : 1;
 }
+
+/** On the Upgrade of a Bundle: the hub has asked for its undo, and not a person at the site. */
+export const HUB_UNDO_ANNOTATION = 'skein.io/undone-by-hub';

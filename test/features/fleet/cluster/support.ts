@@ -20,9 +20,8 @@ import {
   type SitePorts,
 } from '../../../../src/features/fleet/cluster/sites/site/site-identity.ts';
 import { encodeFleetToken } from '../../../../src/features/fleet/cluster/sites/wire/fleet-token.ts';
-import { CONNECTED } from '../../../../src/features/fleet/kinds/conditions.ts';
 import { HUBS, type Hub, type HubSpec } from '../../../../src/features/fleet/kinds/hub.ts';
-import { HUB_NAME } from '../../../../src/features/fleet/kinds/names.ts';
+import { CONNECTED, HUB_NAME } from '../../../../src/features/fleet/kinds/names.ts';
 import { SITES, type Site } from '../../../../src/features/fleet/kinds/site.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';

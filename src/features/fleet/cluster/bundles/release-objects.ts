@@ -26,8 +26,8 @@ import type { Job, Pod, StatefulSet } from '../../../../resources/generated/kind
 import type { KubeObject } from '../../../../resources/types.ts';
 import type { HelmChart } from '../../../charts/index.ts';
 import type { Upgrade } from '../../../maintenance/index.ts';
+import { omissionOf, UPGRADE_RULES } from '../../../maintenance/index.ts';
 import { manifestOf, type Rendered } from './render.ts';
-import { omissionOf, UPGRADE_RULES } from './upgrade-health.ts';
 
 export type ReleaseComponents = ApplierComponents & {
   readonly client: Client;

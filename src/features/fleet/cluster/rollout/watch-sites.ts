@@ -2,8 +2,8 @@
 
 import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
-import { CONNECTED } from '../../kinds/conditions.ts';
 import { LABEL_STAMP, labelChangesOf } from '../../kinds/label-changes.ts';
+import { CONNECTED } from '../../kinds/names.ts';
 import { SITES } from '../../kinds/site.ts';
 import type { HubContext } from '../common/context.ts';
 import { sitesOf } from '../common/site-objects.ts';

@@ -6,9 +6,9 @@ import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { Condition } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
-import { CONNECTED } from '../../kinds/conditions.ts';
 import type { Hub } from '../../kinds/hub.ts';
 import type { Fault } from '../../kinds/messages.ts';
+import { CONNECTED } from '../../kinds/names.ts';
 import type { Site } from '../../kinds/site.ts';
 
 export type Verdict = {

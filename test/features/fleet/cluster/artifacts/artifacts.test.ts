@@ -13,9 +13,9 @@ import {
 import { withCarriedImages } from '../../../../../src/features/fleet/cluster/artifacts/image-references.ts';
 import type { ArtifactPorts } from '../../../../../src/features/fleet/cluster/artifacts/ports.ts';
 import { SiteArtifacts } from '../../../../../src/features/fleet/cluster/artifacts/site-artifacts.ts';
-import { upgradeHealth } from '../../../../../src/features/fleet/cluster/bundles/upgrade-health.ts';
-import { HUB_UNDO_ANNOTATION } from '../../../../../src/features/fleet/kinds/artifacts.ts';
 import { carriedTag } from '../../../../../src/features/fleet/kinds/carried-tags.ts';
+import { HUB_UNDO_ANNOTATION } from '../../../../../src/features/maintenance/kinds/phases.ts';
+import { upgradeHealth } from '../../../../../src/features/maintenance/kinds/upgrade-health.ts';
 import { Instruments } from '../../../../../src/lib/instruments.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';

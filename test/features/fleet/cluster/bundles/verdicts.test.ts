@@ -6,11 +6,11 @@ import {
   assess,
   type Observation,
 } from '../../../../../src/features/fleet/cluster/bundles/decide-bundle.ts';
-import { UPGRADE_RULES } from '../../../../../src/features/fleet/cluster/bundles/upgrade-health.ts';
 import type {
   BundleProgress,
   Release,
 } from '../../../../../src/features/fleet/kinds/site-bundle.ts';
+import { UPGRADE_RULES } from '../../../../../src/features/maintenance/kinds/upgrade-health.ts';
 
 const says = (type: string, status = 'True', reason = '') => ({
   conditions: [{ type, status, reason, observedGeneration: 2 }],

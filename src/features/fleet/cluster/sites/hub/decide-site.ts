@@ -2,8 +2,8 @@
 
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../../resources/common/conditions.ts';
-import { CONNECTED } from '../../../kinds/conditions.ts';
 import type { Fault } from '../../../kinds/messages.ts';
+import { CONNECTED } from '../../../kinds/names.ts';
 import {
   OFFLINE_TOLERANCE_SECONDS,
   type RatchetPosition,

@@ -1,9 +1,9 @@
 /** The conditions of a site's Hub object. Pure. */
 
 import { findCondition } from '../../../../../resources/common/conditions.ts';
-import { CONNECTED } from '../../../kinds/conditions.ts';
 import type { Hub } from '../../../kinds/hub.ts';
 import type { Fault } from '../../../kinds/messages.ts';
+import { CONNECTED } from '../../../kinds/names.ts';
 import { OFFLINE_TOLERANCE_SECONDS } from '../../../kinds/site.ts';
 import type { Verdict } from '../conditions.ts';
 import { SECTION_REMEDY } from '../wire/protocol.ts';

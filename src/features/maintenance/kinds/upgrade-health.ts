@@ -1,14 +1,9 @@
 /** The health of an Upgrade, as the gate of a roll-out sees it. Pure. */
 
-import type { ReadinessRules } from '../../../../extension/releases/health.ts';
-import { findCondition } from '../../../../resources/common/conditions.ts';
-import {
-  hasEnded,
-  isInPhase,
-  type Upgrade,
-  WITNESS_NOT_UPGRADED,
-} from '../../../maintenance/index.ts';
-import { HUB_UNDO_ANNOTATION } from '../../kinds/artifacts.ts';
+import type { ReadinessRules } from '../../../extension/releases/health.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import { HUB_UNDO_ANNOTATION, hasEnded, isInPhase, WITNESS_NOT_UPGRADED } from './phases.ts';
+import type { Upgrade } from './upgrade.ts';
 
 type Health = {
   readonly state: 'Ready' | 'Progressing' | 'Failed';
@@ -16,7 +11,7 @@ type Health = {
   readonly message: string;
 };
 
-/** What a Bundle checks beyond the kinds that health.ts knows. */
+/** What a Bundle or a chart checks beyond the kinds that health.ts knows. */
 export const UPGRADE_RULES: ReadinessRules = {
   '/skein.io/upgrades/'(upgrade: Upgrade) {
     const { state, ...why } = upgradeHealth(upgrade);
