@@ -23,7 +23,7 @@ import { savedForms } from '../../../support/saved-forms.ts';
 import { putDefinitions } from '../../../support/stored-definitions.ts';
 import { testdir } from '../../../support/testdir.ts';
 
-const ROOT = `${import.meta.dirname}/../../..`;
+const ROOT = `${import.meta.dirname}/../../../..`;
 const MAP = 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: shop\n';
 const CHART = 'apiVersion: v2\nname: shop\nversion: 1.0.0\n';
 const run = promisify(execFile);
