@@ -389,6 +389,6 @@ class RestartBudget {
     if (attempt >= this.#restartsMax) return { kind: 'escalate', delayMs: this.#maxMs };
     this.#failuresMs.push(nowMs);
     const { initialMs, maxMs } = { initialMs: this.#initialMs, maxMs: this.#maxMs };
-    return { kind: 'restart', delayMs: backoffMs(attempt, this.#random, { initialMs, maxMs }) };
+    return { kind: 'restart', delayMs: backoffMs(attempt, { initialMs, maxMs }, this.#random) };
   }
 }

@@ -179,7 +179,7 @@ class Host implements SingletonHost {
           return false;
         }
         this.#log.warn({ term, attempt, reason: messageOf(error) }, 'cannot claim the fence yet');
-        await sleep(backoffMs(attempt, random, CLAIM_BACKOFF), clock, signal).catch(() => {});
+        await sleep(backoffMs(attempt, CLAIM_BACKOFF, random), clock, signal).catch(() => {});
       }
     }
     return false;

@@ -11,6 +11,7 @@ import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { isoSeconds } from '../lib/iso-seconds.ts';
 import type { Logger } from '../lib/logger.ts';
+import { TokenBucket } from '../lib/token-bucket.ts';
 import type { KubeObject } from '../resources/types.ts';
 import { isForbidden, isNotFound, isTransient } from './errors.ts';
 import type { Client, KindMap } from './types.ts';
@@ -55,9 +56,8 @@ const KNOWN_MAX = 4_096;
 /** Events that differ only in their message, within the window, before they are combined. */
 const SIMILAR_MAX = 10;
 const SIMILAR_WINDOW_MS = 600_000;
-/** Token bucket per object: burst, and the interval at which one more event is allowed. */
-const BURST_MAX = 25;
-const REFILL_MS = 300_000;
+/** The limit of each object's events. */
+const RATE = { burst: 25, everyMs: 300_000 };
 /**
  * Attempts to write one event while the API returns transient errors, and the delay between them.
  */
@@ -74,7 +74,6 @@ type Note = {
 };
 type Known = { readonly name: string; readonly namespace: string; count: number };
 type Similar = { readonly messages: Set<string>; sinceMs: number };
-type Bucket = { tokens: number; atMs: number };
 
 /** Creates the recorder of one component. */
 export function createEventRecorder(options: EventRecorderOptions): EventRecorder {
@@ -86,7 +85,7 @@ class Recorder implements EventRecorder {
   readonly #queue = new BoundedQueue<Note>(QUEUE_MAX);
   readonly #known = new Map<string, Known>();
   readonly #similar = new Map<string, Similar>();
-  readonly #buckets = new Map<string, Bucket>();
+  readonly #buckets = new Map<string, TokenBucket>();
   readonly #stop = new AbortController();
   #running: Promise<void> | undefined;
   #dropped = 0;
@@ -226,16 +225,10 @@ class Recorder implements EventRecorder {
     const key = subject.metadata.uid ?? `${subject.metadata.namespace}/${subject.metadata.name}`;
     let bucket = this.#buckets.get(key);
     if (bucket === undefined) {
-      bucket = { tokens: BURST_MAX, atMs };
+      bucket = new TokenBucket(RATE);
       remember(this.#buckets, key, bucket, KNOWN_MAX);
     }
-    // The clock may have been set back.
-    const refill = Math.max(0, atMs - bucket.atMs) / REFILL_MS;
-    bucket.tokens = Math.min(BURST_MAX, bucket.tokens + refill);
-    bucket.atMs = atMs;
-    if (bucket.tokens < 1) return false;
-    bucket.tokens--;
-    return true;
+    return bucket.maybeTake(atMs);
   }
 }
 

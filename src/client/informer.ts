@@ -237,7 +237,7 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
         if (signal.aborted) throw error;
         const facts = { prefix: this.#prefix, attempt, reason: messageOf(error) };
         logger.debug(facts, 'the informer has not synced yet');
-        await sleep(backoffMs(attempt, random, SYNC_BACKOFF), clock, signal);
+        await sleep(backoffMs(attempt, SYNC_BACKOFF, random), clock, signal);
       }
     }
   }

@@ -132,7 +132,7 @@ export class WorkQueue {
     this.#observer?.onRetried();
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
-    const delayMs = backoffMs(failures, this.#random, this.#backoff);
+    const delayMs = backoffMs(failures, this.#backoff, this.#random);
     this.addAfter(key, delayMs);
     return delayMs;
   }

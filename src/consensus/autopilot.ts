@@ -5,6 +5,7 @@
 
 import { isWitness } from '../../raft/quorum.ts';
 import type { ConfChangeStep, NodeId, RaftStatus } from '../../raft/types.ts';
+import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import {
@@ -88,8 +89,8 @@ export class Autopilot {
       );
     const successor = betterLeader(self, able, voters)?.node;
     if (successor === undefined) return undefined;
-    const nextMs = nowMs - atMs > 2 * pauseMs ? MOVE_PAUSE_MS : 2 * pauseMs;
-    this.#move = { atMs: nowMs, pauseMs: Math.min(nextMs, MOVE_PAUSE_MS_MAX) };
+    const doubledMs = backoffMs(1, { initialMs: pauseMs, maxMs: MOVE_PAUSE_MS_MAX });
+    this.#move = { atMs: nowMs, pauseMs: nowMs - atMs > 2 * pauseMs ? MOVE_PAUSE_MS : doubledMs };
     this.#logger.info({ successor }, 'transferring leadership to a voter with more direct links');
     return successor;
   }

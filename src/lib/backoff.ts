@@ -1,4 +1,4 @@
-/** Exponential backoff with jitter. */
+/** Exponential backoff. Pure. */
 
 import type { Random } from './random.ts';
 
@@ -13,9 +13,9 @@ export type BackoffOptions = {
   readonly jitter?: number;
 };
 
-/** The wait in milliseconds before retry `attempt` (0 for the first retry). */
-export function backoffMs(attempt: number, random: Random, options: BackoffOptions = {}): number {
+/** The wait in milliseconds before retry `attempt` (0 for the first). No jitter without `random`. */
+export function backoffMs(attempt: number, options: BackoffOptions, random?: Random): number {
   const { initialMs = 100, maxMs = 30_000, factor = 2, jitter = 0.2 } = options;
   const full = Math.min(maxMs, initialMs * factor ** Math.min(attempt, 64));
-  return full * (1 - jitter * random.float());
+  return full * (1 - jitter * (random?.float() ?? 0));
 }

@@ -6,6 +6,7 @@
 
 import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
 import type { MemberRecord } from '../data-directory/data-dir.ts';
+import { backoffMs } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import type { PathMesh } from '../mesh/paths.ts';
 import type { Mesh, PeerId } from '../mesh/types.ts';
@@ -124,7 +125,7 @@ export class ReachTracker {
       link.lost = false;
     } else if (!connected && !link.lost && nowMs - brokenMs >= this.#limits.lostMs) {
       link.lost = true;
-      link.trialMs = Math.min(2 * trialMs, this.#limits.trialMsMax);
+      link.trialMs = backoffMs(1, { initialMs: trialMs, maxMs: this.#limits.trialMsMax });
     }
     return link.lost;
   }

@@ -215,7 +215,7 @@ export class Dialler {
   #backoffMs(entry: Entry): number {
     const { random, limits } = this.#options;
     const maxMs = entry.active === undefined ? limits.redialMaxMs : limits.relayRetryMaxMs;
-    return backoffMs(entry.attempt++, random, { initialMs: limits.redialInitialMs, maxMs });
+    return backoffMs(entry.attempt++, { initialMs: limits.redialInitialMs, maxMs }, random);
   }
 }
 

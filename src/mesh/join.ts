@@ -83,7 +83,7 @@ export async function requestJoin(
         if (leftMs() > 0 || !failures.has(peer)) failures.set(peer, error);
       }
     }
-    const waitMs = backoffMs(round, entropyRandom(), AGAIN);
+    const waitMs = backoffMs(round, AGAIN, entropyRandom());
     if (waitMs >= leftMs() || ![...failures.values()].some(mayBeBusy)) throw joinFailure(failures);
     await sleep(waitMs, clock, signal);
   }

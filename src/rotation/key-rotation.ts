@@ -203,7 +203,7 @@ export class KeyRotation {
   }
 
   #backoffMs(): number {
-    return backoffMs(this.#attempt++, this.#components.random, ASK_AGAIN);
+    return backoffMs(this.#attempt++, ASK_AGAIN, this.#components.random);
   }
 
   async #askPending({ generation, phase, pending }: RotationRecord): Promise<Map<string, Answer>> {

@@ -82,7 +82,7 @@ export class Purge {
           return;
         }
         log.debug({ left, attempt }, 'deleting data older than the current key');
-        if (attempt > 0) await sleep(backoffMs(attempt - 1, random, PURGE_RETRY), clock, signal);
+        if (attempt > 0) await sleep(backoffMs(attempt - 1, PURGE_RETRY, random), clock, signal);
         await consensus.discardOld(encryption.since as LogIndex);
       }
     } catch (error) {

@@ -222,7 +222,7 @@ export class SecretsAtRest {
       if (!this.#leading) return;
       const level = attempt === 0 ? 'info' : 'debug';
       log[level]({ reason: messageOf(error) }, 'secrets are not encrypted yet');
-      const delayMs = backoffMs(attempt, random, TAKE_OVER_RETRY);
+      const delayMs = backoffMs(attempt, TAKE_OVER_RETRY, random);
       this.#retry = clock.after(delayMs, () => void this.#takeOver(attempt + 1));
     }
   }

@@ -65,7 +65,7 @@ export class WitnessPurge {
     this.#timer?.cancel();
     this.#timer = undefined;
     if (!this.#leading || encryption.since === 0) return;
-    const timer = clock.after(backoffMs(attempt, random, PURGE_RETRY), async () => {
+    const timer = clock.after(backoffMs(attempt, PURGE_RETRY, random), async () => {
       const isDone = (await Promise.all(this.askAll())).every(({ state }) => state === 'done');
       if (!isDone && this.#timer === timer) this.#schedule(attempt + 1);
     });

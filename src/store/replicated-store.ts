@@ -248,7 +248,7 @@ class Writer {
         throw unknownOutcome('its session has expired');
       }
       if (outcome.kind === 'unknown') uncertain = true;
-      const waitMs = backoffMs(attempt, this.#random, RETRY);
+      const waitMs = backoffMs(attempt, RETRY, this.#random);
       const code = outcome.kind === 'dropped' ? outcome.code : undefined;
       const hopeless = code === 'no-leader' && !uncertain;
       if (hopeless || this.#clock.monotonicMs() + waitMs >= endMs) {

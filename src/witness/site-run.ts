@@ -210,7 +210,7 @@ export class SiteRun {
     const body = { addresses: this.#mesh.addresses(), start: this.#start, incarnation };
     for (let attempt = 0; !signal.aborted; attempt++) {
       try {
-        await sleep(backoffMs(attempt, random, ANNOUNCE_BACKOFF), clock, signal);
+        await sleep(backoffMs(attempt, ANNOUNCE_BACKOFF, random), clock, signal);
         await this.#countStart();
         await this.#askReplica(ANNOUNCE_METHOD, body);
         logger.info({ addresses: body.addresses }, 'the cluster has recorded this start');

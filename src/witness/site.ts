@@ -99,7 +99,7 @@ export class Site {
         logger.error({ error, problem: this.#problem }, 'a site has failed');
         this.#started.resolve();
         if (clock.monotonicMs() - startMs > STABLE_MS) failures = 0;
-        await this.#pause(backoffMs(failures++, random, RESTART_BACKOFF));
+        await this.#pause(backoffMs(failures++, RESTART_BACKOFF, random));
       }
     }
   }

@@ -156,7 +156,7 @@ class AggregatedCache {
         version = undefined;
         failures++;
       }
-      await sleep(backoffMs(failures, random, WATCH_BACKOFF), clock, signal).catch(() => undefined);
+      await sleep(backoffMs(failures, WATCH_BACKOFF, random), clock, signal).catch(() => undefined);
     }
   }
 

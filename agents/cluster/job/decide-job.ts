@@ -4,6 +4,7 @@
  * once none of its pods runs and all are counted. Pure.
  */
 
+import { backoffMs } from '../../../src/lib/backoff.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { Job, JobCondition, JobStatus, Pod } from '../../common/kinds.ts';
@@ -27,8 +28,7 @@ export type JobDecision = {
 };
 
 /** Backoff after the first failure; it doubles with each further one in a row. */
-const RETRY_MS = 10_000;
-const RETRY_MS_MAX = 600_000;
+const BACKOFF = { initialMs: 10_000, maxMs: 600_000 };
 
 /** Compares the Job's pods with its spec. */
 export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDecision {
@@ -198,8 +198,7 @@ function retryDelay(pods: readonly Pod[], nowMs: number): number {
   );
   const [latest] = failures;
   if (latest === undefined) return 0;
-  const delayMs = Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** (failures.length - 1));
-  return pastMs(latest, endedMs(latest), nowMs) + delayMs - nowMs;
+  return pastMs(latest, endedMs(latest), nowMs) + backoffMs(failures.length - 1, BACKOFF) - nowMs;
 }
 
 function isCounted({ uncounted }: Count): boolean {

@@ -8,6 +8,7 @@
  * Takes time as an input: `nowMs` is monotonic.
  */
 
+import { type BackoffOptions, backoffMs } from '../../../src/lib/backoff.ts';
 import type { Pod } from '../../common/kinds.ts';
 import { Heap } from './heap.ts';
 import { type PodInfo, podInfo } from './requests.ts';
@@ -44,12 +45,11 @@ export class SchedulingQueue {
   /** The topics of `requeue` that help no pod that waits now. */
   readonly #useless = new Set<string>();
   #arrivals = 0;
-  readonly #initialMs: number;
-  readonly #maxMs: number;
+  readonly #backoff: BackoffOptions;
 
   constructor(options: QueueOptions = {}) {
-    this.#initialMs = options.backoffInitialMs ?? 100;
-    this.#maxMs = options.backoffMaxMs ?? 10_000;
+    const { backoffInitialMs = 100, backoffMaxMs = 10_000 } = options;
+    this.#backoff = { initialMs: backoffInitialMs, maxMs: backoffMaxMs };
   }
 
   has(uid: string): boolean {
@@ -158,8 +158,7 @@ export class SchedulingQueue {
   }
 
   #backOff(entry: Entry, nowMs: number): void {
-    const exponent = Math.min(Math.max(entry.attempts - 1, 0), 30);
-    const waitMs = Math.min(this.#maxMs, this.#initialMs * 2 ** exponent);
+    const waitMs = backoffMs(Math.max(entry.attempts - 1, 0), this.#backoff);
     this.#move(entry, 'backing-off', Math.max(nowMs, entry.lastAttemptMs + waitMs));
   }
 

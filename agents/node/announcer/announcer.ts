@@ -171,7 +171,7 @@ export class Announcer {
     const contested = split?.kind === 'leading' && ({ isContested: true } as const);
     await this.#syncRouters(free.map((one) => ({ ...one, ...contested })));
     if (!isSynced && ours.length > 0)
-      return { kind: 'again', afterMs: backoffMs(0, this.#deps.random, PROBE_PAUSE) };
+      return { kind: 'again', afterMs: backoffMs(0, PROBE_PAUSE, this.#deps.random) };
     return services.length + api.length > 0 ? RESYNC : DONE;
   }
 

@@ -9,6 +9,7 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { findProgram } from '../../../src/lib/linux/find-program.ts';
+import { TokenBucket } from '../../../src/lib/token-bucket.ts';
 import { Daemon } from '../common/daemon.ts';
 import { ALIAS_FILE, CONFIG_FILE, controlConfig } from './unbound-config.ts';
 import { type ControlStep, changedFiles, type Files, planUpdate } from './update-plan.ts';
@@ -45,8 +46,7 @@ export class Unbound {
   /** Unbound may have restarted from outdated files. */
   #saveFailed = false;
   #garbageBytes = 0;
-  /** When the whole burst of ALIAS_RELOADS is available again. */
-  #burstRestoredMs = 0;
+  readonly #aliasReloads = new TokenBucket(ALIAS_RELOADS);
 
   constructor(clock: Clock, paths: UnboundPaths = {}) {
     this.directory = paths.directory ?? '/var/lib/unbound/skein';
@@ -148,12 +148,8 @@ export class Unbound {
   #throttleAliases(loaded: Files, files: Files): Files {
     const aliases = loaded.get(ALIAS_FILE);
     if (aliases === files.get(ALIAS_FILE)) return files;
-    const { burst, everyMs } = ALIAS_RELOADS;
-    const nowMs = this.#clock.monotonicMs();
-    const restoredMs = Math.max(nowMs, this.#burstRestoredMs) + everyMs;
-    if (restoredMs > nowMs + burst * everyMs) return new Map(files).set(ALIAS_FILE, aliases ?? '');
-    this.#burstRestoredMs = restoredMs;
-    return files;
+    if (this.#aliasReloads.maybeTake(this.#clock.monotonicMs())) return files;
+    return new Map(files).set(ALIAS_FILE, aliases ?? '');
   }
 
   /** Returns false, with nothing done, if a reload is needed or cheaper. */

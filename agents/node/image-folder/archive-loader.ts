@@ -3,6 +3,7 @@
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withDeadline } from '../../../src/lib/async.ts';
+import { backoffMs } from '../../../src/lib/backoff.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { WatchedFile } from '../common/folder-watch.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
@@ -34,7 +35,7 @@ const RUNTIME_RETRY_MS = 3_000;
 const RUNTIME_DEADLINE_MS = 10_000;
 const LOAD_DEADLINE_MS = 3_600_000;
 /** Docker's errors do not tell a broken archive from a passing fault, so each is tried again. */
-const RETRY_MS = { first: 15_000, max: 6 * 3_600_000 };
+const BACKOFF = { initialMs: 15_000, maxMs: 6 * 3_600_000 };
 /** Docker unpacks an archive before it stores the layers. */
 const COPIES = 2;
 const NAMES_SHOWN_MAX = 5;
@@ -136,7 +137,7 @@ export class ArchiveLoader {
 
   #note(archive: Archive, fault: Fault | undefined): void {
     const { clock, log } = this.#components;
-    const delayMs = Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** archive.attempts++);
+    const delayMs = backoffMs(archive.attempts++, BACKOFF);
     archive.fault = fault;
     archive.dueMs = fault ? clock.monotonicMs() + delayMs : Infinity;
     if (fault) log.warn({ path: archive.path, ...fault }, 'an image archive is not loaded');

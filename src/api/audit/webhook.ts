@@ -125,7 +125,7 @@ class WebhookSink implements AuditSink {
         return await post(this.#server, body, signal);
       } catch (error) {
         if (attempt + 1 >= ATTEMPTS_MAX || signal.aborted) throw error;
-        await sleep(backoffMs(attempt, random, { initialMs: retryMs }), clock, signal);
+        await sleep(backoffMs(attempt, { initialMs: retryMs }, random), clock, signal);
       }
     }
   }

@@ -4,12 +4,12 @@
  * sent.
  */
 
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { TokenBucket } from '../../lib/token-bucket.ts';
 
-/** Rejections that are sent at once after a quiet period. */
-const BURST = 20;
-/** Some percent of the thread's time. */
-const PER_SECOND = 500;
+/** Rejections that are sent without a delay: 500 a second take some percent of the thread's time. */
+const RATE = { burst: 20, everyMs: 2 };
 const STEP_MS = 2;
 /** Beyond this, no rejection is delayed: each takes memory. */
 const HELD_MAX = 4000;
@@ -19,8 +19,7 @@ export class Refusals {
   readonly #clock: Clock;
   /** Delayed rejections, the oldest first. */
   readonly #held = new Set<() => void>();
-  #credit = BURST;
-  #creditAtMs = 0;
+  readonly #bucket = new TokenBucket(RATE);
   #isPacing = false;
 
   constructor(clock: Clock) {
@@ -29,9 +28,11 @@ export class Refusals {
 
   /** Rejects with `error` when it is due, or when `signal` fires. */
   reject(error: unknown, signal: AbortSignal): Promise<never> {
-    this.#refill();
-    if (this.#held.size >= HELD_MAX || (this.#held.size === 0 && this.#credit >= 1)) {
-      this.#credit--;
+    const nowMs = this.#clock.monotonicMs();
+    const tokens = this.#bucket.tokens(nowMs);
+    if (this.#held.size >= HELD_MAX || (this.#held.size === 0 && tokens >= 1)) {
+      // A debt would keep the delayed ones waiting for as long as the flood lasts.
+      this.#bucket.take(nowMs, Math.min(1, tokens));
       return Promise.reject(error);
     }
     this.#sendLater();
@@ -46,22 +47,14 @@ export class Refusals {
     });
   }
 
-  #refill(): void {
-    const nowMs = this.#clock.monotonicMs();
-    const earned = ((nowMs - this.#creditAtMs) * PER_SECOND) / 1000;
-    this.#credit = Math.min(BURST, Math.max(0, this.#credit) + earned);
-    this.#creditAtMs = nowMs;
-  }
-
   #sendLater(): void {
     if (this.#isPacing) return;
     this.#isPacing = true;
     this.#clock.after(STEP_MS, () => {
       this.#isPacing = false;
-      this.#refill();
+      const nowMs = this.#clock.monotonicMs();
       for (const send of this.#held) {
-        if (this.#credit < 1) break;
-        this.#credit--;
+        if (!this.#bucket.maybeTake(nowMs)) break;
         send();
       }
       if (this.#held.size > 0) this.#sendLater();
@@ -69,7 +62,7 @@ export class Refusals {
   }
 }
 
-const RETRY_SECONDS_MAX = 32;
+const RETRY_MS_MAX = 32_000;
 /** Rejections in one second that indicate clients that retry too soon. */
 const FREQUENT_PER_SECOND = 10;
 
@@ -86,7 +79,7 @@ export class RetryAfter {
       const isCalm = passed > 1 || this.#rejected < FREQUENT_PER_SECOND;
       this.#seconds = isCalm
         ? Math.max(1, this.#seconds - passed)
-        : Math.min(RETRY_SECONDS_MAX, this.#seconds * 2);
+        : backoffMs(1, { initialMs: 1000 * this.#seconds, maxMs: RETRY_MS_MAX }) / 1000;
       this.#rejected = 0;
       this.#sinceMs = nowMs;
     }

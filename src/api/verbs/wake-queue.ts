@@ -7,6 +7,7 @@
  */
 
 import type { Clock } from '../../lib/clock.ts';
+import { TokenBucket } from '../../lib/token-bucket.ts';
 
 /** Readers woken in one turn: a few milliseconds of work. */
 const WAKES_PER_TURN = 64;
@@ -23,8 +24,8 @@ export class WakeQueue {
   #left = WAKES_PER_TURN;
   #running = false;
   #begunMs = 0;
-  #savedMs = SAVED_MS_MAX;
-  #savedAtMs = 0;
+  /** A token is a millisecond of work. */
+  readonly #saved = new TokenBucket({ burst: SAVED_MS_MAX, everyMs: 1 / SHARE });
 
   constructor(clock: Pick<Clock, 'soon' | 'after' | 'monotonicMs'>) {
     this.#clock = clock;
@@ -47,12 +48,14 @@ export class WakeQueue {
   }
 
   #end(): void {
-    this.#account();
+    const nowMs = this.#clock.monotonicMs();
+    this.#saved.take(nowMs, nowMs - this.#begunMs);
+    const debtMs = this.#saved.waitMs(nowMs, 0);
     if (this.#waiting.length === 0) {
       this.#running = false;
       this.#left = WAKES_PER_TURN;
-    } else if (this.#savedMs >= 0) this.#next();
-    else this.#clock.after(Math.ceil(-this.#savedMs / SHARE), () => this.#next());
+    } else if (debtMs === 0) this.#next();
+    else this.#clock.after(Math.ceil(debtMs), () => this.#next());
   }
 
   #next(): void {
@@ -60,13 +63,5 @@ export class WakeQueue {
     const next = this.#waiting.splice(0, WAKES_PER_TURN);
     this.#left = WAKES_PER_TURN - next.length;
     for (const wake of next) wake();
-  }
-
-  /** Adds this queue's share of the elapsed time, and subtracts the time that this turn took. */
-  #account(): void {
-    const nowMs = this.#clock.monotonicMs();
-    const earned = (nowMs - this.#savedAtMs) * SHARE;
-    this.#savedMs = Math.min(SAVED_MS_MAX, this.#savedMs + earned) - (nowMs - this.#begunMs);
-    this.#savedAtMs = nowMs;
   }
 }

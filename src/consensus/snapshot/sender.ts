@@ -98,7 +98,7 @@ export class SnapshotSender {
         answer = await this.#stream(node, { ...offer, from }, snapshot);
       } catch (error) {
         if (++failures >= attemptsMax || signal.aborted) throw error;
-        const waitMs = backoffMs(failures - 1, random, RETRY);
+        const waitMs = backoffMs(failures - 1, RETRY, random);
         const reason = messageOf(error);
         logger.info({ peer: node, failures, reason }, 'a snapshot transfer was interrupted');
         await sleep(waitMs, clock, signal);

@@ -160,7 +160,7 @@ export class WitnessCompaction implements SnapshotKeeper {
     const { mesh, raft, clock, random, logger } = this.#components;
     const { leader } = raft.status();
     const canAsk = leader !== undefined && leader !== mesh.self;
-    this.#timer = clock.after(backoffMs(canAsk ? this.#asked++ : 0, random, ASK_AGAIN), () => {
+    this.#timer = clock.after(backoffMs(canAsk ? this.#asked++ : 0, ASK_AGAIN, random), () => {
       this.#timer = undefined;
       this.#reconsider();
     });

@@ -134,7 +134,7 @@ async function keepRunning(
     const problem = await start().then((helper) => outputAtEnd(helper, signal), messageOf);
     if (signal.aborted) return;
     log[attempt === 0 ? 'info' : 'debug']({ problem }, 'logind cannot delay a shutdown for now');
-    await sleep(backoffMs(attempt, random, RETRY), clock, signal).catch(() => {});
+    await sleep(backoffMs(attempt, RETRY, random), clock, signal).catch(() => {});
   }
 }
 

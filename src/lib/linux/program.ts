@@ -9,6 +9,7 @@ import { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
+import { backoffMs } from '../backoff.ts';
 import { SkeinError } from '../errors.ts';
 import { koffi } from './ffi.ts';
 
@@ -70,7 +71,7 @@ const FLAG = { ownGroup: 0x02, signalDefaults: 0x04, signalMask: 0x08 };
 const SIGPIPE = 13;
 const NO_HANG = 1;
 /** Interval of the checks for the program's exit after its output has closed. */
-const LOOK_MS = { first: 1, most: 50 };
+const LOOK_BACKOFF = { initialMs: 1, maxMs: 50 };
 /**
  * Interval of those checks while the output is open: child processes may keep it open after the
  * program's exit.
@@ -149,7 +150,7 @@ function running(
   let isOver = false;
   const ended = new Promise<ProgramEnd>((resolve) => {
     let open = 2;
-    let waitMs = BUSY_LOOK_MS;
+    let looks = 0;
     let timer: NodeJS.Timeout | undefined;
     const look = () => {
       const status = [0];
@@ -160,19 +161,17 @@ function running(
         resolve(endOf(status[0] ?? 0));
         return;
       }
-      timer = setTimeout(look, waitMs);
-      if (open === 0) waitMs = Math.min(LOOK_MS.most, waitMs * 2);
+      timer = setTimeout(look, open === 0 ? backoffMs(looks++, LOOK_BACKOFF) : BUSY_LOOK_MS);
     };
     const closed = () => {
       open--;
       if (open > 0) return;
       clearTimeout(timer);
-      waitMs = LOOK_MS.first;
       look();
     };
     streams.stdout.once('close', closed);
     streams.stderr.once('close', closed);
-    if (!endsWithOutput) timer = setTimeout(look, waitMs);
+    if (!endsWithOutput) timer = setTimeout(look, BUSY_LOOK_MS);
   });
   const kill = (): void => {
     if (isOver && !ownGroup) return;

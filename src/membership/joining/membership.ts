@@ -252,7 +252,7 @@ class Membership {
     } catch (error) {
       if (signal.aborted) return;
       log.debug({ error: messageOf(error) }, 'the addresses of this node cannot be announced yet');
-      const delayMs = backoffMs(attempt, random, ANNOUNCE_BACKOFF);
+      const delayMs = backoffMs(attempt, ANNOUNCE_BACKOFF, random);
       this.#retry = clock.after(delayMs, () => void this.#announce(attempt + 1));
     }
   }

@@ -119,7 +119,7 @@ export class RelaySearch {
       const range = { initialMs: limits.redialInitialMs, maxMs: limits.relayRetryMaxMs };
       const isUrgent = entry.active === undefined && this.#hasSeenNat;
       const attempt = search.attempt++;
-      this.#schedule(entry, backoffMs(isUrgent ? attempt : Infinity, random, range));
+      this.#schedule(entry, backoffMs(isUrgent ? attempt : Infinity, range, random));
     });
     return search.running;
   }

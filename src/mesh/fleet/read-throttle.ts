@@ -6,6 +6,7 @@
 import type { Readable } from 'node:stream';
 import { sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { TokenBucket } from '../../lib/token-bucket.ts';
 import type { Turnstile } from './turnstile.ts';
 
 type Components = { readonly clock: Clock; readonly turnstile: Turnstile };
@@ -18,8 +19,8 @@ const DEBT_MS_MAX = 3000;
 
 export class ReadThrottle {
   readonly #components: Components;
-  /** When the bucket will be full again. */
-  #fullAtMs = 0;
+  /** A token is a millisecond at those rates. */
+  readonly #bucket = new TokenBucket({ burst: BURST_MS, everyMs: 1 });
   #isReading = false;
 
   /** From now on `socket` emits `data` only when it is read here. */
@@ -34,12 +35,11 @@ export class ReadThrottle {
   }
 
   count(input: keyof typeof PER_SECOND): void {
-    const nowMs = this.#components.clock.monotonicMs();
-    this.#fullAtMs = Math.max(this.#fullAtMs, nowMs) + 1000 / PER_SECOND[input];
+    this.#bucket.take(this.#components.clock.monotonicMs(), 1000 / PER_SECOND[input]);
   }
 
   #debtMs(): number {
-    return this.#fullAtMs - BURST_MS - this.#components.clock.monotonicMs();
+    return this.#bucket.waitMs(this.#components.clock.monotonicMs(), 0);
   }
 
   async #read(socket: Readable): Promise<void> {

@@ -181,7 +181,7 @@ class SnapshotKeeper {
 
   #waitMs(): number {
     if (this.#failures === 0) return RECHECK_MS;
-    return backoffMs(this.#failures - 1, this.#agent.random, RETRY);
+    return backoffMs(this.#failures - 1, RETRY, this.#agent.random);
   }
 
   async #takeOrReport(): Promise<void> {

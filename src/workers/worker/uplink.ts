@@ -212,7 +212,7 @@ export class Uplink {
       }
       this.#pause = new AbortController();
       if (signal.aborted) return;
-      const delayMs = backoffMs(Math.floor(failures / Math.max(1, order.length)), random, BACKOFF);
+      const delayMs = backoffMs(Math.floor(failures / Math.max(1, order.length)), BACKOFF, random);
       await sleep(delayMs, clock, this.#pause.signal).catch(() => {});
     }
   }

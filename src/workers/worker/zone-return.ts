@@ -42,7 +42,7 @@ export function returnToZone(
   const check = () => {
     if (timer || stopping.signal.aborted || !nearerHome(copy, self, uplink.home)) return;
     if (clock.monotonicMs() - triedAtMs > CALM_MS) tries = 0;
-    timer = clock.after(backoffMs(tries, random, BACKOFF), () => void tryMove());
+    timer = clock.after(backoffMs(tries, BACKOFF, random), () => void tryMove());
   };
   const tryMove = async () => {
     [tries, triedAtMs] = [tries + 1, clock.monotonicMs()];

@@ -1,5 +1,6 @@
 /** Applies the results of container effects, probes and adoption to the record. Pure. */
 
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { containerSpec, graceSecondsOf } from '../common/pod-spec.ts';
 import type { ContainerLimits } from '../ports.ts';
@@ -9,7 +10,6 @@ import type {
   ContainerRecord,
   ProbeUpdate,
 } from '../state/containers.ts';
-import { retryDelayMs } from '../state/step.ts';
 import { type ContainersStep, initDone, updateContainer } from './container-state.ts';
 import { claimEarlyExit } from './runtime-events.ts';
 import { beginStop } from './termination.ts';
@@ -139,7 +139,7 @@ function onStartFinished(
       wait('ContainerCreating', '', 0);
       break;
     case 'pull-failed':
-      wait('ErrImagePull', outcome.message, retryDelayMs(pullFailures, PULL_BACKOFF));
+      wait('ErrImagePull', outcome.message, backoffMs(pullFailures, PULL_BACKOFF));
       updateContainer(step, name, {
         pullFailures: pullFailures + 1,
         volumeImage: outcome.volumeImage,

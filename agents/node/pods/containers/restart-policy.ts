@@ -3,6 +3,7 @@
  * s, reset after 10 min. Pure.
  */
 
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import type { ContainerRestartRule } from '../../../common/kinds.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import type { RestartBackoffOptions } from '../common/settings.ts';
@@ -40,7 +41,7 @@ export function decideRestart(
   }
   const untilMs = endedAtMs + backoff.delayMs;
   if (nowMs < untilMs) return { kind: 'wait', untilMs, delayMs: backoff.delayMs };
-  const delayMs = Math.min(options.maxMs, backoff.delayMs * 2);
+  const delayMs = backoffMs(1, { initialMs: backoff.delayMs, maxMs: options.maxMs });
   return { kind: 'start', backoff: { delayMs, setAtMs: nowMs } };
 }
 

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { sleep } from '../../../../src/lib/async.ts';
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { formatQuantity, quantityFromUnits } from '../../../../src/resources/common/quantity.ts';
 import type { Pod } from '../../../common/kinds.ts';
@@ -10,7 +11,6 @@ import { type EventRecorder, podSubject } from '../common/events.ts';
 import { type AnyContainer, uidOf } from '../common/pod-spec.ts';
 import type { PluginHandlers } from '../plugins/plugin.ts';
 import type { ContainerRequest, ContainerRuntime } from '../ports.ts';
-import { retryDelayMs } from '../state/step.ts';
 import type { DevicePlugins } from './device-plugins.ts';
 import type { DriversDeps } from './dra-drivers.ts';
 import { listenForPlugins } from './kubelet-socket.ts';
@@ -143,7 +143,7 @@ export class Devices {
       } catch (error) {
         signal.throwIfAborted();
         this.#warn(pod, 'FailedUnprepareDynamicResources', messageOf(error));
-        await sleep(retryDelayMs(attempt, RELEASE_BACKOFF), this.#deps.clock, signal);
+        await sleep(backoffMs(attempt, RELEASE_BACKOFF), this.#deps.clock, signal);
       }
     }
   }

@@ -226,6 +226,6 @@ class Sources {
     if (source === undefined) return;
     source.readsNow--;
     if (how === 'succeeded') source.failures = 0;
-    else source.backoffUntilMs = nowMs + backoffMs(source.failures++, this.#random, BACKOFF);
+    else source.backoffUntilMs = nowMs + backoffMs(source.failures++, BACKOFF, this.#random);
   }
 }

@@ -44,7 +44,7 @@ export const LIFECYCLE_EFFECTS: Effects<LifecycleAction, LifecycleScope> = {
         // The pod protects its claims from deletion as long as a driver has them mounted.
         await services.volumes.csi?.loaded?.whenReleased(uidOf(record.pod), signal);
         for (let attempt = 0; (await status.finalize(record, signal)) === 'failed'; attempt++) {
-          await sleep(backoffMs(attempt, context.random, DELETE_BACKOFF), services.clock, signal);
+          await sleep(backoffMs(attempt, DELETE_BACKOFF, context.random), services.clock, signal);
         }
       },
       () => ({ kind: 'pod-vanished' }),
@@ -91,7 +91,7 @@ async function cleanUp(
     } catch (error) {
       signal.throwIfAborted();
       log.warn({ uid, error: messageOf(error) }, 'failed to clean up pod, retrying');
-      await sleep(backoffMs(attempt, context.random, CLEANUP_BACKOFF), clock, signal);
+      await sleep(backoffMs(attempt, CLEANUP_BACKOFF, context.random), clock, signal);
     }
   }
 }

@@ -129,7 +129,7 @@ class PluginWatcher {
         const error = messageOf(cause);
         if (error !== logged) log.warn({ socket, error }, 'plugin registration failed');
         logged = error;
-        await sleep(backoffMs(attempt, entropyRandom(), BACKOFF), clock, signal).catch(() => {});
+        await sleep(backoffMs(attempt, BACKOFF, entropyRandom()), clock, signal).catch(() => {});
       }
     }
   }

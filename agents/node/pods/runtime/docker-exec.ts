@@ -10,6 +10,7 @@ import type {
   ExecSession,
 } from '../../../../src/contracts/container-streams.ts';
 import { sleep } from '../../../../src/lib/async.ts';
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { ExecResult } from '../ports.ts';
@@ -28,7 +29,7 @@ const STDERR = 2;
 
 /** An exec that is starting has no pid yet. It is polled with exponential backoff, for a minute. */
 const POLLS_MAX = 70;
-const POLL_MS = { initial: 10, max: 1_000 };
+const POLL_BACKOFF = { initialMs: 10, maxMs: 1_000 };
 
 /** Runs a command; returns its exit code and truncated output. Kills it on abort. */
 export async function execToEnd(
@@ -264,7 +265,7 @@ async function processOf(exec: Docker.Exec): Promise<ShimProcess | undefined> {
       const { Running, ExitCode, Pid, ContainerID } = await exec.inspect();
       if (Pid > 0 && Running) return { pid: Pid, containerId: ContainerID, execId: exec.id };
       if (Pid > 0 || ExitCode !== null) break;
-      await sleep(Math.min(POLL_MS.max, POLL_MS.initial * 2 ** poll), systemClock);
+      await sleep(backoffMs(poll, POLL_BACKOFF), systemClock);
     }
   } catch {
     // Container, command or daemon are gone.

@@ -174,7 +174,7 @@ class DockerRuntime implements ContainerRuntime {
         // The daemon is down: retry. The relist catches up on missed events.
       }
       if (signal.aborted) return;
-      const waitMs = backoffMs(failures++, this.#random, EVENTS_RETRY);
+      const waitMs = backoffMs(failures++, EVENTS_RETRY, this.#random);
       await sleep(waitMs, this.#clock, signal).catch(() => {});
     }
   }

@@ -5,9 +5,10 @@
  *        ^------------------------------------------'  unless the pod is terminating
  */
 
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import type { ExistingSandbox, SandboxAction, SandboxMessage } from '../state/pod.ts';
-import { retryDelayMs, type Step } from '../state/step.ts';
+import type { Step } from '../state/step.ts';
 
 type SandboxStep = Step<'sandbox' | 'sandboxFailures', SandboxAction>;
 
@@ -128,5 +129,5 @@ function onRemoveFailed(step: SandboxStep, failure: string): void {
 function backOff(step: SandboxStep): number {
   const { sandboxFailures } = step.record;
   step.update({ sandboxFailures: sandboxFailures + 1 });
-  return step.nowMs + retryDelayMs(sandboxFailures, SANDBOX_BACKOFF);
+  return step.nowMs + backoffMs(sandboxFailures, SANDBOX_BACKOFF);
 }

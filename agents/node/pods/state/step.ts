@@ -71,11 +71,3 @@ export function runStep(
   rule(step);
   return { record: step.record, actions, wakeAtMs };
 }
-
-/** Exponential backoff after consecutive failures, without jitter: `reduce` is deterministic. */
-export function retryDelayMs(
-  failures: number,
-  { initialMs, maxMs }: { readonly initialMs: number; readonly maxMs: number },
-): number {
-  return Math.min(maxMs, initialMs * 2 ** Math.min(failures, 20));
-}

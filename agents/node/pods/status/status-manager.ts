@@ -116,7 +116,7 @@ export class StatusManager {
     this.#observedMeanwhile = undefined;
     if (outcome === 'failed') {
       if (meanwhile) this.#current = meanwhile.status;
-      const waitMs = backoffMs(this.#failures++, this.#context.random, RETRY);
+      const waitMs = backoffMs(this.#failures++, RETRY, this.#context.random);
       this.#context.startTimer('status', waitMs, { kind: 'write-status' });
       return;
     }

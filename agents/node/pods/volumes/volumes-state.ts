@@ -5,10 +5,11 @@
  *        ^---------------------' a replicated volume was lost or mounted anew
  */
 
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import type { VolumesAction, VolumesMessage } from '../state/pod.ts';
 import { sandboxIPs } from '../state/record.ts';
-import { retryDelayMs, type Step } from '../state/step.ts';
+import type { Step } from '../state/step.ts';
 
 type VolumesStep = Step<'volumes' | 'mountFailures' | 'lostVolumes', VolumesAction>;
 
@@ -96,6 +97,6 @@ function onMountFailed(step: VolumesStep, messages: readonly string[]): void {
     step.emit({ kind: 'record-event', event: { type: 'Warning', reason: 'FailedMount', message } });
   }
   const changed = volumes.kind === 'mounting' && volumes.changed;
-  const notBeforeMs = changed ? 0 : step.nowMs + retryDelayMs(mountFailures, MOUNT_BACKOFF);
+  const notBeforeMs = changed ? 0 : step.nowMs + backoffMs(mountFailures, MOUNT_BACKOFF);
   step.update({ volumes: { kind: 'absent', notBeforeMs }, mountFailures: mountFailures + 1 });
 }

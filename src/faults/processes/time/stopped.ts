@@ -2,12 +2,13 @@
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { backoffMs } from '../../../lib/backoff.ts';
 import { threadsOf, unlessGone } from '../containers.ts';
 import { attach, detach, nextStop, type Stop } from '../ptrace.ts';
 
 /** A thread that is frozen, or waits for a disk, does not stop. */
 const STOP_DEADLINE_MS = 200;
-const POLL_MAX_MS = 50;
+const POLL_BACKOFF = { initialMs: 1, maxMs: 50 };
 
 /** Threads that were asked to stop, and are let go when they have. */
 const asked = new Set<number>();
@@ -38,10 +39,10 @@ export async function whileStopped(
 
 async function stopOf(tid: number): Promise<Stop> {
   asked.add(tid);
-  for (let ms = 1; ; ms = Math.min(2 * ms, POLL_MAX_MS)) {
+  for (let poll = 0; ; poll++) {
     const stop = nextStop(tid);
     if (stop !== undefined) return stop;
-    await delay(ms);
+    await delay(backoffMs(poll, POLL_BACKOFF));
   }
 }
 

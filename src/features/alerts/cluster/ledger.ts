@@ -1,6 +1,7 @@
 /** What one receiver has been told and has yet to be told. Pure; the README has the states. */
 
 import type { Findings } from '../../../diagnostics/types.ts';
+import { backoffMs } from '../../../lib/backoff.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import {
@@ -33,8 +34,8 @@ type Entry = {
 /** For each severity, so that warnings never crowd out a failed node. */
 export const ALERTS_MAX = 40;
 
-/** The wait for a new cause doubles so many times, so that one that keeps changing is no flood. */
-const UPDATE_DOUBLINGS_MAX = 6;
+/** The wait for a new cause doubles up to so many holds: one that keeps changing is no flood. */
+const UPDATE_HOLDS_MAX = 64;
 
 /** True for an alert that `ALERTS_MAX` does not limit: there are only as many as machines. */
 export const isUnlimited = ({ labels }: Pick<Alert, 'labels'>): boolean =>
@@ -172,7 +173,7 @@ function refresh(
   const { causeSinceMs = nowMs, updates = 0 } = entry;
   const isPending = alert.state === 'Pending';
   const told = causeOf(alert.annotations);
-  const waitMs = holdMs * 2 ** Math.min(updates, UPDATE_DOUBLINGS_MAX);
+  const waitMs = backoffMs(updates, { initialMs: holdMs, maxMs: UPDATE_HOLDS_MAX * holdMs });
   const fires = isPending
     ? nowMs - entry.firstSeenMs >= holdMs
     : told !== undefined && told !== cause && nowMs - causeSinceMs >= waitMs;

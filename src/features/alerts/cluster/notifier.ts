@@ -85,7 +85,7 @@ export class Notifier {
       ? this.#toWebhook(receiver, endpoints)
       : this.#toAlertmanager(endpoints));
     if (isDelivered && (await this.#sendHeartbeat(receiver, endpoints))) this.#failures = 0;
-    else this.#dueMs.retry = clock.monotonicMs() + backoffMs(this.#failures++, random, BACKOFF);
+    else this.#dueMs.retry = clock.monotonicMs() + backoffMs(this.#failures++, BACKOFF, random);
   }
 
   async #toWebhook({ metadata }: AlertReceiver, { alerts }: Endpoints): Promise<boolean> {

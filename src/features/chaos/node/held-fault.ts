@@ -146,7 +146,7 @@ export class HeldFault {
   }
 
   #retryLater(): void {
-    this.#retryAtMs = bootMs() + backoffMs(this.#failures++, this.#components.agent.random, RETRY);
+    this.#retryAtMs = bootMs() + backoffMs(this.#failures++, RETRY, this.#components.agent.random);
   }
 
   async #localTargets(targets: readonly Target[]): Promise<LocalTarget[]> {

@@ -1,5 +1,7 @@
 /** Decides when the primary gives up waiting for another copy. Any answer is safe; these keep pauses short. Pure. */
 
+import { backoffMs } from '../../../lib/backoff.ts';
+
 export type LinkFacts = {
   readonly isBroken: boolean;
   /** For how long the session has waited for its first connection. */
@@ -23,7 +25,7 @@ export const HUNG = `it took no write for ${HUNG_MS_MAX / 1000} s`;
 
 /** For how long a copy is left out after it has hung `count` times. Each new attempt may stall writes again. */
 export function exclusionMs(count: number): number {
-  return count < 2 ? 0 : Math.min(5 * 60_000 * 2 ** (count - 2), 3_600_000);
+  return count < 2 ? 0 : backoffMs(count - 2, { initialMs: 5 * 60_000, maxMs: 3_600_000 });
 }
 
 /** Why the copy is to be marked out of date; undefined to go on waiting. */

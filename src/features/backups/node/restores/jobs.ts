@@ -86,7 +86,7 @@ export class Jobs {
     const { signal } = job.stop;
     for (let failures = 0; job.report.state !== 'done'; failures++) {
       try {
-        if (failures > 0) await sleep(backoffMs(failures - 1, random, RETRY), clock, signal);
+        if (failures > 0) await sleep(backoffMs(failures - 1, RETRY, random), clock, signal);
         const end = await this.#turns.take(job.order.task.kind, signal);
         job.report = { state: 'done', status: await this.#work(job.order, signal).finally(end) };
       } catch (error) {

@@ -66,8 +66,8 @@ export function afterFault(
 ): Counts & { readonly pause: Pause } {
   const { endsOrder = false, retryAfterMs = 0 } = fault.options;
   const ownMs = endsOrder
-    ? backoffMs(failedOrders, random, ORDER_BACKOFF)
-    : backoffMs(errors, random, ERROR_BACKOFF);
+    ? backoffMs(failedOrders, ORDER_BACKOFF, random)
+    : backoffMs(errors, ERROR_BACKOFF, random);
   const pause = pauseOf(fault, nowMs, Math.max(ownMs, retryAfterMs));
   return endsOrder
     ? { pause, errors: undefined, failedOrders: failedOrders + 1 }

@@ -83,12 +83,12 @@ export class FetchJob {
     const message = `${this.#subject}: ${messageOf(error)}`;
     if (isInterruption(error)) {
       this.#become({ state: 'Fetching', message });
-      return backoffMs(this.#interruptions++, random, BACKOFF);
+      return backoffMs(this.#interruptions++, BACKOFF, random);
     }
     const isTolerated = this.#faults + this.#damages < FAULTS_TOLERATED;
     this.#become({ state: isTolerated ? 'Fetching' : 'Failed', message });
-    if (hasCode(error, 'data-damaged')) return backoffMs(this.#damages++, random, DAMAGE_BACKOFF);
-    return backoffMs(this.#faults++, random, FAULT_BACKOFF);
+    if (hasCode(error, 'data-damaged')) return backoffMs(this.#damages++, DAMAGE_BACKOFF, random);
+    return backoffMs(this.#faults++, FAULT_BACKOFF, random);
   }
 
   #tell(progress: string): void {

@@ -1,6 +1,7 @@
 /** Decides when a change of a site's summary is sent; the README has the rules. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { TokenBucket } from '../../../../lib/token-bucket.ts';
 import type { SiteSummary } from '../../kinds/summary.ts';
 import { bytesOf, type FoundProblem, type Observation, summarize } from './summarize.ts';
 
@@ -13,7 +14,7 @@ type Report = {
 
 const LINGER_MS = 60_000;
 const REWORD_MS = 3_600_000;
-const BYTES_PER_MS = 500_000 / 86_400_000;
+const BYTES_PER_DAY = 500_000;
 const BURST_BYTES = 64_000;
 /** A reserve, so that flapping pods cannot delay the report of a lost node. */
 const RESERVE_BYTES = BURST_BYTES / 2;
@@ -23,20 +24,18 @@ const OVERHEAD_BYTES = 1_000;
 export class Damper {
   #sightings = new Map<string, Sighting>();
   #last: Report | undefined;
-  /** At the time of the last report. */
-  #creditBytes = BURST_BYTES;
+  readonly #bytes = new TokenBucket({ burst: BURST_BYTES, everyMs: 86_400_000 / BYTES_PER_DAY });
 
   /** Returns the summary to report now, if any. `nowMs` is monotonic. */
   next(observation: Observation, nowMs: number): SiteSummary | undefined {
     const problems = this.#withLingering(observation.problems, nowMs);
     const summary = summarize({ ...observation, problems });
     const report = { summary, problemKeys: [...this.#sightings.keys()].sort().join(), atMs: nowMs };
-    const earnedBytes = (nowMs - (this.#last?.atMs ?? nowMs)) * BYTES_PER_MS;
-    const leftBytes =
-      Math.min(this.#creditBytes + earnedBytes, BURST_BYTES) - bytesOf(summary) - OVERHEAD_BYTES;
+    const costBytes = bytesOf(summary) + OVERHEAD_BYTES;
+    const leftBytes = this.#bytes.tokens(nowMs) - costBytes;
     if (this.#last && !isWorthIt(this.#last, report, leftBytes)) return undefined;
     this.#last = report;
-    this.#creditBytes = leftBytes;
+    this.#bytes.take(nowMs, costBytes);
     return summary;
   }
 

@@ -103,7 +103,7 @@ export class Preparations {
       const backoff = WRONG_FILE.includes(reason) ? WRONG_FILE_BACKOFF : BACKOFF;
       const before = job.failures.get(reason) ?? 0;
       job.failures.set(reason, before + 1);
-      job.dueMs = clock.monotonicMs() + backoffMs(before, random, backoff);
+      job.dueMs = clock.monotonicMs() + backoffMs(before, backoff, random);
     }
   }
 }

@@ -1,5 +1,6 @@
 /** Decides which copies of a seeded volume are added, removed and tried again. Pure. */
 
+import { backoffMs } from '../../../../lib/backoff.ts';
 import {
   COPIES_MAX,
   COPIES_WANTED,
@@ -79,8 +80,7 @@ export function decideRetry(situation: Situation): Action | undefined {
  * down in between may have been repaired.
  */
 export function retryDelayMs(retries: number, failedMs: number, readyMs: number): number {
-  if (readyMs < failedMs) return RETRY.initialMs;
-  return Math.min(RETRY.initialMs * RETRY.factor ** retries, RETRY.maxMs);
+  return backoffMs(readyMs < failedMs ? 0 : retries, RETRY);
 }
 
 /** Why the volume no longer counts on `copy`; undefined if it does. */
@@ -118,8 +118,7 @@ function isRetryDue(situation: Situation, copy: Copy): boolean {
   if (isDiskSound && state === 'OutOfDate') {
     // A pod that has not moved may come back to this node, and fail there again.
     const hasMoved = primary !== undefined && pods.some((pod) => pod.node === primary.node);
-    const pauseMs = REPAIR.initialMs * REPAIR.factor ** (hasMoved ? 0 : retries);
-    return isDue(failedMs, Math.min(pauseMs, REPAIR.maxMs));
+    return isDue(failedMs, backoffMs(hasMoved ? 0 : retries, REPAIR));
   }
   const isLastResort =
     state === 'InSync' && (usableNodes(situation).length === 0 || whyNotOpened(situation));

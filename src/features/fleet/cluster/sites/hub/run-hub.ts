@@ -207,7 +207,7 @@ async function keepListening(
         logger.error({ error }, 'the hub accepts no connections of sites');
         onProblem(messageOf(error));
       }
-      await sleep(backoffMs(failures, random, LISTEN_RETRY), clock, signal);
+      await sleep(backoffMs(failures, LISTEN_RETRY, random), clock, signal);
     }
   }
   onProblem(undefined);

@@ -3,6 +3,7 @@
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import type { FleetConnection } from '../../../../../contracts/fleet-transport.ts';
 import type { Clock } from '../../../../../lib/clock.ts';
+import { TokenBucket } from '../../../../../lib/token-bucket.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { ASSIGNMENT_BYTES_MAX, type Hello, LEFT } from '../wire/protocol.ts';
 import type { SiteFacts } from './decide-site.ts';
@@ -28,13 +29,7 @@ export class SitePeer {
   readonly outbox: Outbox;
   readonly #clock: Clock;
   readonly #listeners: PeerListeners;
-  /** When each bucket will be full again. */
-  readonly #fullAtMs = {
-    reports: -Infinity,
-    hellos: -Infinity,
-    retiredHellos: -Infinity,
-    steps: -Infinity,
-  };
+  readonly #buckets: { [Name in keyof typeof RATES]?: TokenBucket } = {};
   #session: Session | undefined;
   #absence: { readonly kind: 'unseen' | 'lost' | 'left'; readonly sinceMs: number };
   #copyCalledMs: number;
@@ -70,20 +65,15 @@ export class SitePeer {
   }
 
   /** Takes one from a bucket and returns 0, or returns the time until it has one. */
-  throttleMs(bucket: keyof typeof RATES): number {
-    const { burst, everyMs } = RATES[bucket];
+  throttleMs(name: keyof typeof RATES): number {
     const atMs = this.#clock.monotonicMs();
-    const fullAtMs = Math.max(atMs, this.#fullAtMs[bucket]) + everyMs;
-    const waitMs = fullAtMs - atMs - burst * everyMs;
-    if (waitMs <= 0) {
-      this.#fullAtMs[bucket] = fullAtMs;
-      return 0;
-    }
-    if (atMs - this.#throttledMs >= everyMs) {
+    this.#buckets[name] ??= new TokenBucket(RATES[name]);
+    if (this.#buckets[name].maybeTake(atMs)) return 0;
+    if (atMs - this.#throttledMs >= RATES[name].everyMs) {
       this.#throttledMs = atMs;
       this.#listeners.onFacts();
     }
-    return waitMs;
+    return this.#buckets[name].waitMs(atMs);
   }
 
   noteCopy(): void {

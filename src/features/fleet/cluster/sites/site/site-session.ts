@@ -162,7 +162,7 @@ export class SiteSession {
       } else {
         this.#become(refusal(end.reason, printable(end.message)));
       }
-      const waitMs = backoffMs(failures, random, typeof end === 'string' ? REDIAL : REDIAL_REFUSED);
+      const waitMs = backoffMs(failures, typeof end === 'string' ? REDIAL : REDIAL_REFUSED, random);
       await sleep(waitMs, clock, this.#waking.signal).catch(() => undefined);
     }
   }

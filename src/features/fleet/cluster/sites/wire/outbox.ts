@@ -105,7 +105,7 @@ export class Outbox {
         const answer = expectMessage(body, PUSH_ANSWER);
         if (answer.kind === 'later') {
           waitMs = Math.max(
-            backoffMs(failures++, random, RETRY),
+            backoffMs(failures++, RETRY, random),
             Math.min(answer.afterMs, RETRY.maxMs),
           );
         } else {
@@ -114,7 +114,7 @@ export class Outbox {
           this.#note(name, answer.kind === 'refused' ? answer.message : undefined);
         }
       } catch (error) {
-        waitMs = backoffMs(failures++, random, RETRY);
+        waitMs = backoffMs(failures++, RETRY, random);
         if (failures > QUIET_FAILURES && !signal.aborted) this.#note(name, messageOf(error));
       }
       if (waitMs > 0) await sleep(waitMs, clock, signal).catch(() => undefined);
