@@ -1,5 +1,6 @@
 /** Polls until a condition of a lab holds. */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 
 const DEADLINE_MS = 60_000;
@@ -40,14 +41,5 @@ export async function waitUntil<T>(
 
 /** Waits `ms` between two checks; less when the signal fires. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  if (signal?.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = () => {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal?.addEventListener('abort', end);
-  });
+  return delay(ms, undefined, { signal }).catch(() => {});
 }

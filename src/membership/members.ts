@@ -7,7 +7,7 @@
 import type { MemberRecord, WitnessRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { checkUnchanged, internalKey, objectKey } from '../store/keys.ts';
+import { checkUnchanged, internalKey, listNewest, objectKey } from '../store/keys.ts';
 import type { Store, StoredObject, StoreReader, Transaction } from '../store/types.ts';
 import { readWitnesses, WITNESSES_PREFIX, witnessAddresses } from './witness-records.ts';
 import { readWorkers, workerKey, workerOfNode } from './worker-records.ts';
@@ -28,8 +28,7 @@ const toRecord = (object: StoredObject): MemberRecord => object.object as Member
 
 /** Returns all members, sorted by peer id. */
 export function readMembers(store: StoreReader): readonly MemberRecord[] {
-  const listed = store.list(MEMBERS_PREFIX);
-  return listed.kind === 'listed' ? listed.items.map(toRecord) : [];
+  return listNewest(store, MEMBERS_PREFIX).map(toRecord);
 }
 
 /** All members and witnesses, with the revision of the newest change among them. */

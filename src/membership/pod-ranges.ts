@@ -20,7 +20,7 @@ import {
   whyNoPodRange,
 } from '../resources/networking/pod-range.ts';
 import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
-import { resourcePrefix } from '../store/keys.ts';
+import { listNewest, resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 
 export type PodRangeComponents = {
@@ -91,8 +91,7 @@ export function podRangeUsage(
 }
 
 function read<T>(store: Pick<StoreReader, 'list'>, prefix: string): T[] {
-  const listed = store.list(prefix);
-  return listed.kind === 'listed' ? listed.items.map(({ object }) => object as T) : [];
+  return listNewest(store, prefix).map(({ object }) => object as T);
 }
 
 async function create<K extends KindName>(client: Client, kind: K, object: KindMap[K]) {

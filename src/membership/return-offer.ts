@@ -7,7 +7,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { MemberRecord } from '../data-directory/data-dir.ts';
-import { internalKey } from '../store/keys.ts';
+import { internalKey, listNewest } from '../store/keys.ts';
 import type { Operation, StoreReader } from '../store/types.ts';
 import { memberOfNode, putRecord } from './members.ts';
 
@@ -70,8 +70,7 @@ export const withdrawOffer = (node: string): Operation => ({
 
 /** Returns all return tokens, also those whose machine has just used them. */
 export function readReturnTokens(store: StoreReader): ReturnToken[] {
-  const listed = store.list(internalKey(AREA, ''));
-  const tokens = listed.kind === 'listed' ? listed.items : [];
+  const tokens = listNewest(store, internalKey(AREA, ''));
   return tokens.map(({ object }) => object as ReturnToken).filter(({ id }) => isReturnToken(id));
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { WitnessRecord } from '../data-directory/data-dir.ts';
-import { internalKey } from '../store/keys.ts';
+import { internalKey, listNewest } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 
 export const WITNESSES_PREFIX = '/skein/witnesses/';
@@ -29,8 +29,7 @@ export function witnessOfPeer(
 
 /** Returns all witnesses, sorted by name. */
 export function readWitnesses(store: Pick<StoreReader, 'list'>): readonly WitnessRecord[] {
-  const listed = store.list(WITNESSES_PREFIX);
-  return listed.kind === 'listed' ? listed.items.map(({ object }) => object as WitnessRecord) : [];
+  return listNewest(store, WITNESSES_PREFIX).map(({ object }) => object as WitnessRecord);
 }
 
 /** Returns the addresses at which to dial a witness, the likeliest first. */

@@ -4,7 +4,7 @@
  */
 
 import type { MemberRecord } from '../data-directory/data-dir.ts';
-import { internalKey } from '../store/keys.ts';
+import { internalKey, listNewest } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 
 export const WORKERS_PREFIX = '/skein/workers/';
@@ -28,8 +28,7 @@ export function workerOfNode(
 
 /** Returns all workers, sorted by name. */
 export function readWorkers(store: Pick<StoreReader, 'list'>): readonly WorkerRecord[] {
-  const listed = store.list(WORKERS_PREFIX);
-  return listed.kind === 'listed' ? listed.items.map(({ object }) => object as WorkerRecord) : [];
+  return listNewest(store, WORKERS_PREFIX).map(({ object }) => object as WorkerRecord);
 }
 
 /**

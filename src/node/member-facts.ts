@@ -12,7 +12,7 @@ import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.
 import { readWitnesses, WITNESSES_PREFIX } from '../membership/witness-records.ts';
 import { nextStart } from '../mesh/introduction.ts';
 import type { MemberFacts } from '../mesh/relay/mesh-relay.ts';
-import { resourcePrefix } from '../store/keys.ts';
+import { listNewest, resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { Zones } from './consensus-worker.ts';
 
@@ -42,8 +42,7 @@ export function memberFacts(
       },
     ]),
   );
-  const superseded = state.list(SUPERSEDED_PREFIX);
-  const records = superseded.kind === 'listed' ? superseded.items : [];
+  const records = listNewest(state, SUPERSEDED_PREFIX);
   const detail = cluster.clusterId;
   return {
     start: nextStart(cluster),

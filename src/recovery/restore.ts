@@ -49,7 +49,7 @@ import { loadIdentity } from '../mesh/identity.ts';
 import { ROTATION_KEY } from '../rotation/record.ts';
 import { apiEndpoint, meshAddresses } from '../settings/own-addresses.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { REPLICATED_VOLUMES_PREFIX } from '../store/keys.ts';
+import { listNewest, REPLICATED_VOLUMES_PREFIX } from '../store/keys.ts';
 import { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
 import { type OpenBackup, openBackup } from './backup-file.ts';
@@ -301,13 +301,13 @@ function omitOldNodes(state: StoreState, nodeName: string, { keepsPods = true })
   const lost: string[] = [];
   let pods = 0;
   const remove = (key: string): void => void operations.push({ op: 'delete', key });
-  for (const { key } of itemsOf(state, NODES_PREFIX)) {
+  for (const { key } of listNewest(state, NODES_PREFIX)) {
     const name = key.slice(key.lastIndexOf('/') + 1);
     if (name === nodeName) continue;
     nodes.push(name);
     remove(key);
   }
-  for (const { key, object } of itemsOf(state, PODS_PREFIX)) {
+  for (const { key, object } of listNewest(state, PODS_PREFIX)) {
     const { metadata, spec } = object as Pod;
     if (spec?.nodeName === undefined || (keepsPods && spec.nodeName === nodeName)) continue;
     pods++;
@@ -337,11 +337,6 @@ function replaceMembers(state: StoreState, self: MemberRecord): Operation[] {
 
 function deleteAll(state: StoreState, prefixes: readonly string[]): Operation[] {
   return prefixes.flatMap((prefix) =>
-    itemsOf(state, prefix).map(({ key }) => ({ op: 'delete', key }) as const),
+    listNewest(state, prefix).map(({ key }) => ({ op: 'delete', key }) as const),
   );
-}
-
-function itemsOf(state: StoreState, prefix: string) {
-  const listed = state.list(prefix);
-  return listed.kind === 'listed' ? listed.items : [];
 }

@@ -7,6 +7,7 @@ import { shareDataDir } from '../data-directory/data-dir.ts';
 import { readRefusal, refusalPath } from '../data-directory/refusal-file.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { readMembers } from '../membership/members.ts';
+import { listNewest } from '../store/keys.ts';
 import type { StoreState } from '../store/state.ts';
 import {
   type LogStanding,
@@ -100,8 +101,7 @@ async function reportOn(root: string, node: OfflineNode): Promise<DataDirReport>
 
 /** Throws data-damaged if an object is not valid JSON. */
 function refuseGarbage(state: StoreState): void {
-  const listed = state.list('/');
-  for (const { key, bytes } of listed.kind === 'listed' ? listed.items : []) {
+  for (const { key, bytes } of listNewest(state, '/')) {
     try {
       JSON.parse(bytes.toString('utf8'));
     } catch (cause) {

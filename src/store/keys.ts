@@ -4,7 +4,7 @@
  * one namespace never matches another that begins with the same letters.
  */
 
-import type { Check, Key, StoredObject } from './types.ts';
+import type { Check, Key, StoredObject, StoreReader } from './types.ts';
 
 /** Identifies one object; `group` is empty for the core group, `namespace` for cluster scope. */
 export type ObjectName = {
@@ -43,6 +43,15 @@ export function internalKey(area: string, name: string): Key {
 /** Returns the check that `key` is still as it was `found`, or still absent. */
 export function checkUnchanged(key: Key, found: StoredObject | undefined): Check {
   return found ? { key, is: 'at', revision: found.revision } : { key, is: 'absent' };
+}
+
+/** The newest objects under `prefix`, in key order. Only a list of a past revision can fail. */
+export function listNewest(
+  store: Pick<StoreReader, 'list'>,
+  prefix: string,
+): readonly StoredObject[] {
+  const listed = store.list(prefix);
+  return listed.kind === 'listed' ? listed.items : [];
 }
 
 /** Parses a key (`group` is empty for core); undefined if it is malformed. */

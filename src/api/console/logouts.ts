@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { INTERNAL_PREFIX, internalKey } from '../../store/keys.ts';
+import { INTERNAL_PREFIX, internalKey, listNewest } from '../../store/keys.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { conflict } from '../status.ts';
 import type { Grant } from './grants.ts';
@@ -42,8 +42,7 @@ export async function recordLogout({ store, clock }: Components, user: string, g
     await store.readBarrier();
     const nowMs = clock.nowMs();
     const own = store.get(key);
-    const listed = store.list(`${INTERNAL_PREFIX}${AREA}/`);
-    const expired = (listed.kind === 'listed' ? listed.items : [])
+    const expired = listNewest(store, `${INTERNAL_PREFIX}${AREA}/`)
       .filter((one) => one.key !== key && logoutsIn(one).expiresAtMs <= nowMs)
       .slice(0, REMOVALS_MAX);
     const value = Buffer.from(JSON.stringify(withLogout(logoutsIn(own), grant, nowMs)));

@@ -7,7 +7,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { CustomResourceDefinition } from '../../resources/generated/kinds.ts';
-import { resourcePrefix } from '../../store/keys.ts';
+import { listNewest, resourcePrefix } from '../../store/keys.ts';
 import type { Key, StoredObject, StoreReader } from '../../store/types.ts';
 
 /** Key prefix of definitions. */
@@ -33,8 +33,7 @@ export function outlineOf(item: StoredObject): DefinitionOutline {
 
 /** The outlines of all definitions, by name. */
 export function definitionOutlines(store: Pick<StoreReader, 'list'>): DefinitionOutline[] {
-  const listed = store.list(DEFINITIONS);
-  return listed.kind === 'listed' ? listed.items.map(outlineOf) : [];
+  return listNewest(store, DEFINITIONS).map(outlineOf);
 }
 
 /**

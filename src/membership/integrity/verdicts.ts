@@ -1,7 +1,7 @@
 /** What the cluster has found wrong with a member's data: records in the store, and their texts. */
 
 import type { WitnessRecord } from '../../data-directory/data-dir.ts';
-import { internalKey } from '../../store/keys.ts';
+import { internalKey, listNewest } from '../../store/keys.ts';
 import type { Store, StoreReader } from '../../store/types.ts';
 import { memberOfPeer, putRecord } from '../members.ts';
 import { witnessOfPeer } from '../witness-records.ts';
@@ -97,6 +97,5 @@ export function refusalOfNode(
 }
 
 function storedVerdicts(store: StoreReader): Verdict[] {
-  const listed = store.list(VERDICTS_PREFIX);
-  return listed.kind === 'listed' ? listed.items.map(({ object }) => object as Verdict) : [];
+  return listNewest(store, VERDICTS_PREFIX).map(({ object }) => object as Verdict);
 }

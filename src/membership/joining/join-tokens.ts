@@ -6,7 +6,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import type { Clock } from '../../lib/clock.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
-import { internalKey } from '../../store/keys.ts';
+import { internalKey, listNewest } from '../../store/keys.ts';
 import type { Check, Operation, Store, StoreReader } from '../../store/types.ts';
 
 const AREA = 'join-tokens';
@@ -72,8 +72,7 @@ function isValid({ createdAtMs, expiresAtMs }: TokenRecord, nowMs: number): bool
 }
 
 function readTokens(store: StoreReader): TokenRecord[] {
-  const listed = store.list(JOIN_TOKENS_PREFIX);
-  return listed.kind === 'listed' ? listed.items.map((item) => item.object as TokenRecord) : [];
+  return listNewest(store, JOIN_TOKENS_PREFIX).map((item) => item.object as TokenRecord);
 }
 
 /** Returns the secret of a valid token, or undefined. */

@@ -1,7 +1,7 @@
 /** What every replica says about returns, from the store: lost writes, and a second recovery. */
 
 import { awaitedReturns, type ReturnToken } from '../../membership/return-offer.ts';
-import { internalKey } from '../../store/keys.ts';
+import { internalKey, listNewest } from '../../store/keys.ts';
 import type { Store, StoreReader } from '../../store/types.ts';
 
 /** Stays in the store until `skein lost-writes --dismiss`. */
@@ -27,7 +27,7 @@ export function returnFindings(store: StoreReader) {
   const rivals = awaitedReturns(store).filter(({ rival }) => rival !== undefined);
   return [
     ...rivals.map((token) => ({ check: 'recovery', why: describeRival(token) })),
-    ...listRecords(store).map(({ object }) => ({
+    ...listNewest(store, PREFIX).map(({ object }) => ({
       check: AREA,
       why: undefined,
       note: describeLostWrites(object as LostWritesRecord),
@@ -54,12 +54,7 @@ export function describeRival({ former: { node }, rival }: ReturnToken): string 
 /** Deletes the records; the files stay. Returns their number. */
 export async function dismissLostWrites(store: Store): Promise<number> {
   await store.readBarrier();
-  const operations = listRecords(store).map(({ key }) => ({ op: 'delete', key }) as const);
+  const operations = listNewest(store, PREFIX).map(({ key }) => ({ op: 'delete', key }) as const);
   if (operations.length > 0) await store.transact({ checks: [], operations });
   return operations.length;
-}
-
-function listRecords(store: StoreReader) {
-  const listed = store.list(PREFIX);
-  return listed.kind === 'listed' ? listed.items : [];
 }

@@ -1,6 +1,7 @@
 /** Flattens the listeners of a port, with their routes, into a socket of the model. */
 
 import { formatKey, keyOf } from '../../../../src/client/keys.ts';
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { HostPattern, Rule, ServerName, Socket, VirtualHost } from '../model.ts';
 import { coveringPatterns } from '../precedence.ts';
@@ -106,9 +107,7 @@ function* sortRules(routes: readonly Route[], listener: Listener): Steps<Rule[]>
   const byRank = new Map<Rank, Rule[]>();
   for (const route of routes) {
     for (const { rule, rank } of route.rules) {
-      const tied = byRank.get(rank) ?? [];
-      tied.push(ruleAt(listener, rule));
-      byRank.set(rank, tied);
+      appendTo(byRank, rank, ruleAt(listener, rule));
       if (endsStep()) yield;
     }
   }

@@ -6,6 +6,7 @@
  */
 
 import { formatKey } from '../../../../src/client/keys.ts';
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { howToShare } from '../../../../src/resources/networking/share-with.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
@@ -55,7 +56,7 @@ export class Objections {
     const apart = yield* usesOf(gateways, routes, (one) => !one.refused && !isSharing(one));
     const all = new Set<Holding | undefined>();
     for (const holding of yield* holdingsOf(apart)) {
-      addTo(objections.#apart, holding.name.value, holding);
+      appendTo(objections.#apart, holding.name.value, holding);
       all.add(holding);
     }
     for (const { name } of [...uses, ...ingresses.uses]) {
@@ -64,7 +65,7 @@ export class Objections {
     }
     for (const holding of all) {
       if (holding?.name.kind === 'host')
-        addTo(objections.#covered, wildcardOf(holding.name.value), holding);
+        appendTo(objections.#covered, wildcardOf(holding.name.value), holding);
       if (endsStep()) yield;
     }
     return objections;
@@ -95,10 +96,4 @@ export class Objections {
     }
     return undefined;
   }
-}
-
-function addTo(lists: Map<string, Holding[]>, key: string, holding: Holding): void {
-  const list = lists.get(key) ?? [];
-  list.push(holding);
-  lists.set(key, list);
 }

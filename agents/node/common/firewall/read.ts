@@ -1,6 +1,7 @@
 /** Reads the input and forward chains of other programs, from nftables and both kinds of iptables. */
 
 import { readFile } from 'node:fs/promises';
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { endsStep, runYielding, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { IpFamily } from '../../../../src/lib/ip.ts';
@@ -86,7 +87,7 @@ function* parseIptables(
     );
     // A target such as LOG is like a chain without rules.
     const action = ACTIONS[target.toLowerCase()] ?? { chain: target, isGoto: how === 'g' };
-    append(chains, name, { matches, action });
+    appendTo(chains, name, { matches, action });
   }
   const isUfw = chains.has('ufw-before-input') || chains.has('ufw6-before-input');
   return HOOKS.map((hook) => {
@@ -100,7 +101,7 @@ function* parseNftables(objects: readonly NftObject[], family: IpFamily): Steps<
   const chains = new Map<string, Rule[]>();
   for (const { rule } of objects) {
     for (const one of rulesOf((rule?.['expr'] ?? []) as Json[], family))
-      append(chains, `${rule?.['chain']}`, one);
+      appendTo(chains, `${rule?.['chain']}`, one);
     if (endsStep()) yield;
   }
   if (objects.some(({ table }) => `${table?.['flags']}`.includes('dormant'))) return [];
@@ -168,10 +169,4 @@ function valuesOf(value: unknown): string[] {
   };
   if (set !== undefined) return valuesOf(set);
   return [range?.join('-') ?? (prefix ? `${prefix['addr']}/${prefix['len']}` : '@')];
-}
-
-function append(chains: Map<string, Rule[]>, name: string, rule: Rule): void {
-  const rules = chains.get(name) ?? [];
-  rules.push(rule);
-  chains.set(name, rules);
 }

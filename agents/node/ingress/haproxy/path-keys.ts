@@ -3,6 +3,7 @@
  * HAProxy looks up in a tree. A request is the hexadecimal path followed by `$`.
  */
 
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { PathMatch, Rule } from '../../../common/routing/model.ts';
 import { hex } from './names.ts';
@@ -27,9 +28,7 @@ export function* candidatesByKey(rules: readonly Rule[]): Steps<Map<string, Rule
   const own = new Map<string, Ranked[]>();
   for (const [rank, rule] of rules.entries()) {
     for (const key of keysOf(rule.path)) {
-      const others = own.get(key) ?? [];
-      others.push({ rank, rule });
-      own.set(key, others);
+      appendTo(own, key, { rank, rule });
     }
     if (endsStep()) yield;
   }

@@ -3,6 +3,7 @@
  * log shippers and monitors read the io.kubernetes ones from Docker.
  */
 
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import type { ContainerSummary } from '../ports.ts';
 
 export const LABEL = {
@@ -63,9 +64,7 @@ export function groupByUid(
   for (const container of containers) {
     const uid = ownedBy(container.labels)?.podUid;
     if (uid === undefined) continue;
-    const group = groups.get(uid) ?? [];
-    group.push(container);
-    groups.set(uid, group);
+    appendTo(groups, uid, container);
   }
   return groups;
 }

@@ -22,6 +22,7 @@ import type {
   Warning,
 } from '../../../../agents/common/routing/translation.ts';
 import { keyOf, parseKey } from '../../../client/keys.ts';
+import { appendTo } from '../../../lib/append-to.ts';
 import { collect, endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { World } from '../common/explainer.ts';
@@ -110,9 +111,7 @@ function* indexTranslation(
       const share = shareOf(placed.rule.source);
       share.rules.push(placed);
       share.sockets.add(socket);
-      const neighbours = hosts.get(placed.host) ?? [];
-      neighbours.push(placed);
-      hosts.set(placed.host, neighbours);
+      appendTo(hosts, placed.host, placed);
       if (endsStep()) yield;
     }
   }

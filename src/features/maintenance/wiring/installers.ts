@@ -8,6 +8,7 @@ import { hasCode, SkeinError } from '../../../lib/errors.ts';
 import { peerOfNode } from '../../../membership/members.ts';
 import { witnessOfName } from '../../../membership/witness-records.ts';
 import { remoteBlobs, servePackages } from '../../../mesh/blob-stream.ts';
+import { listNewest } from '../../../store/keys.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import type { Installer } from '../node/upgrades/installer.ts';
 import { INSTALLER_ORDER, type InstallerOrder, type Installers } from '../protocol/installer.ts';
@@ -55,8 +56,7 @@ export function serveInstaller(host: NodeBasics & Pick<NodeHost, 'orders'>): Con
 /** The end of a hub's own Upgrade must not delete a package that its sites have yet to fetch. */
 function sparingBundles(order: InstallerOrder, store: StoreReader): InstallerOrder {
   if (order.action !== 'release') return order;
-  const listed = store.list(BUNDLES_PREFIX);
-  const bundles = listed.kind === 'listed' ? listed.items : [];
+  const bundles = listNewest(store, BUNDLES_PREFIX);
   const isCarried = (digest: string) => bundles.some(({ bytes }) => bytes.includes(digest));
   return { ...order, digests: order.digests.filter((digest) => !isCarried(digest)) };
 }

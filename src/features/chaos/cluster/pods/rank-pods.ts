@@ -1,5 +1,6 @@
 /** Puts the candidates of a selector into the order in which they are chosen. Pure. */
 
+import { appendTo } from '../../../../lib/append-to.ts';
 import { endsStep, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import type { Mode } from '../../kinds/selector.ts';
@@ -45,9 +46,7 @@ export function countWanted({ mode, value }: Mode, count: number, seed: string):
 export function* rankCandidates(all: readonly Candidate[], seed: string): Steps<Candidate[]> {
   const byNode = new Map<string, Candidate[]>();
   for (const candidate of all) {
-    const group = byNode.get(candidate.nodeName) ?? [];
-    byNode.set(candidate.nodeName, group);
-    group.push(candidate);
+    appendTo(byNode, candidate.nodeName, candidate);
     if (endsStep()) yield;
   }
   let best: { readonly candidate: Candidate; readonly rank: number }[] = [];
