@@ -359,14 +359,8 @@ class Channel {
     this.#queuedBytes = 0;
     this.#lingering.clear();
     this.#acknowledged = undefined;
-    const waitMs = backoffMs(
-      this.#failures++,
-      {
-        initialMs: 20,
-        maxMs: this.#options.reconnectMaxMs,
-      },
-      random,
-    );
+    const backoff = { initialMs: 20, maxMs: this.#options.reconnectMaxMs };
+    const waitMs = backoffMs(this.#failures++, backoff, random);
     logger.debug({ peer: this.#peer, reason: messageOf(error), waitMs }, 'a peer is unreachable');
     this.#pause = clock.after(waitMs, () => {
       this.#pause = undefined;

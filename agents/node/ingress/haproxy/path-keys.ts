@@ -27,9 +27,7 @@ type Ranked = { readonly rank: number; readonly rule: Rule };
 export function* candidatesByKey(rules: readonly Rule[]): Steps<Map<string, Rule[]> | undefined> {
   const own = new Map<string, Ranked[]>();
   for (const [rank, rule] of rules.entries()) {
-    for (const key of keysOf(rule.path)) {
-      appendTo(own, key, { rank, rule });
-    }
+    for (const key of keysOf(rule.path)) appendTo(own, key, { rank, rule });
     if (endsStep()) yield;
   }
   const result = new Map<string, Rule[]>();
