@@ -1,6 +1,4 @@
 /** What other features may import: the fleet reports when a site was last backed up. */
 
-export type { BackupSchedule } from './kinds/backup-schedule.ts';
-
 /** The name of the definition, by which clients address the kind. */
 export const BACKUP_SCHEDULES = 'backupschedules.skein.io';

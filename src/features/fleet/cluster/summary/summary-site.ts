@@ -1,9 +1,9 @@
 /** A site's part: checks its cluster, and reports what has changed. */
 
-import type { Client, KindName } from '../../../../client/types.ts';
+import type { Client } from '../../../../client/types.ts';
 import { sleep } from '../../../../lib/async.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { BACKUP_SCHEDULES, type BackupSchedule } from '../../../backups/index.ts';
+import { BACKUP_SCHEDULES } from '../../../backups/index.ts';
 import type { HubSpec } from '../../kinds/hub.ts';
 import { SUMMARY_REPORT } from '../../kinds/summary.ts';
 import type { SiteContext } from '../common/context.ts';
@@ -63,9 +63,7 @@ async function observe(
 
 async function backupTimes(client: Client, signal: AbortSignal): Promise<string[]> {
   if (!client.definitionOutlines().get({ name: BACKUP_SCHEDULES })) return [];
-  const schedules = client.informer(BACKUP_SCHEDULES as KindName);
+  const schedules = client.informer(BACKUP_SCHEDULES);
   await schedules.whenSynced(signal);
-  return (schedules.list() as unknown as BackupSchedule[]).flatMap(
-    ({ status }) => status?.lastSuccessfulTime ?? [],
-  );
+  return schedules.list().flatMap(({ status }) => status?.lastSuccessfulTime ?? []);
 }
