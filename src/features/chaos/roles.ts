@@ -1,6 +1,7 @@
 /** The RBAC rules of this feature's controllers, by their accounts. */
 
 import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+import { LEASE_RULES } from '../../extension/disruption/rules.ts';
 
 export const ROLES = {
   'chaos-controller': `
@@ -17,6 +18,7 @@ export const ROLES = {
     read custom.metrics.k8s.io,external.metrics.k8s.io *
     read discovery.k8s.io endpointslices
     read policy poddisruptionbudgets
+    ${LEASE_RULES}
     ${EVENTS}`,
   // The companion that keeps the lease of a NodeChaos. Its token leaves the replicas.
   'chaos-stand-in': 'get skein.io injections',

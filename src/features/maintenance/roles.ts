@@ -1,6 +1,7 @@
 /** The RBAC rules of this feature's controllers, by their accounts. */
 
 import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+import { LEASE_RULES } from '../../extension/disruption/rules.ts';
 
 export const ROLES = {
   'upgrade-controller': `
@@ -10,13 +11,15 @@ export const ROLES = {
     list,watch skein.io upgradekeys
     list,watch,patch core nodes
     list,watch core pods
+    ${LEASE_RULES}
     ${EVENTS}`,
   'reboot-controller': `
     list,watch apiextensions.k8s.io customresourcedefinitions
-    list,watch skein.io rebootpolicies,replicatedvolumes,upgrades
+    list,watch skein.io rebootpolicies
     update skein.io rebootpolicies/status
     list,watch,patch core nodes
     list,watch core pods
     create core pods/eviction
+    ${LEASE_RULES}
     ${EVENTS}`,
 };

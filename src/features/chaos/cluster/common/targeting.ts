@@ -63,6 +63,8 @@ export interface Targeting<Spec = unknown> {
     experiment: Experiment<Spec>,
     due: { readonly record: ExperimentRecordSpec; readonly nodes: readonly string[] },
   ): Promise<Instructions>;
+  /** Frees what ended experiments hold, after each reconcile. True asks for another call soon. */
+  release?(context: ControllerContext): Promise<boolean>;
   /** Hits the targets that have no node. A new leader may repeat the call, which must do no harm. */
   carryOut?(
     context: ControllerContext,

@@ -21,6 +21,8 @@ import type { Targeting } from '../common/targeting.ts';
 import { type Run, reconcileExperiment } from './reconcile-experiment.ts';
 import { RunTimers } from './run-timers.ts';
 
+const RELEASE_AGAIN_MS = 2000;
+
 /** Carries out the experiments of `targeting.kind` until the context's signal fires. */
 export async function runExperiments(
   context: ControllerContext,
@@ -65,7 +67,13 @@ export async function runExperiments(
     // An abandoned call could overlap the next, and order what that one has counted as done.
     timeoutMs: 'none',
     watches: [{ kind: definition, keys: OWN_KEY }, injectionWatch(kind), recordWatch(kind)],
-    reconcile,
+    async reconcile(key) {
+      const result = await reconcile(key);
+      const isHolding = await targeting.release?.(context);
+      if (!isHolding) return result;
+      const afterMs = result.kind === 'again' ? result.afterMs : Infinity;
+      return { kind: 'again', afterMs: Math.min(afterMs, RELEASE_AGAIN_MS) };
+    },
   });
   const stopWatching = targeting.watch(context, (isConcerned) => {
     for (const [key, { experiment, timers }] of runs) {

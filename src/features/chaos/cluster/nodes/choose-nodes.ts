@@ -1,8 +1,16 @@
-/** Chooses the nodes of a NodeChaos, unless that would cost the quorum. Pure. */
+/** Chooses the nodes of a NodeChaos, among those that the disruption lease would grant. Pure. */
 
+import {
+  type Claim,
+  decideClaim,
+  type Situation,
+  spareVotes,
+} from '../../../../extension/disruption/decide-claim.ts';
+import { impactOf } from '../../../../extension/disruption/traces.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import type { Obstacle } from '../../kinds/experiment-record.ts';
 import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
+import type { Experiment } from '../../kinds/status.ts';
 import { rankOf } from '../common/targeting.ts';
 import { countWanted, TARGETS_MAX } from '../pods/rank-pods.ts';
 
@@ -13,23 +21,9 @@ export type NodeFacts = {
   readonly isLost: boolean;
 };
 
-/** By the names of nodes and witnesses. */
-export type Voters = {
-  readonly leader: string;
-  /** Each needs a majority. There are two while the voters change. */
-  readonly groups: readonly (readonly string[])[];
-  /** Those that do not answer the leader. */
-  readonly down: readonly string[];
-};
+export type NodeWorld = Situation & { readonly nodes: readonly NodeFacts[] };
 
-/** Another experiment's hold on a node. */
-export type Occupant = { readonly experiment: string; readonly takesVote: boolean };
-
-export type NodeWorld = {
-  readonly nodes: readonly NodeFacts[];
-  readonly voters: Voters;
-  readonly occupants: ReadonlyMap<string, Occupant>;
-};
+type NodeChaos = Pick<Experiment<NodeChaosSpec>, 'metadata' | 'spec'>;
 
 export type NodeChoice =
   | { readonly nodes: readonly string[]; readonly blocked?: undefined }
@@ -37,13 +31,18 @@ export type NodeChoice =
 
 const ZONE = 'topology.kubernetes.io/zone';
 
-/** True if the fault may keep its node from voting. Raft does not use the wall clock. */
-export function takesVote({ action, process }: NodeChaosSpec): boolean {
-  return process !== 'docker' && action !== 'drain' && action !== 'clock-shift';
+/** What an experiment on these nodes asks of the disruption lease. */
+export function claimOf(
+  { metadata: { name, uid }, spec }: NodeChaos,
+  nodes: readonly string[],
+): Claim {
+  const care = spec.allowQuorumLoss ? 'reckless' : 'experiment';
+  return { holder: { kind: 'NodeChaos', name, uid }, nodes, ...impactOf(spec), care };
 }
 
 /** Returns as many nodes as the mode asks for, or why there are fewer. */
-export function chooseNodes(spec: NodeChaosSpec, seed: string, world: NodeWorld): NodeChoice {
+export function chooseNodes(experiment: NodeChaos, seed: string, world: NodeWorld): NodeChoice {
+  const { spec } = experiment;
   const matches = matchesOf(spec, seed, world);
   if (!Array.isArray(matches)) return { blocked: matches };
   const count = spec.target.role === 'minority' ? minorityOf(spec, world) : matches.length;
@@ -55,18 +54,13 @@ export function chooseNodes(spec: NodeChaosSpec, seed: string, world: NodeWorld)
   const nodes: string[] = [];
   let first: Obstacle | undefined;
   for (const name of matches) {
-    const obstacle = whyOccupied(name, world) ?? whyQuorumLost(spec, [...nodes, name], world);
+    const obstacle = whyRefused(claimOf(experiment, [...nodes, name]), world);
     first ??= obstacle;
     if (obstacle === undefined && nodes.push(name) === wanted) return { nodes };
   }
   return {
     blocked: first ?? noTargets(`only ${nodes.length} of the voters are nodes that are up`),
   };
-}
-
-/** True if no majority is left without the targets and the voters that are absent already. */
-export function costsQuorum(targets: readonly string[], world: NodeWorld): boolean {
-  return spareOf(world.voters.groups, new Set([...absentVoters(world).keys(), ...targets])) < 0;
 }
 
 /** The candidates in the order in which they are chosen. */
@@ -78,7 +72,7 @@ function matchesOf(
   const up = nodes.filter(({ name, isLost }) => !isLost && !voters.down.includes(name));
   const missing = target.nodes?.find((wanted) => !up.some(({ name }) => name === wanted));
   if (missing !== undefined) return noTargets(`node ${missing} does not exist or is down`);
-  if (target.role === 'minority' && spareOf(voters.groups, new Set()) === 0) {
+  if (target.role === 'minority' && voters.groups.some(({ length }) => length < 3)) {
     return noTargets('a cluster with fewer than three voters has no minority');
   }
   const isMatch = ({ name, labels }: NodeFacts): boolean => {
@@ -99,53 +93,25 @@ function matchesOf(
 
 /** At least one, so that the guard says why there is none to spare. */
 function minorityOf(spec: NodeChaosSpec, world: NodeWorld): number {
-  const absent = isGuarded(spec) ? absentVoters(world).keys() : [];
-  return Math.max(1, spareOf(world.voters.groups, new Set(absent)));
+  const isGuarded = impactOf(spec).stops.includes('vote') && !spec.allowQuorumLoss;
+  return Math.max(
+    1,
+    spareVotes(isGuarded ? world : { voters: { ...world.voters, down: [] }, holds: [] }),
+  );
 }
 
-const isGuarded = (spec: NodeChaosSpec): boolean => takesVote(spec) && !spec.allowQuorumLoss;
-
-/** How many more voters may fail; negative if the quorum is lost. */
-function spareOf(groups: Voters['groups'], absent: ReadonlySet<string>): number {
-  const spare = (group: readonly string[]) =>
-    group.filter((name) => !absent.has(name)).length - majorityOf(group);
-  return Math.min(...groups.map(spare));
-}
-
-const majorityOf = (group: readonly string[]): number => Math.floor(group.length / 2) + 1;
-
-/** The voters that cannot be counted on, each with the reason. */
-function absentVoters({ voters, occupants }: NodeWorld): Map<string, string> {
-  const absent = new Map(voters.down.map((name) => [name, `${name} is down`]));
-  for (const name of voters.groups.flat()) {
-    const occupant = occupants.get(name);
-    if (occupant?.takesVote) absent.set(name, `${name} is hit by NodeChaos ${occupant.experiment}`);
-  }
-  return absent;
-}
-
-function whyOccupied(name: string, { occupants }: NodeWorld): Obstacle | undefined {
-  const other = occupants.get(name)?.experiment;
-  if (other === undefined) return undefined;
-  const message = `Node ${name} is hit by NodeChaos ${other}, and has one at a time: wait for that one, or delete it.`;
-  return { reason: 'NodeBusy', message };
-}
-
-function whyQuorumLost(
-  spec: NodeChaosSpec,
-  targets: readonly string[],
-  world: NodeWorld,
-): Obstacle | undefined {
-  if (!isGuarded(spec)) return undefined;
-  const absent = absentVoters(world);
-  const lost = new Set([...absent.keys(), ...targets]);
-  const group = world.voters.groups.find((one) => spareOf([one], lost) < 0);
-  if (group === undefined) return undefined;
-  const hit = targets.filter((name) => group.includes(name)).sort();
-  const besides = absent.size === 0 ? '' : ` (${[...absent.values()].join(', ')})`;
-  const left = `${group.filter((name) => !lost.has(name)).length} of ${group.length} voters`;
-  const message = `Hitting ${hit.join(', ')} would leave ${left}${besides}, and the quorum needs ${majorityOf(group)}; spec.allowQuorumLoss: true overrides this.`;
-  return { reason: 'Quorum', message };
+function whyRefused(claim: Claim, world: NodeWorld): Obstacle | undefined {
+  const refusal = decideClaim(claim, world);
+  if (refusal === undefined) return undefined;
+  const { reason, message, holder } = refusal;
+  const wait =
+    holder?.kind === 'NodeChaos' ? 'wait for that one, or delete it' : 'wait for that one';
+  if (reason === 'NodeBusy')
+    return { reason, message: `Node ${message}, and has one at a time: ${wait}.` };
+  if (reason !== 'Quorum') return { reason, message: `It waits: ${message}.` };
+  const hit = claim.nodes.filter((name) => world.voters.groups.flat().includes(name)).sort();
+  const remedy = holder ? wait : 'spec.allowQuorumLoss: true overrides this';
+  return { reason, message: `Hitting ${hit.join(', ')} would leave ${message}; ${remedy}.` };
 }
 
 function noTargets(why: string): Obstacle {

@@ -9,31 +9,35 @@ import {
 import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import { addSelectorIndex } from '../../../../../agents/cluster/common/selector-index.ts';
 import type { Client } from '../../../../client/types.ts';
+import { spareVotes } from '../../../../extension/disruption/decide-claim.ts';
+import type { Hold } from '../../../../extension/disruption/holds.ts';
+import {
+  type Observed,
+  observeLease,
+  release,
+  take,
+} from '../../../../extension/disruption/lease.ts';
 import type { Timer } from '../../../../lib/clock.ts';
 import { runInSharedBudget, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { ExperimentRecordSpec, Obstacle } from '../../kinds/experiment-record.ts';
-import { CHAOS_KINDS } from '../../kinds/kinds.ts';
+import { CHAOS_KINDS, isPaused } from '../../kinds/kinds.ts';
 import { durationMsOf, ignoresBudgets, takesPods } from '../../kinds/node-chaos.ts';
 import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
 import type { Experiment } from '../../kinds/status.ts';
-import { injectionsOfKind, recordsOfKind } from '../common/injections.ts';
+import { injectionsOfKind, recordsOf } from '../common/injections.ts';
 import type { Choice, ChoiceRequest, Instructions, Targeting } from '../common/targeting.ts';
 import { BudgetGuard } from '../pods/budget-guard.ts';
 import {
   chooseNodes,
-  costsQuorum,
+  claimOf,
   type NodeChoice,
   type NodeFacts,
   type NodeWorld,
-  type Occupant,
-  takesVote,
 } from './choose-nodes.ts';
 import { nodeOrderOf } from './node-order.ts';
 import type { NodeChaosPorts } from './ports.ts';
 
-type Occupants = Map<string, Occupant & { readonly takesPods: boolean }>;
-type World = Omit<NodeWorld, 'occupants'> & { readonly occupants: Occupants };
 type Due = {
   readonly experiment: Experiment<NodeChaosSpec>;
   readonly record: ExperimentRecordSpec;
@@ -82,6 +86,8 @@ export function nodeTargeting(ports: NodeChaosPorts): Targeting<NodeChaosSpec> {
       if (instructions.blocked) retry();
       return instructions;
     },
+    release: (context) =>
+      release({ ...context, ports }, 'NodeChaos', (hold) => hasReported(context.client, hold)),
   };
 }
 
@@ -90,7 +96,7 @@ async function choose(
   ports: NodeChaosPorts,
   { experiment, seed }: ChoiceRequest<NodeChaosSpec>,
 ): Promise<Choice> {
-  const world = await observe(context, ports, []);
+  const world = await observe(context, ports);
   const choice = await chooseGuarded(context, { experiment, seed }, world);
   if (choice.blocked) return { targets: [], blocked: choice.blocked };
   return { targets: choice.nodes.map((name) => ({ id: name, selectorKey: '.', nodeName: name })) };
@@ -105,40 +111,37 @@ async function instruct(
   const { client } = context;
   const { spec } = experiment;
   const order = spec.action !== 'drain' && (await nodeOrderOf({ client, ports }, spec, record));
-  const world = await observe(context, ports, nodes);
+  const world = await observe(context, ports);
   const named = { ...experiment, spec: { ...spec, mode: 'all', target: { nodes } } } as const;
   const { blocked } = await chooseGuarded(context, { experiment: named, seed: '' }, world);
   if (blocked) return { blocked };
+  const claim = claimOf(experiment, nodes);
+  await take({ ...context, ports }, claim, world);
   const outlastsSilence =
-    spec.allowQuorumLoss === true && takesVote(spec) && costsQuorum(nodes, world);
+    claim.care === 'reckless' && claim.stops.includes('vote') && spareVotes(world, nodes) < 0;
   return order ? { nodeOrder: { ...order, outlastsSilence } } : {};
 }
 
-/** `own` are nodes that the asking experiment has chosen and not hit. They count as free. */
 async function observe(
   context: ControllerContext,
   ports: NodeChaosPorts,
-  own: readonly string[],
-): Promise<World> {
+): Promise<NodeWorld & Observed> {
   const { client, signal } = context;
   for (const read of ['Node', 'Pod', 'PodDisruptionBudget'] as const) {
     await client.informer(read).whenIndexed(signal);
   }
-  // In this order: a voter whose experiment ends in between is counted as one or the other.
-  const occupants = occupantsOf(client);
-  for (const name of own) occupants.delete(name);
-  const voters = await ports.observeVoters();
-  return { nodes: await runInSharedBudget(context, nodeFactsOf(client)), voters, occupants };
+  const situation = await observeLease({ ...context, ports });
+  return { ...situation, nodes: await runInSharedBudget(context, nodeFactsOf(client)) };
 }
 
 async function chooseGuarded(
   context: ControllerContext,
   { experiment, seed }: Omit<ChoiceRequest<NodeChaosSpec>, 'chosen'>,
-  world: World,
+  world: NodeWorld,
 ): Promise<NodeChoice> {
-  const choice = chooseNodes(experiment.spec, seed, world);
+  const choice = chooseNodes(experiment, seed, world);
   if (choice.blocked || !takesPods(experiment.spec) || ignoresBudgets(experiment)) return choice;
-  const steps = whyBudgetBreaks(context.client, choice.nodes, world.occupants);
+  const steps = whyBudgetBreaks(context.client, choice.nodes);
   const blocked = await runInSharedBudget(context, steps);
   return blocked ? { blocked } : choice;
 }
@@ -154,34 +157,22 @@ function* nodeFactsOf(client: Client): Steps<NodeFacts[]> {
   return facts;
 }
 
-/** The nodes that experiments have chosen and not yet left. */
-function occupantsOf(client: Client): Occupants {
-  const occupants: Occupants = new Map();
-  const occupy = (node: string, experiment: string, spec: NodeChaosSpec) =>
-    occupants.set(node, { experiment, takesVote: takesVote(spec), takesPods: takesPods(spec) });
-  for (const { spec: record } of recordsOfKind(client, 'NodeChaos')) {
-    if (record.endedAtMs !== undefined) continue;
-    const { name, uid } = record.experiment;
-    const experiment = client.informer(CHAOS_KINDS.NodeChaos).get({ name });
-    if (experiment?.metadata.uid !== uid) continue;
-    for (const { id, done } of record.targets) if (!done) occupy(id, name, experiment.spec);
-  }
-  for (const { spec, status } of injectionsOfKind(client, 'NodeChaos')) {
-    if (!status?.ended) occupy(spec.nodeName, spec.experiment.name, spec.fault as NodeChaosSpec);
-  }
-  return occupants;
+/** True if the node has ended its fault by itself. After a pause or a deletion it may still reboot. */
+function hasReported(client: Client, { holder: { name, uid }, node }: Hold): boolean {
+  const experiment = client.informer(CHAOS_KINDS.NodeChaos).get({ name });
+  if (experiment === undefined || isPaused(experiment)) return false;
+  return recordsOf(client, 'NodeChaos', name).some(
+    ({ spec }) =>
+      spec.experiment.uid === uid && spec.targets.some(({ id, done }) => id === node && done),
+  );
 }
 
-function* whyBudgetBreaks(
-  client: Client,
-  targets: readonly string[],
-  occupants: Occupants,
-): Steps<Obstacle | undefined> {
+function* whyBudgetBreaks(client: Client, targets: readonly string[]): Steps<Obstacle | undefined> {
   const pods = client.informer('Pod');
   const disrupted = new Set<string>();
-  for (const [node, occupant] of occupants) {
-    if (!occupant.takesPods) continue;
-    for (const { metadata } of podsOn(pods, node)) disrupted.add(metadata.uid ?? '');
+  for (const { spec, status } of injectionsOfKind(client, 'NodeChaos')) {
+    if (status?.ended || !takesPods(spec.fault as NodeChaosSpec)) continue;
+    for (const { metadata } of podsOn(pods, spec.nodeName)) disrupted.add(metadata.uid ?? '');
     yield;
   }
   const budgets = client.informer('PodDisruptionBudget');

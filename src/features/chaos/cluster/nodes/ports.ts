@@ -1,6 +1,6 @@
 /** What NodeChaos needs to know of the cluster beyond the API's objects. */
 
-import type { Voters } from './choose-nodes.ts';
+import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
 
 /** A node or witness, as the mesh knows it. */
 export type MeshMember = {

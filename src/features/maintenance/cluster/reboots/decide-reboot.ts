@@ -1,6 +1,8 @@
 /** Decides the next step of the cluster's reboots. Pure. */
 
 import type { RebootNote } from '../../../../../agents/common/node-maintenance.ts';
+import { type Claim, decideClaim } from '../../../../extension/disruption/decide-claim.ts';
+import { REBOOT_STOPS } from '../../../../extension/disruption/traces.ts';
 import type { NodeFacts, PolicyFacts, World } from './facts.ts';
 import type { RebootResult } from './reboot-result.ts';
 
@@ -54,6 +56,18 @@ export function standingResult({ report, result }: NodeFacts): RebootResult | un
 /** True if the node is not back in time. */
 export function isOverdue({ note, policy }: NodeFacts): boolean {
   return note?.phase === 'Rebooting' && note.ageMs >= (policy?.returnTimeoutSeconds ?? 0) * 1000;
+}
+
+/** What a node's reboot asks of the disruption lease. It stays with the policy that began it. */
+export function claimOf({ name, note, policy }: NodeFacts): Claim {
+  const holder = note ? { name: note.policy } : { name: policy?.name ?? '', uid: policy?.uid };
+  return {
+    holder: { kind: 'RebootPolicy', ...holder },
+    nodes: [name],
+    stops: REBOOT_STOPS,
+    care: 'routine',
+    isIrrevocable: note?.phase === 'Rebooting',
+  };
 }
 
 function beginAttempt(world: World): Step | undefined {
@@ -135,18 +149,21 @@ function reboot({ node, note }: Attempt, world: World): Step {
 }
 
 /** A reason to cancel a drain: it may last long, or other nodes' pods may need this node. */
-function whyUnwanted(node: NodeFacts, { nodes, busy }: World): string | undefined {
-  const other = nodes.find((one) => one !== node && (!one.isHealthy || one.note));
-  const state = other?.note ? 'is being rebooted' : 'is not healthy';
-  return node.policy?.closed ?? busy ?? (other && `node ${other.name} ${state}`);
+function whyUnwanted(node: NodeFacts, world: World): string | undefined {
+  // An Upgrade waits for a node that may have got its order, which therefore goes on.
+  const upgrade = node.note?.phase === 'Rebooting' ? undefined : world.rollOut;
+  const refusal = decideClaim(claimOf(node), world);
+  const other = world.nodes.find((one) => one !== node && !one.isHealthy);
+  return (
+    node.policy?.closed ??
+    (upgrade && `the Upgrade ${upgrade} is changing nodes`) ??
+    (refusal?.reason === 'NodeBusy' ? refusal.message : undefined) ??
+    (other && `node ${other.name} is not healthy`)
+  );
 }
 
 /** What a drain waits for. */
-function whyUnsafe({ volumeAtRisk }: NodeFacts, { voters }: World): string | undefined {
-  if (voters.down.length > 0)
-    return `${voters.down[0]}, which counts for the quorum, is down or lags`;
-  return volumeAtRisk && `the copies of the replicated volume ${volumeAtRisk} are not in sync`;
-}
+const whyUnsafe = (node: NodeFacts, world: World) => decideClaim(claimOf(node), world)?.message;
 
 function end(node: NodeFacts, reason: RebootResult['reason'], message: string): Step {
   return { kind: 'end', node, reason, message };

@@ -1,12 +1,11 @@
 /** What the decisions about reboots are made from. */
 
 import type { RebootNote } from '../../../../../agents/common/node-maintenance.ts';
+import type { Situation } from '../../../../extension/disruption/decide-claim.ts';
+import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
 import type { RebootPolicySpec } from '../../kinds/reboot-policy.ts';
 import type { RebootOrder, RebootReport } from '../../protocol/reboots.ts';
 import type { RebootResult } from './reboot-result.ts';
-
-/** By name. `down` has the voters, witnesses too, that do not follow the leader now. */
-export type Voters = { readonly leader: string; readonly down: readonly string[] };
 
 export type RebootPorts = {
   /** Rejects if the node does not answer within seconds. */
@@ -16,6 +15,7 @@ export type RebootPorts = {
 
 export type PolicyFacts = RebootPolicySpec & {
   readonly name: string;
+  readonly uid: string | undefined;
   /** Why it allows no reboot now. */
   readonly closed: string | undefined;
 };
@@ -33,14 +33,9 @@ export type NodeFacts = {
   readonly result: (RebootResult & { readonly ageMs: number }) | undefined;
   /** Those that its drain waits for, as namespace/name. */
   readonly pods: readonly string[];
-  /** A replicated volume with a copy on it that is not in sync on two nodes. */
-  readonly volumeAtRisk: string | undefined;
 };
 
-export type World = {
+export type World = Situation & {
   /** Sorted by name. */
   readonly nodes: readonly NodeFacts[];
-  readonly voters: Voters;
-  /** Other maintenance that is under way. */
-  readonly busy: string | undefined;
 };

@@ -5,42 +5,33 @@ import { leavesInDrain } from '../../../../../agents/cluster/common/drain.ts';
 import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
-import { DRAIN_ANNOTATION, rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
+import { rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
 import { TAINT_UNSCHEDULABLE, tolerates } from '../../../../../agents/common/taints.ts';
 import { sinceMs } from '../../../../../agents/common/times.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { Client } from '../../../../client/types.ts';
+import type { Situation } from '../../../../extension/disruption/decide-claim.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
-import { deletionOf } from '../../../../resources/storage/deleted-volumes.ts';
-import {
-  COPIES_WANTED,
-  copiesInSync,
-  REPLICATED_VOLUMES,
-} from '../../../../resources/storage/replicated/replicated-volume.ts';
-import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { describeWindow, isWindowOpen } from '../../kinds/maintenance-window.ts';
-import { isChangingNodes } from '../../kinds/phases.ts';
 import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboot-policy.ts';
-import { UPGRADES } from '../../kinds/upgrade.ts';
 import type { RebootReport } from '../../protocol/reboots.ts';
-import type { NodeFacts, PolicyFacts, Voters, World } from './facts.ts';
+import type { NodeFacts, PolicyFacts, World } from './facts.ts';
 import { rebootResultOf } from './reboot-result.ts';
 
-type Answers = { readonly voters: Voters; reportOf(node: string): RebootReport | undefined };
+type Answers = { readonly situation: Situation; reportOf(node: string): RebootReport | undefined };
 
 const CORDON = { key: TAINT_UNSCHEDULABLE, effect: 'NoSchedule' };
 
 /** The world, and each policy with its facts there. */
 export function observe(
   { client, clock }: ControllerContext,
-  { voters, reportOf }: Answers,
+  { situation, reportOf }: Answers,
 ): { readonly world: World; readonly policies: ReadonlyMap<RebootPolicy, PolicyFacts> } {
   const nowMs = clock.nowMs();
   const all = readPolicies(client);
   const policies = new Map(all.map((policy) => [policy, policyFacts(policy, nowMs)]));
   const nodes = client.informer('Node').list().toSorted(byName);
-  const volumesAtRisk = volumesAtRiskByNode(client);
   const factsOf = (node: Node): NodeFacts => {
     const { name } = node.metadata;
     const [policy, note, result] = [policyOf(node, all), rebootNoteOf(node), rebootResultOf(node)];
@@ -56,10 +47,9 @@ export function observe(
       note: note && { ...note, ageMs: ageOf(note.since) },
       result: result && { ...result, ageMs: ageOf(result.time) },
       pods: isDrained ? podsToDrain(client, node).map(keyOf) : [],
-      volumeAtRisk: nodes.length > 1 ? volumesAtRisk.get(name) : undefined,
     };
   };
-  return { world: { nodes: nodes.map(factsOf), voters, busy: whyBusy(client, nodes) }, policies };
+  return { world: { ...situation, nodes: nodes.map(factsOf) }, policies };
 }
 
 /** Those in force, sorted by name. */
@@ -89,32 +79,13 @@ export function podsToDrain(client: Client, node: Node): Pod[] {
   );
 }
 
-function policyFacts({ metadata: { name }, spec }: RebootPolicy, nowMs: number): PolicyFacts {
+function policyFacts({ metadata: { name, uid }, spec }: RebootPolicy, nowMs: number): PolicyFacts {
   const { window, suspend } = spec;
   const outside =
     window && !isWindowOpen(window, nowMs)
       ? `the window (${describeWindow(window)}) is closed`
       : undefined;
-  return { ...spec, name, closed: suspend ? 'spec.suspend is set' : outside };
-}
-
-function whyBusy(client: Client, nodes: readonly Node[]): string | undefined {
-  const upgrade = client.informer(UPGRADES.name).list().find(isChangingNodes);
-  if (upgrade) return `the Upgrade ${upgrade.metadata.name} is changing nodes`;
-  const drained = nodes.find(({ metadata }) => metadata.annotations?.[DRAIN_ANNOTATION]);
-  return drained && `a NodeChaos drains node ${drained.metadata.name}`;
-}
-
-function volumesAtRiskByNode(client: Client): ReadonlyMap<string, string> {
-  const atRisk = new Map<string, string>();
-  for (const volume of client.informer(REPLICATED_VOLUMES).list()) {
-    if (deletionOf(volume)) continue;
-    const { metadata, status } = volume;
-    const sound = copiesInSync(status).filter((copy) => !isFailed(copy));
-    if (!status?.isProvisioned || sound.length >= COPIES_WANTED) continue;
-    for (const { node } of status.copies) atRisk.set(node, metadata.name);
-  }
-  return atRisk;
+  return { ...spec, name, uid, closed: suspend ? 'spec.suspend is set' : outside };
 }
 
 const byName = (a: Pick<KubeObject, 'metadata'>, b: Pick<KubeObject, 'metadata'>): number =>

@@ -11,18 +11,19 @@ import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts'
 import { keyOf } from '../../../../client/keys.ts';
 import { runReconciler } from '../../../../client/reconciler.ts';
 import type { ReconcileResult } from '../../../../client/types.ts';
+import { observeLease, release, take } from '../../../../extension/disruption/lease.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboot-policy.ts';
-import { decideReboot, type Step } from './decide-reboot.ts';
+import { claimOf, decideReboot, type Step } from './decide-reboot.ts';
 import { decideStatus, REMEDIES, type Standing } from './decide-status.ts';
 import type { RebootPorts } from './facts.ts';
 import { observe, podsToDrain, policyOf, readPolicies } from './observe.ts';
-import { RESULT_ANNOTATION, type RebootResult } from './reboot-result.ts';
+import { RESULT_ANNOTATION, type RebootResult, rebootResultOf } from './reboot-result.ts';
 import { Reports } from './reports.ts';
 
-type Context = ControllerContext & { readonly reports: Reports };
+type Context = ControllerContext & { readonly reports: Reports; readonly ports: RebootPorts };
 
 const KEY = 'all';
 /** While a node is under way, and while one waits. */
@@ -30,7 +31,7 @@ const AGAIN_MS = { active: 2_000, waiting: 10_000 };
 
 /** Runs until the context's signal fires. */
 export function runReboots(controller: ControllerContext, ports: RebootPorts): Promise<void> {
-  const context = { ...controller, reports: new Reports(controller, ports) };
+  const context = { ...controller, ports, reports: new Reports(controller, ports) };
   addNodeIndex(context.client.informer('Pod'));
   return runReconciler({
     ...controller,
@@ -45,33 +46,47 @@ export function runReboots(controller: ControllerContext, ports: RebootPorts): P
         prefilter: [REBOOT_ANNOTATION],
       },
     ],
-    reconcile: () => reconcile(context, ports),
+    reconcile: () => reconcile(context),
   }).stopped;
 }
 
-async function reconcile(context: Context, ports: RebootPorts): Promise<ReconcileResult> {
+async function reconcile(context: Context): Promise<ReconcileResult> {
+  const dueMs = await advance(context);
+  const isHolding = await release(context, 'RebootPolicy', ({ node: name }) => {
+    const node = context.client.informer('Node').get({ name });
+    const result = node && rebootResultOf(node);
+    return result !== undefined && result.reason !== 'RebootCancelled';
+  });
+  const afterMs = Math.min(dueMs, isHolding ? AGAIN_MS.active : Infinity);
+  return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };
+}
+
+/** Takes one step, and returns the time until the next. */
+async function advance(context: Context): Promise<number> {
   const { client, reports, signal } = context;
   await client.informer('Pod').whenIndexed(signal);
   const askInMs = await reports.refresh();
-  const voters = await ports.observeVoters();
-  const { world, policies } = observe(context, { voters, reportOf: (name) => reports.of(name) });
+  const situation = await observeLease(context);
+  const { world, policies } = observe(context, { situation, reportOf: (name) => reports.of(name) });
   const step = decideReboot(world);
   const node = step && client.informer('Node').get({ name: step.node.name });
   if (step?.kind === 'note' && step.node.note === undefined) {
     // The report may be a period old, and a person may have rebooted the machine since.
     await reports.order(step.node.name, {});
     const isCurrent = sameStatus(reports.of(step.node.name), step.node.report);
-    if (!isCurrent) return { kind: 'again', afterMs: 0 };
+    if (!isCurrent) return 0;
   }
+  if (step?.kind === 'note' || step?.kind === 'order')
+    await take(context, claimOf(step.node), situation);
   if (step && node) await perform(context, node, step);
-  if (step?.kind === 'note' || step?.kind === 'end') return { kind: 'again', afterMs: 0 };
+  if (step?.kind === 'note' || step?.kind === 'end') return 0;
   for (const [policy, facts] of policies) {
     await recordStanding(context, policy, decideStatus(facts, world, step));
   }
-  if (policies.size === 0) return { kind: 'done' };
-  if (step?.node.note) return { kind: 'again', afterMs: AGAIN_MS.active };
+  if (policies.size === 0) return Infinity;
+  if (step?.node.note) return AGAIN_MS.active;
   const isWaiting = world.nodes.some(({ report }) => report?.isRequired);
-  return { kind: 'again', afterMs: Math.min(askInMs, isWaiting ? AGAIN_MS.waiting : Infinity) };
+  return Math.min(askInMs, isWaiting ? AGAIN_MS.waiting : Infinity);
 }
 
 async function perform(context: Context, node: Node, step: Step): Promise<void> {

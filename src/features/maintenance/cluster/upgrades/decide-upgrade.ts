@@ -134,7 +134,7 @@ function rollOut(round: Round): Step {
       return enter(status, 'Upgrading', 'it takes over from the Upgrade that has failed');
     return endRollOut({ ...round, status });
   }
-  const obstacle = obstacleToInstall(round);
+  const obstacle = obstacleToInstall(round, next.name);
   if (obstacle) return { status, note: obstacle };
   // This holds the level, and supersedes the Upgrade before.
   if (status.phase === 'Staging')

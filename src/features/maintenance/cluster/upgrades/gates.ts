@@ -1,5 +1,11 @@
 /** When a node may be restarted, which one is next, and whether it has come back healthy. Pure. */
 
+import {
+  type Claim,
+  decideClaim,
+  type Refusal,
+} from '../../../../extension/disruption/decide-claim.ts';
+import { UPGRADE_IMPACT } from '../../../../extension/disruption/traces.ts';
 import { describeWindow, isWindowOpen } from '../../kinds/maintenance-window.ts';
 import { holdsLevel } from '../../kinds/phases.ts';
 import type { NodeProgress, Upgrade } from '../../kinds/upgrade.ts';
@@ -13,14 +19,23 @@ import {
   type World,
 } from './round.ts';
 
-/** Why no installation may begin now; undefined if one may. */
-export function obstacleToInstall(round: Round): Note | undefined {
+/** What a turn asks of the disruption lease. */
+export function claimOf(
+  { metadata: { name, uid } }: Upgrade,
+  turn: Pick<NodeProgress, 'name' | 'state'>,
+): Claim {
+  const care = turn.state === 'Undoing' ? 'repair' : 'routine';
+  return { holder: { kind: 'Upgrade', name, uid }, nodes: [turn.name], ...UPGRADE_IMPACT, care };
+}
+
+/** Why the installation on `name` may not begin now; undefined if it may. */
+export function obstacleToInstall(round: Round, name: string): Note | undefined {
   const { window } = round.upgrade.spec;
   if (window && !isWindowOpen(window, round.nowMs)) {
     return { reason: 'OutsideWindow', message: `waiting for the window ${describeWindow(window)}` };
   }
-  const rebooting = rebootOf(round.nodes);
-  if (rebooting) return rebooting;
+  const refusal = decideClaim(claimOf(round.upgrade, { name, state: 'Installing' }), round);
+  if (refusal?.holder) return noteOf(refusal);
   // Only a witness that votes is believed: it could hold the upgrade up anyway, by being down.
   const changing = round.witnesses.find(
     ({ name, report }) =>
@@ -35,21 +50,17 @@ export function obstacleToInstall(round: Round): Note | undefined {
     };
   }
   const sick = round.nodes.find(({ isReady, report, health }) => !(isReady && report && health));
-  const name = sick?.name ?? round.voters.down[0];
-  if (name !== undefined) return unavailable(name);
-  if (round.voters.groups.length === 1) return undefined;
-  return { reason: 'MembershipChanging', message: 'waiting for a change of the voters to end' };
+  return sick ? unavailable(sick.name) : refusal && noteOf(refusal);
 }
 
-/** Why `name` may not return now. The only voter may: no waiting would spare the quorum. */
-export function obstacleToUndo(world: World, name: string): Note | undefined {
-  const { groups, down } = world.voters;
-  const needsIt = (group: readonly string[]): boolean =>
-    group.filter((one) => one !== name && !down.includes(one)).length * 2 <= group.length;
-  const other = down.find((one) => one !== name);
-  if (other !== undefined && groups.some(needsIt)) return unavailable(other);
-  // A reboot from which the new version does not recover must not prevent the undo.
-  return rebootOf(world.nodes.filter(({ isReady }) => isReady));
+/** Why `name` may not return now. */
+export function obstacleToUndo(round: Round, name: string): Note | undefined {
+  const refusal = decideClaim(claimOf(round.upgrade, { name, state: 'Undoing' }), round);
+  if (refusal?.node === undefined || !round.down.has(refusal.node))
+    return refusal && noteOf(refusal);
+  // A node that stays down needs a person, whoever holds it.
+  const fault = unavailable(refusal.node);
+  return refusal.holder ? { ...fault, message: noteOf(refusal).message } : fault;
 }
 
 /** The wait for another Upgrade whose nodes may still return. */
@@ -105,7 +116,14 @@ export function regressionOf(
   return undefined;
 }
 
-function rebootOf(nodes: readonly NodeView[]): Note | undefined {
-  const node = nodes.find(({ isRebooting }) => isRebooting);
-  return node && { reason: 'NodeRebooting', message: `waiting for the reboot of ${node.name}` };
+function noteOf({ node, holder }: Refusal): Note {
+  if (node === undefined) {
+    return { reason: 'MembershipChanging', message: 'waiting for a change of the voters to end' };
+  }
+  if (holder === undefined) return unavailable(node);
+  if (holder.kind === 'RebootPolicy') {
+    return { reason: 'NodeRebooting', message: `waiting for the reboot of ${node}` };
+  }
+  const message = `waiting for the ${holder.kind} ${holder.name}, which holds ${node}`;
+  return { reason: holder.kind === 'Upgrade' ? 'AnotherUpgrade' : 'NodeBusy', message };
 }

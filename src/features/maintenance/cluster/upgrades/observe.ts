@@ -9,8 +9,7 @@ import {
   lacksPodNetwork,
   NETWORK_UNAVAILABLE,
 } from '../../../../../agents/common/host-state.ts';
-import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
+import { type Observed, observeLease } from '../../../../extension/disruption/lease.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { nodeInTurn, UPGRADE_KEYS, type Upgrade } from '../../kinds/upgrade.ts';
 import { needsReports } from './decide-upgrade.ts';
@@ -21,19 +20,24 @@ export type Context = ControllerContext & { readonly ports: UpgradePorts };
 
 type Replies = Pick<NodeView, 'report' | 'health'>;
 
-const NOT_ASKED: Voters = { leader: '', groups: [], down: [] };
+const NOT_ASKED: Observed = {
+  voters: { leader: '', groups: [], down: [] },
+  down: new Set(),
+  holds: [],
+  volumes: [],
+  lease: undefined,
+};
 
-export async function observe(context: Context, upgrade: Upgrade): Promise<World> {
+export async function observe(context: Context, upgrade: Upgrade): Promise<World & Observed> {
   const { client, clock, ports } = context;
   const members = ports.members();
   const asks = needsReports(upgrade);
   const said = asks ? await askNodes(context, upgrade) : undefined;
-  const voters = asks ? await ports.observeVoters() : NOT_ASKED;
+  const situation = asks ? await observeLease(context) : NOT_ASKED;
   const { items: keys } = await client.list(UPGRADE_KEYS.name);
   const nodes = members.map((member) => {
     const node = client.informer('Node').get({ name: member.name });
-    const isRebooting = node?.metadata.annotations?.[REBOOT_ANNOTATION] !== undefined;
-    return { ...member, isReady: isNodeReady(node ?? {}), isRebooting, ...said?.get(member.name) };
+    return { ...member, isReady: isNodeReady(node ?? {}), ...said?.get(member.name) };
   });
   const witnesses = ports.witnesses().map((witness) => {
     const own = said?.get(witness.name);
@@ -41,13 +45,12 @@ export async function observe(context: Context, upgrade: Upgrade): Promise<World
       ...witness,
       isReplica: false,
       isReady: own?.health !== undefined,
-      isRebooting: false,
       ...own,
     };
   });
   return {
+    ...situation,
     nodes,
-    voters,
     witnesses,
     level: ports.level(),
     keys: keys.map(({ spec }) => spec.publicKey.trim()),

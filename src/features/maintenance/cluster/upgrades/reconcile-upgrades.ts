@@ -6,11 +6,13 @@ import { UPGRADING_ANNOTATION } from '../../../../../agents/common/node-maintena
 import { writeStatus } from '../../../../../agents/common/writes.ts';
 import { runReconciler } from '../../../../client/reconciler.ts';
 import type { ReconcileResult } from '../../../../client/types.ts';
+import { release, take } from '../../../../extension/disruption/lease.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import { byCreation, hasEnded } from '../../kinds/phases.ts';
 import { nodeInTurn, UPGRADE_KEYS, UPGRADES, type Upgrade } from '../../kinds/upgrade.ts';
 import { decideUpgrade } from './decide-upgrade.ts';
+import { claimOf } from './gates.ts';
 import { type Context, observe, recipientsOf, send } from './observe.ts';
 import { idOf, type Memory, type World } from './round.ts';
 
@@ -65,7 +67,11 @@ class Rounds {
       else if (hasFinalizer(upgrade)) all[index] = await this.#advance(upgrade, others);
       else await this.#setFinalizers(upgrade, [...(upgrade.metadata.finalizers ?? []), FINALIZER]);
     }
-    if (all.every(isOver)) return { kind: 'done' };
+    // An Upgrade outlasts its turn, unless somebody removes its finalizer.
+    const isHolding = await release(this.#context, 'Upgrade', ({ holder }) =>
+      all.some((one) => idOf(one) === holder.uid),
+    );
+    if (all.every(isOver) && !isHolding) return { kind: 'done' };
     const quietMs = all.some(nodeInTurn) ? 0 : clock.monotonicMs() - this.#changedMs;
     return {
       kind: 'again',
@@ -86,6 +92,11 @@ class Rounds {
       memory: remembered,
     });
     const next = { ...upgrade, status };
+    const turn = nodeInTurn(next);
+    const installs = orders.some(({ order }) => order.action === 'install');
+    if (turn && (installs || turn.name !== nodeInTurn(upgrade)?.name)) {
+      await take(context, claimOf(upgrade, turn), world);
+    }
     if (await writeStatus(context.client, UPGRADES.name, upgrade, status)) {
       this.#changedMs = world.monotonicMs;
       this.#recordEvent(upgrade, next);

@@ -1,6 +1,6 @@
 /** What goes into one round of decision, and what comes out. Pure. */
 
-import type { Voters } from '../../../../extension/disruption/observe-voters.ts';
+import type { Situation } from '../../../../extension/disruption/decide-claim.ts';
 import type { NodeProgress, Upgrade, UpgradeStatus } from '../../kinds/upgrade.ts';
 import type { OwnHealth } from '../../protocol/health.ts';
 import type { InstallerOrder, InstallerReport, PackageTerms } from '../../protocol/installer.ts';
@@ -11,17 +11,15 @@ export type Answer = Order & { readonly report: InstallerReport };
 
 export type NodeView = Member & {
   readonly isReady: boolean;
-  readonly isRebooting: boolean;
   /** Absent if the node was not asked, or did not answer. */
   readonly report?: InstallerReport | undefined;
   /** Likewise. During its turn, `unreadyPods` counts only pods from before it. */
   readonly health?: (OwnHealth & { readonly unreadyPods: number }) | undefined;
 };
 
-export type World = {
+export type World = Situation & {
   readonly nodes: readonly NodeView[];
   readonly witnesses: readonly (NodeView & WitnessMember)[];
-  readonly voters: Voters;
   readonly level: number;
   readonly keys: readonly string[];
   readonly nowMs: number;

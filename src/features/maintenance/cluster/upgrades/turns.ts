@@ -1,9 +1,10 @@
 /** The turn of one node: to the new version, or back. Pure. */
 
+import { decideClaim } from '../../../../extension/disruption/decide-claim.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import type { NodeProgress } from '../../kinds/upgrade.ts';
 import type { Installation, InstallerOrder } from '../../protocol/installer.ts';
-import { obstacleToInstall, regressionOf } from './gates.ts';
+import { claimOf, obstacleToInstall, regressionOf } from './gates.ts';
 import {
   answerOf,
   idOf,
@@ -77,6 +78,8 @@ export function continueUndoing(round: Round, turn: NodeProgress, node: NodeView
   const { message: _, ...plain } = turn;
   if (phase === 'RollingBack') return turnStep(round, { ...plain, ...(message && { message }) });
   if (canUndo || phase === 'Installing' || phase === 'Trial') {
+    // Another holder may have been granted a node while the Lease was lost.
+    if (decideClaim(claimOf(round.upgrade, turn), round)?.holder) return turnStep(round, turn);
     return turnStep(round, turn, { action: 'undo', id: idOf(round.upgrade) });
   }
   if (node.report.version === round.status.version)
@@ -98,7 +101,7 @@ function begin(round: Round, turn: NodeProgress, { name, report }: NodeView): St
   const isWithdrawn =
     upgrade.spec.undo ||
     upgrade.metadata.deletionTimestamp !== undefined ||
-    obstacleToInstall(round) !== undefined;
+    obstacleToInstall(round, name) !== undefined;
   const withdrawal = { action: 'release', id: idOf(upgrade), digests: [] } as const;
   if (isWithdrawn || terms === undefined) return turnStep(round, turn, withdrawal);
   const install = { action: 'install', ...terms, confirmSeconds: confirmSecondsOf(round) } as const;

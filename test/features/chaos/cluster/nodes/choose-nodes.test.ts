@@ -4,6 +4,11 @@ import {
   type NodeWorld,
 } from '../../../../../src/features/chaos/cluster/nodes/choose-nodes.ts';
 import type { NodeChaosSpec } from '../../../../../src/features/chaos/kinds/schemas/node-chaos.ts';
+import {
+  drained as draining,
+  paused as pausing,
+  situationWith,
+} from '../../../../extension/disruption/situations.ts';
 
 const ZONES = { a: 'east', b: 'east', c: 'west', d: 'west', e: 'north', worker: 'north' };
 
@@ -18,17 +23,15 @@ type Situation = {
 
 function choose(spec: Partial<NodeChaosSpec>, situation: Situation = {}, seed = '1') {
   const { groups = [['a', 'b', 'c']], down = [], paused = [], drained = [] } = situation;
-  const occupants = [...paused, ...drained].map(
-    (name) => [name, { experiment: 'other', takesVote: paused.includes(name) }] as const,
-  );
+  const holds = [...paused.map((name) => pausing(name)), ...drained.map((name) => draining(name))];
   const world: NodeWorld = {
     nodes: Object.entries(ZONES).map(([name, zone]) => {
       return { name, labels: { 'topology.kubernetes.io/zone': zone }, isLost: false };
     }),
-    voters: { leader: 'a', groups, down },
-    occupants: new Map(occupants),
+    ...situationWith({ voters: { groups, down }, holds }),
   };
-  const choice = chooseNodes({ action: 'pause', target: { role: 'leader' }, ...spec }, seed, world);
+  const whole = { action: 'pause', target: { role: 'leader' }, ...spec } as const;
+  const choice = chooseNodes({ metadata: { name: 'own' }, spec: whole }, seed, world);
   return choice.blocked ?? choice.nodes.toSorted();
 }
 
@@ -89,5 +92,6 @@ t.test('nodes: the guard lets pass what takes no vote, and what overrides it', a
   t.same(choose({ action: 'drain' }, strained), ['a']);
   t.same(choose({ allowQuorumLoss: true }, strained), ['a']);
   t.same(choose({}, { drained: ['b'] }), ['a']);
+  t.match(choose({ allowQuorumLoss: true }, { paused: ['b'] }), { message: /wait for that one/ });
   t.match(choose({ allowQuorumLoss: true }, { drained: ['a'] }), { reason: 'NodeBusy' });
 });

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap';
 import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 
-import type { Voters } from '../../../../../src/features/chaos/cluster/nodes/choose-nodes.ts';
+import type { Voters } from '../../../../../src/extension/disruption/observe-voters.ts';
 import type { NodeChaosPorts } from '../../../../../src/features/chaos/cluster/nodes/ports.ts';
 import type { Injection } from '../../../../../src/features/chaos/kinds/injection.ts';
 import { CHAOS_KINDS, PAUSE_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';

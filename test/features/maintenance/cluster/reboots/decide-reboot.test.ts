@@ -7,15 +7,22 @@ import type {
   NodeFacts,
   World,
 } from '../../../../../src/features/maintenance/cluster/reboots/facts.ts';
+import {
+  type Differences,
+  drained,
+  rebooted as heldForReboot,
+  situationWith,
+} from '../../../../extension/disruption/situations.ts';
 
 /** Differences from two healthy nodes, of which a asks for a reboot and b leads. */
-type Case = Partial<Omit<World, 'nodes'>> & {
+type Case = Differences & {
   readonly a?: Partial<NodeFacts>;
   readonly b?: Partial<NodeFacts>;
 };
 
 const POLICY = {
   name: 'nightly',
+  uid: 'uid',
   closed: undefined,
   periodSeconds: 60,
   drainTimeoutSeconds: 600,
@@ -35,12 +42,12 @@ const rebooted = (ageMs: number) =>
 
 function worldOf({ a, b, ...rest }: Case, phase: Partial<NodeFacts> = {}): World {
   const well = { policy: POLICY, isHealthy: true, isCordoned: false, pods: [] };
-  const node = { ...well, note: undefined, result: undefined, volumeAtRisk: undefined };
+  const node = { ...well, note: undefined, result: undefined };
   const nodes = [
     { name: 'a', ...node, report: ASKS, ...phase, ...a },
     { name: 'b', ...node, report: CONTENT, ...b },
   ];
-  return { nodes, voters: { leader: 'b', down: [] }, busy: undefined, ...rest };
+  return { nodes, ...situationWith({ ...rest, voters: { leader: 'b', ...rest.voters } }) };
 }
 
 const stepOf = (given: Case, phase?: Partial<NodeFacts>) => decideReboot(worldOf(given, phase));
@@ -71,11 +78,22 @@ const CASES: Record<string, readonly [Case, idle: string, draining: string, rebo
     CANCELLED,
     'wait',
   ],
-  'a volume needs it': [{ a: { volumeAtRisk: 'data' } }, 'wait', 'wait', 'wait'],
+  'a volume needs it': [
+    { volumes: [{ name: 'data', copies: ['a', 'b'], inSync: ['a'] }] },
+    'wait',
+    'wait',
+    'wait',
+  ],
   'a voter is down': [{ voters: { leader: 'b', down: ['witness'] } }, 'wait', 'wait', 'wait'],
-  'an upgrade runs': [{ busy: 'an upgrade' }, 'wait', CANCELLED, 'wait'],
+  'an upgrade runs': [{ rollOut: 'next' }, 'wait', CANCELLED, 'order'],
+  'an experiment drains b': [{ holds: [drained('b')] }, 'wait', CANCELLED, 'wait'],
   'b is not healthy': [{ b: { isHealthy: false } }, 'wait', CANCELLED, 'wait'],
-  'b reboots': [{ b: inPhase('Rebooting') }, 'wait', CANCELLED, 'wait'],
+  'b reboots': [
+    { b: inPhase('Rebooting'), holds: [heldForReboot('b')] },
+    'wait',
+    CANCELLED,
+    'wait',
+  ],
   'b is silent': [{ b: { report: undefined } }, 'wait', 'Rebooting', 'order'],
   'b is not asked': [
     { b: { report: undefined, policy: undefined } },
@@ -104,7 +122,7 @@ t.test('reboots: only a healthy node with a new boot has rebooted', async (t) =>
   t.equal(late({ a: { report, isHealthy: false } }), 'wait');
   t.equal(late({ a: { report: { ...report, isRequired: true } } }), 'RebootStillRequired');
   t.equal(late({}), 'RebootFailed');
-  t.equal(late({ busy: 'an upgrade' }), CANCELLED);
+  t.equal(late({ holds: [drained('b')] }), CANCELLED);
 });
 
 t.test('reboots: a drain that takes too long ends without a reboot', async (t) => {

@@ -1,7 +1,9 @@
 /** The objects of a cluster that keep node a from rebooting. */
 
 import t from 'tap';
-import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
+import { decideClaim } from '../../../../../src/extension/disruption/decide-claim.ts';
+import { observeLease } from '../../../../../src/extension/disruption/lease.ts';
+import { claimOf } from '../../../../../src/features/maintenance/cluster/reboots/decide-reboot.ts';
 import { observe } from '../../../../../src/features/maintenance/cluster/reboots/observe.ts';
 import { REBOOT_POLICIES } from '../../../../../src/features/maintenance/kinds/reboot-policy.ts';
 import { UPGRADES } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
@@ -22,14 +24,22 @@ const beside = (copy: Copy, status = {}): Stored => [
 ];
 const policy = (spec: object): Stored => [REBOOT_POLICIES.name, { spec }];
 
-function obstacleOf([kind, object]: Stored): string {
+async function obstacleOf([kind, object]: Stored): Promise<string> {
   const informers = new FakeInformers();
   for (const name of 'ab') informers.put('Node', node(name));
   informers.put(kind, { metadata: { name: 'x' }, ...object });
-  const context = { client: informers.client, clock: new VirtualClock(Date.UTC(2030, 0, 1, 12)) };
-  const answers = { voters: { leader: 'b', down: [] }, reportOf: () => undefined };
-  const { nodes, busy } = observe(context as never, answers).world;
-  return nodes[0]?.volumeAtRisk ? 'volume' : (busy ?? nodes[0]?.policy?.closed ?? 'none');
+  const context = {
+    client: { ...informers.client, get: async () => undefined },
+    clock: new VirtualClock(Date.UTC(2030, 0, 1, 12)),
+    ports: { observeVoters: async () => ({ leader: 'b', groups: [['b']], down: [] }) },
+  } as never;
+  const { world } = observe(context, {
+    situation: await observeLease(context),
+    reportOf: () => undefined,
+  });
+  const [a] = world.nodes;
+  const refusal = a && decideClaim(claimOf(a), world);
+  return refusal?.message ?? world.rollOut ?? a?.policy?.closed ?? 'none';
 }
 
 const CASES: Record<string, readonly [Stored, string]> = {
@@ -38,11 +48,20 @@ const CASES: Record<string, readonly [Stored, string]> = {
   'its file is missing': [beside(inSync('b', { problem: 'gone' })), 'volume'],
   'its disk has failed': [beside(inSync('b', { failedAt: 'then' })), 'volume'],
   'nobody has used the volume': [beside(behind('b'), { isProvisioned: false }), 'none'],
-  'an Upgrade runs': [[UPGRADES.name, { status: { phase: 'Upgrading' } }], 'is changing nodes'],
+  'an Upgrade runs': [[UPGRADES.name, { status: { phase: 'Upgrading' } }], 'x'],
   'it soaks': [[UPGRADES.name, { status: { phase: 'Soaking' } }], 'none'],
   'an experiment drains a node': [
-    ['Node', { ...node('b'), metadata: { name: 'b', annotations: { [DRAIN_ANNOTATION]: 'x' } } }],
-    'drains node b',
+    [
+      'injections.skein.io',
+      {
+        spec: {
+          nodeName: 'b',
+          experiment: { kind: 'NodeChaos', name: 'y' },
+          fault: { action: 'drain' },
+        },
+      },
+    ],
+    'b is hit by NodeChaos y',
   ],
   'the policy is suspended': [policy({ suspend: true }), 'spec.suspend'],
   'its window is closed': [policy({ window: { start: '02:00', end: '03:00' } }), 'is closed'],
@@ -51,5 +70,5 @@ const CASES: Record<string, readonly [Stored, string]> = {
 
 t.test('reboots: volumes, other maintenance and the policy hold a node back', async (t) => {
   for (const [name, [stored, expected]] of Object.entries(CASES))
-    t.match(obstacleOf(stored), expected, name);
+    t.match(await obstacleOf(stored), expected, name);
 });

@@ -85,7 +85,7 @@ export class Site {
   }
 
   static async start(t: Test, names = ['n1', 'n2', 'n3']): Promise<Site> {
-    const cluster = await TestCluster.start();
+    const cluster = await TestCluster.start({ namespaces: ['default', 'kube-system'] });
     t.teardown(() => cluster.stop());
     cluster.clock.advance(Date.parse('2026-06-01T12:00:00Z') - cluster.clock.nowMs());
     for (const definition of DEFINITIONS) {
@@ -111,7 +111,11 @@ export class Site {
     if (this.#leader) await system.stop(this.#leader);
     await meanwhile?.();
     const ports: RebootPorts = {
-      observeVoters: async () => ({ leader: 'n1', down: this.votersDown }),
+      observeVoters: async () => ({
+        leader: 'n1',
+        groups: [['n1', 'n2', 'n3']],
+        down: this.votersDown,
+      }),
       send: async (name, order) => {
         const machine = this.machine(name);
         if (!machine.isUp) throw new Error('no answer');

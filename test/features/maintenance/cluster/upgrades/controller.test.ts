@@ -33,6 +33,7 @@ async function start(t: Test) {
     transferLeadership: async () => void Object.assign(site, { leader: 'n2' }),
   };
   const cluster = await TestCluster.start({
+    namespaces: ['default', 'kube-system'],
     features: (deps) => [createUpgradesController(deps, async () => ports)],
   });
   t.teardown(() => cluster.stop());

@@ -25,12 +25,14 @@ import type {
   UpgradeSpec,
 } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
 import type { Installation } from '../../../../../src/features/maintenance/protocol/installer.ts';
+import { paused, rebooted, situationWith } from '../../../../extension/disruption/situations.ts';
 import { packagesOf } from './fake-site.ts';
 
 /** Differences from the turn of node a, of the voters a, b and c, to go from version 5 to 6. */
 type Case = {
   readonly nodes?: Record<string, Partial<NodeView>>;
   readonly voters?: Partial<Round['voters']>;
+  readonly holds?: Round['holds'];
   readonly spec?: Partial<UpgradeSpec>;
   readonly metadata?: object;
   readonly phase?: Phase;
@@ -61,7 +63,6 @@ function roundOf(given: Case): Round {
   const well = {
     isReplica: true,
     isReady: true,
-    isRebooting: false,
     report: REPORT,
     health: HEALTH,
   };
@@ -72,7 +73,13 @@ function roundOf(given: Case): Round {
       ...well,
       ...node,
     })),
-    voters: { leader: 'c', groups: [['a', 'b', 'c']], down: [], ...given.voters },
+    ...situationWith({
+      voters: { leader: 'c', ...given.voters },
+      holds: given.holds ?? [],
+      unready: Object.keys(given.nodes ?? {}).filter(
+        (name) => given.nodes?.[name]?.isReady === false,
+      ),
+    }),
     memory: { answers, stable: { what: 'a 1', sinceMs: 0 } },
     ...{ status, others, witnesses: [], level: 4, keys: ['key'] },
     ...{ nowMs: Date.parse('2027-01-04T02:30:00Z'), monotonicMs: 30_000 },
@@ -103,7 +110,7 @@ function turnOf(round: Round): string {
   return orders[0]?.order.action ?? status.nodes[0]?.reason ?? status.nodes[0]?.state ?? '';
 }
 
-const installGate = (round: Round) => obstacleToInstall(round)?.reason ?? 'open';
+const installGate = (round: Round) => obstacleToInstall(round, 'a')?.reason ?? 'open';
 table('an installation needs a whole cluster', installGate, {
   'all is well': [{}, 'open'],
   'within the window': [{ spec: { window: { start: '02:00', end: '03:00' } } }, 'open'],
@@ -112,6 +119,7 @@ table('an installation needs a whole cluster', installGate, {
   'its installer is silent': [{ nodes: { b: { report: undefined } } }, 'NodeUnavailable'],
   'it has not caught up': [{ nodes: { b: { health: undefined } } }, 'NodeUnavailable'],
   'a voter is down': [{ voters: { down: ['b'] } }, 'NodeUnavailable'],
+  'an experiment holds a node': [{ holds: [paused('worker')] }, 'NodeBusy'],
   'the voters change': [{ voters: { groups: [[...'abc'], [...'abd']] } }, 'MembershipChanging'],
 });
 
@@ -126,8 +134,16 @@ table('an undo waits only where that spares the quorum', undoGate, {
   ],
   'the node itself is down': [{ voters: { groups: [[...'ab']], down: ['a'] } }, 'open'],
   'it is the only voter': [{ voters: { groups: [['a']] } }, 'open'],
-  'a reboot begins': [{ nodes: { b: { isRebooting: true } } }, 'NodeRebooting'],
-  'a reboot does not end': [{ nodes: { b: { isRebooting: true, isReady: false } } }, 'open'],
+  'a reboot begins': [{ holds: [rebooted('b')] }, 'NodeRebooting'],
+  'a reboot does not end': [
+    { holds: [rebooted('b', { stops: [] })], nodes: { b: { isReady: false } } },
+    'open',
+  ],
+  'a voter shuts down': [
+    { holds: [rebooted('b')], nodes: { b: { isReady: false } } },
+    'NodeUnavailable',
+  ],
+  'an experiment is about to hit a voter': [{ holds: [paused('b')] }, 'NodeBusy'],
 });
 
 const released: Answer = {
@@ -169,6 +185,7 @@ const RETURNING = { ...UNDO, state: 'Undoing' } as const;
 table('a node is undone only once its old version works', turnOf, {
   'it still installs': [{ ...RETURNING, ...installed('Installing', '5') }, 'undo'],
   'it is on trial': [{ ...RETURNING, ...trial() }, 'undo'],
+  'another holder needs it': [{ ...RETURNING, ...trial(), holds: [paused('b')] }, 'Undoing'],
   'it has no way back': [{ ...RETURNING, ...installed('Confirmed', '6') }, 'Upgraded'],
   'it starts': [
     { ...RETURNING, ...installed('RolledBack', '5', { health: undefined }) },

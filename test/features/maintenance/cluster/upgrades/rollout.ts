@@ -13,6 +13,7 @@ import {
   type Upgrade,
   type UpgradeSpec,
 } from '../../../../../src/features/maintenance/kinds/upgrade.ts';
+import { rebooted, situationWith } from '../../../../extension/disruption/situations.ts';
 import { FakeSite, packagesOf } from './fake-site.ts';
 
 const SPEC = {
@@ -116,7 +117,6 @@ export class Rollout extends FakeSite {
       name: one.name,
       isReplica: one.isReplica,
       isReady: one.isUp && one.defect !== 'unready',
-      isRebooting: one.name === this.rebooting,
       report: this.fails() ? undefined : this.send(one.name, { action: 'report' }),
       health: this.fails() ? undefined : one.health(),
     }));
@@ -126,7 +126,6 @@ export class Rollout extends FakeSite {
       isTooOld: true,
       isReplica: false,
       isReady: false,
-      isRebooting: false,
     };
     return {
       nodes: all.filter(({ isWitness }) => !isWitness),
@@ -134,7 +133,11 @@ export class Rollout extends FakeSite {
         ...all.filter(({ isWitness }) => isWitness),
         ...(this.witness === undefined ? [] : [old]),
       ],
-      voters: this.voters(),
+      ...situationWith({
+        voters: this.voters(),
+        unready: all.flatMap(({ name, isReady }) => (isReady ? [] : name)),
+        holds: this.rebooting ? [rebooted(this.rebooting)] : [],
+      }),
       level,
       keys,
       nowMs,
