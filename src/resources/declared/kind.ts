@@ -34,14 +34,24 @@ export type KindOptions<Name extends string, S extends Schema> = {
   readonly kind: string;
   /** Default: v1. */
   readonly version?: string;
+  /** Served too, with the same fields, but not stored. Default: none. */
+  readonly olderVersion?: string;
   /** Default: Cluster. */
   readonly scope?: 'Cluster' | 'Namespaced';
   /** Default: none. */
   readonly shortNames?: readonly string[];
+  /** Default: none. */
+  readonly categories?: readonly string[] | undefined;
+  /** Of the definition. Default: none. */
+  readonly annotations?: Readonly<Record<string, string>>;
+  /** The JSON path of a field for field selectors. Default: none. */
+  readonly selectableField?: string | undefined;
   /** Of the whole object. */
   readonly schema: S;
   /** Default: true if the schema has `status`. */
   readonly hasStatusSubresource?: boolean;
+  /** Without that subresource, has `subresources: {}` as upstream's definition does. Default: false. */
+  readonly hasEmptySubresources?: boolean;
   /** For `kubectl get`. Default: name and age. */
   readonly columns?: readonly CustomResourceColumnDefinition[];
 };
@@ -87,6 +97,7 @@ export function declareCustomKind<const Name extends string, S extends Schema>(
   options: KindOptions<Name, S>,
 ): DeclaredKind<Name, S> {
   const { name, kind, version = 'v1', scope = 'Cluster', shortNames, columns } = options;
+  const { olderVersion, categories, annotations, selectableField } = options;
   const [plural = '', ...domain] = name.split('.');
   const group = domain.join('.');
   const definition = (): CustomResourceDefinition => {
@@ -98,14 +109,22 @@ export function declareCustomKind<const Name extends string, S extends Schema>(
       storage: true,
       ...(columns && { additionalPrinterColumns: [...columns] }),
       schema: { openAPIV3Schema },
+      ...(selectableField && { selectableFields: [{ jsonPath: selectableField }] }),
+      ...(options.hasEmptySubresources && { subresources: {} }),
       ...(hasStatusSubresource && { subresources: { status: {} } }),
     };
-    const names = { kind, plural, ...(shortNames && { shortNames: [...shortNames] }) };
+    const names = {
+      kind,
+      plural,
+      ...(shortNames && { shortNames: [...shortNames] }),
+      ...(categories && { categories: [...categories] }),
+    };
+    const older = olderVersion ? [{ ...served, name: olderVersion, storage: false }] : [];
     return {
       apiVersion: 'apiextensions.k8s.io/v1',
       kind: 'CustomResourceDefinition',
-      metadata: { name },
-      spec: { group, scope, names, versions: [served] },
+      metadata: { name, ...(annotations && { annotations }) },
+      spec: { group, scope, names, versions: [...older, served] },
     };
   };
   return { ...options, apiVersion: `${group}/${version}`, definition };

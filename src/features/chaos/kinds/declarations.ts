@@ -168,7 +168,7 @@ export function declarationOf(kind: ChaosKind): DeclaredKind {
     type: 'string',
     jsonPath,
   }));
-  const declared = declareCustomKind({
+  return declareCustomKind({
     name: CHAOS_KINDS[kind],
     kind,
     version: isOfChaosMesh(kind) ? CHAOS_MESH_VERSION : 'v1',
@@ -178,17 +178,11 @@ export function declarationOf(kind: ChaosKind): DeclaredKind {
       status: anything,
     }),
     columns: [...printed, AGE_COLUMN],
+    categories: traits.isClusterScoped ? undefined : ['chaos'],
+    hasStatusSubresource: traits.hasStatusSubresource ?? false,
+    hasEmptySubresources: true,
+    selectableField,
   });
-  const definition = () => {
-    const built = declared.definition();
-    if (!traits.isClusterScoped) built.spec.names.categories = ['chaos'];
-    for (const version of built.spec.versions) {
-      if (!traits.hasStatusSubresource) version.subresources = {};
-      if (selectableField) version.selectableFields = [{ jsonPath: selectableField }];
-    }
-    return built;
-  };
-  return { ...declared, definition };
 }
 
 /** Pruned, a misspelt selector would match every pod. Admission refuses what is unknown instead. */

@@ -2,9 +2,7 @@
 
 import {
   AGE_COLUMN,
-  type DeclaredKind,
   declareCustomKind,
-  type KindOptions,
   rootSchema,
   type Written,
 } from '../../../resources/declared/kind.ts';
@@ -16,7 +14,6 @@ import {
   list,
   map,
   object,
-  type Schema,
   text,
 } from '../../../resources/declared/schema.ts';
 import { FULL_CONDITIONS } from './conditions.ts';
@@ -31,6 +28,8 @@ declare module '../../../resources/declared/kind.ts' {
   }
 }
 
+const SERVED = { version: 'v1beta1', olderVersion: 'v1alpha1', scope: 'Namespaced' } as const;
+
 const conditions = keyedBy('type', FULL_CONDITIONS);
 
 const column = (name: string, jsonPath: string) => ({ name, type: 'string', jsonPath });
@@ -38,7 +37,8 @@ const conditionPath = (type: string) => `.status.conditions[?(@.type=="${type}")
 const conditionColumn = (type: string) => column(type, `${conditionPath(type)}.status`);
 const MESSAGE_COLUMN = { ...column('Message', `${conditionPath('Ready')}.message`), priority: 1 };
 
-export const SERVICE_EXPORTS = declareMulticlusterKind({
+export const SERVICE_EXPORTS = declareCustomKind({
+  ...SERVED,
   name: 'serviceexports.multicluster.x-k8s.io',
   kind: 'ServiceExport',
   shortNames: ['svcex', 'svcexport'],
@@ -52,7 +52,8 @@ export const SERVICE_EXPORTS = declareMulticlusterKind({
   }),
 });
 
-export const SERVICE_IMPORTS = declareMulticlusterKind({
+export const SERVICE_IMPORTS = declareCustomKind({
+  ...SERVED,
   name: 'serviceimports.multicluster.x-k8s.io',
   kind: 'ServiceImport',
   shortNames: ['svcim', 'svcimport'],
@@ -85,19 +86,3 @@ export const SERVICE_IMPORTS = declareMulticlusterKind({
     }),
   }),
 });
-
-/** Stores v1beta1, and also serves v1alpha1, which has the same fields. */
-function declareMulticlusterKind<const Name extends string, S extends Schema>(
-  options: KindOptions<Name, S>,
-): DeclaredKind<Name, S> {
-  const declared = declareCustomKind({ ...options, version: 'v1beta1', scope: 'Namespaced' });
-  const definition = () => {
-    const { spec, ...rest } = declared.definition();
-    const versions = spec.versions.flatMap((one) => [
-      { ...one, name: 'v1alpha1', storage: false },
-      one,
-    ]);
-    return { ...rest, spec: { ...spec, versions } };
-  };
-  return { ...declared, definition };
-}

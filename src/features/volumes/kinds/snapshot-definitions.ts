@@ -1,12 +1,7 @@
 /** The declarations of the kinds of snapshots, with the fields and rules of upstream's v1. */
 
 import * as v from 'valibot';
-import {
-  AGE_COLUMN,
-  declareCustomKind,
-  type KindOptions,
-  rootSchema,
-} from '../../../resources/declared/kind.ts';
+import { AGE_COLUMN, declareCustomKind, rootSchema } from '../../../resources/declared/kind.ts';
 import {
   about,
   annotated,
@@ -22,15 +17,17 @@ import {
   type Schema,
   text,
 } from '../../../resources/declared/schema.ts';
-import type {
-  CustomResourceDefinition,
-  ValidationRule,
-} from '../../../resources/generated/kinds.ts';
+import type { ValidationRule } from '../../../resources/generated/kinds.ts';
 import { SNAPSHOT_KINDS } from '../../../resources/storage/volume-snapshot.ts';
 
 type Column = readonly [name: string, jsonPath: string, type?: string];
 
 const APPROVAL = 'https://github.com/kubernetes-csi/external-snapshotter/pull/814';
+/** A group under k8s.io needs the annotation. */
+const AS_UPSTREAM = {
+  annotations: { 'api-approved.kubernetes.io': APPROVAL },
+  hasEmptySubresources: true,
+};
 const READY: Column = ['ReadyToUse', '.status.readyToUse', 'boolean'];
 
 const string = text();
@@ -51,7 +48,8 @@ const error = about(
   object({ message: string, time }),
 );
 
-export const CLASS_KIND = declareSnapshotKind({
+export const CLASS_KIND = declareCustomKind({
+  ...AS_UPSTREAM,
   name: SNAPSHOT_KINDS.VolumeSnapshotClass,
   kind: 'VolumeSnapshotClass',
   shortNames: ['vsclass', 'vsclasses'],
@@ -63,7 +61,8 @@ export const CLASS_KIND = declareSnapshotKind({
   columns: columnsOf(['Driver', '.driver'], ['DeletionPolicy', '.deletionPolicy']),
 });
 
-export const SNAPSHOT_KIND = declareSnapshotKind({
+export const SNAPSHOT_KIND = declareCustomKind({
+  ...AS_UPSTREAM,
   name: SNAPSHOT_KINDS.VolumeSnapshot,
   kind: 'VolumeSnapshot',
   scope: 'Namespaced',
@@ -143,7 +142,8 @@ const CONTENT_STATUS = object({
   volumeGroupSnapshotHandle: about("The driver's name of its group snapshot.", string),
 });
 
-export const CONTENT_KIND = declareSnapshotKind({
+export const CONTENT_KIND = declareCustomKind({
+  ...AS_UPSTREAM,
   name: SNAPSHOT_KINDS.VolumeSnapshotContent,
   kind: 'VolumeSnapshotContent',
   shortNames: ['vsc', 'vscs'],
@@ -164,20 +164,6 @@ export const CONTENT_KIND = declareSnapshotKind({
     ['VolumeSnapshotNamespace', '.spec.volumeSnapshotRef.namespace'],
   ),
 });
-
-/** A group under k8s.io needs the annotation. As upstream's, each definition has `subresources`. */
-function declareSnapshotKind<const Name extends string, S extends Schema>(
-  options: KindOptions<Name, S>,
-) {
-  const kind = declareCustomKind(options);
-  const definition = (): CustomResourceDefinition => {
-    const { metadata, spec, ...type } = kind.definition();
-    const annotations = { 'api-approved.kubernetes.io': APPROVAL };
-    const versions = spec.versions.map((version) => ({ subresources: {}, ...version }));
-    return { ...type, metadata: { ...metadata, annotations }, spec: { ...spec, versions } };
-  };
-  return { ...kind, definition };
-}
 
 function columnsOf(...columns: Column[]) {
   return [
