@@ -2,9 +2,9 @@
 
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
-import { isAlreadyExists } from '../../src/client/errors.ts';
-import type { Client, KindMap, KindName } from '../../src/client/types.ts';
+import type { Client } from '../../src/client/types.ts';
 import { POOL_KIND } from './address-pools.ts';
+import { createUnlessPresent } from './writes.ts';
 
 /** The CustomResourceDefinition of AddressPool. Users apply it by this path, so it must not move. */
 export const POOL_DEFINITION = new URL(
@@ -17,14 +17,11 @@ export async function writeDefaultPool(
   client: Client,
   addresses: readonly string[],
 ): Promise<void> {
-  const create = async <K extends KindName>(kind: K, object: KindMap[K]): Promise<void> => {
-    await client.create(kind, object).catch((error: unknown) => {
-      if (!isAlreadyExists(error)) throw error;
-    });
-  };
   const metadata = { name: 'default' };
   const spec = { addresses };
-  await create('CustomResourceDefinition', parse(await readFile(POOL_DEFINITION, 'utf8')));
-  await create(POOL_KIND, { apiVersion: 'skein.io/v1', kind: 'AddressPool', metadata, spec });
+  const definition = parse(await readFile(POOL_DEFINITION, 'utf8'));
+  const pool = { apiVersion: 'skein.io/v1', kind: 'AddressPool', metadata, spec };
+  await createUnlessPresent(client, 'CustomResourceDefinition', definition);
+  await createUnlessPresent(client, POOL_KIND, pool);
   await client.patch(POOL_KIND, metadata, { type: 'merge', body: { spec } });
 }

@@ -1,10 +1,16 @@
 /**
- * Idempotent writes for level-triggered controllers: an unchanged status is not written, and a
- * delete tolerates a missing object.
+ * Idempotent writes for level-triggered controllers: an unchanged status is not written, a create
+ * tolerates an existing object, and a delete a missing one.
  */
 
-import { isNotFound } from '../../src/client/errors.ts';
-import type { Client, ClientDeleteOptions, KindMap, KindName } from '../../src/client/types.ts';
+import { isAlreadyExists, isNotFound } from '../../src/client/errors.ts';
+import type {
+  Client,
+  ClientDeleteOptions,
+  KindMap,
+  KindName,
+  ObjectKey,
+} from '../../src/client/types.ts';
 import { withSortedKeys } from '../../src/lib/exact-json.ts';
 import { sameJson } from '../../src/resources/common/equality.ts';
 import { BOUND_BY_CONTROLLER } from '../../src/resources/core/volumes/storage.ts';
@@ -45,6 +51,31 @@ export async function writeStatus<K extends KindName>(
 /** JSON with sorted keys: equal values have equal texts. */
 export function canonicalJson(value: unknown): string {
   return JSON.stringify(value, withSortedKeys);
+}
+
+/** Resolves with undefined instead of rejecting with NotFound. */
+export function ifFound<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
+}
+
+/** A linearizable read, after which the informers are at least as new. Undefined if not found. */
+export function getIfPresent<K extends KindName>(
+  client: Client,
+  kind: K,
+  { namespace, name }: ObjectKey,
+): Promise<KindMap[K] | undefined> {
+  return ifFound(client.get(kind, { namespace, name }));
+}
+
+/** Creates the object; one of that name is no error. */
+export async function createUnlessPresent<K extends KindName>(
+  client: Client,
+  kind: K,
+  object: KindMap[K],
+): Promise<void> {
+  await client.create(kind, object).catch((error: unknown) => {
+    if (!isAlreadyExists(error)) throw error;
+  });
 }
 
 /**

@@ -4,12 +4,12 @@
  * it is, not a cache.
  */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { runInSharedBudget, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { LabelSelector, Pod } from '../../common/kinds.ts';
 import { controllerReference, decideClaim, type PodOwner } from '../../common/owners.ts';
+import { getIfPresent, ifFound } from '../../common/writes.ts';
 import type { ControllerContext } from './controller.ts';
 import { claimable } from './owner-index.ts';
 import { isPodFinished } from './pods.ts';
@@ -65,13 +65,9 @@ function* sortByClaim(
 
 async function mayAdopt(client: Client, { kind, metadata }: PodOwner): Promise<boolean> {
   const { namespace = '', name, uid } = metadata;
-  try {
-    const live = await client.get(kind, { namespace, name });
-    return live.metadata.uid === uid && live.metadata.deletionTimestamp === undefined;
-  } catch (error) {
-    if (isNotFound(error)) return false;
-    throw error;
-  }
+  const live = await getIfPresent(client, kind, { namespace, name });
+  if (live === undefined) return false;
+  return live.metadata.uid === uid && live.metadata.deletionTimestamp === undefined;
 }
 
 type Held = { readonly pod: Pod; readonly finalizer: string | undefined };
@@ -112,10 +108,5 @@ async function patchPod(
 ): Promise<Pod | undefined> {
   const { namespace = '', name, uid, resourceVersion } = pod.metadata;
   const body = { metadata: { uid, resourceVersion, ...change } };
-  try {
-    return await client.patch('Pod', { namespace, name }, { type: 'merge', body });
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return ifFound(client.patch('Pod', { namespace, name }, { type: 'merge', body }));
 }

@@ -4,9 +4,9 @@
  * rarely delays anything; it keeps the count correct if that wait was aborted.
  */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { Pod } from '../../common/kinds.ts';
+import { getIfPresent } from '../../common/writes.ts';
 
 type Expected = {
   readonly kind: 'created' | 'deleted';
@@ -76,12 +76,7 @@ export class PodExpectations {
   }
 
   async #stillTrue({ kind, namespace, name, uid }: Expected): Promise<boolean> {
-    let live: Pod | undefined;
-    try {
-      live = await this.#client.get('Pod', { namespace, name });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    const live = await getIfPresent(this.#client, 'Pod', { namespace, name });
     if (kind === 'created') return live?.metadata.uid === uid;
     return live?.metadata.uid !== uid || live.metadata.deletionTimestamp !== undefined;
   }

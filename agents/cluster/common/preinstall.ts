@@ -3,12 +3,12 @@
  * its state; ../gateway-definitions/README.md has the table.
  */
 
-import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
-import type { Client, InformerEvent, KindMap, KindName } from '../../../src/client/types.ts';
+import type { Client, InformerEvent, KindName } from '../../../src/client/types.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import type { KindLoaders } from '../../../src/resources/declared/kind.ts';
 import type { CustomResourceDefinition } from '../../common/kinds.ts';
+import { createUnlessPresent } from '../../common/writes.ts';
 import type { ControllerContext } from './controller.ts';
 
 export type PreinstallOptions = {
@@ -73,17 +73,6 @@ export async function preinstall(context: ControllerContext, bundle: Bundle): Pr
   });
   for (const name of kinds.keys()) reconciler.add(name);
   await reconciler.stopped.finally(stopObjects).finally(stopOutlines);
-}
-
-/** Creates the object; one of that name is no error. */
-export async function createUnlessPresent<K extends KindName>(
-  client: Client,
-  kind: K,
-  object: KindMap[K],
-): Promise<void> {
-  await client.create(kind, object).catch((error: unknown) => {
-    if (!isAlreadyExists(error)) throw error;
-  });
 }
 
 /** The apiVersion in which a custom kind is written. A user's definition may store another than ours. */

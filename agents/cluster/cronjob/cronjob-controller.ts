@@ -1,6 +1,6 @@
 /** The CronJob controller: creates Jobs on schedule. */
 
-import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
+import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
@@ -9,7 +9,7 @@ import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-bud
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type { CronJob, CronJobStatus, Job } from '../../common/kinds.ts';
 import { byName, controllerOf } from '../../common/owners.ts';
-import { deleteIfPresent, writeStatus } from '../../common/writes.ts';
+import { deleteIfPresent, getIfPresent, writeStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { type CronDecision, decideCron } from './decide-cronjob.ts';
@@ -70,10 +70,7 @@ async function tellMissing(
   const present = new Set(jobs.map(({ metadata }) => metadata.uid));
   for (const { name = '', namespace, uid } of cronJob.status?.active ?? []) {
     if (present.has(uid)) continue;
-    const found = await client.get('Job', { namespace, name }).catch((error: unknown) => {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    });
+    const found = await getIfPresent(client, 'Job', { namespace, name });
     if (found?.metadata.uid === uid) continue;
     const subject = { apiVersion: 'batch/v1', kind: 'CronJob', metadata: cronJob.metadata };
     events.event(subject, 'Normal', 'MissingJob', `Active job went missing: ${name}`);

@@ -4,7 +4,6 @@
  * left. One whose names conflict is checked again when another one of its group changes.
  */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap, ReconcileResult } from '../../../src/client/types.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
@@ -14,7 +13,7 @@ import { withCondition } from '../../../src/resources/apiextensions/names.ts';
 import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
-import { deleteIfPresent } from '../../common/writes.ts';
+import { deleteIfPresent, ifFound } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { customKindOf, metadataInformer } from '../common/cluster-kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
@@ -86,11 +85,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   if (!(await deleteInstances(context, marked))) return { kind: 'again', afterMs: RECHECK_MS };
   const left = finalizers.filter((one) => one !== CLEANUP_FINALIZER);
   const metadata = { ...marked.metadata, finalizers: left };
-  try {
-    await client.update(KIND, { ...marked, metadata });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  await ifFound(client.update(KIND, { ...marked, metadata }));
   return { kind: 'done' };
 }
 

@@ -1,6 +1,5 @@
 /** Watches the sources and the Secret, and brings all zones up to date in one pass. */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import type { EventType } from '../../../src/client/events.ts';
 import { formatKey } from '../../../src/client/keys.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
@@ -10,6 +9,7 @@ import { hasCode, messageOf } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Secret } from '../../common/kinds.ts';
+import { getIfPresent } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { NameServer, type NameServerDeps } from '../common/rfc2136/name-server.ts';
 import { parseSettings, type Settings } from './settings.ts';
@@ -88,9 +88,7 @@ class Publisher {
     const { client } = this.#context;
     // No fence guards the DNS server. This linearizable read fails on a leader that is cut off,
     // and brings the informers of any other node up to date.
-    const secret = await client.get('Secret', this.#options.secretKey).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    const secret = await getIfPresent(client, 'Secret', this.#options.secretKey);
     if (!secret) {
       this.#configured = undefined;
       return { kind: 'done' };

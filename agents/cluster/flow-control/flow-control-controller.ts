@@ -3,14 +3,13 @@
  * priority level does not exist.
  */
 
-import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap } from '../../../src/client/types.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { FlowSchema, FlowSchemaCondition } from '../../common/kinds.ts';
-import { deleteIfPresent } from '../../common/writes.ts';
+import { createUnlessPresent, deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { danglingCondition, LEVELS, maintain, SCHEMAS } from './decide-flow-control.ts';
 
@@ -65,9 +64,7 @@ async function keep<K extends FlowKind>(
   const decision = maintain<KindMap[K]>(name, present, specs);
   switch (decision.kind) {
     case 'create':
-      await client.create(kind, decision.object).catch((error: unknown) => {
-        if (!isAlreadyExists(error)) throw error;
-      });
+      await createUnlessPresent(client, kind, decision.object);
       return;
     case 'update':
       await client.update(kind, decision.object);

@@ -9,13 +9,9 @@ import { isPendingClass, isPreinstalledClass } from '../../common/routing/gatewa
 import { GATEWAY_KINDS, type GatewayKind } from '../../common/routing/gateway/kinds.ts';
 import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/ingress-services.ts';
 import { untilIngressEnabled } from '../../common/routing/needed.ts';
+import { createUnlessPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import {
-  createUnlessPresent,
-  type PreinstallOptions,
-  preinstall,
-  storedApiVersion,
-} from '../common/preinstall.ts';
+import { type PreinstallOptions, preinstall, storedApiVersion } from '../common/preinstall.ts';
 
 /** Counts the changes of `definitions/`: a leader replaces only those of a lower revision. */
 export const REVISION = 1;

@@ -1,11 +1,11 @@
 /** Creates the objects that every cluster has: at its start, and again after a deletion. */
 
-import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap } from '../../../src/client/types.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { ServiceCIDR } from '../../common/kinds.ts';
+import { createUnlessPresent } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { apiServices, priorityClasses, serviceCidr, storageClasses } from './objects.ts';
 
@@ -81,9 +81,7 @@ function restores<K extends InitialKind>(
         if (amended !== undefined) await client.update(kind, amended);
         return;
       }
-      await client.create(kind, object).catch((error: unknown) => {
-        if (!isAlreadyExists(error)) throw error;
-      });
+      await createUnlessPresent(client, kind, object);
     };
     return [keyOf(kind, name), restore];
   });

@@ -3,7 +3,6 @@
  * API.
  */
 
-import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
@@ -14,7 +13,7 @@ import { API_SERVER } from '../../common/identity.ts';
 import type { Node } from '../../common/kinds.ts';
 import { isWorker } from '../../common/node-role.ts';
 import { addressesInPodNetwork, isUndialable } from '../../common/undialable.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { createUnlessPresent, sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import {
   apiAddresses,
@@ -82,9 +81,7 @@ async function reconcile(
   if (!client.informer('Namespace').get({ name: KEY.namespace })) return { kind: 'done' };
   if (!client.informer('Service').get(KEY)) {
     const service = kubernetesService(serviceIp, apiPort);
-    await client.create('Service', service).catch((error: unknown) => {
-      if (!isAlreadyExists(error)) throw error;
-    });
+    await createUnlessPresent(client, 'Service', service);
   }
   const api = apiAddresses(client.informer('Node').list(), apiPort, familyOf(serviceIp));
   // Without a ready node, the old addresses are kept: they may still work.

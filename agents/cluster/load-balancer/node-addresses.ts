@@ -2,6 +2,7 @@
 
 import { whyNoServiceAddress, whyNoServicePort } from '../../../src/contracts/cluster-addresses.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
+import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 import { SERVICELB_LABELS } from '../../../src/resources/foreign/balancer-settings.ts';
 import { isHostUp, preferPodNetwork } from '../../common/host-state.ts';
 import type { LoadBalancerIngress, Node, Service } from '../../common/kinds.ts';
@@ -159,9 +160,6 @@ function selectedNodes(service: Service, nodes: readonly Node[]): Node[] {
 
 function freePortsOf({ metadata }: Node): FreePorts | undefined {
   const text = metadata.annotations?.[PORTS_ANNOTATION];
-  try {
-    return text === undefined ? undefined : { ...JSON.parse(text) };
-  } catch {
-    return {}; // The node rewrites a damaged annotation.
-  }
+  // The node rewrites a damaged annotation.
+  return text === undefined ? undefined : { ...(jsonOrUndefined(text) as object) };
 }

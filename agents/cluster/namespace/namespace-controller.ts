@@ -4,12 +4,11 @@
  */
 
 import type { Aggregator } from '../../../src/client/aggregated-client.ts';
-import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
 import type { Namespace } from '../../common/kinds.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { createUnlessPresent, ifFound, sameStatus } from '../../common/writes.ts';
 import {
   KindsInUse,
   metadataInformer,
@@ -110,20 +109,12 @@ async function reconcile(
 
 async function createNamespace({ client }: ControllerContext, name: string): Promise<void> {
   const namespace: Namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name } };
-  try {
-    await client.create('Namespace', namespace);
-  } catch (error) {
-    if (!isAlreadyExists(error)) throw error;
-  }
+  await createUnlessPresent(client, 'Namespace', namespace);
 }
 
 async function finalize({ client }: ControllerContext, namespace: Namespace): Promise<void> {
   const finalizers = (namespace.spec?.finalizers ?? []).filter((one) => one !== FINALIZER);
-  try {
-    await client.finalize({ ...namespace, spec: { ...namespace.spec, finalizers } });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  await ifFound(client.finalize({ ...namespace, spec: { ...namespace.spec, finalizers } }));
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Labels each Node with its role, and promotes a worker for a missing replica or for its zone. */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
@@ -8,6 +7,7 @@ import { isNodeReady } from '../../common/host-state.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { Node } from '../../common/kinds.ts';
 import { type NodeRole, ROLE_LABEL } from '../../common/node-role.ts';
+import { ifFound } from '../../common/writes.ts';
 import {
   type Controller,
   type ControllerContext,
@@ -86,9 +86,7 @@ async function label(
   const role = roles.roleOf(name);
   if (node !== undefined && role !== undefined && node.metadata.labels?.[ROLE_LABEL] !== role) {
     const body = { metadata: { labels: { [ROLE_LABEL]: role } } };
-    await client.patch('Node', { name }, { type: 'merge', body }).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    await ifFound(client.patch('Node', { name }, { type: 'merge', body }));
   }
   return { kind: 'done' };
 }

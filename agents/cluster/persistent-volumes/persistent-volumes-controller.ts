@@ -1,6 +1,5 @@
 /** The PersistentVolume controller: executes the decisions of `decideClaim` and `decideVolume`. */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
@@ -21,7 +20,7 @@ import type {
   StorageClass,
 } from '../../common/kinds.ts';
 import { isDelayed } from '../../common/volume-matching.ts';
-import { deleteIfPresent } from '../../common/writes.ts';
+import { deleteIfPresent, getIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { ProvisionerOptions } from '../common/provisioners.ts';
 import {
@@ -207,14 +206,13 @@ class Binder {
   /** Asks the API whether the volume's claimRef is bound to it. */
   async #isClaimed({ metadata, spec: { claimRef } }: PersistentVolume): Promise<boolean> {
     const { namespace, name = '', uid } = claimRef ?? {};
-    try {
-      const claim = await this.#context.client.get('PersistentVolumeClaim', { namespace, name });
-      const volumeName = claim.spec.volumeName ?? '';
-      return claim.metadata.uid === uid && (volumeName === '' || volumeName === metadata.name);
-    } catch (error) {
-      if (isNotFound(error)) return false;
-      throw error;
-    }
+    const claim = await getIfPresent(this.#context.client, 'PersistentVolumeClaim', {
+      namespace,
+      name,
+    });
+    if (claim === undefined) return false;
+    const volumeName = claim.spec.volumeName ?? '';
+    return claim.metadata.uid === uid && (volumeName === '' || volumeName === metadata.name);
   }
 
   async #provision(

@@ -3,8 +3,7 @@
  * claim. The volume's node or controller sees the PersistentVolume, and ends the deletion.
  */
 
-import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
-import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
+import type { Client, ObjectKey } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
@@ -30,7 +29,7 @@ import { awaitedRestore } from '../../../src/resources/storage/restored-claims.t
 import { isNodeReady } from '../../common/host-state.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
 import { localVolumesOf } from '../../common/local-volume-report.ts';
-import { deleteIfPresent } from '../../common/writes.ts';
+import { createUnlessPresent, deleteIfPresent, getIfPresent } from '../../common/writes.ts';
 import { claimKeysOf } from '../common/volume-index.ts';
 import { listDeleted, nodesWithData } from './list-deleted.ts';
 
@@ -55,7 +54,7 @@ export async function undelete(
   if (!namespace || !name) refuse(`"${names.claim}" names no claim; give --to <namespace>/<claim>`);
   const key = { namespace, name };
   await checkPossible(client, deleted, namespace);
-  const present = await read(client, 'PersistentVolumeClaim', key);
+  const present = await getIfPresent(client, 'PersistentVolumeClaim', key);
   // A repeated command would find the volume that its first run has replaced.
   if (
     request.volume === names.claim &&
@@ -106,14 +105,14 @@ async function checkPossible(
   { name, nodes }: DeletedVolume,
   namespace: string,
 ): Promise<void> {
-  const home = await read(client, 'Namespace', { name: namespace });
+  const home = await getIfPresent(client, 'Namespace', { name: namespace });
   if (home === undefined || home.metadata.deletionTimestamp) {
     const state = home ? 'is being deleted; when it is gone,' : 'does not exist;';
     refuse(
       `the namespace ${namespace} ${state} run "kubectl create namespace ${namespace}", or give --to <namespace>/<claim>`,
     );
   }
-  if (await read(client, 'PersistentVolume', { name })) {
+  if (await getIfPresent(client, 'PersistentVolume', { name })) {
     refuse(
       `the PersistentVolume ${name} exists: it is still being deleted, or is back already. See "kubectl describe pv ${name}"`,
     );
@@ -203,9 +202,7 @@ async function createClaim(
   volume: string,
 ): Promise<void> {
   const { client } = components;
-  await client.create('PersistentVolumeClaim', claim).catch((error: unknown) => {
-    if (!isAlreadyExists(error)) throw error;
-  });
+  await createUnlessPresent(client, 'PersistentVolumeClaim', claim);
   await until(components, 'the claim has not bound it', () => {
     const { spec, status } = client.informer('PersistentVolumeClaim').get(claim.metadata) ?? {};
     return status?.phase === 'Bound' && spec?.volumeName === volume;
@@ -264,12 +261,6 @@ async function until({ clock }: Components, failure: string, holds: () => boolea
   for (const endMs = clock.monotonicMs() + WAIT_MS; !holds(); await sleep(POLL_MS, clock)) {
     if (clock.monotonicMs() > endMs) throw new Error(failure);
   }
-}
-
-function read<K extends KindName>(client: Client, kind: K, key: ObjectKey) {
-  return client
-    .get(kind, key)
-    .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
 }
 
 function refuse(message: string): never {

@@ -4,11 +4,10 @@
  * for the node before they are deleted.
  */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
-import { deleteIfPresent } from '../../common/writes.ts';
+import { deleteIfPresent, getIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addNodeIndex, allPodsOn, hasPodsOn } from '../common/pod-index.ts';
@@ -63,11 +62,8 @@ async function reconcile(
   if (leftMs > 0) return { kind: 'again', afterMs: leftMs };
   // Read before the API is asked: later pods may be those of a node that has returned.
   const pods = await runInSharedBudget(context, collect(allPodsOn(client.informer('Pod'), node)));
-  try {
-    await client.get('Node', { name: node });
+  if (await getIfPresent(client, 'Node', { name: node })) {
     return { kind: 'retry', reason: 'the node exists, and the cache does not show it yet' };
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
   }
   logger.info({ node, pods: pods.length }, 'removing pods of a node that does not exist');
   await inBatches(pods, (pod) => deleteIfPresent(client, 'Pod', pod, { gracePeriodSeconds: 0 }));

@@ -3,12 +3,12 @@
  * aggregated roles.
  */
 
-import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap, ReconcileResult } from '../../../src/client/types.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import { API_SERVER } from '../../common/identity.ts';
+import { createUnlessPresent } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { aggregatedRules, completeBinding, completeRole } from './decide-roles.ts';
 import { type DefaultPolicy, defaultPolicy, type FeatureRoles } from './default-policy.ts';
@@ -91,9 +91,7 @@ async function write<K extends PolicyKind>(
 ): Promise<void> {
   const present = client.informer(kind).get(wanted.metadata);
   if (present === undefined) {
-    await client.create(kind, wanted).catch((error: unknown) => {
-      if (!isAlreadyExists(error)) throw error;
-    });
+    await createUnlessPresent(client, kind, wanted);
     return;
   }
   const completed = complete(present, wanted);

@@ -3,11 +3,11 @@
  * restores both.
  */
 
-import { isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../../src/client/errors.ts';
+import { isNamespaceTerminating, isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import type { ConfigMap, ServiceAccount } from '../../common/kinds.ts';
-import { sameStatus } from '../../common/writes.ts';
+import { createUnlessPresent, sameStatus } from '../../common/writes.ts';
 import { type ClusterAuthority, followAuthority } from '../common/cluster-authority.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 
@@ -74,7 +74,7 @@ async function ensureAccount(client: Client, namespace: string): Promise<void> {
     kind: 'ServiceAccount',
     metadata: { name: ACCOUNT, namespace },
   };
-  await client.create('ServiceAccount', account).catch(ignoreExisting);
+  await createUnlessPresent(client, 'ServiceAccount', account);
 }
 
 async function ensureRootCa(
@@ -95,12 +95,8 @@ async function ensureRootCa(
       },
       data,
     };
-    await client.create('ConfigMap', configMap).catch(ignoreExisting);
+    await createUnlessPresent(client, 'ConfigMap', configMap);
   } else if (!sameStatus(present.data ?? {}, data)) {
     await client.update('ConfigMap', { ...present, data });
   }
-}
-
-function ignoreExisting(error: unknown): void {
-  if (!isAlreadyExists(error)) throw error;
 }

@@ -3,10 +3,9 @@
  * persistentVolumeClaimRetentionPolicy.
  */
 
-import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
-import { deleteIfPresent } from '../../common/writes.ts';
+import { createUnlessPresent, deleteIfPresent } from '../../common/writes.ts';
 import { claimsOf, ordinalOf } from './identity.ts';
 
 type Owners = PersistentVolumeClaim['metadata']['ownerReferences'];
@@ -18,11 +17,7 @@ export async function makeClaims(client: Client, set: StatefulSet, ordinal: numb
   for (const { claim } of claimsOf(set, ordinal)) {
     const { namespace, name } = claim.metadata;
     if (client.informer('PersistentVolumeClaim').get({ namespace, name })) continue;
-    try {
-      await client.create('PersistentVolumeClaim', claim);
-    } catch (error) {
-      if (!isAlreadyExists(error)) throw error;
-    }
+    await createUnlessPresent(client, 'PersistentVolumeClaim', claim);
   }
 }
 

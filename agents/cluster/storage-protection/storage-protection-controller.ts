@@ -3,7 +3,6 @@
  * VolumeAttributesClasses that are no longer in use.
  */
 
-import { isNotFound } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
@@ -19,6 +18,7 @@ import type {
   Pod,
   VolumeAttributesClass,
 } from '../../common/kinds.ts';
+import { ifFound } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { addVolumeIndexes, allUsersOf } from '../common/volume-index.ts';
 
@@ -97,11 +97,7 @@ async function reconcile(client: Client, key: string): Promise<ReconcileResult> 
   const { uid, resourceVersion } = object.metadata;
   // Conditional on the resourceVersion.
   const body = { metadata: { uid, resourceVersion, finalizers: left } };
-  try {
-    await client.patch(kind, place, { type: 'merge', body });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  await ifFound(client.patch(kind, place, { type: 'merge', body }));
   return { kind: 'done' };
 }
 

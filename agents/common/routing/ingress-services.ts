@@ -4,6 +4,7 @@
  * its proxy listens, and becomes an endpoint of the ingress Services whose ports it has.
  */
 
+import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 
 export { INGRESS_CONTROLLER } from '../../../src/resources/networking/ingress-class.ts';
@@ -37,9 +38,6 @@ export function parseReport({
   metadata,
 }: KubeObject): Partial<Record<keyof ProxyReport, unknown>> | undefined {
   const text = metadata.annotations?.[PROXY_ANNOTATION];
-  try {
-    return text === undefined ? undefined : { ...JSON.parse(text) };
-  } catch {
-    return {}; // The node rewrites a damaged annotation.
-  }
+  // The node rewrites a damaged annotation.
+  return text === undefined ? undefined : { ...(jsonOrUndefined(text) as object) };
 }

@@ -1,6 +1,8 @@
 /** Reads the ConfigMaps kube-dns, coredns and coredns-custom. Pure. */
 
 import { decodeText } from '../../../src/lib/decode-text.ts';
+import { isRecord } from '../../../src/lib/is-record.ts';
+import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 import {
   addForward,
   type ConfigData,
@@ -49,20 +51,12 @@ export function readCustomConfig(
 function readKubeDns(outer: Context): void {
   for (const [key, text] of Object.entries(outer.data)) {
     const context = { ...outer, place: key };
-    const value = parseJson(text);
+    const value = jsonOrUndefined(text);
     if (key === 'upstreamNameservers') addForward(context, '.', value);
     else if (key !== 'stubDomains')
       ignore(context, 'only stubDomains and upstreamNameservers are read');
-    else if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    else if (!isRecord(value)) {
       ignore(context, 'expected JSON like {"corp.example": ["10.0.0.1"]}');
     } else for (const [zone, servers] of Object.entries(value)) addForward(context, zone, servers);
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

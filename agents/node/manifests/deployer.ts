@@ -1,7 +1,7 @@
 /** Reconciles each file of the folder with its Manifest and its objects. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { isAlreadyExists, isTransient } from '../../../src/client/errors.ts';
+import { isTransient } from '../../../src/client/errors.ts';
 import type { Reconciler, ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { Client, Informer, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -20,6 +20,7 @@ import { parseManifest } from '../../common/manifests/documents.ts';
 import { DRIFT_DELAY_MS, DriftWatch } from '../../common/manifests/drift-watch.ts';
 import type { ObjectApi } from '../../common/manifests/object-api.ts';
 import { heldFault, planRemoval, prune } from '../../common/manifests/pruner.ts';
+import { createUnlessPresent } from '../../common/writes.ts';
 import type { Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { Builder } from './builder.ts';
@@ -255,9 +256,7 @@ export class Deployer {
   async #create(name: string, file: FolderFile): Promise<Manifest> {
     const { client } = this.#components;
     if (client.definitionOutlines().get({ name: MANIFEST_KIND }) === undefined) {
-      await client.create('CustomResourceDefinition', MANIFESTS.definition()).catch((error) => {
-        if (!isAlreadyExists(error)) throw error;
-      });
+      await createUnlessPresent(client, 'CustomResourceDefinition', MANIFESTS.definition());
     }
     const copies = this.#withOwnCopy([], file);
     const status = { ...PENDING, file: file.path, copies, objects: [], obsolete: [] };

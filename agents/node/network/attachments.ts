@@ -5,22 +5,15 @@
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
+import type { HostPort } from '../common/pod-attachment.ts';
 import type { CniConfig } from './cni.ts';
 import type { CniResult } from './cni-runner.ts';
-
-/** A port that a pod publishes on its node. */
-export type PublishedPort = {
-  readonly containerPort: number;
-  readonly hostPort: number;
-  readonly protocol: 'TCP' | 'UDP' | 'SCTP';
-  readonly hostIP?: string;
-};
 
 export type Attachment = {
   readonly config: CniConfig;
   /** None while ADD is under way. */
   readonly ips: readonly string[];
-  readonly hostPorts: readonly PublishedPort[];
+  readonly hostPorts: readonly HostPort[];
   readonly args: Readonly<Record<string, string>>;
   /** The result of ADD; absent in files of the first releases. */
   readonly result?: CniResult;

@@ -7,6 +7,8 @@ import { once } from 'node:events';
 import { access } from 'node:fs/promises';
 import { abortError } from '../../../src/lib/async.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { isRecord } from '../../../src/lib/is-record.ts';
+import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
 import { assignsIpv6, type CniConfig, type CniPlugin } from './cni.ts';
 import { disableDad } from './sysctls.ts';
@@ -134,26 +136,16 @@ type Call = {
 };
 
 function parseResult(type: string, text: string): CniResult {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
-      return value as CniResult;
-    }
-  } catch {
-    // Reported below.
-  }
+  const value = jsonOrUndefined(text);
+  if (isRecord(value)) return value as CniResult;
   const output = JSON.stringify(text.slice(0, QUOTED_MAX));
   throw new SkeinError('network-failed', `CNI plugin ${type} answered no result: ${output}`);
 }
 
 /** The message of a CNI error object, or '' if the text is none. */
 function reportedBy(output: string): string {
-  try {
-    const { msg, details } = JSON.parse(output) as { msg?: unknown; details?: unknown };
-    return [msg, details].filter((part) => typeof part === 'string' && part !== '').join(': ');
-  } catch {
-    return '';
-  }
+  const { msg, details } = (jsonOrUndefined(output) ?? {}) as { msg?: unknown; details?: unknown };
+  return [msg, details].filter((part) => typeof part === 'string' && part !== '').join(': ');
 }
 
 type RunOptions = {

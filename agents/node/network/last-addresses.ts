@@ -5,6 +5,7 @@
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 
 /** Twice the pods of a full node; the oldest are forgotten. */
 const PODS_MAX = 256;
@@ -55,10 +56,6 @@ export class LastAddresses {
 }
 
 function parse(text: string): Map<string, string> {
-  try {
-    const entries = Object.entries(JSON.parse(text) as Record<string, unknown>);
-    return new Map(entries.flatMap(([uid, ip]) => (typeof ip === 'string' ? [[uid, ip]] : [])));
-  } catch {
-    return new Map();
-  }
+  const entries = Object.entries(jsonOrUndefined(text) ?? {});
+  return new Map(entries.flatMap(([uid, ip]) => (typeof ip === 'string' ? [[uid, ip]] : [])));
 }

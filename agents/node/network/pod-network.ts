@@ -5,7 +5,8 @@
 
 import { hasCode, messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { type Attachment, AttachmentFiles, type PublishedPort } from './attachments.ts';
+import type { HostPort, PodNetworkAttachment, PodNetworkTarget } from '../common/pod-attachment.ts';
+import { type Attachment, AttachmentFiles } from './attachments.ts';
 import type { CniConfig } from './cni.ts';
 import type { CniContainer, CniResult, CniRunner } from './cni-runner.ts';
 import { LastAddresses } from './last-addresses.ts';
@@ -15,22 +16,6 @@ export type PublishingPod = {
   readonly containerId: string;
   readonly namespace: string;
   readonly name: string;
-};
-
-export type NetworkTarget = {
-  readonly podUid: string;
-  readonly namespace: string;
-  readonly name: string;
-  readonly containerId: string;
-  readonly netnsPath: string;
-  readonly hostPorts: readonly PublishedPort[];
-  readonly bandwidth?: { readonly ingressBits?: number; readonly egressBits?: number };
-};
-
-export type NetworkAttachment = {
-  readonly ips: readonly string[];
-  /** True if bandwidth limits were requested and the plugin is not installed. */
-  readonly unshaped?: boolean;
 };
 
 /** The outcome of ADD, and the arguments for DEL. */
@@ -52,7 +37,7 @@ export type PodNetworkDeps = {
   readonly publish: (
     owner: PublishingPod,
     podIps: readonly string[],
-    ports: readonly PublishedPort[],
+    ports: readonly HostPort[],
   ) => Promise<void>;
   /** Directory of our own for results and addresses. */
   readonly stateDir: string;
@@ -60,8 +45,8 @@ export type PodNetworkDeps = {
 };
 
 export interface PodNetworkAgent {
-  attach(target: NetworkTarget, signal: AbortSignal): Promise<NetworkAttachment>;
-  detach(target: NetworkTarget, signal: AbortSignal): Promise<void>;
+  attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment>;
+  detach(target: PodNetworkTarget, signal: AbortSignal): Promise<void>;
   /** Publishes the host ports of pods that were attached before a restart. */
   restore(): Promise<void>;
   /** Attachments by container id; without IPs during ADD and DEL. */
@@ -93,7 +78,7 @@ class CniPodNetwork implements PodNetworkAgent {
     this.#addresses = new LastAddresses(`${deps.stateDir}/addresses.json`);
   }
 
-  async attach(target: NetworkTarget, signal: AbortSignal): Promise<NetworkAttachment> {
+  async attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment> {
     const { containerId } = target;
     const attaching = this.#attach(target, signal);
     this.#attaching.set(containerId, attaching);
@@ -104,13 +89,13 @@ class CniPodNetwork implements PodNetworkAgent {
     }
   }
 
-  async detach(target: NetworkTarget, signal: AbortSignal): Promise<void> {
+  async detach(target: PodNetworkTarget, signal: AbortSignal): Promise<void> {
     await this.#attaching.get(target.containerId)?.catch(() => {});
     const known = await this.#files.read(target.containerId);
     if (known) await this.#release(target, known, signal);
   }
 
-  async #attach(target: NetworkTarget, signal: AbortSignal): Promise<NetworkAttachment> {
+  async #attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment> {
     const { publish, cni } = this.#deps;
     const { containerId, hostPorts } = target;
     const known = await this.#files.read(containerId);
@@ -168,7 +153,7 @@ class CniPodNetwork implements PodNetworkAgent {
 
   /** The pod's former addresses if it had any here and they are still free, otherwise any. */
   async #addWithFormerAddress(
-    target: NetworkTarget,
+    target: PodNetworkTarget,
     config: CniConfig,
     signal: AbortSignal,
   ): Promise<Added> {
@@ -186,7 +171,7 @@ class CniPodNetwork implements PodNetworkAgent {
   }
 
   async #add(
-    target: NetworkTarget,
+    target: PodNetworkTarget,
     { config, args }: Pick<Attachment, 'config' | 'args'>,
     signal: AbortSignal,
   ): Promise<Added> {
@@ -205,7 +190,7 @@ class CniPodNetwork implements PodNetworkAgent {
   }
 
   async #release(
-    target: Pick<NetworkTarget, 'containerId' | 'netnsPath'>,
+    target: Pick<PodNetworkTarget, 'containerId' | 'netnsPath'>,
     known: Attachment,
     signal: AbortSignal,
   ): Promise<void> {
@@ -238,7 +223,7 @@ function addressesOf(config: CniConfig, result: CniResult): readonly string[] {
 }
 
 const containerOf = (
-  { containerId, netnsPath }: Pick<NetworkTarget, 'containerId' | 'netnsPath'>,
+  { containerId, netnsPath }: Pick<PodNetworkTarget, 'containerId' | 'netnsPath'>,
   { args, result }: Pick<Attachment, 'args' | 'result'>,
 ): CniContainer => ({ containerId, netnsPath, args, ...(result && { result }) });
 
@@ -248,7 +233,7 @@ const ownerOf = (containerId: string, { args }: Pick<Attachment, 'args'>): Publi
   name: args['K8S_POD_NAME'] ?? '',
 });
 
-const argsOf = (target: NetworkTarget): Record<string, string> => ({
+const argsOf = (target: PodNetworkTarget): Record<string, string> => ({
   K8S_POD_NAMESPACE: target.namespace,
   K8S_POD_NAME: target.name,
   K8S_POD_UID: target.podUid,
@@ -261,7 +246,7 @@ function burstOf(bitsPerSecond: number): number {
 }
 
 /** Chains the CNI bandwidth plugin behind the others when the pod asks for limits. */
-function withBandwidth(config: CniConfig, limits: NetworkTarget['bandwidth']): CniConfig {
+function withBandwidth(config: CniConfig, limits: PodNetworkTarget['bandwidth']): CniConfig {
   if (!limits) return config;
   const { ingressBits, egressBits } = limits;
   const plugin = {

@@ -20,35 +20,7 @@ import type {
   Secret,
   Service,
 } from '../../common/kinds.ts';
-
-/** A port that a pod publishes on its node. */
-export type HostPort = {
-  readonly containerPort: number;
-  readonly hostPort: number;
-  readonly protocol: 'TCP' | 'UDP' | 'SCTP';
-  /** Address of the node to publish on; every address when absent. */
-  readonly hostIP?: string;
-};
-
-export type PodNetworkTarget = {
-  readonly podUid: string;
-  readonly namespace: string;
-  readonly name: string;
-  /** Id of the sandbox container: the CNI container id. */
-  readonly containerId: string;
-  /** Path of the network namespace: /proc/<pid>/ns/net. Empty on detach when the process is gone. */
-  readonly netnsPath: string;
-  readonly hostPorts: readonly HostPort[];
-  /** Limits in bits per second, from the kubernetes.io/*-bandwidth annotations. */
-  readonly bandwidth?: { readonly ingressBits?: number; readonly egressBits?: number };
-};
-
-export type PodNetworkAttachment = {
-  /** The pod's addresses, the primary one first; at least one. */
-  readonly ips: readonly string[];
-  /** True if the pod requests bandwidth shaping that this node cannot provide. */
-  readonly unshaped?: boolean;
-};
+import type { PodNetworkAttachment, PodNetworkTarget } from '../common/pod-attachment.ts';
 
 /** Connects a pod's network namespace. Never called for pods on the host's network. */
 export interface PodNetwork {

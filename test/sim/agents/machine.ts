@@ -1,6 +1,7 @@
 /** The state of a machine that survives its processes: containers, addresses, packet filter. */
 
-import type { PodNetwork, PodNetworkTarget } from '../../../agents/node/pods/ports.ts';
+import type { PodNetworkTarget } from '../../../agents/node/common/pod-attachment.ts';
+import type { PodNetwork } from '../../../agents/node/pods/ports.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { MemoryNftables } from '../../agents/node/common/nftables/memory-nftables.ts';
 import { MemoryWatchdogs } from '../../agents/node/pods/fencing/memory-watchdogs.ts';

@@ -6,30 +6,24 @@
 
 import { pipeline } from 'node:stream/promises';
 import { extract, pack } from 'tar-stream';
+import * as v from 'valibot';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { jsonOrUndefined } from '../../../../src/lib/json-or-undefined.ts';
+import { listOf } from '../../../../src/lib/schema.ts';
 import type { BlobStore } from '../../common/blob-store.ts';
 
 /** Far more than any real image configuration. */
 const CONFIG_BYTES_MAX = 8 * 1024 * 1024;
 const LAYERS_MAX = 1_000;
+const CONFIG = v.object({ rootfs: v.object({ diff_ids: listOf(v.string(), LAYERS_MAX) }) });
 
 /**
  * The digests of an image's layers, the lowest first. Throws data-damaged for an invalid
  * configuration.
  */
 export function layersOf(config: Uint8Array): readonly string[] {
-  let layers: unknown;
-  try {
-    const value = JSON.parse(Buffer.from(config).toString('utf8')) as {
-      rootfs?: { diff_ids?: unknown };
-    };
-    layers = value.rootfs?.diff_ids;
-  } catch {
-    // Falls through to the error below.
-  }
-  if (Array.isArray(layers) && layers.length <= LAYERS_MAX) {
-    if (layers.every((layer) => typeof layer === 'string')) return layers;
-  }
+  const value = jsonOrUndefined(Buffer.from(config).toString('utf8'));
+  if (v.is(CONFIG, value)) return value.rootfs.diff_ids;
   throw new SkeinError('data-damaged', 'the configuration of the image cannot be read');
 }
 

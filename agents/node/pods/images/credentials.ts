@@ -3,6 +3,7 @@
  * under `auths`, and the older `.dockercfg`, which is only that map. Pure.
  */
 
+import { jsonOrUndefined } from '../../../../src/lib/json-or-undefined.ts';
 import { DEFAULT_REGISTRY, parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { PullOutcome, PullProgress, RegistryAuth } from '../ports.ts';
 
@@ -180,10 +181,6 @@ const isBelow = (repository: string, path: string): boolean =>
   path === '' || repository === path || repository.startsWith(`${path}/`);
 
 function objectOf(text: string): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
-  } catch {
-    return {};
-  }
+  const value = jsonOrUndefined(text);
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }

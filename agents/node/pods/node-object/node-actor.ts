@@ -1,13 +1,13 @@
 /** Registers the Node and syncs its labels, annotations and status. Writes only changes. */
 
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
-import { isNotFound } from '../../../../src/client/errors.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { hasCondition } from '../../../../src/resources/common/conditions.ts';
 import type { Node } from '../../../common/kinds.ts';
 import { volumeSpaceOf } from '../../../common/volume-space.ts';
+import { ifFound } from '../../../common/writes.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import type { Devices } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
@@ -191,12 +191,7 @@ async function updateNode(
   // A read through the API asks the leader, which a thousand idle nodes would keep busy.
   const cached = client.informer('Node').get(key);
   if (cached !== undefined && !Object.values(patchesOf(cached)).some(Boolean)) return;
-  const node = await withTimeout('api', call, () => client.get('Node', key)).catch(
-    (error: unknown) => {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    },
-  );
+  const node = await ifFound(withTimeout('api', call, () => client.get('Node', key)));
   if (node === undefined) {
     await withTimeout('api', call, () =>
       client.create('Node', newNode(options, observation, nowMs)),

@@ -2,11 +2,12 @@
 
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
+import type { PodNetworkTarget } from '../../common/pod-attachment.ts';
 import { type CallContext, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { PodScope, PodServices } from '../deps.ts';
-import type { ContainerRequest, PodNetworkTarget } from '../ports.ts';
+import type { ContainerRequest } from '../ports.ts';
 import { verifyHostUsers } from '../security/security-context.ts';
 import type { CreatedSandbox, SandboxAction } from '../state/pod.ts';
 import type { Effects } from '../state/step.ts';

@@ -3,17 +3,12 @@
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { parseQuantity, unitsOf } from '../../../../src/resources/common/quantity.ts';
 import type { Pod } from '../../../common/kinds.ts';
+import type { HostPort, PodNetworkTarget } from '../../common/pod-attachment.ts';
 import { LABEL, TYPE_SANDBOX } from '../common/labels.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { NodeSettings } from '../common/settings.ts';
-import type {
-  ContainerRequest,
-  HostPort,
-  PodNetworkTarget,
-  RuntimeClasses,
-  RuntimeResources,
-} from '../ports.ts';
+import type { ContainerRequest, RuntimeClasses, RuntimeResources } from '../ports.ts';
 import { PAUSE_COMMAND, PAUSE_REAPING_COMMAND } from '../runtime/sandbox-image.ts';
 import { sysctlsOf } from '../security/security-context.ts';
 import { CLUSTER_DOMAIN, utsHostnameOf } from './etc-files.ts';

@@ -3,13 +3,13 @@
  * or orphaned one.
  */
 
-import { isNotFound } from '../../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 import type { Pod } from '../../../common/kinds.ts';
+import { ifFound } from '../../../common/writes.ts';
 import {
   MIRROR_ANNOTATION,
   mirroredUid,
@@ -111,10 +111,6 @@ async function remove(
   key: { readonly namespace: string; readonly name: string },
   uid: string | undefined,
 ): Promise<void> {
-  try {
-    const preconditions = uid === undefined ? {} : { uid };
-    await client.delete('Pod', key, { gracePeriodSeconds: 0, preconditions });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  const preconditions = uid === undefined ? {} : { uid };
+  await ifFound(client.delete('Pod', key, { gracePeriodSeconds: 0, preconditions }));
 }

@@ -4,7 +4,7 @@
  */
 
 import { isAlreadyExists, isNotFound } from '../../../../src/client/errors.ts';
-import type { KindMap, ObjectKey, ReconcileResult } from '../../../../src/client/types.ts';
+import type { ReconcileResult } from '../../../../src/client/types.ts';
 import { sleep } from '../../../../src/lib/async.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
@@ -27,6 +27,7 @@ import {
   sizedSpecFor,
 } from '../../../../src/resources/storage/sized-local.ts';
 import type { LocalVolumeReport } from '../../../common/local-volume-report.ts';
+import { getIfPresent } from '../../../common/writes.ts';
 import {
   type CallableAgent,
   type NodeAgentContext,
@@ -230,7 +231,7 @@ class LocalProvisioner {
   async #createVolume(seen: PersistentVolumeClaim): Promise<boolean> {
     const { client } = this.#deps;
     // A lagging replica may show a deleted claim, whose volume would never be used.
-    const claim = await this.#current('PersistentVolumeClaim', seen.metadata);
+    const claim = await getIfPresent(this.#deps.client, 'PersistentVolumeClaim', seen.metadata);
     if (claim === undefined || claim.metadata.uid !== seen.metadata.uid) return false;
     if (!needsProvisioning(claim, this.#node)) return false;
     const name = volumeNameOf(claim);
@@ -249,7 +250,7 @@ class LocalProvisioner {
     } catch (error) {
       if (!isAlreadyExists(error)) throw error;
     }
-    const present = await this.#current('PersistentVolume', { name });
+    const present = await getIfPresent(this.#deps.client, 'PersistentVolume', { name });
     const isOurs = present !== undefined && nodeOfLocalVolume(present) === this.#node;
     if (!isOurs) await this.#directories.discard(name);
     return false;
@@ -257,7 +258,7 @@ class LocalProvisioner {
 
   /** Reclaims a volume. Reads it from the API first, since deleting data is irreversible. */
   async #reclaim(name: string, signal: AbortSignal): Promise<ReconcileResult> {
-    const volume = await this.#current('PersistentVolume', { name });
+    const volume = await getIfPresent(this.#deps.client, 'PersistentVolume', { name });
     const action = volume === undefined ? 'keep' : decideReclaim(volume, this.#node);
     if (volume === undefined || action === 'keep') return { kind: 'done' };
     if (await this.#isOffered(volume)) return { kind: 'again', afterMs: OFFER_RECHECK_MS };
@@ -292,22 +293,12 @@ class LocalProvisioner {
       volumeNameOf({ metadata: { name, uid } }) === metadata.name ||
       metadata.annotations?.[UNDELETED_FOR] === uid;
     if (isOfFirstClaim || metadata.deletionTimestamp !== undefined) return false;
-    const claim = await this.#current('PersistentVolumeClaim', { namespace, name });
+    const claim = await getIfPresent(this.#deps.client, 'PersistentVolumeClaim', {
+      namespace,
+      name,
+    });
     if (claim?.metadata.uid !== uid) return false;
     return !claim.spec.volumeName || claim.spec.volumeName === metadata.name;
-  }
-
-  /** A linearizable read; undefined if not found. */
-  async #current<K extends 'PersistentVolume' | 'PersistentVolumeClaim'>(
-    kind: K,
-    { namespace, name }: ObjectKey,
-  ): Promise<KindMap[K] | undefined> {
-    try {
-      return await this.#deps.client.get(kind, { namespace, name });
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
   }
 
   /** Deletes the PersistentVolume and removes the provisioner's finalizer. */
@@ -319,7 +310,7 @@ class LocalProvisioner {
         await client.delete('PersistentVolume', { name }, { preconditions: { uid } });
       }
       const { finalizers = [], resourceVersion } =
-        (await this.#current('PersistentVolume', { name }))?.metadata ?? {};
+        (await getIfPresent(this.#deps.client, 'PersistentVolume', { name }))?.metadata ?? {};
       const left = finalizers.filter((one) => one !== PROVISIONER_FINALIZER);
       if (left.length === finalizers.length) return;
       const body = { metadata: { uid, resourceVersion, finalizers: left } };

@@ -1,6 +1,5 @@
 /** Keeps the local volumes whose size is enforced mounted, and as large as their claims ask. */
 
-import { isNotFound } from '../../../../src/client/errors.ts';
 import type { Reconciler } from '../../../../src/client/reconciler.ts';
 import type { ObjectKey, ReconcileResult } from '../../../../src/client/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -10,6 +9,7 @@ import { nodeOfLocalVolume } from '../../../../src/resources/core/volumes/storag
 import { requestedBytes } from '../../../../src/resources/storage/replicated/parameters.ts';
 import type { SizedSpec } from '../../../../src/resources/storage/sized-local.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../common/kinds.ts';
+import { getIfPresent } from '../../../common/writes.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { needsProvisioning, storageText, volumeNameOf } from './provisioning.ts';
@@ -139,9 +139,7 @@ export class SizedVolumes {
   /** An image is discarded if it never got its PersistentVolume, and its claim has gone or moved. */
   async #keepOrDiscard(name: string, claimKey: ObjectKey, signal: AbortSignal): Promise<void> {
     const { client, nodeName, disk } = this.#deps;
-    const volume = await client.get('PersistentVolume', { name }).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    const volume = await getIfPresent(client, 'PersistentVolume', { name });
     if (volume && nodeOfLocalVolume(volume) === nodeName) return this.images.keep(name);
     const claim = client.informer('PersistentVolumeClaim').get(claimKey);
     if (claim && volumeNameOf(claim) === name && needsProvisioning(claim, nodeName)) return;

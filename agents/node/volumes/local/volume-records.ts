@@ -5,7 +5,6 @@
 
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { isNotFound } from '../../../../src/client/errors.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../../src/lib/private-file.ts';
@@ -16,6 +15,7 @@ import {
   RECORDS_DIRECTORY,
   recordPathOf,
 } from '../../../common/local-volume-report.ts';
+import { getIfPresent } from '../../../common/writes.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { isEmpty } from './deleted-volumes.ts';
@@ -85,9 +85,7 @@ export class VolumeRecords {
     if ((await isEmpty(`${this.#root}/${name}`)) && (await isEmpty(`${this.#root}/sized/${name}`)))
       return undefined;
     if (this.#orphans.has(name)) return this.#orphans.get(name);
-    const volume = await client.get('PersistentVolume', { name }).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    const volume = await getIfPresent(client, 'PersistentVolume', { name });
     if (volume) return undefined;
     const deletedAt = new Date(clock.nowMs()).toISOString();
     return { local: undefined, ...record, name, deletedAt, orphanedIn: this.#root };

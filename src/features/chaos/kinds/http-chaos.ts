@@ -1,5 +1,6 @@
 /** HTTPChaos: requests to and from some pods, or their responses, are aborted, delayed or changed. */
 
+import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import {
   forbidden,
   invalid,
@@ -146,12 +147,8 @@ function validateBodyPatch(body: NonNullable<HttpChaosSpec['patch']>['body']): F
   if (body === undefined) return [];
   if (body.type !== 'JSON') return [notSupported('patch.body.type', body.type, ['JSON'])];
   if (body.value.length > BODY_BYTES_MAX) return [tooLong('patch.body.value', BODY_BYTES_MAX)];
-  try {
-    JSON.parse(body.value);
-    return [];
-  } catch {
-    return [invalid('patch.body.value', body.value, 'must be a JSON merge patch: {"price": 0}')];
-  }
+  if (jsonOrUndefined(body.value) !== undefined) return [];
+  return [invalid('patch.body.value', body.value, 'must be a JSON merge patch: {"price": 0}')];
 }
 
 /** As Go reads it: with padding, and with line breaks anywhere. */

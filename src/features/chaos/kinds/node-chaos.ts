@@ -2,6 +2,7 @@
 
 import { DRAIN_ANNOTATION } from '../../../../agents/common/node-maintenance.ts';
 import { isRecord } from '../../../lib/is-record.ts';
+import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { forbidden, invalid, required } from '../../../resources/common/field-errors.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
 import type { FieldError, KubeObject } from '../../../resources/types.ts';
@@ -61,12 +62,8 @@ export function ignoresBudgets({ metadata, spec }: Experiment<NodeChaosSpec>): b
 
 /** Undefined without the annotation, and for one that is no JSON object. */
 export function drainNoteOf({ metadata }: Pick<KubeObject, 'metadata'>): DrainNote | undefined {
-  try {
-    const note: unknown = JSON.parse(metadata.annotations?.[DRAIN_ANNOTATION] ?? 'null');
-    return isRecord(note) ? (note as DrainNote) : undefined;
-  } catch {
-    return undefined;
-  }
+  const note = jsonOrUndefined(metadata.annotations?.[DRAIN_ANNOTATION]);
+  return isRecord(note) ? (note as DrainNote) : undefined;
 }
 
 function validateTarget(target: NodeChaosSpec['target'], field: string): FieldError[] {

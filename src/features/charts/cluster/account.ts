@@ -1,8 +1,7 @@
 /** The ServiceAccount as which helm acts for one chart. The README says why it is kept apart. */
 
-import { createUnlessPresent } from '../../../../agents/cluster/common/preinstall.ts';
 import type { Writer } from '../../../../agents/common/manifests/object-api.ts';
-import { deleteIfPresent } from '../../../../agents/common/writes.ts';
+import { createUnlessPresent, deleteIfPresent } from '../../../../agents/common/writes.ts';
 import { isNamespaceTerminating } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';
 import { ACCOUNTS_NAMESPACE } from '../../../resources/foreign/helm-releases.ts';

@@ -2,8 +2,7 @@
 
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
-import { sameStatus } from '../../../../agents/common/writes.ts';
-import { isNotFound } from '../../../client/errors.ts';
+import { ifFound, sameStatus } from '../../../../agents/common/writes.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { UNINSTALL_FINALIZER } from '../../../resources/foreign/helm-releases.ts';
@@ -55,9 +54,7 @@ export class ChartWriter {
   async clearStatus(): Promise<void> {
     if (findCondition(this.#chart, 'Healthy') === undefined) return;
     const { manifestDigest, unrepaired } = this.#status;
-    await this.#write({ manifestDigest, unrepaired }).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    await ifFound(this.#write({ manifestDigest, unrepaired }));
   }
 
   /** Records a warning event. */

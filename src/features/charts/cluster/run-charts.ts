@@ -6,7 +6,8 @@ import {
 } from '../../../../agents/cluster/common/controller.ts';
 import { DRIFT_DELAY_MS, DriftWatch } from '../../../../agents/common/manifests/drift-watch.ts';
 import type { ObjectApi, Writer } from '../../../../agents/common/manifests/object-api.ts';
-import { isConflict, isNotFound, isTransient } from '../../../client/errors.ts';
+import { getIfPresent } from '../../../../agents/common/writes.ts';
+import { isConflict, isTransient } from '../../../client/errors.ts';
 import { formatKey, keyOf, parseKey } from '../../../client/keys.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../client/types.ts';
@@ -133,12 +134,7 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
 /** Reads from the API: the informer's status may lag behind, which would repeat a step. */
 async function getChart(client: Client, key: ObjectKey): Promise<HelmChart | undefined> {
   if (client.informer(HELM_CHARTS.name).get(key) === undefined) return undefined;
-  try {
-    return await client.get(HELM_CHARTS.name, key);
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return getIfPresent(client, HELM_CHARTS.name, key);
 }
 
 async function reconcileAbsent(

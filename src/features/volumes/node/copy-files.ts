@@ -6,6 +6,7 @@ import { chown, constants, mkdir, open, readFile, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path';
 import type { VolumeDisk } from '../../../../agents/node/common/volume-disk.ts';
 import { allocate, runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../lib/private-file.ts';
 import type {
@@ -133,13 +134,8 @@ export class CopyFiles {
   }
 
   async #read(): Promise<CopyRecord | undefined> {
-    const text = await this.#text();
-    try {
-      const record: CopyRecord = JSON.parse(text);
-      return record.id === undefined ? undefined : record;
-    } catch {
-      return undefined;
-    }
+    const record = jsonOrUndefined(await this.#text()) as CopyRecord | undefined;
+    return record?.id === undefined ? undefined : record;
   }
 
   #write(record: Partial<CopyRecord>): Promise<void> {

@@ -3,6 +3,7 @@
  * annotation has had the volume, so that the volume's absence from it proves a deletion.
  */
 
+import { getIfPresent, ifFound } from '../../../../agents/common/writes.ts';
 import { isNotFound } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -25,7 +26,7 @@ export class Registration {
 
   /** A linearizable read, since the cache may still be of a history that was lost. */
   async has(uid: string): Promise<boolean> {
-    const node = await this.#deps.client.get('Node', this.#node).catch(ignoreNotFound);
+    const node = await getIfPresent(this.#deps.client, 'Node', this.#node);
     return node?.metadata.annotations?.[this.#key] === uid;
   }
 
@@ -46,15 +47,11 @@ export class Registration {
 
   /** Removes the annotation. Call it only when the copy's files are gone. */
   remove(): Promise<void> {
-    return this.#set(null).catch(ignoreNotFound);
+    return ifFound(this.#set(null));
   }
 
   async #set(uid: string | null): Promise<void> {
     const body = { metadata: { annotations: { [this.#key]: uid } } };
     await this.#deps.client.patch('Node', this.#node, { type: 'merge', body });
   }
-}
-
-function ignoreNotFound(error: unknown): undefined {
-  if (!isNotFound(error)) throw error;
 }

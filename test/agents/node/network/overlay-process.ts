@@ -2,12 +2,12 @@
 
 import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
+import type { PodNetworkTarget } from '../../../../agents/node/common/pod-attachment.ts';
 import {
   createNetworkAgent,
   type NetworkDeps,
   type NetworkOptions,
 } from '../../../../agents/node/network/network.ts';
-import type { NetworkTarget } from '../../../../agents/node/network/pod-network.ts';
 import type { RoutesOptions } from '../../../../agents/node/network/routes.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -30,7 +30,7 @@ export type ProcessOptions = RoutesOptions & {
 export type Request =
   | { readonly do: 'observe'; readonly nodes: Node[]; readonly members: Record<string, string> }
   | { readonly do: 'add range'; readonly cidr: string }
-  | { readonly do: 'attach' | 'detach'; readonly target: NetworkTarget }
+  | { readonly do: 'attach' | 'detach'; readonly target: PodNetworkTarget }
   | { readonly do: 'start' | 'die' | 'crash' | 'count restarts' | 'list paths' };
 
 export type Report = {

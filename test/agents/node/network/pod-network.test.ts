@@ -1,24 +1,19 @@
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import {
-  AttachmentFiles,
-  type PublishedPort,
-} from '../../../../agents/node/network/attachments.ts';
+import type { HostPort, PodNetworkTarget } from '../../../../agents/node/common/pod-attachment.ts';
+import { AttachmentFiles } from '../../../../agents/node/network/attachments.ts';
 import type { CniConfig } from '../../../../agents/node/network/cni.ts';
 import { LastAddresses } from '../../../../agents/node/network/last-addresses.ts';
-import {
-  createPodNetwork,
-  type NetworkTarget,
-} from '../../../../agents/node/network/pod-network.ts';
+import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { testdir } from '../../../support/testdir.ts';
 
 const CONFIG: CniConfig = { cniVersion: '1.0.0', name: 'net', plugins: [{ type: 'ptp' }] };
-const PORT: PublishedPort = { containerPort: 80, hostPort: 8080, protocol: 'TCP' };
+const PORT: HostPort = { containerPort: 80, hostPort: 8080, protocol: 'TCP' };
 const { signal } = new AbortController();
 
-const target = (containerId: string, more: Partial<NetworkTarget> = {}): NetworkTarget => ({
+const target = (containerId: string, more: Partial<PodNetworkTarget> = {}): PodNetworkTarget => ({
   podUid: `uid of ${containerId}`,
   namespace: 'default',
   name: 'web',

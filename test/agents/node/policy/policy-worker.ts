@@ -5,13 +5,11 @@ import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import { PROXY_ANNOTATION } from '../../../../agents/common/routing/ingress-services.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
+import type { PodNetworkTarget } from '../../../../agents/node/common/pod-attachment.ts';
 import { policyAround } from '../../../../agents/node/index.ts';
 import { defaultConfig } from '../../../../agents/node/network/cni.ts';
 import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
-import {
-  createPodNetwork,
-  type NetworkTarget,
-} from '../../../../agents/node/network/pod-network.ts';
+import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
@@ -23,8 +21,8 @@ import { CLUSTER_CIDRS, loadWorld, PROXY_UID, type World } from './world.ts';
 
 export type WorkerRequest =
   | { readonly world: World }
-  | { readonly attach: NetworkTarget }
-  | { readonly detach: NetworkTarget };
+  | { readonly attach: PodNetworkTarget }
+  | { readonly detach: PodNetworkTarget };
 
 const [nodeName = '', stateDir = '', mode] = process.argv.slice(2);
 const networkOfHost = (name: string) => networkOf(name as HostName, ['IPv4', 'IPv6']);

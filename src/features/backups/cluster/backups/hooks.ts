@@ -3,6 +3,7 @@
 import * as v from 'valibot';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
+import { jsonOrUndefined } from '../../../../lib/json-or-undefined.ts';
 import { goDurationMs } from '../../../../resources/common/go-duration.ts';
 import type { Hook } from '../../protocol/backup-orders.ts';
 
@@ -51,10 +52,6 @@ function hookOf({ metadata, spec }: Pod, prefix: string): Hook {
 
 function commandIn(text: string): readonly string[] | undefined {
   if (!text.startsWith('[')) return [text];
-  try {
-    const words: unknown = JSON.parse(text);
-    return v.is(v.array(v.string()), words) ? words : undefined;
-  } catch {
-    return undefined;
-  }
+  const words = jsonOrUndefined(text);
+  return v.is(v.array(v.string()), words) ? words : undefined;
 }

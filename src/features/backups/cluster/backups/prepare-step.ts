@@ -8,7 +8,7 @@ import {
 } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
-import { isNotFound } from '../../../../client/errors.ts';
+import { getIfPresent } from '../../../../../agents/common/writes.ts';
 import { formatKey, keyOf, parseKey } from '../../../../client/keys.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
@@ -163,9 +163,7 @@ function enforcedSizes({ client, steps }: StepContext): Record<string, number> {
 async function taskForWriter(context: StepContext, work: RepositoryWork): Promise<Prepared> {
   const { client, schedule, run } = context;
   const { repository, bytesPerSecond } = schedule.spec;
-  const secret = await client.get('Secret', repository.secretRef).catch((error: unknown) => {
-    if (!isNotFound(error)) throw error;
-  });
+  const secret = await getIfPresent(client, 'Secret', repository.secretRef);
   // One file often has both the schedule and its Secret.
   if (!secret)
     return { kind: 'waiting', why: `create the Secret ${formatKey(repository.secretRef)}` };

@@ -3,8 +3,7 @@
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { releaseVolumes } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { addVolumeIndexes } from '../../../../../agents/cluster/common/volume-index.ts';
-import { sameStatus } from '../../../../../agents/common/writes.ts';
-import { isNotFound } from '../../../../client/errors.ts';
+import { ifFound, sameStatus } from '../../../../../agents/common/writes.ts';
 import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
 import type { KindName, ReconcileResult } from '../../../../client/types.ts';
 import { hasCode } from '../../../../lib/errors.ts';
@@ -136,8 +135,6 @@ async function advanceVolumes(
 async function resumeSchedules({ context: { client }, restore }: Pass): Promise<void> {
   const patch = { type: 'merge', body: { spec: { suspend: false } } } as const;
   for (const name of restore.spec.site?.resumeSchedules ?? []) {
-    await client.patch('backupschedules.skein.io', { name }, patch).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    await ifFound(client.patch('backupschedules.skein.io', { name }, patch));
   }
 }

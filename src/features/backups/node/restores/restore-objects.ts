@@ -1,6 +1,7 @@
 /** Creates the objects of a Restore, and finds the data of its claims. It can be repeated. */
 
-import { ApiError, isAlreadyExists, isNotFound, isTransient } from '../../../../client/errors.ts';
+import { getIfPresent, ifFound } from '../../../../../agents/common/writes.ts';
+import { ApiError, isAlreadyExists, isTransient } from '../../../../client/errors.ts';
 import type { Client, KindMap, KindName } from '../../../../client/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
@@ -186,9 +187,7 @@ async function restoreMetadata(
     uids.has(one.uid) ? { ...one, uid: uids.get(one.uid) } : [],
   );
   const metadata = { managedFields, ...(owners.length > 0 && { ownerReferences: owners }) };
-  await client
-    .patch(kindOf(saved), live.metadata, { type: 'merge', body: { metadata } })
-    .catch(unlessNotFound);
+  await ifFound(client.patch(kindOf(saved), live.metadata, { type: 'merge', body: { metadata } }));
 }
 
 function volumeOf(task: ObjectsTask, saved: KubeObject, live: KubeObject): PlannedVolume {
@@ -229,11 +228,7 @@ function find(
   kind: KindName,
   key: KubeObject['metadata'],
 ): Promise<KubeObject | undefined> {
-  return client.get(kind, key).catch(unlessNotFound);
-}
-
-function unlessNotFound(error: unknown): undefined {
-  if (!isNotFound(error)) throw error;
+  return getIfPresent(client, kind, key);
 }
 
 const refused = (text: string): SkeinError => new SkeinError('config-invalid', text);

@@ -3,7 +3,7 @@
  * among the default roles, it would hand every editor the real Chaos Mesh.
  */
 
-import { createUnlessPresent } from '../../../../../agents/cluster/common/preinstall.ts';
+import { createUnlessPresent } from '../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../client/types.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
 import { CHAOS_KINDS, isCarriedOut, POD_FAULT_KINDS } from '../../kinds/kinds.ts';

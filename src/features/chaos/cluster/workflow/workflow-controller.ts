@@ -4,11 +4,10 @@ import { metadataInformer } from '../../../../../agents/cluster/common/cluster-k
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { isControlledBy } from '../../../../../agents/common/owners.ts';
-import { deleteIfPresent, sameStatus } from '../../../../../agents/common/writes.ts';
-import { isNotFound } from '../../../../client/errors.ts';
+import { deleteIfPresent, getIfPresent, sameStatus } from '../../../../../agents/common/writes.ts';
 import { parseKey } from '../../../../client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
-import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../../client/types.ts';
+import type { ReconcileResult } from '../../../../client/types.ts';
 import { findCondition, isConditionTrue } from '../../../../resources/common/conditions.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { CHAOS_KINDS, isAdmitted } from '../../kinds/kinds.ts';
@@ -40,7 +39,7 @@ export function runWorkflows(context: ControllerContext, readLog?: ReadLog): Pro
     ],
     reconcile: async (key, signal) => {
       // A cache that is behind our own write could start a step again that has ended.
-      const workflow = await find(context.client, WORKFLOWS, parseKey(key));
+      const workflow = await getIfPresent(context.client, WORKFLOWS, parseKey(key));
       if (!workflow || !isAdmitted(workflow) || workflow.metadata.deletionTimestamp)
         return { kind: 'done' };
       return reconcile({ ...context, signal, readLog }, workflow);
@@ -83,7 +82,7 @@ async function observe(
 ): Promise<Observation> {
   const { client } = context;
   const { kind, key, template } = one;
-  const object = metadataInformer(client, kind).get(key) ?? (await find(client, kind, key));
+  const object = metadataInformer(client, kind).get(key) ?? (await getIfPresent(client, kind, key));
   if (object === undefined || object.metadata.deletionTimestamp) return { state: 'missing' };
   if (!isControlledBy(object, workflow)) {
     return { state: 'broken', message: `${key.name} exists, and is not of this Workflow` };
@@ -123,11 +122,4 @@ async function record(
   if (!abort && (outcome === 'Failed' || outcome === 'Inconclusive'))
     events.event(subject, 'Warning', outcome, message);
   return written;
-}
-
-function find<K extends KindName>(client: Client, kind: K, key: ObjectKey) {
-  return client.get(kind, key).catch((error: unknown) => {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  });
 }

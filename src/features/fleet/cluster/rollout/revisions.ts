@@ -1,7 +1,6 @@
 /** The hub's BundleRevisions: an outline of each in memory, their history, and tombstones. */
 
-import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
-import { isAlreadyExists } from '../../../../client/errors.ts';
+import { createUnlessPresent, deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import type { Informer } from '../../../../client/types.ts';
 import { parseJson } from '../../../../lib/exact-json.ts';
 import type { Artifacts } from '../../kinds/artifacts.ts';
@@ -74,11 +73,7 @@ export class Revisions {
 
   async create(source: RevisionSource): Promise<void> {
     const revision = await makeRevision(source, (text) => this.#context.sign(text));
-    try {
-      await this.#context.client.create(BUNDLE_REVISIONS.name, revision);
-    } catch (error) {
-      if (!isAlreadyExists(error)) throw error;
-    }
+    await createUnlessPresent(this.#context.client, BUNDLE_REVISIONS.name, revision);
     this.#remember(revision);
   }
 

@@ -3,7 +3,7 @@
 import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
-import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { deleteIfPresent, getIfPresent } from '../../../../../agents/common/writes.ts';
 import { journalSubject } from '../../../../contracts/journal.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { invariant, unreachable } from '../../../../lib/invariant.ts';
@@ -35,7 +35,6 @@ import {
   PROVISIONING,
   patchUnchanged,
   pendingClaimOf,
-  readCurrent,
   unseededClonesOf,
   volumesOf,
 } from './objects.ts';
@@ -189,7 +188,7 @@ export class CopyKeeper {
       case 'write':
         return await this.#transition(volume, action.change);
       case 'delete-pods': {
-        const current = await readCurrent(client, REPLICATED_VOLUMES, volume.metadata);
+        const current = await getIfPresent(client, REPLICATED_VOLUMES, volume.metadata);
         if (current?.metadata.resourceVersion !== volume.metadata.resourceVersion) return false;
         const names = new Set(action.pods);
         const doomed = users.filter(({ facts }) => names.has(facts.name));

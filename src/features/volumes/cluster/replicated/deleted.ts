@@ -1,6 +1,7 @@
 /** Closes deleted volumes, and removes them when their retention ends. Nothing repairs them. */
 
 import type { Countdown } from '../../../../../agents/common/countdown.ts';
+import { getIfPresent } from '../../../../../agents/common/writes.ts';
 import type { Client, ReconcileResult } from '../../../../client/types.ts';
 import {
   DELETED_ANNOTATION,
@@ -17,7 +18,6 @@ import {
   type Context,
   patchUnchanged,
   persistentVolumesOf,
-  readCurrent,
   unseededClonesOf,
   volumesOf,
 } from './objects.ts';
@@ -41,7 +41,7 @@ export async function reconcileDeleted(
   const step = countdown.next(name, deletion.remainingMs);
   const isGivenUp = copiesInSync(volume.status).every(({ problem }) => problem === GIVEN_UP);
   if (step.kind === 'expired' || isGivenUp) {
-    await readCurrent(client, REPLICATED_VOLUMES, { name });
+    await getIfPresent(client, REPLICATED_VOLUMES, { name });
     if (!isUsed(client, name)) await deleteUnchanged(client, REPLICATED_VOLUMES, volume);
     return { kind: 'done' };
   }

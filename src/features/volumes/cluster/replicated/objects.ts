@@ -8,8 +8,7 @@ import type {
   PersistentVolumeClaim,
   StorageClass,
 } from '../../../../../agents/common/kinds.ts';
-import { isNotFound } from '../../../../client/errors.ts';
-import type { Client, Informer, KindMap, KindName, ObjectKey } from '../../../../client/types.ts';
+import type { Client, Informer, KindName } from '../../../../client/types.ts';
 import { STORAGE_PROVISIONER, storageClassOf } from '../../../../resources/core/volumes/storage.ts';
 import {
   REPLICATED_DRIVER,
@@ -115,20 +114,6 @@ export function handlesOf({ spec: { csi } }: PersistentVolume): readonly string[
 export function classOf(client: Client, name: string): StorageClass | undefined {
   const member = persistentVolumesOf(client, name)[0] ?? pendingClaimOf(client, name);
   return member && client.informer('StorageClass').get({ name: storageClassOf(member) ?? '' });
-}
-
-/** A linearizable read, after which the informers are at least as new. Undefined if not found. */
-export async function readCurrent<K extends KindName>(
-  client: Client,
-  kind: K,
-  { namespace, name }: ObjectKey,
-): Promise<KindMap[K] | undefined> {
-  try {
-    return await client.get(kind, { namespace, name });
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
 }
 
 /** A merge patch that conflicts if `object` has changed. One with `status` goes to that subresource. */

@@ -2,7 +2,7 @@
 
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
 import { localVolumesOf } from '../../../../../agents/common/local-volume-report.ts';
-import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
+import { deleteIfPresent, getIfPresent } from '../../../../../agents/common/writes.ts';
 import type { Client, KindName } from '../../../../client/types.ts';
 import { PROVISIONER_FINALIZER } from '../../../../resources/core/volumes/storage.ts';
 import { DELETED_ANNOTATION, deletionFor } from '../../../../resources/storage/deleted-volumes.ts';
@@ -15,7 +15,6 @@ import {
   PROVISIONING,
   patchUnchanged,
   persistentVolumesOf,
-  readCurrent,
   unseededClonesOf,
   volumesOf,
 } from './objects.ts';
@@ -29,7 +28,7 @@ type Step = { readonly target: readonly [KindName, KubeObject] } & (
 export async function reclaim(client: Client, name: string, nowMs: number): Promise<boolean> {
   if (nextStep(client, name, nowMs) === undefined) return false;
   // A deletion cannot be undone, so it is decided again from the newest state.
-  await readCurrent(client, REPLICATED_VOLUMES, { name });
+  await getIfPresent(client, REPLICATED_VOLUMES, { name });
   const step = nextStep(client, name, nowMs);
   if (step === undefined) return false;
   if (step.kind === 'delete') await deleteUnchanged(client, ...step.target);

@@ -9,7 +9,6 @@ import {
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
 import {
-  createUnlessPresent,
   type PreinstallOptions,
   preinstall,
   storedApiVersion,
@@ -17,6 +16,7 @@ import {
 import { API_SERVER } from '../../../../../agents/common/identity.ts';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
 import { type Trigger, untilAny } from '../../../../../agents/common/until-any.ts';
+import { createUnlessPresent } from '../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../client/types.ts';
 import { anyOf } from '../../../../extension/first-use.ts';
 import { isEstablished } from '../../../../resources/apiextensions/names.ts';

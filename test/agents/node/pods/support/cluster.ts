@@ -4,13 +4,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
+import type { PodNetworkTarget } from '../../../../../agents/node/common/pod-attachment.ts';
 import type { PodsAgentDeps, PodsAgentOptions } from '../../../../../agents/node/pods/options.ts';
 import { createPodsAgent, type PodsAgent } from '../../../../../agents/node/pods/pods-agent.ts';
-import type {
-  ContainerRuntime,
-  PodNetwork,
-  PodNetworkTarget,
-} from '../../../../../agents/node/pods/ports.ts';
+import type { ContainerRuntime, PodNetwork } from '../../../../../agents/node/pods/ports.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import type { Mounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { createActorSystem } from '../../../../../src/actors/system.ts';

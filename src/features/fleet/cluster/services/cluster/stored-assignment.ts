@@ -1,6 +1,7 @@
 /** The hub's last assignment, in a ConfigMap: a new leader needs it before it reaches the hub. */
 
 import type { Client } from '../../../../../client/types.ts';
+import { jsonOrUndefined } from '../../../../../lib/json-or-undefined.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
 import {
   ASSIGNMENT_CONFIG_MAP,
@@ -19,12 +20,8 @@ const FIELD = 'assignment.json';
 /** NOTHING_ASSIGNED if none is stored, or if it was edited into something else. */
 export function readAssignment(client: Client): ServicesAssignment {
   const text = client.informer('ConfigMap').get(ASSIGNMENT_CONFIG_MAP)?.data?.[FIELD];
-  try {
-    const value: unknown = JSON.parse(text ?? '');
-    return fits(SERVICES_ASSIGNMENT.schema, value) ? value : NOTHING_ASSIGNED;
-  } catch {
-    return NOTHING_ASSIGNED;
-  }
+  const value = jsonOrUndefined(text);
+  return fits(SERVICES_ASSIGNMENT.schema, value) ? value : NOTHING_ASSIGNED;
 }
 
 /** Writes only a change. */

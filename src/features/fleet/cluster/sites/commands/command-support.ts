@@ -1,7 +1,6 @@
 /** What the commands of a hub and of a site share: checks of their input, and waits. */
 
 import * as v from 'valibot';
-import { isNotFound } from '../../../../../client/errors.ts';
 import type { Client } from '../../../../../client/types.ts';
 import type { DialOptions, FleetConnection } from '../../../../../contracts/fleet-transport.ts';
 import { sleep, withDeadline } from '../../../../../lib/async.ts';
@@ -55,13 +54,6 @@ export function readAddresses(given: readonly string[], port: number): string[] 
     );
   });
 }
-
-/** Resolves with undefined instead of rejecting with NotFound. */
-export const ifFound = <T>(call: Promise<T>): Promise<T | undefined> =>
-  call.catch((error: unknown) => {
-    if (!isNotFound(error)) throw error;
-    return undefined;
-  });
 
 /** Resolves with false if `holds` is not true within the time. */
 export async function holdsWithin(

@@ -1,11 +1,13 @@
 /** The service account of the hub at a site, and its bindings. */
 
-import { deleteIfPresent } from '../../../../../../agents/common/writes.ts';
-import { isAlreadyExists } from '../../../../../client/errors.ts';
+import {
+  createUnlessPresent,
+  deleteIfPresent,
+  ifFound,
+} from '../../../../../../agents/common/writes.ts';
 import { formatKey } from '../../../../../client/keys.ts';
 import type { Client } from '../../../../../client/types.ts';
 import type { Grant } from '../../../kinds/membership.ts';
-import { ifFound } from './command-support.ts';
 
 export const HUB_ACCOUNT = { namespace: 'skein-fleet', name: 'hub' } as const;
 
@@ -18,9 +20,9 @@ const CLUSTER_ROLE = 'cluster-admin';
 /** Creates what is missing, and deletes the bindings of an earlier grant. */
 export async function applyGrant(client: Client, grant: Grant): Promise<void> {
   for (const name of [HUB_ACCOUNT.namespace, ...(grant.namespaces ?? [])]) {
-    await client.create('Namespace', { metadata: { name } }).catch(unlessExisting);
+    await createUnlessPresent(client, 'Namespace', { metadata: { name } });
   }
-  await client.create('ServiceAccount', { metadata: { ...HUB_ACCOUNT } }).catch(unlessExisting);
+  await createUnlessPresent(client, 'ServiceAccount', { metadata: { ...HUB_ACCOUNT } });
   const wanted = new Set<string>();
   for (const namespace of grant.namespaces ?? [undefined]) {
     for (const role of rolesOf(grant)) {
@@ -31,9 +33,7 @@ export async function applyGrant(client: Client, grant: Grant): Promise<void> {
         roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: role },
         subjects: [{ kind: 'ServiceAccount', ...HUB_ACCOUNT }],
       };
-      await client
-        .create(namespace ? 'RoleBinding' : 'ClusterRoleBinding', binding)
-        .catch(unlessExisting);
+      await createUnlessPresent(client, namespace ? 'RoleBinding' : 'ClusterRoleBinding', binding);
     }
   }
   await deleteBindings(client, wanted);
@@ -77,8 +77,4 @@ async function deleteBindings(client: Client, kept: ReadonlySet<string>): Promis
       if (!kept.has(formatKey(binding.metadata))) await deleteIfPresent(client, kind, binding);
     }
   }
-}
-
-function unlessExisting(error: unknown): void {
-  if (!isAlreadyExists(error)) throw error;
 }

@@ -1,5 +1,6 @@
 /** The node's side of `skein fleet token`, `announce`, `revoke` and `accept`. */
 
+import { ifFound } from '../../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../../client/types.ts';
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
 import { HUB_KEY_SECRET } from '../../../../../membership/hub-key.ts';
@@ -27,7 +28,6 @@ import {
   checkNameAndLabels,
   dialHub,
   holdsWithin,
-  ifFound,
   invalid,
   readAddresses,
 } from './command-support.ts';

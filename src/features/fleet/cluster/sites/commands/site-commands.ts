@@ -1,5 +1,6 @@
 /** The node's side of `skein fleet join` and `leave`. Either can be repeated after any step. */
 
+import { ifFound } from '../../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../../client/types.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
 import { findCondition } from '../../../../../resources/common/conditions.ts';
@@ -20,7 +21,6 @@ import {
   checkNameAndLabels,
   dialHub,
   holdsWithin,
-  ifFound,
   invalid,
   readAddresses,
 } from './command-support.ts';

@@ -1,7 +1,7 @@
 /** Detects that a hub was restored, and then stops trusting its tokens and Sites. See ../README.md. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
-import { isNotFound } from '../../../../../client/errors.ts';
+import { ifFound } from '../../../../../../agents/common/writes.ts';
 import { SkeinError } from '../../../../../lib/errors.ts';
 import { TimeBudget } from '../../../../../lib/event-loop/time-budget.ts';
 import { patchSiteStatus, sitesOf } from '../../common/site-objects.ts';
@@ -66,9 +66,7 @@ export class HubHistory {
       await saveToken(client, { ...record, expiresMs, isVoid: true });
     }
     for (const { name } of [...sitesOf(client).keys()]) {
-      await patchSiteStatus(client, name, { readmission: 'Pending' }).catch((error: unknown) => {
-        if (!isNotFound(error)) throw error;
-      });
+      await ifFound(patchSiteStatus(client, name, { readmission: 'Pending' }));
     }
     await changeIdentity(
       client,
