@@ -8,6 +8,7 @@ import { ClusterKey } from '../encryption/cluster-key.ts';
 import { type ClusterKeys, malformedRotationField } from '../encryption/key-set.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile, shareLock } from '../lib/linux/file-lock.ts';
+import { ifMissing } from '../lib/missing-files.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
 
 /** Settings of the whole cluster. The ranges may gain a second family; `cidrsOf` splits them. */
@@ -252,13 +253,8 @@ function fileFailure(failure: unknown): NodeJS.ErrnoException | undefined {
  * Reads this node's membership; undefined before it has one. Throws data-damaged with the remedy.
  */
 export async function readNodeFile(path: string): Promise<NodeFile | undefined> {
-  let content: string;
-  try {
-    content = await readFile(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
+  const content = await readFile(path, 'utf8').catch(ifMissing(undefined));
+  if (content === undefined) return undefined;
   try {
     return validateNodeFile(JSON.parse(content));
   } catch (cause) {

@@ -7,6 +7,7 @@ import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import type { ProcessId } from '../faults/signals.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile } from '../lib/linux/file-lock.ts';
+import { ifMissing } from '../lib/missing-files.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { type FurtherCluster, withClusters } from './cluster-plan.ts';
 import type { HollowSize } from './hollow-plan.ts';
@@ -139,13 +140,8 @@ export function planOf(name: string, state: LabState): LabPlan {
 export async function readState(name: string): Promise<LabState | undefined> {
   checkLabName(name);
   const path = stateFile(name);
-  let text: string;
-  try {
-    text = await readFile(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
+  const text = await readFile(path, 'utf8').catch(ifMissing(undefined));
+  if (text === undefined) return undefined;
   try {
     return JSON.parse(text) as LabState;
   } catch (cause) {

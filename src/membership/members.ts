@@ -175,13 +175,7 @@ export async function putMember(
       return { kind: 'refused' };
     }
   }
-  throw new SkeinError(
-    'overloaded',
-    `the record of ${record.node} changes too fast to be written`,
-    {
-      retryable: true,
-    },
-  );
+  throw tooManyConflicts(record.node, 'written');
 }
 
 /**
@@ -204,9 +198,13 @@ export async function deleteMember(store: Store, peer: string): Promise<void> {
     });
     if (result.kind === 'committed') return;
   }
-  throw new SkeinError('overloaded', `the record of ${peer} changes too fast to be deleted`, {
-    retryable: true,
-  });
+  throw tooManyConflicts(peer, 'deleted');
+}
+
+/** Returns the error for a write that is given up after CONFLICTS_MAX. */
+export function tooManyConflicts(name: string, what: 'written' | 'deleted'): SkeinError {
+  const text = `the record of ${name} changes too fast to be ${what}`;
+  return new SkeinError('overloaded', text, { retryable: true });
 }
 
 /** Returns the operation that writes an internal record. */

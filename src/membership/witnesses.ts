@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { WitnessRecord } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
-import { messageOf, SkeinError } from '../lib/errors.ts';
+import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { checkUnchanged } from '../store/keys.ts';
@@ -14,6 +14,7 @@ import {
   type MemberList,
   putRecord,
   readMemberList,
+  tooManyConflicts,
 } from './members.ts';
 import {
   ANNOUNCE_METHOD,
@@ -76,8 +77,7 @@ export async function changeWitness(
     });
     if (result.kind === 'committed') return;
   }
-  const text = `the record of ${peer} changes too fast to be written`;
-  throw new SkeinError('overloaded', text, { retryable: true });
+  throw tooManyConflicts(peer, 'written');
 }
 
 /** Returns what a witness learns of `list`. */

@@ -1,7 +1,6 @@
 /** Writes the records of workers: joining, new addresses and removal. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { SkeinError } from '../lib/errors.ts';
 import { checkUnchanged } from '../store/keys.ts';
 import type { Store } from '../store/types.ts';
 import {
@@ -11,6 +10,7 @@ import {
   type PutMemberOptions,
   type PutMemberOutcome,
   putRecord,
+  tooManyConflicts,
 } from './members.ts';
 import { type WorkerRecord, workerKey } from './worker-records.ts';
 
@@ -43,8 +43,7 @@ export async function putWorker(
       return { kind: 'refused' };
     }
   }
-  const text = `the record of ${record.node} changes too fast to be written`;
-  throw new SkeinError('overloaded', text, { retryable: true });
+  throw tooManyConflicts(record.node, 'written');
 }
 
 /**
@@ -63,6 +62,5 @@ export async function deleteWorker(
     const result = await store.transact({ checks, operations: [{ op: 'delete', key }] });
     if (result.kind === 'committed') return true;
   }
-  const text = `the record of ${node} changes too fast to be deleted`;
-  throw new SkeinError('overloaded', text, { retryable: true });
+  throw tooManyConflicts(node, 'deleted');
 }

@@ -140,46 +140,33 @@ export function choosePlugins(
  * Mutating admission: every plugin that handles the request may modify the object. The first
  * refusal ends it.
  */
-export async function runMutatingPlugins(request: AdmissionRequest): Promise<void> {
-  for (const plugin of request.verbs.plugins) {
-    if (plugin.mutate === undefined || !plugin.handles(request.target, request.operation)) continue;
-    const done = plugin.mutate(request);
-    if (done !== undefined) await done;
-  }
-}
+export const runMutatingPlugins = (request: AdmissionRequest) => run('mutate', request);
 
 /** Validating admission: every plugin that handles the request sees the object as it will be stored. The first refusal ends it. */
-export async function runValidatingPlugins(request: AdmissionRequest): Promise<void> {
-  for (const plugin of request.verbs.plugins) {
-    if (plugin.validate === undefined || !plugin.handles(request.target, request.operation))
-      continue;
-    const done = plugin.validate(request);
-    if (done !== undefined) await done;
-  }
-}
+export const runValidatingPlugins = (request: AdmissionRequest) => run('validate', request);
 
 /** Mutating admission of a write to a subresource; returns false if no plugin was asynchronous. */
-export async function runMutatingPluginsOfSubresource(request: AdmissionRequest): Promise<boolean> {
-  let looked = false;
-  for (const plugin of request.verbs.plugins) {
-    if (plugin.mutateSubresource === undefined) continue;
-    if (!plugin.handles(request.target, request.operation)) continue;
-    const done = plugin.mutateSubresource(request);
-    if (done === undefined) continue;
-    looked = true;
-    await done;
-  }
-  return looked;
-}
+export const runMutatingPluginsOfSubresource = (request: AdmissionRequest) =>
+  run('mutateSubresource', request);
 
 /** Validating admission of a write to a subresource. The first refusal ends it. */
-export async function runValidatingPluginsOfSubresource(request: AdmissionRequest): Promise<void> {
+export const runValidatingPluginsOfSubresource = (request: AdmissionRequest) =>
+  run('validateSubresource', request);
+
+/** Resolves with false if no plugin was asynchronous. */
+async function run(
+  step: `${'mutate' | 'validate'}${'' | 'Subresource'}`,
+  request: AdmissionRequest,
+): Promise<boolean> {
+  let hasWaited = false;
   for (const plugin of request.verbs.plugins) {
-    if (plugin.validateSubresource === undefined) continue;
-    if (!plugin.handles(request.target, request.operation)) continue;
-    const done = plugin.validateSubresource(request);
-    if (done !== undefined) await done;
+    if (plugin[step] === undefined || !plugin.handles(request.target, request.operation)) continue;
+    const done = plugin[step](request);
+    if (done === undefined) continue;
+    hasWaited = true;
+    await done;
   }
+  return hasWaited;
 }
 
 /** A write to a subresource with a kind of its own. */

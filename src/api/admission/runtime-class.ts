@@ -1,20 +1,10 @@
 /** RuntimeClass: sets a pod's overhead and scheduling constraints. */
 
 import { meaningOf, sameMeaning } from '../../resources/common/equality.ts';
-import type { Pod, Toleration } from '../../resources/generated/kinds.ts';
-import type { KubeObject } from '../../resources/types.ts';
+import type { Pod, RuntimeClass } from '../../resources/generated/kinds.ts';
 import { objectKey } from '../../store/keys.ts';
 import { findCurrent } from './look-up.ts';
 import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
-
-/** A RuntimeClass as far as admission reads it. */
-type RuntimeClass = KubeObject & {
-  readonly overhead?: { readonly podFixed?: Record<string, string> };
-  readonly scheduling?: {
-    readonly nodeSelector?: Readonly<Record<string, string>>;
-    readonly tolerations?: readonly Toleration[];
-  };
-};
 
 export const runtimeClass: AdmissionPlugin = {
   name: 'RuntimeClass',

@@ -4,19 +4,11 @@
  */
 
 import { inheritLease } from '../../resources/core/pod/fencing-lease.ts';
-import type { Node, Pod, Toleration } from '../../resources/generated/kinds.ts';
+import type { Node, Pod, PriorityClass, Toleration } from '../../resources/generated/kinds.ts';
 import { SYSTEM_PRIORITIES } from '../../resources/scheduling/priority-class.ts';
-import type { KubeObject } from '../../resources/types.ts';
 import { objectKey, resourcePrefix } from '../../store/keys.ts';
 import type { ApiContext } from '../objects/context.ts';
 import { type AdmissionPlugin, refuse, writing } from './types.ts';
-
-/** A PriorityClass as far as admission reads it. */
-type PriorityClass = KubeObject & {
-  readonly value?: number;
-  readonly globalDefault?: boolean;
-  readonly preemptionPolicy?: string;
-};
 
 const PREEMPT = 'PreemptLowerPriority';
 

@@ -11,6 +11,7 @@ import { withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { ifMissing } from '../../lib/missing-files.ts';
 import type { AuditSink } from './audit-log.ts';
 import { EventQueue } from './event-queue.ts';
 
@@ -140,10 +141,8 @@ class LogFile implements AuditSink {
     const file = this.#file;
     this.#file = undefined;
     await file?.close();
-    await rename(path, backupOf(path, this.#components.clock.nowMs())).catch((error: unknown) => {
-      // An administrator or logrotate may have removed the file.
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    });
+    // An administrator or logrotate may have removed the file.
+    await rename(path, backupOf(path, this.#components.clock.nowMs())).catch(ifMissing(undefined));
     this.#size = 0;
     await this.#prune();
   }

@@ -8,7 +8,7 @@ import { http } from '../../lib/node-http.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import { connectToPod } from '../proxy/endpoints.ts';
 import type { ProxyTarget } from '../proxy/target.ts';
-import type { PodView, StreamsFor } from '../streams/pod-target.ts';
+import type { StreamsFor } from '../streams/pod-target.ts';
 
 export type ScrapeComponents = { readonly streamsFor: StreamsFor; readonly clock: Clock };
 
@@ -93,7 +93,7 @@ function targetOf(pod: Pod): ProxyTarget & { readonly path: string } {
   if (scheme !== 'http' && scheme !== 'https') throw wrong('scheme', 'http or https');
   const path = setting('path') ?? '/metrics';
   if (!/^\/[!-~]{0,255}$/.test(path)) throw wrong('path', 'a short absolute path without spaces');
-  return { pod: pod as PodView, port, scheme, path };
+  return { pod: pod as Pod, port, scheme, path };
 }
 
 function portsOf({ spec }: Pod) {

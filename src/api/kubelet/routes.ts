@@ -1,5 +1,6 @@
 /** The paths of the kubelet API, translated to the API server's node pages and pod streams. */
 
+import type { Pod } from '../../resources/generated/kinds.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
@@ -7,7 +8,6 @@ import { type HealthCheck, serveHealth } from '../http/health.ts';
 import { Query } from '../http/query.ts';
 import { failure, toApiError } from '../status.ts';
 import { type StreamComponents, StreamEndpoints } from '../streams/endpoints.ts';
-import type { PodView } from '../streams/pod-target.ts';
 import type { ApiVerbs } from '../types.ts';
 import { type NodePagesComponents, serveNodePage } from './pages/node-pages.ts';
 import { authorizeKubeletRequest } from './permissions.ts';
@@ -70,7 +70,7 @@ async function serveStream(
   if (!kind || !namespace || !name || surplus) throw failure(404, 'NotFound', '404 page not found');
   const target = { kind, namespace, name };
   const pod = await components.verbs.get(contextOf(exchange), target, FROM_REPLICA).then(
-    ({ item }) => item?.object as PodView | undefined,
+    ({ item }) => item?.object as Pod | undefined,
     (error: unknown) => (toApiError(error).status.code === 404 ? undefined : Promise.reject(error)),
   );
   // The permission is for this node only.

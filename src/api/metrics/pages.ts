@@ -25,10 +25,13 @@ export type MetricsPagesComponents = {
   readonly store: Pick<StoreReader, 'count' | 'view'>;
   readonly catalog: KindCatalog;
   readonly clock: Clock;
+  /** True while this node runs the controllers. Default: never. */
   readonly leads?: () => boolean;
+  /** For the metrics of replicated volumes. Default: the cluster's id is empty, and all nodes are up. */
   readonly volumeContext?: SummaryContext;
   /** Loads the features' part of /state-metrics. Default: none. */
   readonly stateResources?: () => Promise<readonly StateResource[]>;
+  /** Default: reads of node Leases are like any other. */
   readonly leaseReaders?: NodeLeaseReaders | undefined;
 };
 

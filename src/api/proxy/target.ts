@@ -10,7 +10,6 @@ import { unknownPath } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import { type EndpointComponents, pickEndpoint } from '../objects/pick-endpoint.ts';
 import { type ApiError, badRequest, failure, unavailable } from '../status.ts';
-import type { PodView } from '../streams/pod-target.ts';
 import type { ApiVerbs } from '../types.ts';
 
 export type TargetComponents = EndpointComponents & {
@@ -19,7 +18,7 @@ export type TargetComponents = EndpointComponents & {
 };
 
 export type Scheme = 'http' | 'https';
-export type ProxyTarget = { readonly scheme: Scheme; readonly pod: PodView; readonly port: number };
+export type ProxyTarget = { readonly scheme: Scheme; readonly pod: Pod; readonly port: number };
 
 type Named = { readonly scheme: Scheme; readonly name: string; readonly port: string };
 
@@ -52,7 +51,7 @@ export async function podTarget(
       `invalid port "${port}" of pod "${name}": must be a number between 1 and 65535`,
     );
   }
-  return { scheme, pod: pod as PodView, port: number };
+  return { scheme, pod, port: number };
 }
 
 /** One of the ready endpoints of a service, at the requested port name or number. */
@@ -83,7 +82,7 @@ export async function serviceTarget(
       `endpoint ${address.ip} of service "${name}" is no pod of this cluster: only pods are reached through the API`,
     );
   }
-  const pod = await objectAt<PodView>(components, exchange, 'pods', { namespace, name: podName });
+  const pod = await objectAt<Pod>(components, exchange, 'pods', { namespace, name: podName });
   return { scheme, pod, port: number };
 }
 

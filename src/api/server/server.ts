@@ -2,14 +2,10 @@
 
 import type { Duplex } from 'node:stream';
 import type { NodeInternals } from '../../contracts/node-details.ts';
-import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { OpenSite } from '../../contracts/site-access.ts';
 import type { ClusterUsage } from '../../contracts/usage.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { Registry } from '../../lib/metrics.ts';
 import { entropyRandom, type Random } from '../../lib/random.ts';
-import type { SummaryContext } from '../../resources/storage/replicated/summary.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
@@ -31,12 +27,11 @@ import {
   REQUEST_TIMEOUT_MS,
 } from '../http/listener.ts';
 import { RequestBodyBudget } from '../http/request-body-budget.ts';
-import { MetricsPages } from '../metrics/pages.ts';
+import { MetricsPages, type MetricsPagesComponents } from '../metrics/pages.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';
 import type { EndpointComponents } from '../objects/pick-endpoint.ts';
 import { OpenApiDocuments } from '../openapi/documents.ts';
 import { ProxyEndpoints } from '../proxy/endpoints.ts';
-import type { StateResource } from '../state-metrics/families.ts';
 import { StreamEndpoints, type StreamsFor } from '../streams/endpoints.ts';
 import type { ApiVerbs } from '../types.ts';
 import type { DiagnosticRoutes } from './diagnostic-routes.ts';
@@ -45,7 +40,7 @@ import { RequestHandler } from './handler.ts';
 import { ResourceEndpoints } from './resources.ts';
 import { Router } from './router.ts';
 
-export type ApiServerComponents = {
+export type ApiServerComponents = Omit<MetricsPagesComponents, 'catalog' | 'store'> & {
   readonly verbs: ApiVerbs;
   readonly kinds: readonly ResourceKind[] | KindSource;
   readonly store: Pick<StoreReader, 'changedAt' | 'count' | 'get' | 'view' | 'watch'>;
@@ -62,14 +57,6 @@ export type ApiServerComponents = {
   readonly internals?: NodeInternals;
   /** Default: one of its own. */
   readonly builtInMetrics?: BuiltInMetrics;
-  /** Default: reads of node Leases are like any other. */
-  readonly leaseReaders?: NodeLeaseReaders | undefined;
-  /** True while this node runs the controllers. Default: never. */
-  readonly leads?: () => boolean;
-  /** For the metrics of replicated volumes. Default: the cluster's id is empty, and all nodes are up. */
-  readonly volumeContext?: SummaryContext;
-  /** Loads the features' part of /state-metrics. Default: none. */
-  readonly stateResources?: () => Promise<readonly StateResource[]>;
   /** Checks behind /livez and /readyz. Default none. */
   readonly health?: readonly HealthCheck[];
   /** Default: APIServices have no effect. */
@@ -85,8 +72,6 @@ export type ApiServerComponents = {
   /** Selects endpoints of services. Default: seeded from the system's entropy. */
   readonly random?: Random;
   readonly logger: Logger;
-  readonly metrics: Registry;
-  readonly clock: Clock;
 };
 
 export type ApiServerOptions = ListenerOptions & {

@@ -6,6 +6,7 @@ import { createWebSocketStream } from 'ws';
 import type { ContainerStreams, ExecSession } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { Pod } from '../../resources/generated/kinds.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
 import { badRequest, failure } from '../status.ts';
@@ -16,7 +17,7 @@ import {
   webSocketChannels,
 } from './command-websocket.ts';
 import { serveLog } from './log.ts';
-import { containerOf, type PodComponents, type PodView, podAt, streamsOf } from './pod-target.ts';
+import { containerOf, type PodComponents, podAt, streamsOf } from './pod-target.ts';
 import {
   type ForwardedPod,
   PORT_CHANNEL_SUBPROTOCOLS,
@@ -68,7 +69,7 @@ export class StreamEndpoints {
   }
 
   /** The same for a pod that the caller has found, without admission. */
-  servePod(exchange: Exchange, pod: PodView, subresource: string): Promise<void> {
+  servePod(exchange: Exchange, pod: Pod, subresource: string): Promise<void> {
     switch (subresource) {
       case 'log':
         return serveLog(this.#components, exchange, pod);
@@ -79,7 +80,7 @@ export class StreamEndpoints {
     }
   }
 
-  async #command(exchange: Exchange, pod: PodView, isExec: boolean): Promise<void> {
+  async #command(exchange: Exchange, pod: Pod, isExec: boolean): Promise<void> {
     const { query } = exchange;
     const request: CommandRequest = {
       stdin: query.flag('stdin'),
@@ -141,7 +142,7 @@ export class StreamEndpoints {
     await running;
   }
 
-  async #portForward(exchange: Exchange, pod: PodView): Promise<void> {
+  async #portForward(exchange: Exchange, pod: Pod): Promise<void> {
     const upgrade = upgradeOf(exchange);
     const streams = await streamsOf(this.#components, pod);
     const { clock } = this.#components;
@@ -173,7 +174,7 @@ export class StreamEndpoints {
 
 function forwardedPod(
   streams: ContainerStreams,
-  { metadata }: PodView,
+  { metadata }: Pod,
   signal: AbortSignal,
 ): ForwardedPod {
   const { name, namespace = '', uid = '' } = metadata;

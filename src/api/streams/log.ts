@@ -7,13 +7,14 @@ import type { WebSocket } from 'ws';
 import type { LogOptions } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import type { Pod } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
 import type { Query } from '../http/query.ts';
 import { badRequest, invalid } from '../status.ts';
-import { containerOf, type PodComponents, type PodView, streamsOf } from './pod-target.ts';
+import { containerOf, type PodComponents, streamsOf } from './pod-target.ts';
 import { acceptWebSocket, chooseProtocol, noProtocol, pacedSend, upgradeOf } from './takeover.ts';
 
 /**
@@ -29,7 +30,7 @@ const NORMAL_CLOSURE = 1000;
 export async function serveLog(
   components: PodComponents & { readonly clock: Clock },
   exchange: Exchange,
-  pod: PodView,
+  pod: Pod,
 ): Promise<void> {
   const { response, query } = exchange;
   const options = logOptions(query, pod.metadata.name);

@@ -1,7 +1,7 @@
 /** Resolves a stream request to node, pod and container, and runs its admission. */
 
 import type { ContainerStreams, ContainerTarget } from '../../contracts/container-streams.ts';
-import type { KubeObject } from '../../resources/types.ts';
+import type { Pod } from '../../resources/generated/kinds.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
 import { unknownPath } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
@@ -9,21 +9,9 @@ import type { ResourcePath } from '../http/path.ts';
 import { badRequest, failure } from '../status.ts';
 import type { ApiVerbs, Connection, Target } from '../types.ts';
 
-type Named = { readonly name: string };
-
-/** The fields of a pod that streams use. */
-export type PodView = KubeObject & {
-  readonly spec: {
-    readonly nodeName?: string;
-    readonly containers: readonly Named[];
-    readonly initContainers?: readonly Named[];
-    readonly ephemeralContainers?: readonly Named[];
-  };
-};
-
 /** The streams of the node agent for a pod; undefined if its node is unreachable. */
 export type StreamsFor = (
-  pod: PodView,
+  pod: Pod,
 ) => ContainerStreams | undefined | Promise<ContainerStreams | undefined>;
 
 export type PodComponents = {
@@ -44,7 +32,7 @@ export async function podAt(
   { verbs, catalog }: Pick<PodComponents, 'verbs' | 'catalog'>,
   exchange: Exchange,
   path: ResourcePath,
-): Promise<PodView> {
+): Promise<Pod> {
   const serving = catalog.find('', 'v1', 'pods');
   const { namespace, name } = path;
   if (serving === undefined || namespace === undefined || name === undefined) throw unknownPath();
@@ -53,7 +41,7 @@ export async function podAt(
   // Logs are reads; all others are connect requests, which webhooks may deny.
   const { subresource = 'log' } = path;
   if (subresource !== 'log') await admitStream(verbs, exchange, { ...target, subresource });
-  return (item === undefined ? JSON.parse(bytes.toString()) : item.object) as PodView;
+  return (item === undefined ? JSON.parse(bytes.toString()) : item.object) as Pod;
 }
 
 /**
@@ -62,7 +50,7 @@ export async function podAt(
  */
 export async function streamsOf(
   { streamsFor }: Pick<PodComponents, 'streamsFor'>,
-  pod: PodView,
+  pod: Pod,
 ): Promise<ContainerStreams> {
   const { nodeName = '' } = pod.spec;
   if (nodeName === '') {
@@ -79,7 +67,7 @@ export async function streamsOf(
 }
 
 /** The requested container, or the only one. Throws 400 with upstream's message. */
-export function containerOf(pod: PodView, asked: string | undefined): ContainerTarget {
+export function containerOf(pod: Pod, asked: string | undefined): ContainerTarget {
   const { name, namespace = '', uid = '' } = pod.metadata;
   const { containers, initContainers = [], ephemeralContainers = [] } = pod.spec;
   const target = (container: string) => ({ namespace, pod: name, podUid: uid, container });
@@ -102,7 +90,7 @@ export function containerOf(pod: PodView, asked: string | undefined): ContainerT
   );
 }
 
-function names(containers: readonly Named[]): string {
+function names(containers: readonly { readonly name: string }[]): string {
   return containers.map(({ name }) => name).join(' ');
 }
 

@@ -7,7 +7,7 @@
 import { isRecord } from '../../lib/is-record.ts';
 import { isConditionTrue } from '../../resources/common/conditions.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
-import type { Pod } from '../../resources/generated/kinds.ts';
+import type { Pod, PodDisruptionBudget } from '../../resources/generated/kinds.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { namespacePrefix } from '../../store/keys.ts';
 import type { StoredObject } from '../../store/types.ts';
@@ -22,21 +22,6 @@ import { badRequest, failure } from '../status.ts';
 import type { DeleteOptions, ObjectAnswer } from '../types.ts';
 import { changeObject, type Plan } from './change.ts';
 import { checkDeleteOptions, deletionPlanner } from './delete.ts';
-
-/** The fields of a PodDisruptionBudget that an eviction uses. */
-type Budget = KubeObject & {
-  readonly spec?: {
-    readonly selector?: Parameters<typeof matchesLabelSelector>[0];
-    readonly unhealthyPodEvictionPolicy?: string;
-  };
-  status?: {
-    observedGeneration?: number;
-    disruptionsAllowed?: number;
-    currentHealthy?: number;
-    desiredHealthy?: number;
-    disruptedPods?: Record<string, string>;
-  };
-};
 
 const EVICTION = { group: 'policy', kind: 'Eviction', schema: 'io.k8s.api.policy.v1.Eviction' };
 /** Maximum of `status.disruptedPods`. */
@@ -124,8 +109,8 @@ function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
   }
   const [stored] = budgets;
   if (stored === undefined) return plan;
-  if (mayEvictUnready(stored.object as Budget, pod)) return plan;
-  const budget = cloneJson(stored.object as Budget);
+  if (mayEvictUnready(stored.object as PodDisruptionBudget, pod)) return plan;
+  const budget = cloneJson(stored.object as PodDisruptionBudget);
   spend(budget, pod, nowIso(verbs.clock));
   const { key, revision } = stored;
   return {
@@ -139,7 +124,7 @@ function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
  * An unready pod may be evicted without a disruption if enough others are healthy, or by
  * unhealthyPodEvictionPolicy.
  */
-function mayEvictUnready({ spec, status }: Budget, pod: Pod): boolean {
+function mayEvictUnready({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
   if (isConditionTrue(pod, 'Ready')) return false;
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true;
   const { currentHealthy = 0, desiredHealthy = 0 } = status ?? {};
@@ -151,11 +136,11 @@ function budgetsOf(verbs: ApiContext, kind: ResourceKind, pod: Pod): StoredObjec
   const listed = verbs.store.list(namespacePrefix(kind.group, kind.plural, namespace));
   if (listed.kind !== 'listed') return [];
   return listed.items.filter((item) =>
-    matchesLabelSelector((item.object as Budget).spec?.selector, labels),
+    matchesLabelSelector((item.object as PodDisruptionBudget).spec?.selector, labels),
   );
 }
 
-function spend(budget: Budget, pod: Pod, now: string): void {
+function spend(budget: PodDisruptionBudget, pod: Pod, now: string): void {
   const { name, generation = 0 } = budget.metadata;
   const status = budget.status ?? {};
   const { observedGeneration = 0, disruptionsAllowed = 0, disruptedPods = {} } = status;

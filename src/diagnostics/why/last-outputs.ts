@@ -1,7 +1,7 @@
 /** The last lines of containers that have failed: the one input of `why` that other nodes hold. */
 
 import { buffer } from 'node:stream/consumers';
-import type { PodView, StreamsFor } from '../../api/streams/pod-target.ts';
+import type { StreamsFor } from '../../api/streams/pod-target.ts';
 import { withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { EndedRun, WhyContext } from './common/explainer.ts';
@@ -56,7 +56,7 @@ export class LastOutputs {
   }
 
   async #read({ pod, container, isPrevious }: EndedRun, signal: AbortSignal) {
-    const streams = await this.#components.streamsFor(pod as PodView);
+    const streams = await this.#components.streamsFor(pod);
     if (streams === undefined) return undefined;
     const { namespace = '', name, uid: podUid = '' } = pod.metadata;
     const options = { previous: isPrevious, tailLines: LINES_MAX, limitBytes: BYTES_READ_MAX };

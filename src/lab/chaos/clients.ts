@@ -1,20 +1,12 @@
 /** All clients of a run: ledgers, registers and a follower; and the results of their checks. */
 
-import type { Random } from '../../lib/random.ts';
-import type { Api } from './api-client.ts';
 import { checkHistory, type HistoryFault } from './check-history.ts';
 import { Follower } from './follower.ts';
 import { History } from './history.ts';
-import { Ledger } from './ledger.ts';
+import { Ledger, type LedgerOptions } from './ledger.ts';
 import { KeyRing, RegisterClient } from './register-client.ts';
 
-export type ClientsOptions = {
-  readonly client: Api;
-  readonly hosts: readonly string[];
-  readonly namespace: string;
-  readonly random: Random;
-  readonly onAcknowledged: (host: string) => void;
-  readonly excused: (host: string, sinceMs: number) => boolean;
+export type ClientsOptions = Required<Omit<LedgerOptions, 'paceMs'>> & {
   /**
    * Longest pause between two operations of a client. Default 60 ms: slow enough to leave CPU time
    * to the cluster.

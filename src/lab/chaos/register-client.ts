@@ -5,24 +5,16 @@
 
 import type { Random } from '../../lib/random.ts';
 import { pause } from '../wait.ts';
-import { type Answer, type Api, type Call, NoAnswer, statusOf } from './api-client.ts';
+import { type Answer, type Call, NoAnswer, statusOf } from './api-client.ts';
 import type { History, WriteCall } from './history.ts';
+import type { LedgerOptions } from './ledger.ts';
 
-export type RegisterOptions = {
-  readonly client: Api;
-  readonly hosts: readonly string[];
-  readonly namespace: string;
-  readonly random: Random;
+export type RegisterOptions = LedgerOptions & {
   readonly history: History;
   readonly keys: KeyRing;
-  /** Called for every acknowledged write. */
   readonly onAcknowledged: (host: string) => void;
   /** Longest pause between two operations. Default 60 ms. */
   readonly paceMs?: number;
-  /**
-   * True if a host was affected by our faults since then: its errors are excused. Default: never.
-   */
-  readonly excused?: (host: string, sinceMs: number) => boolean;
 };
 
 type Register = {

@@ -22,6 +22,7 @@ import {
   readAllNodes,
   readMemberList,
   readMembers,
+  tooManyConflicts,
 } from '../members.ts';
 import { isReturnToken, returnTokenId } from '../return-offer.ts';
 import { currentCidrs } from '../second-family.ts';
@@ -167,8 +168,7 @@ async function putNode(
     }
     if (outcome.kind !== 'refused') return outcome;
   }
-  const text = `the record of ${record.node} changes too fast to be written`;
-  throw new SkeinError('overloaded', text, { retryable: true });
+  throw tooManyConflicts(record.node, 'written');
 }
 
 function requireToken(store: Store, id: string): TokenInfo {

@@ -19,6 +19,7 @@ import {
   putRecord,
   readAllNodes,
   readMemberList,
+  tooManyConflicts,
 } from '../members.ts';
 import { parseAnnouncement, type WitnessGrant, type WitnessRequest } from '../witness-protocol.ts';
 import { readWitnesses, witnessKey, witnessOfName, witnessOfPeer } from '../witness-records.ts';
@@ -129,8 +130,7 @@ async function putWitness(store: Store, record: WitnessRecord, tokenId: string):
     });
     if (result.kind === 'committed') return;
   }
-  const text = `the record of ${node} changes too fast to be written`;
-  throw new SkeinError('overloaded', text, { retryable: true });
+  throw tooManyConflicts(node, 'written');
 }
 
 function refuseToken(store: Store, tokenId: string): void {

@@ -1,6 +1,5 @@
 /** The listeners of one node: the API server and the kubelet API, with their authentication. */
 
-import type { Duplex } from 'node:stream';
 import { Aggregator } from '../../api/aggregation/aggregator.ts';
 import { type Authenticator, createAuthenticator } from '../../api/auth/authenticator.ts';
 import type { ServiceAccountTokens } from '../../api/auth/service-account-tokens.ts';
@@ -8,23 +7,17 @@ import type { TokenKeys } from '../../api/auth/token-keys.ts';
 import { BuiltInMetrics } from '../../api/custom-metrics/built-in.ts';
 import { createMetricsClient } from '../../api/custom-metrics/client.ts';
 import { fixedKinds, KindCatalog } from '../../api/discovery/catalog.ts';
-import type { HealthCheck } from '../../api/http/health.ts';
 import type { Listener } from '../../api/http/listener.ts';
 import { startKubeletServer } from '../../api/kubelet/server.ts';
-import type { DiagnosticRoutes } from '../../api/server/diagnostic-routes.ts';
-import { createApiServer } from '../../api/server/server.ts';
-import type { StateResource } from '../../api/state-metrics/families.ts';
-import type { StreamsFor } from '../../api/streams/endpoints.ts';
-import type { NodeInternals } from '../../contracts/node-details.ts';
+import { type ApiServerComponents, createApiServer } from '../../api/server/server.ts';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
-import { type OpenSite, SITES_DOMAIN } from '../../contracts/site-access.ts';
+import { SITES_DOMAIN } from '../../contracts/site-access.ts';
 import type { CustomMetrics } from '../../contracts/usage.ts';
 import type { ClusterKeys } from '../../encryption/key-set.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import { VERSION } from '../../lib/version.ts';
 import { certificateNames } from '../../membership/api-names.ts';
 import { allKinds } from '../../resources/registry.ts';
-import type { SummaryContext } from '../../resources/storage/replicated/summary.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { NodeContext } from '../context.ts';
@@ -35,16 +28,10 @@ import type { LocalApi } from './local-api.ts';
 import { WorkerKubelets } from './worker-kubelets.ts';
 
 /** What the listeners serve besides the verbs. */
-export type ApiSources = {
-  readonly streamsFor: StreamsFor;
-  readonly internals: NodeInternals;
-  readonly health: readonly HealthCheck[];
-  readonly diagnostics: DiagnosticRoutes;
-  readonly leaseReaders: NodeLeaseReaders;
-  readonly volumeContext: SummaryContext;
-  readonly stateResources?: () => Promise<readonly StateResource[]>;
-  readonly openSite?: OpenSite<Duplex>;
-};
+export type ApiSources = Pick<ApiServerComponents, 'streamsFor' | 'stateResources' | 'openSite'> &
+  Required<Pick<ApiServerComponents, 'internals' | 'health' | 'diagnostics' | 'volumeContext'>> & {
+    readonly leaseReaders: NodeLeaseReaders;
+  };
 
 export type NodeApi = {
   readonly aggregator: Aggregator;

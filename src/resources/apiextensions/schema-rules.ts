@@ -2,7 +2,9 @@
  * The subset of OpenAPI v3 that upstream accepts in a CustomResourceDefinition, besides the schema
  * being structural: supported features, list and map types, the form of validation rules.
  */
+
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+import { validateOptionalChoice } from '../common/values-validation.ts';
 import { forEachSubschema, isSchema } from '../custom/schema.ts';
 import type { CustomResourceDefinition, JSONSchemaProps } from '../generated/kinds.ts';
 import { isKnownFormat } from '../patterns/formats.ts';
@@ -212,9 +214,7 @@ function ruleErrors(schema: JSONSchemaProps, path: string): FieldError[] {
       const detail = 'messageExpression must be non-empty if specified';
       errors.push(required(`${at}.messageExpression`, detail));
     }
-    if (reason !== undefined && !REASONS.includes(reason)) {
-      errors.push(notSupported(`${at}.reason`, reason, REASONS));
-    }
+    errors.push(...validateOptionalChoice(reason, REASONS, `${at}.reason`));
     if (fieldPath !== '' && fieldPath.trim() === '') {
       for (const detail of ['must be non-empty if specified', 'must be a valid path']) {
         errors.push(invalid(`${at}.fieldPath`, fieldPath, detail));

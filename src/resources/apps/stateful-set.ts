@@ -10,7 +10,7 @@ import {
 } from '../common/columns.ts';
 import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+import { forbidden, invalid, required } from '../common/field-errors.ts';
 import { isZeroShare, validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { formatLabelSelector } from '../common/labels.ts';
 import { dnsLabelProblems } from '../common/names-validation.ts';
@@ -19,6 +19,7 @@ import { isSoundSelector } from '../common/selectors-validation.ts';
 import {
   validateCollisionCount,
   validateNonNegative,
+  validateOptionalChoice,
   validateOptionalName,
 } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
@@ -273,6 +274,5 @@ function rollingErrors(rolling: RollingUpdateStatefulSetStrategy, field: string)
 }
 
 function retentionErrors(policy: string | undefined, field: string): FieldError[] {
-  if (policy === undefined || policy === 'Retain' || policy === 'Delete') return [];
-  return [notSupported(field, policy, ['Retain', 'Delete'])];
+  return validateOptionalChoice(policy, ['Retain', 'Delete'], field);
 }

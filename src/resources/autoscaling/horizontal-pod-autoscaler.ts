@@ -4,7 +4,7 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
-import { validateNonNegative } from '../common/values-validation.ts';
+import { validateNonNegative, validateOptionalChoice } from '../common/values-validation.ts';
 import type {
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerStatus,
@@ -194,9 +194,7 @@ function rulesErrors(rules: HPAScalingRules | undefined, field: string): FieldEr
     errors.push(invalid(at, window, `must be less than or equal to ${WINDOW_SECONDS_MAX}`));
   }
   const choices = ['Disabled', 'Max', 'Min'];
-  if (selectPolicy !== undefined && !choices.includes(selectPolicy)) {
-    errors.push(notSupported(`${field}.selectPolicy`, selectPolicy, choices));
-  }
+  errors.push(...validateOptionalChoice(selectPolicy, choices, `${field}.selectPolicy`));
   if (policies.length === 0) {
     errors.push(required(`${field}.policies`, 'must specify at least one Policy'));
   }

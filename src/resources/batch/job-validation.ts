@@ -12,7 +12,11 @@ import {
 import { matchesLabelSelector } from '../common/labels.ts';
 import { dnsLabelProblems } from '../common/names-validation.ts';
 import { isSoundSelector, validateLabelSelector } from '../common/selectors-validation.ts';
-import { validateDomainPath, validateNonNegative } from '../common/values-validation.ts';
+import {
+  validateDomainPath,
+  validateNonNegative,
+  validateOptionalChoice,
+} from '../common/values-validation.ts';
 import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
 import { validateTemplateLabels } from '../core/pod/validation/templates.ts';
 import type { Job, JobSpec, PodTemplateSpec } from '../generated/kinds.ts';
@@ -91,9 +95,7 @@ export function validateJobSpec(spec: JobSpec, field: string): FieldError[] {
   const policy = spec.podReplacementPolicy;
   const policies =
     spec.podFailurePolicy === undefined ? ['Failed', 'TerminatingOrFailed'] : ['Failed'];
-  if (policy !== undefined && !policies.includes(policy)) {
-    errors.push(notSupported(`${field}.podReplacementPolicy`, policy, policies));
-  }
+  errors.push(...validateOptionalChoice(policy, policies, `${field}.podReplacementPolicy`));
   return [
     ...errors,
     ...validatePodTemplate(spec.template, `${field}.template`),

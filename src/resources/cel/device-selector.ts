@@ -1,6 +1,7 @@
 /** CEL selectors of DeviceClasses and ResourceClaims: expressions about one `device`. */
 
-import { type Int64, toBigInt } from '../../lib/exact-json.ts';
+import { toBigInt } from '../../lib/exact-json.ts';
+import type { DeviceAttribute } from '../generated/kinds.ts';
 import type { Environment } from './checker.ts';
 import { JsonMap } from './json.ts';
 import { QUANTITY, quantityValue } from './library/quantities.ts';
@@ -10,17 +11,10 @@ import { analyze, compile, type Program } from './program.ts';
 import { ANY, BOOL, namedType, objectType, STRING, type Type, typeText } from './types.ts';
 import { BuiltMap, typeNameOf, type Value } from './values.ts';
 
-type Attribute = {
-  readonly int?: Int64 | undefined;
-  readonly bool?: boolean | undefined;
-  readonly string?: string | undefined;
-  readonly version?: string | undefined;
-};
-
 /** A device of a ResourceSlice, with the slice's driver. */
 export type SelectedDevice = {
   readonly driver: string;
-  readonly attributes?: Readonly<Record<string, Attribute>> | undefined;
+  readonly attributes?: Readonly<Record<string, DeviceAttribute>> | undefined;
   readonly capacity?: Readonly<Record<string, { readonly value: string | number }>> | undefined;
 };
 
@@ -95,7 +89,7 @@ function byDomain<T>(
   return domains;
 }
 
-function attributeValue({ int, bool, string, version }: Attribute): Value {
+function attributeValue({ int, bool, string, version }: DeviceAttribute): Value {
   if (int !== undefined) return toBigInt(int);
   return version === undefined ? (bool ?? string ?? null) : new Version(version);
 }

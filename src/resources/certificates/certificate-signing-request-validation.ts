@@ -11,6 +11,7 @@ import {
   tooLong,
 } from '../common/field-errors.ts';
 import { dnsLabelProblems, dnsSubdomainProblems } from '../common/names-validation.ts';
+import { validateChoice } from '../common/values-validation.ts';
 import type {
   CertificateSigningRequest,
   CertificateSigningRequestCondition,
@@ -185,8 +186,7 @@ function conditionErrors({ status }: CertificateSigningRequest): FieldError[] {
     const errors: FieldError[] = [];
     if (type === '') errors.push(required(`${at}.type`));
     const values = DECISIONS.includes(type) ? ['True'] : ['False', 'True', 'Unknown'];
-    if (value === '') errors.push(required(`${at}.status`));
-    else if (!values.includes(value)) errors.push(notSupported(`${at}.status`, value, values));
+    errors.push(...validateChoice(value, values, `${at}.status`));
     const opposite = type === 'Approved' ? 'Denied' : type === 'Denied' ? 'Approved' : undefined;
     if (opposite !== undefined && seen.has(opposite)) {
       const why = 'Approved and Denied conditions are mutually exclusive';

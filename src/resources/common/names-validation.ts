@@ -4,11 +4,8 @@
  */
 
 const DNS_LABEL = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/;
-const DNS1035_LABEL = /^[a-z]([-a-z0-9]*[a-z0-9])?$/;
 const DNS_SUBDOMAIN = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
-const SEARCH_DOMAIN = /^_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*$/;
 const QUALIFIED_NAME = /^([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$/;
-const LABEL_VALUE = /^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$/;
 const CONFIG_KEY = /^[-._a-zA-Z0-9]+$/;
 const PORT_NAME = /^[-a-z0-9]+$/;
 /** Printable ASCII except `=`: the relaxed rule for environment variables. */
@@ -21,86 +18,56 @@ const LABEL_VALUE_MAX = 63;
 const PORT_NAME_MAX = 15;
 
 const EMPTY = 'must be non-empty';
+const DNS_LABEL_TEXT =
+  "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character";
+const NOT_QUALIFIED = regexProblem(
+  "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character",
+  QUALIFIED_NAME,
+  ['MyName', 'my.name', '123-abc'],
+);
 
 /** Validates a DNS label (RFC 1123): names of containers, namespaces. */
 export function dnsLabelProblems(value: string): string[] {
   const problems = lengthProblems(value, DNS_LABEL_MAX);
-  if (!DNS_LABEL.test(value)) {
-    problems.push(
-      DNS_SUBDOMAIN.test(value)
-        ? 'must not contain dots'
-        : regexProblem(
-            "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character",
-            '[a-z0-9]([-a-z0-9]*[a-z0-9])?',
-            ['my-name', '123-abc'],
-          ),
-    );
-  }
-  return problems;
+  if (DNS_LABEL.test(value)) return problems;
+  if (DNS_SUBDOMAIN.test(value)) return [...problems, 'must not contain dots'];
+  return [...problems, regexProblem(DNS_LABEL_TEXT, DNS_LABEL, ['my-name', '123-abc'])];
 }
 
 /** Validates a DNS label of RFC 1035: names of Services. */
-export function dns1035LabelProblems(value: string): string[] {
-  const problems = lengthProblems(value, DNS_LABEL_MAX);
-  if (!DNS1035_LABEL.test(value)) {
-    problems.push(
-      regexProblem(
-        "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character",
-        '[a-z]([-a-z0-9]*[a-z0-9])?',
-        ['my-name', 'abc-123'],
-      ),
-    );
-  }
-  return problems;
-}
+export const dns1035LabelProblems = grammar(
+  DNS_LABEL_MAX,
+  /^[a-z]([-a-z0-9]*[a-z0-9])?$/,
+  "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character",
+  ['my-name', 'abc-123'],
+);
 
 /** Validates a DNS subdomain: names of most objects. */
-export function dnsSubdomainProblems(value: string): string[] {
-  const problems = lengthProblems(value, DNS_SUBDOMAIN_MAX);
-  if (!DNS_SUBDOMAIN.test(value)) {
-    problems.push(
-      regexProblem(
-        "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character",
-        '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*',
-        ['example.com'],
-      ),
-    );
-  }
-  return problems;
-}
+export const dnsSubdomainProblems = grammar(
+  DNS_SUBDOMAIN_MAX,
+  DNS_SUBDOMAIN,
+  "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character",
+  ['example.com'],
+);
 
 /**
  * Validates a DNS search domain: a subdomain that may contain underscores, which some directories
  * use.
  */
-export function searchDomainProblems(value: string): string[] {
-  const problems = lengthProblems(value, DNS_SUBDOMAIN_MAX);
-  if (!SEARCH_DOMAIN.test(value)) {
-    problems.push(
-      regexProblem(
-        "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', and must start and end with an alphanumeric character",
-        '_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*',
-        ['example.com'],
-      ),
-    );
-  }
-  return problems;
-}
+export const searchDomainProblems = grammar(
+  DNS_SUBDOMAIN_MAX,
+  /^_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*$/,
+  "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', and must start and end with an alphanumeric character",
+  ['example.com'],
+);
 
 /** Validates a wildcard domain, whose first label is `*`. */
-export function wildcardDomainProblems(value: string): string[] {
-  const problems = lengthProblems(value, DNS_SUBDOMAIN_MAX);
-  if (!value.startsWith('*.') || !DNS_SUBDOMAIN.test(value.slice(2))) {
-    problems.push(
-      regexProblem(
-        "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character",
-        '\\*\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*',
-        ['*.example.com'],
-      ),
-    );
-  }
-  return problems;
-}
+export const wildcardDomainProblems = grammar(
+  DNS_SUBDOMAIN_MAX,
+  /^\*\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/,
+  "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character",
+  ['*.example.com'],
+);
 
 /** Validates a name that only has to be a valid path segment. */
 export function pathSegmentProblems(value: string): string[] {
@@ -115,11 +82,7 @@ export function labelKeyProblems(value: string): string[] {
   const parts = value.split('/');
   if (parts.length > 2) {
     return [
-      `a qualified name ${regexProblem(
-        QUALIFIED_NAME_TEXT,
-        QUALIFIED_NAME_PATTERN,
-        QUALIFIED_NAME_EXAMPLES,
-      )} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,
+      `a qualified name ${NOT_QUALIFIED} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,
     ];
   }
   const problems: string[] = [];
@@ -133,28 +96,17 @@ export function labelKeyProblems(value: string): string[] {
   else if (name.length > QUALIFIED_NAME_MAX) {
     problems.push(`name part ${lengthMessage(QUALIFIED_NAME_MAX)}`);
   }
-  if (!QUALIFIED_NAME.test(name)) {
-    problems.push(
-      `name part ${regexProblem(QUALIFIED_NAME_TEXT, QUALIFIED_NAME_PATTERN, QUALIFIED_NAME_EXAMPLES)}`,
-    );
-  }
+  if (!QUALIFIED_NAME.test(name)) problems.push(`name part ${NOT_QUALIFIED}`);
   return problems;
 }
 
 /** Validates a label value. */
-export function labelValueProblems(value: string): string[] {
-  const problems = lengthProblems(value, LABEL_VALUE_MAX);
-  if (!LABEL_VALUE.test(value)) {
-    problems.push(
-      regexProblem(
-        "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character",
-        '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?',
-        ['MyValue', 'my_value', '12345'],
-      ),
-    );
-  }
-  return problems;
-}
+export const labelValueProblems = grammar(
+  LABEL_VALUE_MAX,
+  /^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$/,
+  "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character",
+  ['MyValue', 'my_value', '12345'],
+);
 
 /** Validates a key of a ConfigMap or Secret. */
 export function configKeyProblems(value: string): string[] {
@@ -163,7 +115,7 @@ export function configKeyProblems(value: string): string[] {
     problems.push(
       regexProblem(
         "a valid config key must consist of alphanumeric characters, '-', '_' or '.'",
-        '[-._a-zA-Z0-9]+',
+        CONFIG_KEY,
         ['key.name', 'KEY_NAME', 'key-name'],
       ),
     );
@@ -227,10 +179,14 @@ export function objectNameProblems(
   }
 }
 
-const QUALIFIED_NAME_TEXT =
-  "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character";
-const QUALIFIED_NAME_PATTERN = '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]';
-const QUALIFIED_NAME_EXAMPLES = ['MyName', 'my.name', '123-abc'];
+/** Returns the check of a length and a pattern. */
+function grammar(lengthMax: number, pattern: RegExp, text: string, examples: readonly string[]) {
+  return (value: string): string[] => {
+    const problems = lengthProblems(value, lengthMax);
+    if (!pattern.test(value)) problems.push(regexProblem(text, pattern, examples));
+    return problems;
+  };
+}
 
 function lengthProblems(value: string, max: number): string[] {
   return value.length > max ? [lengthMessage(max)] : [];
@@ -240,7 +196,8 @@ function lengthMessage(max: number): string {
   return `must be no more than ${max} characters`;
 }
 
-function regexProblem(text: string, pattern: string, examples: readonly string[]): string {
+/** Quotes `pattern` without its anchors, as upstream does. */
+function regexProblem(text: string, pattern: RegExp, examples: readonly string[]): string {
   const quoted = examples.map((example) => `'${example}'`).join(',  or ');
-  return `${text} (e.g. ${quoted}, regex used for validation is '${pattern}')`;
+  return `${text} (e.g. ${quoted}, regex used for validation is '${pattern.source.slice(1, -1)}')`;
 }

@@ -21,31 +21,7 @@ export function validateLabelSelector(
   (selector.matchExpressions ?? []).forEach((expression, index) => {
     const at = `${field}.matchExpressions[${index}]`;
     const values = expression.values ?? [];
-    switch (expression.operator) {
-      case 'In':
-      case 'NotIn':
-        if (values.length === 0) {
-          errors.push(
-            required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'"),
-          );
-        }
-        break;
-      case 'Exists':
-      case 'DoesNotExist':
-        if (values.length > 0) {
-          errors.push(
-            forbidden(
-              `${at}.values`,
-              "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
-            ),
-          );
-        }
-        break;
-      default:
-        errors.push(
-          invalid(`${at}.operator`, expression.operator ?? '', 'not a valid selector operator'),
-        );
-    }
+    errors.push(...operatorErrors(expression.operator ?? '', values, at));
     errors.push(...keyErrors(expression.key ?? '', `${at}.key`));
     errors.push(...valueErrors(values, labelValueProblems, `${at}.values`));
   });
@@ -90,34 +66,26 @@ export function validateNodeTerm(term: NodeSelectorTerm, field: string): FieldEr
 }
 
 function nodeLabelErrors(requirement: NodeSelectorRequirement, field: string): FieldError[] {
-  const errors: FieldError[] = [];
   const { key = '', operator = '', values = [] } = requirement;
-  const at = `${field}.values`;
-  switch (operator) {
-    case 'In':
-    case 'NotIn':
-      if (values.length === 0) {
-        errors.push(required(at, "must be specified when `operator` is 'In' or 'NotIn'"));
-      }
-      break;
-    case 'Exists':
-    case 'DoesNotExist':
-      if (values.length > 0) {
-        const why = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
-        errors.push(forbidden(at, why));
-      }
-      break;
-    case 'Gt':
-    case 'Lt':
-      if (values.length !== 1) {
-        const why = "must be specified single value when `operator` is 'Lt' or 'Gt'";
-        errors.push(required(at, why));
-      }
-      break;
-    default:
-      errors.push(invalid(`${field}.operator`, operator, 'not a valid selector operator'));
+  const errors = keyErrors(key, `${field}.key`);
+  if (operator !== 'Gt' && operator !== 'Lt') {
+    return [...operatorErrors(operator, values, field), ...errors];
   }
-  return [...errors, ...keyErrors(key, `${field}.key`)];
+  const why = "must be specified single value when `operator` is 'Lt' or 'Gt'";
+  return values.length === 1 ? errors : [required(`${field}.values`, why), ...errors];
+}
+
+/** For the operators that label and node selectors share. */
+function operatorErrors(operator: string, values: readonly string[], field: string): FieldError[] {
+  if (operator === 'In' || operator === 'NotIn') {
+    const why = "must be specified when `operator` is 'In' or 'NotIn'";
+    return values.length === 0 ? [required(`${field}.values`, why)] : [];
+  }
+  if (operator === 'Exists' || operator === 'DoesNotExist') {
+    const why = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
+    return values.length > 0 ? [forbidden(`${field}.values`, why)] : [];
+  }
+  return [invalid(`${field}.operator`, operator, 'not a valid selector operator')];
 }
 
 function nodeFieldErrors(requirement: NodeSelectorRequirement, field: string): FieldError[] {

@@ -57,14 +57,23 @@ export function validateOptionalChoice(
     : [notSupported(field, value, supported)];
 }
 
-/** Refuses a name that does not match the grammar; absent is valid. */
+/** Refuses a value that does not match the grammar. Absent is valid; an empty string is checked. */
+export function validateGrammar(
+  value: string | undefined,
+  problemsOf: (value: string) => string[],
+  field: string,
+): FieldError[] {
+  if (value === undefined) return [];
+  return problemsOf(value).map((problem) => invalid(field, value, problem));
+}
+
+/** As `validateGrammar`, but an empty string is valid too. */
 export function validateOptionalName(
   value: string | undefined,
   problemsOf: (value: string) => string[],
   field: string,
 ): FieldError[] {
-  if (value === undefined || value === '') return [];
-  return problemsOf(value).map((problem) => invalid(field, value, problem));
+  return value === '' ? [] : validateGrammar(value, problemsOf, field);
 }
 
 /** Refuses a name that is not prefixed with a domain, as in `example.com/controller`. */
@@ -92,7 +101,7 @@ export function validateName(
   field: string,
 ): FieldError[] {
   if (value === undefined || value === '') return [required(field)];
-  return problemsOf(value).map((problem) => invalid(field, value, problem));
+  return validateGrammar(value, problemsOf, field);
 }
 
 /** Validates a required DNS label. */

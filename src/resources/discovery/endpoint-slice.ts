@@ -9,7 +9,7 @@ import {
 import { AGE_COLUMN, ageCell, column, listCell, NAME_COLUMN } from '../common/columns.ts';
 import { countGeneration, declareKind, PLAIN, startGeneration } from '../common/declare-kind.ts';
 import { repeats } from '../common/equality.ts';
-import { duplicate, invalid, notSupported, required, tooMany } from '../common/field-errors.ts';
+import { duplicate, invalid, required, tooMany } from '../common/field-errors.ts';
 import {
   dnsLabelProblems,
   dnsSubdomainProblems,
@@ -17,8 +17,13 @@ import {
   labelValueProblems,
 } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateChoice, validateOptionalName } from '../common/values-validation.ts';
-import { optionalNameErrors, PROTOCOLS } from '../core/service/endpoints.ts';
+import {
+  validateChoice,
+  validateGrammar,
+  validateOptionalChoice,
+  validateOptionalName,
+} from '../common/values-validation.ts';
+import { PROTOCOLS } from '../core/service/endpoints.ts';
 import type { Endpoint, EndpointSlice } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 
@@ -143,8 +148,8 @@ function endpointErrors(endpoint: Endpoint, type: string, at: string): FieldErro
   });
   return [
     ...errors,
-    ...optionalNameErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
-    ...optionalNameErrors(hostname, dnsLabelProblems, `${at}.hostname`),
+    ...validateGrammar(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
+    ...validateGrammar(hostname, dnsLabelProblems, `${at}.hostname`),
     ...hintErrors(hints?.forZones, labelValueProblems, `${at}.hints.forZones`),
     ...hintErrors(hints?.forNodes, dnsSubdomainProblems, `${at}.hints.forNodes`),
   ];
@@ -189,7 +194,7 @@ function hintErrors(
     const at = `${field}[${index}].name`;
     return [
       ...(isRepeated[index] ? [duplicate(at, name)] : []),
-      ...optionalNameErrors(name, problemsOf, at),
+      ...validateGrammar(name, problemsOf, at),
     ];
   });
 }
@@ -207,10 +212,8 @@ function slicePortErrors(slice: EndpointSlice): FieldError[] {
     errors.push(...validateOptionalName(name, dnsLabelProblems, `${at}.name`));
     if (names.has(name)) errors.push(duplicate(`${at}.name`, name));
     names.add(name);
-    if (port.protocol !== undefined && !PROTOCOLS.includes(port.protocol)) {
-      errors.push(notSupported(`${at}.protocol`, port.protocol, PROTOCOLS));
-    }
-    errors.push(...optionalNameErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`));
+    errors.push(...validateOptionalChoice(port.protocol, PROTOCOLS, `${at}.protocol`));
+    errors.push(...validateGrammar(port.appProtocol, labelKeyProblems, `${at}.appProtocol`));
   });
   return errors;
 }

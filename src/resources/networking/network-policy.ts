@@ -8,7 +8,11 @@ import { forbidden, invalid, notSupported, required } from '../common/field-erro
 import { formatLabelSelector } from '../common/labels.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateLabelSelector } from '../common/selectors-validation.ts';
-import { validatePortNumber, validatePortOrName } from '../common/values-validation.ts';
+import {
+  validateOptionalChoice,
+  validatePortNumber,
+  validatePortOrName,
+} from '../common/values-validation.ts';
 import type {
   IPBlock,
   NetworkPolicy,
@@ -92,10 +96,7 @@ function ruleErrors(
 }
 
 function portErrors({ protocol, port, endPort }: NetworkPolicyPort, at: string): FieldError[] {
-  const errors: FieldError[] = [];
-  if (protocol !== undefined && !PROTOCOLS.includes(protocol)) {
-    errors.push(notSupported(`${at}.protocol`, protocol, PROTOCOLS));
-  }
+  const errors = validateOptionalChoice(protocol, PROTOCOLS, `${at}.protocol`);
   const portFailures = port === undefined ? [] : validatePortOrName(port, `${at}.port`);
   if (endPort === undefined) return [...errors, ...portFailures];
   const end = `${at}.endPort`;

@@ -6,11 +6,11 @@
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, specAndStatus } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { invalid, notSupported } from '../common/field-errors.ts';
+import { invalid } from '../common/field-errors.ts';
 import { validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateLabelSelector } from '../common/selectors-validation.ts';
-import { validateNonNegative } from '../common/values-validation.ts';
+import { validateNonNegative, validateOptionalChoice } from '../common/values-validation.ts';
 import type {
   LabelSelector,
   PodDisruptionBudget,
@@ -117,9 +117,7 @@ function validateDisruptionBudget({ spec }: PodDisruptionBudget): FieldError[] {
     errors.push(...validateShareMax(spec[name], `spec.${name}`));
   }
   errors.push(...validateLabelSelector(selector, 'spec.selector'));
-  if (policy !== undefined && !POLICIES.includes(policy)) {
-    errors.push(notSupported('spec.unhealthyPodEvictionPolicy', policy, POLICIES));
-  }
+  errors.push(...validateOptionalChoice(policy, POLICIES, 'spec.unhealthyPodEvictionPolicy'));
   return errors;
 }
 

@@ -11,7 +11,11 @@ import { dnsSubdomainProblems, labelKeyProblems } from '../common/names-validati
 import { olderVersion } from '../common/older-version.ts';
 import { validateQuantity } from '../common/resources-validation.ts';
 import { validateLabelSelector } from '../common/selectors-validation.ts';
-import { validateNonNegative } from '../common/values-validation.ts';
+import {
+  validateGrammar,
+  validateNonNegative,
+  validateOptionalChoice,
+} from '../common/values-validation.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
 import type {
   CSIDriver,
@@ -134,10 +138,7 @@ function beta<T extends KubeObject>(kind: string, lifetime: readonly [string, st
 /** Validates a CSIDriver. */
 function validateCsiDriver({ spec }: CSIDriver): FieldError[] {
   const { fsGroupPolicy, tokenRequests = [], volumeLifecycleModes = [] } = spec ?? {};
-  const errors: FieldError[] = [];
-  if (fsGroupPolicy !== undefined && !GROUP_POLICIES.includes(fsGroupPolicy)) {
-    errors.push(notSupported('spec.fsGroupPolicy', fsGroupPolicy, GROUP_POLICIES));
-  }
+  const errors = validateOptionalChoice(fsGroupPolicy, GROUP_POLICIES, 'spec.fsGroupPolicy');
   errors.push(...tokenErrors(tokenRequests));
   for (const mode of volumeLifecycleModes) {
     if (LIFECYCLE_MODES.includes(mode)) continue;
@@ -189,7 +190,7 @@ function validateStorageCapacity(given: CSIStorageCapacity): FieldError[] {
   const name = given.storageClassName ?? '';
   return [
     ...validateLabelSelector(given.nodeTopology, 'nodeTopology'),
-    ...dnsSubdomainProblems(name).map((problem) => invalid('storageClassName', name, problem)),
+    ...validateGrammar(name, dnsSubdomainProblems, 'storageClassName'),
     ...(given.capacity === undefined
       ? []
       : validateQuantity(given.capacity, 'storage', 'capacity')),
@@ -220,7 +221,7 @@ function nodeDriverErrors(driver: CSINodeDriver, at: string): FieldError[] {
   topologyKeys.forEach((key, index) => {
     if (key === '') errors.push(required(at));
     if (isRepeated[index]) errors.push(duplicate(at, key));
-    errors.push(...labelKeyProblems(key).map((problem) => invalid(at, key, problem)));
+    errors.push(...validateGrammar(key, labelKeyProblems, at));
   });
   return errors;
 }

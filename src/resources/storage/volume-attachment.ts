@@ -6,6 +6,7 @@ import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, required, tooLong } from '../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
+import { validateGrammar } from '../common/values-validation.ts';
 import { validateVolumeSource } from '../core/volumes/validation/persistent-volumes.ts';
 import { validateAccessModes } from '../core/volumes/validation/volume-modes.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
@@ -75,12 +76,10 @@ function validateVolumeAttachment(attachment: VolumeAttachment): FieldError[] {
   return [
     ...(attacher === '' ? [required('spec.attacher')] : []),
     ...sourceErrors(source ?? {}, 'spec.source'),
-    ...dnsSubdomainProblems(nodeName).map((problem) => invalid('spec.nodeName', nodeName, problem)),
+    ...validateGrammar(nodeName, dnsSubdomainProblems, 'spec.nodeName'),
     ...validateAttachmentStatus(attachment),
     ...validateDriverName(attacher, 'spec.attacher'),
-    ...(volume === undefined ? [] : dnsSubdomainProblems(volume)).map((problem) =>
-      invalid('spec.source.persistentVolumeName', volume, problem),
-    ),
+    ...validateGrammar(volume, dnsSubdomainProblems, 'spec.source.persistentVolumeName'),
   ];
 }
 

@@ -2,9 +2,11 @@
  * Validation of a Service's cluster IPs: one or two, of the requested families; immutable once
  * assigned.
  */
+
 import { isIPv4, isIPv6 } from 'node:net';
 import { validateIp } from '../../common/addresses-validation.ts';
 import { duplicate, invalid, notSupported, required } from '../../common/field-errors.ts';
+import { validateOptionalChoice } from '../../common/values-validation.ts';
 import type { ServiceSpec } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
 
@@ -86,8 +88,7 @@ function familyErrors({ ipFamilies = [], ipFamilyPolicy: policy }: ServiceSpec):
       ...(ipFamilies.indexOf(family) < index ? [duplicate(at, family)] : []),
     ];
   });
-  if (policy === undefined || FAMILY_POLICIES.includes(policy)) return errors;
-  return [...errors, notSupported('spec.ipFamilyPolicy', policy, FAMILY_POLICIES)];
+  return [...errors, ...validateOptionalChoice(policy, FAMILY_POLICIES, 'spec.ipFamilyPolicy')];
 }
 
 function addressErrors(list: readonly string[], at: string): FieldError[] {

@@ -13,6 +13,7 @@ import {
 } from '../../common/names-validation.ts';
 import {
   validateChoice,
+  validateGrammar,
   validateOptionalName,
   validatePortNumber,
 } from '../../common/values-validation.ts';
@@ -84,7 +85,7 @@ function subsetErrors(subset: EndpointSubset, field: string): FieldError[] {
       ...validateOptionalName(port.name, dnsLabelProblems, `${at}.name`),
       ...validatePortNumber(port.port, `${at}.port`),
       ...validateChoice(port.protocol, PROTOCOLS, `${at}.protocol`),
-      ...optionalNameErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`),
+      ...validateGrammar(port.appProtocol, labelKeyProblems, `${at}.appProtocol`),
     );
   });
   return errors;
@@ -94,19 +95,9 @@ function addressErrors({ ip = '', hostname, nodeName }: EndpointAddress, at: str
   return [
     ...validateIp(ip, `${at}.ip`),
     ...validateOptionalName(hostname, dnsLabelProblems, `${at}.hostname`),
-    ...optionalNameErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
+    ...validateGrammar(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
     ...(isIP(ip) === 0
       ? [invalid(`${at}.ip`, ip, 'must be a valid IP address')]
       : specialAddressErrors(ip, `${at}.ip`)),
   ];
-}
-
-/** Validates a name that may be absent, but not empty. */
-export function optionalNameErrors(
-  name: string | undefined,
-  problemsOf: (name: string) => string[],
-  field: string,
-): FieldError[] {
-  if (name === undefined) return [];
-  return problemsOf(name).map((problem) => invalid(field, name, problem));
 }

@@ -14,6 +14,7 @@ import {
 } from '../../common/names-validation.ts';
 import {
   validateChoice,
+  validateGrammar,
   validateName,
   validateOptionalChoice,
   validateOptionalName,
@@ -108,10 +109,7 @@ function balancerErrors(service: Service): FieldError[] {
   if (className === undefined) return errors;
   const at = 'spec.loadBalancerClass';
   if (!balances) return [...errors, forbidden(at, BALANCER_ONLY)];
-  return [
-    ...errors,
-    ...labelKeyProblems(className).map((problem) => invalid(at, className, problem)),
-  ];
+  return [...errors, ...validateGrammar(className, labelKeyProblems, at)];
 }
 
 /** Validates `loadBalancerSourceRanges` and its older annotation. */

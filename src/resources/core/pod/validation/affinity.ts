@@ -1,4 +1,5 @@
 /** Validation of node affinity, pod affinity and pod anti-affinity. */
+
 import { forbidden, invalid, required } from '../../../common/field-errors.ts';
 import { dnsLabelProblems, labelKeyProblems } from '../../../common/names-validation.ts';
 import {
@@ -6,6 +7,7 @@ import {
   validateNodeSelector,
   validateNodeTerm,
 } from '../../../common/selectors-validation.ts';
+import { validateGrammar } from '../../../common/values-validation.ts';
 import type {
   Affinity,
   LabelSelector,
@@ -53,7 +55,7 @@ export function validateLabelKeys(
     ...(selected.has(key)
       ? [invalid(`${field}[${index}]`, key, `exists in both ${name} and labelSelector`)]
       : []),
-    ...labelKeyProblems(key).map((problem) => invalid(`${at}[${index}]`, key, problem)),
+    ...validateGrammar(key, labelKeyProblems, `${at}[${index}]`),
   ]);
 }
 
@@ -86,15 +88,11 @@ function termErrors(term: Partial<PodAffinityTerm>, field: string): FieldError[]
     errors.push(invalid(`${field}.matchLabelKeys[${index}]`, key, why));
   });
   for (const namespace of term.namespaces ?? []) {
-    const problems = dnsLabelProblems(namespace);
-    errors.push(...problems.map((problem) => invalid(`${field}.namespace`, namespace, problem)));
+    errors.push(...validateGrammar(namespace, dnsLabelProblems, `${field}.namespace`));
   }
   const at = `${field}.topologyKey`;
   if (topologyKey === '') errors.push(required(at, 'can not be empty'));
-  return [
-    ...errors,
-    ...labelKeyProblems(topologyKey).map((problem) => invalid(at, topologyKey, problem)),
-  ];
+  return [...errors, ...validateGrammar(topologyKey, labelKeyProblems, at)];
 }
 
 function weightedErrors(term: WeightedPodAffinityTerm, field: string): FieldError[] {

@@ -11,7 +11,11 @@ import {
   dnsSubdomainProblems,
   envNameProblems,
 } from '../../../common/names-validation.ts';
-import { validateName, validateOptionalName } from '../../../common/values-validation.ts';
+import {
+  validateGrammar,
+  validateName,
+  validateOptionalName,
+} from '../../../common/values-validation.ts';
 import type { EnvFromSource, EnvVar, EnvVarSource } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 
@@ -87,9 +91,7 @@ function referenceErrors(source: EnvVarSource, field: string): FieldError[] {
     if (reference === undefined) continue;
     const at = `${field}.${name}`;
     const named = reference.name ?? '';
-    for (const problem of dnsSubdomainProblems(named)) {
-      errors.push(invalid(`${at}.name`, named, problem));
-    }
+    errors.push(...validateGrammar(named, dnsSubdomainProblems, `${at}.name`));
     errors.push(...validateName(reference.key, configKeyProblems, `${at}.key`));
   }
   return errors;

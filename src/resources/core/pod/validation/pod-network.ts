@@ -10,7 +10,11 @@ import {
   dnsSubdomainProblems,
   searchDomainProblems,
 } from '../../../common/names-validation.ts';
-import { validateChoice, validateOptionalName } from '../../../common/values-validation.ts';
+import {
+  validateChoice,
+  validateGrammar,
+  validateOptionalName,
+} from '../../../common/values-validation.ts';
 import type { HostAlias, PodSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 
@@ -106,8 +110,7 @@ function searchErrors(searches: readonly string[], field: string): FieldError[] 
   searches.forEach((search, index) => {
     if (search === '.') return;
     const name = search.replace(/\.$/, '');
-    const problems = searchDomainProblems(name);
-    errors.push(...problems.map((problem) => invalid(`${field}[${index}]`, name, problem)));
+    errors.push(...validateGrammar(name, searchDomainProblems, `${field}[${index}]`));
   });
   return errors;
 }
@@ -116,9 +119,7 @@ function aliasErrors(aliases: readonly HostAlias[], field: string): FieldError[]
   return aliases.flatMap(({ ip = '', hostnames = [] }, index) => [
     ...validateIp(ip, `${field}[${index}].ip`),
     ...hostnames.flatMap((hostname, position) =>
-      dnsSubdomainProblems(hostname).map((problem) =>
-        invalid(`${field}[${index}].hostnames[${position}]`, hostname, problem),
-      ),
+      validateGrammar(hostname, dnsSubdomainProblems, `${field}[${index}].hostnames[${position}]`),
     ),
   ]);
 }

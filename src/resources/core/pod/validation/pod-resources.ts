@@ -10,7 +10,7 @@ import { dnsLabelProblems, dnsSubdomainProblems } from '../../../common/names-va
 import { compareQuantities, formatQuantity } from '../../../common/quantity.ts';
 import { podResourceNameErrors } from '../../../common/resource-names.ts';
 import { validateResources } from '../../../common/resources-validation.ts';
-import { validateName } from '../../../common/values-validation.ts';
+import { validateGrammar, validateName } from '../../../common/values-validation.ts';
 import type { PodResourceClaim, PodSpec, ResourceRequirements } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 
@@ -83,9 +83,7 @@ export function validateResourceClaims(
     }
     for (const part of ['resourceClaimName', 'resourceClaimTemplateName'] as const) {
       const value = claim[part];
-      if (value === undefined) continue;
-      const problems = dnsSubdomainProblems(value);
-      errors.push(...problems.map((problem) => invalid(`${at}.${part}`, value, problem)));
+      errors.push(...validateGrammar(value, dnsSubdomainProblems, `${at}.${part}`));
     }
     return errors;
   });

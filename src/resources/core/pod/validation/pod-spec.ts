@@ -10,6 +10,7 @@ import { dnsSubdomainProblems, labelKeyProblems } from '../../../common/names-va
 import {
   INT32_MAX,
   validateChoice,
+  validateGrammar,
   validateOptionalName,
 } from '../../../common/values-validation.ts';
 import type { Pod, PodSpec, PodTemplateSpec } from '../../../generated/kinds.ts';
@@ -134,8 +135,10 @@ function validatePodSpec(
     ...validateSystem(spec, field),
     ...validateAffinity(spec.affinity, `${field}.affinity`),
     ...(spec.readinessGates ?? []).flatMap(({ conditionType = '' }, index) =>
-      labelKeyProblems(conditionType).map((problem) =>
-        invalid(`${field}.readinessGates[${index}].conditionType`, conditionType, problem),
+      validateGrammar(
+        conditionType,
+        labelKeyProblems,
+        `${field}.readinessGates[${index}].conditionType`,
       ),
     ),
     ...validateSpreadConstraints(
@@ -176,9 +179,7 @@ function nameErrors(spec: PodSpec, field: string): FieldError[] {
     ...subdomain('nodeName'),
     ...subdomain('priorityClassName'),
     // An empty string is not absent.
-    ...(runtimeClassName === undefined ? [] : dnsSubdomainProblems(runtimeClassName)).map(
-      (problem) => invalid(`${field}.runtimeClassName`, runtimeClassName, problem),
-    ),
+    ...validateGrammar(runtimeClassName, dnsSubdomainProblems, `${field}.runtimeClassName`),
   ];
 }
 

@@ -18,13 +18,7 @@ const ONE_HANDLER = 'may not specify more than 1 handler type';
 export type ProbeRole = 'liveness' | 'readiness' | 'startup';
 
 /** The handler of a probe or lifecycle hook. */
-type Handler = {
-  readonly exec?: { command?: readonly string[] | undefined } | undefined;
-  readonly httpGet?: HTTPGetAction | undefined;
-  readonly tcpSocket?: { port: number | string } | undefined;
-  readonly grpc?: { port: number } | undefined;
-  readonly sleep?: { seconds: Int64 } | undefined;
-};
+type Handler = LifecycleHandler & Pick<Probe, 'grpc'>;
 
 /** Validates a probe. Absent is valid. */
 export function validateProbe(

@@ -4,6 +4,11 @@ import { repeats } from '../../../common/equality.ts';
 import { duplicate, invalid, notSupported, required } from '../../../common/field-errors.ts';
 import { labelKeyProblems, labelValueProblems } from '../../../common/names-validation.ts';
 import { validateLabelSelector } from '../../../common/selectors-validation.ts';
+import {
+  validateChoice,
+  validateGrammar,
+  validateOptionalChoice,
+} from '../../../common/values-validation.ts';
 import type {
   PodSchedulingGate,
   Taint,
@@ -34,14 +39,11 @@ export function validateTaints(taints: readonly Taint[], field: string): FieldEr
   taints.forEach((taint, index) => {
     const at = `${field}[${index}]`;
     const { key = '' } = taint;
-    errors.push(...labelKeyProblems(key).map((problem) => invalid(`${at}.key`, key, problem)));
+    errors.push(...validateGrammar(key, labelKeyProblems, `${at}.key`));
     for (const problem of labelValueProblems(taint.value ?? '')) {
       errors.push(invalid(`${at}.value`, taint.value, problem));
     }
-    if ((taint.effect ?? '') === '') errors.push(required(`${at}.effect`));
-    else if (!EFFECTS.includes(taint.effect)) {
-      errors.push(notSupported(`${at}.effect`, taint.effect, EFFECTS));
-    }
+    errors.push(...validateChoice(taint.effect ?? '', EFFECTS, `${at}.effect`));
     const identity = `${taint.key}:${taint.effect}`;
     if (seen.has(identity)) {
       const found = duplicate(at, taint);
@@ -85,7 +87,7 @@ export function validateSchedulingGates(
   return gates.flatMap(({ name = '' }, index) => {
     const at = `${field}[${index}]`;
     return [
-      ...labelKeyProblems(name).map((problem) => invalid(at, name, problem)),
+      ...validateGrammar(name, labelKeyProblems, at),
       ...(isRepeated[index] ? [duplicate(at, name)] : []),
     ];
   });
@@ -110,8 +112,7 @@ function spreadErrors(constraint: TopologySpreadConstraint, at: string): FieldEr
   }
   for (const name of ['nodeAffinityPolicy', 'nodeTaintsPolicy'] as const) {
     const policy = constraint[name];
-    if (policy === undefined || INCLUSION_POLICIES.includes(policy)) continue;
-    errors.push(notSupported(`${at}.${name}`, policy, INCLUSION_POLICIES));
+    errors.push(...validateOptionalChoice(policy, INCLUSION_POLICIES, `${at}.${name}`));
   }
   return errors;
 }
@@ -120,7 +121,7 @@ function tolerationErrors(toleration: Toleration, at: string): FieldError[] {
   const errors: FieldError[] = [];
   const { key = '', operator = '', value = '', effect = '' } = toleration;
   if (key !== '') {
-    errors.push(...labelKeyProblems(key).map((problem) => invalid(`${at}.key`, key, problem)));
+    errors.push(...validateGrammar(key, labelKeyProblems, `${at}.key`));
   } else if (operator !== 'Exists') {
     errors.push(
       invalid(

@@ -5,6 +5,7 @@
 
 import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../../../common/names-validation.ts';
+import { validateGrammar } from '../../../common/values-validation.ts';
 import type {
   Container,
   PodSecurityContext,
@@ -75,8 +76,7 @@ export function validateWindowsOptions(
   const errors: FieldError[] = [];
   if (gmsaCredentialSpecName !== undefined) {
     const at = `${field}.gmsaCredentialSpecName`;
-    const problems = dnsSubdomainProblems(gmsaCredentialSpecName);
-    errors.push(...problems.map((problem) => invalid(at, gmsaCredentialSpecName, problem)));
+    errors.push(...validateGrammar(gmsaCredentialSpecName, dnsSubdomainProblems, at));
   }
   if (gmsaCredentialSpec !== undefined) {
     const wrong = (why: string) =>

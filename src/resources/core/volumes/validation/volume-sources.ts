@@ -276,12 +276,8 @@ function flexErrors(volume: FlexVolumeSource, at: string): FieldError[] {
 function azureDiskErrors(disk: AzureDiskVolumeSource, at: string): FieldError[] {
   const { diskURI: uri = '', cachingMode, kind } = disk;
   const errors = missingParts(disk, ['diskName', 'diskURI'], at);
-  if (cachingMode !== undefined && !CACHING_MODES.includes(cachingMode)) {
-    errors.push(notSupported(`${at}.cachingMode`, cachingMode, CACHING_MODES));
-  }
-  if (kind !== undefined && !AZURE_DISK_KINDS.includes(kind)) {
-    errors.push(notSupported(`${at}.kind`, kind, AZURE_DISK_KINDS));
-  }
+  errors.push(...validateOptionalChoice(cachingMode, CACHING_MODES, `${at}.cachingMode`));
+  errors.push(...validateOptionalChoice(kind, AZURE_DISK_KINDS, `${at}.kind`));
   const form = kind === 'Managed' ? MANAGED_DISK : BLOB_DISK;
   const start = form.slice(0, form.indexOf('{'));
   return uri.startsWith(start) ? errors : [...errors, notSupported(`${at}.diskURI`, uri, [form])];
