@@ -73,7 +73,7 @@ export type ReplicaHost = NodeHost & {
   readonly core: {
     readonly store: Store;
     readonly state: StoreState;
- readonly cluster: ClusterFile;
+    readonly cluster: ClusterFile;
     readonly consensus: Consensus;
     readonly keyring: Keyring;
   };

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 /** The health and the repair of deployed releases. Neither needs helm, so the records are made here. */
 
 import t, { type Test } from 'tap';
@@ -6,7 +7,6 @@ import type { KindName } from '../../../../src/client/types.ts';
 import { BUNDLE_ANNOTATION } from '../../../../src/contracts/manifests.ts';
 import { desiredOf } from '../../../../src/features/charts/cluster/desired.ts';
 import { DIGEST_LABEL, digestOfManifest } from '../../../../src/features/charts/cluster/history.ts';
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
 import { HELM_CHARTS } from '../../../../src/features/charts/kinds/helm-chart.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { helmChart, manifestOf, ofRelease, recordOf } from './objects.ts';
