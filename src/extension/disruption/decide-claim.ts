@@ -6,10 +6,10 @@ import type { Voters } from './observe-voters.ts';
 export type Claim = Pick<Hold, 'holder' | 'stops' | 'isIrrevocable'> & {
   readonly nodes: readonly string[];
   /**
-   * - `routine` waits until nothing else is held, all voters are up, and its volumes have two copies.
+   * - `routine` waits until no hold stops anything, all voters are up, and its volumes have two copies.
    * - `repair` waits for reboots and upgrades of nodes that are up, and where that spares the quorum.
    * - `experiment` never costs the quorum.
-   * - `reckless` may cost it, but not together with another holder.
+   * - `reckless` may cost it, but not together with an upgrade or a reboot that is under way.
    */
   readonly care: 'routine' | 'repair' | 'experiment' | 'reckless';
 };
@@ -68,10 +68,10 @@ export function spareVotes(
 
 function whyBusy({ nodes, care }: Claim, { holds, down }: Situation): Refusal | undefined {
   const claimed = new Set(nodes);
-  const hold = holds.find(({ node, holder, isOver }) => {
+  const hold = holds.find(({ node, holder, stops, isOver }) => {
     // The version that a repair replaces may be the reason why the node does not return.
     if (isOver || (care === 'repair' && down.has(node))) return false;
-    if (care === 'routine' || claimed.has(node)) return true;
+    if (claimed.has(node) || (care === 'routine' && stops.length > 0)) return true;
     return care === 'repair' && holder.kind !== 'NodeChaos';
   });
   return hold && { reason: 'NodeBusy', message: describe(hold), ...blame(hold) };
@@ -119,7 +119,11 @@ function whyQuorumLost(
     if (left >= majorityOf(group) || countLeft(group, nodes) === group.length) continue;
     // With one voter or two, no waiting would spare the quorum.
     if (absent.length === 0 && care !== 'experiment') continue;
-    const [own, others] = split(held, holder);
+    const [own, others] = split(held, (one) =>
+      care === 'reckless'
+        ? one.isOver || one.holder.kind === 'NodeChaos'
+        : isSameHolder(one.holder, holder),
+    );
     if (care === 'reckless' && countLeft(group, [...failed, ...own, ...nodes]) < majorityOf(group))
       continue;
     const causes = [...failed.map((node) => `${node} is down`), ...held.map(describe)];
@@ -135,7 +139,7 @@ function whyLastCopyLost(
   { holder, nodes }: Claim,
   { volumes, holds, down }: Situation,
 ): Refusal | undefined {
-  const [own, others] = split(stopping(holds, 'copies'), holder);
+  const [own, others] = split(stopping(holds, 'copies'), (one) => isSameHolder(one.holder, holder));
   const heldBy = new Map(others.map((hold) => [hold.node, hold]));
   const taken = new Set([...own, ...nodes]);
   for (const { name, copies, inSync } of heldBy.size > 0 ? volumes : []) {
@@ -151,10 +155,8 @@ function whyLastCopyLost(
 }
 
 /** The holder's own nodes, and the holds of the others. */
-function split(holds: readonly Hold[], holder: Holder): [string[], Hold[]] {
-  const { own = [], others = [] } = Object.groupBy(holds, (one) =>
-    isSameHolder(one.holder, holder) ? 'own' : 'others',
-  );
+function split(holds: readonly Hold[], isOwn: (hold: Hold) => boolean): [string[], Hold[]] {
+  const { own = [], others = [] } = Object.groupBy(holds, (one) => (isOwn(one) ? 'own' : 'others'));
   return [own.map(({ node }) => node), others];
 }
 

@@ -43,10 +43,11 @@ export function settle(
   facts: {
     readonly traces: readonly Hold[];
     readonly down: ReadonlySet<string>;
+    readonly votersDown: readonly string[];
     readonly nowMs: number;
   },
 ): Hold[] {
-  const { traces, down, nowMs } = facts;
+  const { traces, down, votersDown, nowMs } = facts;
   const begun = traces.map((trace) => {
     const granted = stored.find((hold) => isSameHold(hold, trace));
     return granted ? { ...granted, stops: trace.stops } : trace;
@@ -56,7 +57,8 @@ export function settle(
     const leftMs = (hold.untilMs ?? 0) - nowMs;
     // The clock of the leader that granted it may be ahead.
     if (leftMs > 0 && leftMs < 2 * GRANT_MS) return hold;
-    return down.has(hold.node) ? { ...hold, untilMs: 0, isOver: true } : [];
+    const stops = hold.stops.filter((what) => what !== 'vote' || votersDown.includes(hold.node));
+    return down.has(hold.node) ? { ...hold, stops, untilMs: 0, isOver: true } : [];
   });
   return [...begun, ...others];
 }

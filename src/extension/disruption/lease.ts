@@ -54,7 +54,12 @@ export async function observeLease(context: LeaseContext): Promise<Observed> {
   const voters = await context.ports.observeVoters();
   const volumes = await runInSharedBudget(context, readVolumes(context.client));
   const down = new Set([...facts.down, ...voters.down]);
-  const holds = settle(storedIn(lease), { traces, down, nowMs: context.clock.nowMs() });
+  const holds = settle(storedIn(lease), {
+    traces,
+    down,
+    votersDown: voters.down,
+    nowMs: context.clock.nowMs(),
+  });
   return { ...facts, lease, voters, volumes, down, holds };
 }
 
@@ -98,9 +103,8 @@ export async function release(
   const stored = storedIn(lease);
   const isOwn = ({ holder }: Hold) => holder.kind === kind;
   const isLeft = (hold: Hold) => isOwn(hold) && !traces.some((one) => isSameHold(one, hold));
-  if (stored.some(isLeft)) {
-    for (const node of (await context.ports.observeVoters()).down) down.add(node);
-  }
+  const votersDown = stored.some(isLeft) ? (await context.ports.observeVoters()).down : [];
+  for (const node of votersDown) down.add(node);
   const ended = stored
     .filter(isOwn)
     .map((hold) =>
@@ -108,7 +112,12 @@ export async function release(
         ? { ...hold, untilMs: 0 }
         : hold,
     );
-  const own = settle(ended, { traces: traces.filter(isOwn), down, nowMs: context.clock.nowMs() });
+  const own = settle(ended, {
+    traces: traces.filter(isOwn),
+    down,
+    votersDown,
+    nowMs: context.clock.nowMs(),
+  });
   await writeLease(context.client, lease, [...stored.filter((hold) => !isOwn(hold)), ...own]);
   return own.some(isLeft);
 }
@@ -151,7 +160,9 @@ function* readTraces(
   const upgrades = informerOf<UpgradeTrace>(client, UPGRADES).list();
   const traces = upgrades.flatMap(traceOfUpgrade);
   for (const injection of informerOf<InjectionTrace>(client, INJECTIONS).scan()) {
-    traces.push(...traceOfInjection(injection));
+    // Only an Upgrade holds witnesses, which have no Node, and it drops removed nodes by itself.
+    if (client.informer('Node').get({ name: injection.spec.nodeName }))
+      traces.push(...traceOfInjection(injection));
     yield;
   }
   const down = new Set<string>();

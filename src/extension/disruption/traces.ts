@@ -49,14 +49,14 @@ export function traceOfUpgrade({ metadata: { name, uid }, status }: UpgradeTrace
 export const isRollingOut = ({ metadata, status }: UpgradeTrace): boolean =>
   !metadata.deletionTimestamp && (status?.phase === 'Upgrading' || status?.phase === 'Undoing');
 
-/** A node that has booted again will not go down for this reboot, even if it never gets Ready. */
+/** A node that has booted again may vote without ever getting Ready, but its copies are stale. */
 export function traceOfReboot(node: Node): Hold[] {
   const note = rebootNoteOf(node);
   if (note === undefined) return [];
   const hasBooted = (node.status?.nodeInfo?.bootID || note.bootId) !== note.bootId;
   // The node can write the note, and no name of an object is longer.
   const holder = { kind: 'RebootPolicy', name: note.policy.slice(0, 253) } as const;
-  return [{ holder, node: node.metadata.name, stops: hasBooted ? [] : REBOOT_STOPS }];
+  return [{ holder, node: node.metadata.name, stops: hasBooted ? ['copies'] : REBOOT_STOPS }];
 }
 
 export function traceOfInjection({ spec, status }: InjectionTrace): Hold[] {

@@ -56,8 +56,8 @@ const CASES: Record<string, readonly [Differences, string]> = {
     'VoterDown VoterDown - - -',
   ],
   'it is drained': [{ holds: [drained('a')] }, 'NodeBusy NodeBusy NodeBusy NodeBusy NodeBusy'],
-  'another is drained': [{ holds: [drained('b')] }, 'NodeBusy NodeBusy - - -'],
-  'another is paused': [{ holds: [paused('b')] }, 'NodeBusy NodeBusy Quorum Quorum Quorum'],
+  'another is drained': [{ holds: [drained('b')] }, '- - - - -'],
+  'another is paused': [{ holds: [paused('b')] }, 'NodeBusy NodeBusy Quorum Quorum -'],
   'another is upgraded': [{ holds: [upgraded('b')] }, 'NodeBusy NodeBusy NodeBusy Quorum Quorum'],
   'one of five reboots': [
     { voters: FIVE, holds: [rebooted('b')] },
@@ -72,8 +72,8 @@ const CASES: Record<string, readonly [Differences, string]> = {
     'NodeBusy NodeBusy - NodeBusy NodeBusy',
   ],
   'a voter is down by a holder that is gone': [
-    { holds: [paused('b', { isOver: true })], voters: { down: ['b'] } },
-    'VoterDown VoterDown Quorum Quorum Quorum',
+    { holds: [rebooted('b', { isOver: true })], voters: { down: ['b'] } },
+    'VoterDown VoterDown Quorum Quorum -',
   ],
   'it has the last copy': [data('aw', 'a'), '- LastCopy - - -'],
   'its copy catches up': [data('aw', 'w'), '- LastCopy - - -'],
@@ -168,7 +168,15 @@ t.test('lease: no holders together cost what each alone would spare', async (t) 
         holds: [...situation.holds, ...nodes.map((node) => ({ ...claim, node }))],
       };
     }
-    const alone = granted.flatMap((claim) => lossesOf([claim], situation));
+    // Consent covers the quorum, also together with the experiments that were there before.
+    const alone = granted.flatMap((claim, at) => {
+      const before = granted.slice(0, at).filter(({ holder }) => holder.kind === 'NodeChaos');
+      const consented = claim.care === 'reckless' ? [claim, ...before] : [claim];
+      return [
+        ...lossesOf([claim], situation),
+        ...lossesOf(consented, { ...situation, volumes: [] }),
+      ];
+    });
     if (granted.length > 0 && lossesOf(granted, situation).some((loss) => !alone.includes(loss)))
       broken.push(seed);
     if (granted.length > 1) shared++;

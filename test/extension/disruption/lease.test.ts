@@ -142,7 +142,26 @@ t.test('lease: a trace counts whatever has become of the object', async (t) => {
     { type: 'merge', body },
     { subresource: 'status' },
   );
-  t.same((await observeLease(context)).holds[0]?.stops, [], 'a node that has booted stays up');
+  const [booted] = (await observeLease(context)).holds;
+  t.same(booted?.stops, ['copies'], 'a node that has booted stays up, but its copies are stale');
+});
+
+t.test('lease: a hold that is over stops the vote only of a voter that is down', async (t) => {
+  const { cluster, context, down, grant } = await start(t);
+  await grant(claimOf('b', { stops: ['vote', 'copies'] }));
+  const body = { status: { conditions: [{ type: 'Ready', status: 'False' }] } };
+  await cluster.client.patch(
+    'Node',
+    { name: 'b' },
+    { type: 'merge', body },
+    { subresource: 'status' },
+  );
+  down.push('b');
+  await release(context, 'NodeChaos', () => true);
+  const stops = async () => (await observeLease(context)).holds.map((hold) => hold.stops);
+  t.same(await stops(), [['vote', 'copies']]);
+  down.pop();
+  t.same(await stops(), [['copies']]);
 });
 
 t.test('lease: a node cannot write it', async (t) => {

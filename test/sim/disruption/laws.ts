@@ -8,6 +8,7 @@ export type Outage = {
   /** Undefined for a failure. */
   readonly holder: string | undefined;
   readonly stops: Hold['stops'];
+  /** Only an experiment has it. */
   readonly mayCostQuorum?: boolean;
   /** In seconds of the run. */
   readonly from: number;
@@ -35,7 +36,11 @@ export function brokenByHolders({ outages, voters, volumes }: Truth): string | u
   const each = [...Map.groupBy(ordered, ({ holder }) => holder).values()];
   const isShared = (costs: (some: readonly Outage[]) => boolean) =>
     costs(ordered) && !each.some(costs);
-  if (isShared((some) => costsQuorum(some, voters))) return 'quorum';
+  const experiments = ordered.filter(({ mayCostQuorum }) => mayCostQuorum !== undefined);
+  const hasConsent =
+    experiments.some((one) => one.mayCostQuorum && one.stops.includes('vote')) &&
+    costsQuorum(experiments, voters);
+  if (!hasConsent && isShared((some) => costsQuorum(some, voters))) return 'quorum';
   const isLost = (copies: readonly Copy[]) =>
     isShared((some) => copies.every(({ node }) => stops(some, node, 'copies')));
   return volumes.some(isLost) ? 'last copy' : undefined;

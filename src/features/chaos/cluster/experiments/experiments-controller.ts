@@ -22,6 +22,8 @@ import { type Run, reconcileExperiment } from './reconcile-experiment.ts';
 import { RunTimers } from './run-timers.ts';
 
 const RELEASE_AGAIN_MS = 2000;
+/** No experiment has this name, so its reconcile only releases. */
+const RELEASE_KEY = '*';
 
 /** Carries out the experiments of `targeting.kind` until the context's signal fires. */
 export async function runExperiments(
@@ -69,10 +71,8 @@ export async function runExperiments(
     watches: [{ kind: definition, keys: OWN_KEY }, injectionWatch(kind), recordWatch(kind)],
     async reconcile(key) {
       const result = await reconcile(key);
-      const isHolding = await targeting.release?.(context);
-      if (!isHolding) return result;
-      const afterMs = result.kind === 'again' ? result.afterMs : Infinity;
-      return { kind: 'again', afterMs: Math.min(afterMs, RELEASE_AGAIN_MS) };
+      if (await targeting.release?.(context)) reconciler.addAfter(RELEASE_KEY, RELEASE_AGAIN_MS);
+      return result;
     },
   });
   const stopWatching = targeting.watch(context, (isConcerned) => {

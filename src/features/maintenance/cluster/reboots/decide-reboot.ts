@@ -138,7 +138,8 @@ function reboot({ node, note }: Attempt, world: World): Step {
     ? (whyUnwanted(node, world) ?? whyUnsafe(node, world))
     : 'it no longer asks for one';
   if (report.refusal === undefined && !isOverdue(node)) {
-    return obstacle ? waiting : { ...waiting, kind: 'order', endBoot: note.bootId };
+    if (obstacle) return { ...waiting, message: `${waiting.message}, but ${obstacle}` };
+    return { ...waiting, kind: 'order', endBoot: note.bootId };
   }
   if (obstacle) return cancel(node, obstacle);
   return end(

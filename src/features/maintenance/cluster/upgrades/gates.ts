@@ -125,5 +125,7 @@ function noteOf({ node, holder }: Refusal): Note {
     return { reason: 'NodeRebooting', message: `waiting for the reboot of ${node}` };
   }
   const message = `waiting for the ${holder.kind} ${holder.name}, which holds ${node}`;
-  return { reason: holder.kind === 'Upgrade' ? 'AnotherUpgrade' : 'NodeBusy', message };
+  const reason = holder.kind === 'Upgrade' ? 'AnotherUpgrade' : 'NodeBusy';
+  const remedy = 'let it end or delete it, and repair or remove the node if that stays down';
+  return { reason, message, remedy, patienceMs: PATIENCE_MS };
 }

@@ -79,8 +79,11 @@ export function continueUndoing(round: Round, turn: NodeProgress, node: NodeView
   if (phase === 'RollingBack') return turnStep(round, { ...plain, ...(message && { message }) });
   if (canUndo || phase === 'Installing' || phase === 'Trial') {
     // Another holder may have been granted a node while the Lease was lost.
-    if (decideClaim(claimOf(round.upgrade, turn), round)?.holder) return turnStep(round, turn);
-    return turnStep(round, turn, { action: 'undo', id: idOf(round.upgrade) });
+    const refusal = decideClaim(claimOf(round.upgrade, turn), round);
+    if (!refusal?.holder)
+      return turnStep(round, plain, { action: 'undo', id: idOf(round.upgrade) });
+    const verb = refusal.reason === 'Quorum' ? 'that would leave' : 'it waits, since';
+    return turnStep(round, { ...plain, message: `${verb} ${refusal.message}` });
   }
   if (node.report.version === round.status.version)
     return turnStep(round, { ...plain, state: 'Upgraded' });

@@ -92,6 +92,6 @@ t.test('nodes: the guard lets pass what takes no vote, and what overrides it', a
   t.same(choose({ action: 'drain' }, strained), ['a']);
   t.same(choose({ allowQuorumLoss: true }, strained), ['a']);
   t.same(choose({}, { drained: ['b'] }), ['a']);
-  t.match(choose({ allowQuorumLoss: true }, { paused: ['b'] }), { message: /wait for that one/ });
+  t.same(choose({ allowQuorumLoss: true }, { paused: ['b'] }), ['a']);
   t.match(choose({ allowQuorumLoss: true }, { drained: ['a'] }), { reason: 'NodeBusy' });
 });

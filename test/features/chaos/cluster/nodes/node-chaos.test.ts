@@ -2,8 +2,8 @@
 
 import t, { type Test } from 'tap';
 import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
-
 import type { Voters } from '../../../../../src/extension/disruption/observe-voters.ts';
+import { LEASE } from '../../../../../src/extension/disruption/rules.ts';
 import type { NodeChaosPorts } from '../../../../../src/features/chaos/cluster/nodes/ports.ts';
 import type { Injection } from '../../../../../src/features/chaos/kinds/injection.ts';
 import { CHAOS_KINDS, PAUSE_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
@@ -21,8 +21,12 @@ async function start(t: Test) {
     groups: [NODES],
     down: [],
   };
+  const calls = { observeVoters: 0 };
   const nodes: NodeChaosPorts = {
-    observeVoters: async () => ({ ...voters }),
+    observeVoters: async () => {
+      calls.observeVoters++;
+      return { ...voters };
+    },
     members: () => [{ name: 'witness', addresses: ['192.0.2.9'] }],
     apiServers: () => ['192.0.2.1:6443'],
     authorityPem: () => 'authority',
@@ -41,7 +45,7 @@ async function start(t: Test) {
     },
   });
   await chaos.cluster.lead('chaos', 'disruption');
-  return { chaos, voters, hooks };
+  return { chaos, voters, hooks, calls };
 }
 
 const onlyInjection = (chaos: ChaosCluster) => chaos.injections()[0] as Injection;
@@ -281,4 +285,44 @@ t.test('NodeChaos: a node that misses its reboot is not rebooted much later', as
   chaos.cluster.clock.advance(600_000);
   await chaos.reach(KIND, 'x', 'Recovering');
   t.same(chaos.hit(), []);
+});
+
+const holdersOf = async ({ cluster }: ChaosCluster) =>
+  (await cluster.client.get('Lease', LEASE)).spec.holderIdentity ?? '';
+
+t.test('NodeChaos: a hold that is left costs one poll, however many have ended', async (t) => {
+  const { chaos, voters, calls } = await start(t);
+  await chaos.create(KIND, 'x', { action: 'kill', ...on('n2') });
+  await chaos.reach(KIND, 'x', 'Injected');
+  voters.down = ['n2'];
+  await chaos.delete(KIND, 'x');
+  for (const name of 'pqrs') {
+    await chaos.create(KIND, name, { action: 'kill', ...on('n2') });
+    await chaos.cluster.pass(100);
+    await chaos.delete(KIND, name);
+  }
+  await chaos.cluster.pass(3000);
+  calls.observeVoters = 0;
+  await chaos.cluster.pass(6000);
+  t.ok(calls.observeVoters <= 4, `${calls.observeVoters} polls`);
+  t.equal(await holdersOf(chaos), 'NodeChaos/x');
+  voters.down = [];
+  await chaos.cluster.pass(2500);
+  t.equal(await holdersOf(chaos), '');
+});
+
+t.test('NodeChaos: the Injection of a removed node holds nothing', async (t) => {
+  const { chaos } = await start(t);
+  await chaos.create(KIND, 'x', { action: 'pause', ...on('n2'), duration: '1h' });
+  await chaos.reach(KIND, 'x', 'Injected');
+  await chaos.cluster.client.delete('Node', { name: 'n2' });
+  await chaos.create(KIND, 'y', {
+    action: 'clock-shift',
+    timeOffset: '1m',
+    ...on('n1'),
+    duration: '1h',
+  });
+  await chaos.reach(KIND, 'y', 'Injected');
+  await chaos.cluster.pass(200);
+  t.equal(await holdersOf(chaos), 'NodeChaos/y');
 });

@@ -11,6 +11,7 @@ import {
   type Differences,
   drained,
   rebooted as heldForReboot,
+  paused,
   situationWith,
 } from '../../../../extension/disruption/situations.ts';
 
@@ -86,7 +87,8 @@ const CASES: Record<string, readonly [Case, idle: string, draining: string, rebo
   ],
   'a voter is down': [{ voters: { leader: 'b', down: ['witness'] } }, 'wait', 'wait', 'wait'],
   'an upgrade runs': [{ rollOut: 'next' }, 'wait', CANCELLED, 'order'],
-  'an experiment drains b': [{ holds: [drained('b')] }, 'wait', CANCELLED, 'wait'],
+  'an experiment pauses b': [{ holds: [paused('b')] }, 'wait', CANCELLED, 'wait'],
+  'one stops nothing on b': [{ holds: [drained('b')] }, 'Draining', 'Rebooting', 'order'],
   'b is not healthy': [{ b: { isHealthy: false } }, 'wait', CANCELLED, 'wait'],
   'b reboots': [
     { b: inPhase('Rebooting'), holds: [heldForReboot('b')] },
@@ -122,7 +124,7 @@ t.test('reboots: only a healthy node with a new boot has rebooted', async (t) =>
   t.equal(late({ a: { report, isHealthy: false } }), 'wait');
   t.equal(late({ a: { report: { ...report, isRequired: true } } }), 'RebootStillRequired');
   t.equal(late({}), 'RebootFailed');
-  t.equal(late({ holds: [drained('b')] }), CANCELLED);
+  t.equal(late({ holds: [paused('b')] }), CANCELLED);
 });
 
 t.test('reboots: a drain that takes too long ends without a reboot', async (t) => {
@@ -140,4 +142,9 @@ t.test('reboots: an idle policy is healthy only if all its nodes have answered',
     decideStatus(POLICY, worldOf({ a: { report } }), undefined).healthy;
   t.match(healthWith(CONTENT), { status: 'True', reason: 'Idle' });
   t.match(healthWith(undefined), { status: 'Unknown', message: /Node a does not answer/ });
+});
+
+t.test('reboots: an order that is held back names the holder', async (t) => {
+  const step = stepOf({ holds: [paused('b')] }, inPhase('Rebooting'));
+  t.match(step, { kind: 'wait', message: /b is hit by NodeChaos other$/ });
 });

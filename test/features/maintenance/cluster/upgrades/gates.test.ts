@@ -263,3 +263,15 @@ table('only a replica tells the version, and an older one needs consent', stagin
   older: [verified('4'), 'Downgrade'],
   'with consent': [{ ...verified('4'), spec: { allowDowngrade: true } }, 'Staged'],
 });
+
+t.test('upgrades: a wait for an experiment becomes a fault after a minute', async (t) => {
+  t.match(obstacleToInstall(roundOf({ holds: [paused('b')] }), 'a'), {
+    remedy: /delete/,
+    patienceMs: 60_000,
+  });
+});
+
+t.test('upgrades: an undo that is held back names the holder', async (t) => {
+  const { status } = decideUpgrade(roundOf({ ...RETURNING, ...trial(), holds: [paused('b')] }));
+  t.match(status.conditions, [{ message: /^a returns to .*b is hit by NodeChaos other/ }]);
+});
