@@ -38,7 +38,7 @@ const AGES: Record<string, readonly string[]> = {
   'Local claim': ['agents/node/volumes/local/volume-checks.ts CHECK_MS sound'],
   'Claim not full': ['agents/node/volumes/full-volumes.ts MEASURE_MS'],
   ReplicatedVolume: ['src/features/volumes/node/copy-watch.ts CHECK_INTERVAL_MS'],
-  'Copies equal': ['src/resources/storage/replicated/scrub.ts SCRUB_INTERVAL_SECONDS'],
+  'Copies equal': ['src/features/volumes/kinds/scrub.ts SCRUB_INTERVAL_SECONDS'],
   Manifest: ['agents/node/manifests/folder.ts POLL_MS'],
   'Site and Hub': [
     'src/mesh/fleet/limits.ts siteIdleMs',

@@ -21,7 +21,7 @@ const SCHEDULE = {
   metadata: { name: 'nightly' },
   spec: {
     timeout: '1h',
-    repository: { url: '/backups' },
+    repository: { url: '/backups', secretRef: { namespace: 'kube-system', name: 'restic' } },
     bytesPerSecond: '0',
     retention: { last: 1 },
   },
