@@ -6,7 +6,7 @@ import type { Voters } from './observe-voters.ts';
 export type Claim = Pick<Hold, 'holder' | 'stops' | 'isIrrevocable'> & {
   readonly nodes: readonly string[];
   /**
-   * - `routine` waits until no hold stops anything, all voters are up, and its volumes have two copies.
+   * - `routine` waits until nothing else is held, all voters are up, and its volumes have two copies.
    * - `repair` waits for reboots and upgrades of nodes that are up, and where that spares the quorum.
    * - `experiment` never costs the quorum.
    * - `reckless` may cost it, but not together with an upgrade or a reboot that is under way.
@@ -68,10 +68,11 @@ export function spareVotes(
 
 function whyBusy({ nodes, care }: Claim, { holds, down }: Situation): Refusal | undefined {
   const claimed = new Set(nodes);
-  const hold = holds.find(({ node, holder, stops, isOver }) => {
+  const hold = holds.find(({ node, holder, isOver }) => {
     // The version that a repair replaces may be the reason why the node does not return.
     if (isOver || (care === 'repair' && down.has(node))) return false;
-    if (claimed.has(node) || (care === 'routine' && stops.length > 0)) return true;
+    // Also a hold that stops nothing: a drain takes the pods' room, and a shifted clock opens windows.
+    if (claimed.has(node) || care === 'routine') return true;
     return care === 'repair' && holder.kind !== 'NodeChaos';
   });
   return hold && { reason: 'NodeBusy', message: describe(hold), ...blame(hold) };

@@ -160,7 +160,7 @@ function* readTraces(
   const upgrades = informerOf<UpgradeTrace>(client, UPGRADES).list();
   const traces = upgrades.flatMap(traceOfUpgrade);
   for (const injection of informerOf<InjectionTrace>(client, INJECTIONS).scan()) {
-    // Only an Upgrade holds witnesses, which have no Node, and it drops removed nodes by itself.
+    // The Injection of a removed node is no trace. An Upgrade drops such nodes by itself.
     if (client.informer('Node').get({ name: injection.spec.nodeName }))
       traces.push(...traceOfInjection(injection));
     yield;

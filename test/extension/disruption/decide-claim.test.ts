@@ -56,7 +56,7 @@ const CASES: Record<string, readonly [Differences, string]> = {
     'VoterDown VoterDown - - -',
   ],
   'it is drained': [{ holds: [drained('a')] }, 'NodeBusy NodeBusy NodeBusy NodeBusy NodeBusy'],
-  'another is drained': [{ holds: [drained('b')] }, '- - - - -'],
+  'another is drained': [{ holds: [drained('b')] }, 'NodeBusy NodeBusy - - -'],
   'another is paused': [{ holds: [paused('b')] }, 'NodeBusy NodeBusy Quorum Quorum -'],
   'another is upgraded': [{ holds: [upgraded('b')] }, 'NodeBusy NodeBusy NodeBusy Quorum Quorum'],
   'one of five reboots': [

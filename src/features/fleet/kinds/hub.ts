@@ -1,7 +1,6 @@
 /** The kind Hub: a site's policy towards its hub. Pure. */
 
 import { SITE_NAME_PATTERN } from '../../../contracts/site-access.ts';
-import type { Infer } from '../../../lib/schema.ts';
 import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
@@ -27,7 +26,6 @@ import { HUB_NAME, SERVICE_SHARING } from './names.ts';
 
 export type Hub = Written<typeof HUBS>;
 export type HubSpec = Hub['spec'];
-export type HubStatus = Infer<typeof STATUS>;
 
 declare module '../../../resources/declared/kind.ts' {
   interface DeclaredKinds {

@@ -28,6 +28,9 @@ export function upgradeHealth(upgrade: Upgrade): Health {
   if (healthy === undefined || !isCurrent)
     return { state: 'Progressing', message: 'it has not begun' };
   const { message } = healthy;
+  // It goes on when the other holder of the disruption lease has ended.
+  if (healthy.reason === 'NodeBusy' || healthy.reason === 'AnotherUpgrade')
+    return { state: 'Progressing', message };
   // No node has run the version, so a dead node or a missing key does not stop other sites.
   if (healthy.status === 'False' && isInPhase(upgrade, 'Pending', 'Staging'))
     return { state: 'Failed', reason: 'NotApplicable', message };

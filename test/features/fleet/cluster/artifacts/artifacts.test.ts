@@ -246,3 +246,14 @@ t.test('hub artifacts: sites read only what is assigned, and only so many at onc
   endAll();
   await t.resolves(open('south'));
 });
+
+t.test('upgrade health: a wait for an experiment does not stop a roll-out', async (t) => {
+  const stateOf = (reason: string) => {
+    const status = {
+      phase: 'Upgrading',
+      conditions: [{ type: 'Healthy', status: 'False', reason }],
+    };
+    return upgradeHealth({ metadata: {}, status } as never).state;
+  };
+  t.strictSame([stateOf('NodeBusy'), stateOf('NodeFailed')], ['Progressing', 'Failed']);
+});

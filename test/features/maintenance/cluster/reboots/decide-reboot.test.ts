@@ -88,7 +88,7 @@ const CASES: Record<string, readonly [Case, idle: string, draining: string, rebo
   'a voter is down': [{ voters: { leader: 'b', down: ['witness'] } }, 'wait', 'wait', 'wait'],
   'an upgrade runs': [{ rollOut: 'next' }, 'wait', CANCELLED, 'order'],
   'an experiment pauses b': [{ holds: [paused('b')] }, 'wait', CANCELLED, 'wait'],
-  'one stops nothing on b': [{ holds: [drained('b')] }, 'Draining', 'Rebooting', 'order'],
+  'an experiment drains b': [{ holds: [drained('b')] }, 'wait', CANCELLED, 'wait'],
   'b is not healthy': [{ b: { isHealthy: false } }, 'wait', CANCELLED, 'wait'],
   'b reboots': [
     { b: inPhase('Rebooting'), holds: [heldForReboot('b')] },
