@@ -16,8 +16,6 @@ type Annotated = Pick<KubeObject, 'metadata'>;
 export const UPGRADING_ANNOTATION = 'skein.io/upgrading';
 /** A RebootNote as JSON. It is set with the cordon, and removed with it. */
 export const REBOOT_ANNOTATION = 'skein.io/reboot';
-/** On a Node that a NodeChaos drains. */
-export const DRAIN_ANNOTATION = 'chaos.skein.io/drain';
 
 const ANNOTATION_CHARACTERS_MAX = 4096;
 

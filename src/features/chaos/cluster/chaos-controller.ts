@@ -9,15 +9,12 @@ import {
   type RunController,
 } from '../../../../agents/cluster/common/controller.ts';
 import type { Node } from '../../../../agents/common/kinds.ts';
-
-import { DRAIN_ANNOTATION } from '../../../../agents/common/node-maintenance.ts';
-
 import type { Informer } from '../../../client/types.ts';
-
 import {
   CHAOS_ACCOUNT,
   CHAOS_KINDS,
   type ChaosKind,
+  DRAIN_ANNOTATION,
   isCarriedOut,
   POD_FAULT_KINDS,
 } from '../kinds/kinds.ts';

@@ -93,3 +93,6 @@ export function hasOptedIn(namespace: WithMetadata | undefined): boolean {
 export function isOfChaosMesh(kind: ChaosKind): boolean {
   return CHAOS_KINDS[kind].endsWith(CHAOS_MESH_GROUP);
 }
+
+/** On a Node that a NodeChaos drains. */
+export const DRAIN_ANNOTATION = 'chaos.skein.io/drain';

@@ -1,13 +1,12 @@
 /** NodeChaos: faults of whole nodes, and of Skein and Docker on them. */
 
-import { DRAIN_ANNOTATION } from '../../../../agents/common/node-maintenance.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { forbidden, invalid, required } from '../../../resources/common/field-errors.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
 import type { FieldError, KubeObject } from '../../../resources/types.ts';
 import { parseDurationMs, validateDuration } from './duration.ts';
-import { IGNORE_BUDGETS_ANNOTATION } from './kinds.ts';
+import { DRAIN_ANNOTATION, IGNORE_BUDGETS_ANNOTATION } from './kinds.ts';
 import type { SpecRules } from './rules.ts';
 import type { NodeAction, NodeChaosSpec } from './schemas/node-chaos.ts';
 import { validateMode } from './selector.ts';

@@ -5,12 +5,10 @@ import { leavesInDrain, maybeEvict } from '../../../../../agents/cluster/common/
 import { addNodeIndex, podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
-import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { keyOf } from '../../../../client/keys.ts';
-
 import { runReconciler } from '../../../../client/reconciler.ts';
 import type { ReconcileResult } from '../../../../client/types.ts';
-import { CHAOS_KINDS } from '../../kinds/kinds.ts';
+import { CHAOS_KINDS, DRAIN_ANNOTATION } from '../../kinds/kinds.ts';
 import { type DrainNote, drainNoteOf, ignoresBudgets } from '../../kinds/node-chaos.ts';
 import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
 

@@ -1,12 +1,15 @@
 /** NodeChaos through the chaos controller: its choice across leaders, its guards, and drains. */
 
 import t, { type Test } from 'tap';
-import { DRAIN_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import type { Voters } from '../../../../../src/extension/disruption/observe-voters.ts';
 import { LEASE } from '../../../../../src/extension/disruption/rules.ts';
 import type { NodeChaosPorts } from '../../../../../src/features/chaos/cluster/nodes/ports.ts';
 import type { Injection } from '../../../../../src/features/chaos/kinds/injection.ts';
-import { CHAOS_KINDS, PAUSE_ANNOTATION } from '../../../../../src/features/chaos/kinds/kinds.ts';
+import {
+  CHAOS_KINDS,
+  DRAIN_ANNOTATION,
+  PAUSE_ANNOTATION,
+} from '../../../../../src/features/chaos/kinds/kinds.ts';
 
 import { pod } from '../../../../agents/cluster/support.ts';
 import { ChaosCluster, NODES } from '../support.ts';
