@@ -33,7 +33,7 @@ t.test("restic: it ignores its parent's credentials, and dies with it", async (t
     const keys = { RESTIC_PASSWORD: 'x'.repeat(12), AWS_ACCESS_KEY_ID: 'given', AWS_SECRET_ACCESS_KEY: 'b' };
     await new Restic(parseAccess('${url}', keys), { scratchDir: '${await scratch(t)}' }).prune();`;
   const parent = spawn(process.execPath, ['--input-type=module', '--eval', script], {
-    cwd: `${import.meta.dirname}/../../../src/lib/restic`,
+    cwd: `${import.meta.dirname}/../../../../src/features/backups/restic`,
     env: { ...process.env, AWS_SESSION_TOKEN: 'inherited' },
   });
   t.teardown(() => parent.kill('SIGKILL'));

@@ -162,10 +162,10 @@ t.test('freeze: it ends at its limit, also if its process is killed', async (t) 
   t.notOk(await isFrozen(pod));
 
   const script = `
-    import { whileFrozen } from './agents/node/backups/freeze.ts';
+    import { whileFrozen } from './src/features/backups/node/backups/freeze.ts';
     const limits = { limitMs: 5000, signal: new AbortController().signal };
     await whileFrozen([${JSON.stringify(pod)}], limits, () => process.kill(process.pid, 'SIGKILL'));`;
-  const cwd = `${import.meta.dirname}/../../../..`;
+  const cwd = `${import.meta.dirname}/../../../../..`;
   await once(spawn(process.execPath, ['--input-type=module', '--eval', script], { cwd }), 'exit');
   t.ok(await isFrozen(pod));
   t.ok(wasFrozen(pod.id, 0), 'the next process knows that probes do not count');

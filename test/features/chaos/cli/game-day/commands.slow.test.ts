@@ -12,7 +12,7 @@ import { testdir } from '../../../../support/testdir.ts';
 import { ALL_CHAOS_KINDS, preinstalled } from '../../cluster/definitions/install.ts';
 import { deployment, failedStep, pod, SPEC, service, statusOf, step } from './support.ts';
 
-const MAIN = `${import.meta.dirname}/../../../src/cli/main.ts`;
+const MAIN = `${import.meta.dirname}/../../../../../src/cli/main.ts`;
 const RBAC = 'rbac.authorization.k8s.io';
 const CORE = '/api/v1/namespaces/default';
 const GAME_DAYS = '/apis/skein.io/v1/namespaces/default/gamedays';
