@@ -53,7 +53,9 @@ export const isRollingOut = ({ metadata, status }: UpgradeTrace): boolean =>
 export function traceOfReboot(node: Node): Hold[] {
   const note = rebootNoteOf(node);
   if (note === undefined) return [];
-  const hasBooted = (node.status?.nodeInfo?.bootID || note.bootId) !== note.bootId;
+  // The note has the kernel's boot id, a slash and the start of init; the Node has only the first.
+  const [kernelBoot] = note.bootId.split('/');
+  const hasBooted = (node.status?.nodeInfo?.bootID || kernelBoot) !== kernelBoot;
   // The node can write the note, and no name of an object is longer.
   const holder = { kind: 'RebootPolicy', name: note.policy.slice(0, 253) } as const;
   return [{ holder, node: node.metadata.name, stops: hasBooted ? ['copies'] : REBOOT_STOPS }];

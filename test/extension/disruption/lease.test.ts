@@ -116,7 +116,7 @@ t.test('lease: a trace counts whatever has become of the object', async (t) => {
     policy: 'p',
     phase: 'Rebooting',
     since: '2026-01-01',
-    bootId: '1',
+    bootId: '1/77',
     wasCordoned: false,
   };
   const annotate = (kind: 'Node' | 'Lease', annotations: object) =>
@@ -135,15 +135,22 @@ t.test('lease: a trace counts whatever has become of the object', async (t) => {
   await cluster.client.delete('Lease', LEASE);
   await release(context, 'RebootPolicy', () => true);
   t.equal((await cluster.client.get('Lease', LEASE)).spec.holderIdentity, 'RebootPolicy/p');
-  const body = { status: { nodeInfo: { bootID: '2' } } };
-  await cluster.client.patch(
-    'Node',
-    { name: 'b' },
-    { type: 'merge', body },
-    { subresource: 'status' },
+  const stopsIn = async (bootID: string) => {
+    const body = { status: { nodeInfo: { bootID } } };
+    await cluster.client.patch(
+      'Node',
+      { name: 'b' },
+      { type: 'merge', body },
+      { subresource: 'status' },
+    );
+    return (await observeLease(context)).holds[0]?.stops;
+  };
+  t.same(await stopsIn('1'), ['vote', 'copies'], "a Node has only the kernel's part of the id");
+  t.same(
+    await stopsIn('2'),
+    ['copies'],
+    'a node that has booted stays up, but its copies are stale',
   );
-  const [booted] = (await observeLease(context)).holds;
-  t.same(booted?.stops, ['copies'], 'a node that has booted stays up, but its copies are stale');
 });
 
 t.test('lease: a hold that is over stops the vote only of a voter that is down', async (t) => {

@@ -95,7 +95,7 @@ export class Site extends FakeSite {
   /** Undefined from a machine that is down. */
   reboot(name: string, { endBoot }: RebootOrder): RebootReport | undefined {
     if (!this.get(name).isUp) return undefined;
-    const report = { bootId: this.#bootOf(name), isRequired: this.asking.has(name) };
+    const report = { bootId: `${this.#bootOf(name)}/1`, isRequired: this.asking.has(name) };
     const isKnown = this.outages.some((one) => one.node === name && one.holder === 'reboot');
     if (endBoot === report.bootId && report.isRequired && !isKnown) {
       this.#reboots.add(

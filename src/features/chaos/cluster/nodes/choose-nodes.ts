@@ -107,7 +107,10 @@ function whyRefused(claim: Claim, world: NodeWorld): Obstacle | undefined {
   const wait =
     holder?.kind === 'NodeChaos' ? 'wait for that one, or delete it' : 'wait for that one';
   if (reason === 'NodeBusy')
-    return { reason, message: `Node ${message}, and has one at a time: ${wait}.` };
+    return {
+      reason,
+      message: `Node ${message}, and a node has one disruption at a time: ${wait}.`,
+    };
   if (reason !== 'Quorum') return { reason, message: `It waits: ${message}.` };
   const hit = claim.nodes.filter((name) => world.voters.groups.flat().includes(name)).sort();
   const remedy = holder ? wait : 'spec.allowQuorumLoss: true overrides this';
