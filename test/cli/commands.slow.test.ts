@@ -395,7 +395,7 @@ t.test('cli: a command names what it has not seen, and fails only for a verdict'
       status: { phase: 'Completed', completionTime: '2026-01-01T00:00:00Z', steps: [] },
     },
   });
-  const conditions = [{ reason: 'NoClaimSelected', message: 'it selects none' }];
+  const conditions = [{ type: 'Healthy', reason: 'NoClaimSelected', message: 'it selects none' }];
   const backups = {
     'POST /backups/run': done,
     'POST /backups/find': done,

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
 import type { KindName } from '../../../src/client/types.ts';
+import { createChaosController } from '../../../src/features/chaos/cluster/chaos-controller.ts';
 import { apiVersionOf, CHAOS_KINDS } from '../../../src/features/chaos/kinds/kinds.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
@@ -24,7 +25,10 @@ const POD_CHAOS = CHAOS_KINDS.PodChaos as KindName;
 const SELECTOR = { matchLabels: { app: 'web' } };
 const metadata = { name: 'web', namespace: 'default' };
 
-const cluster = await TestCluster.start({ agents: { usage: async () => [] } });
+const cluster = await TestCluster.start({
+  agents: { usage: async () => [] },
+  features: (deps) => [createChaosController(deps)],
+});
 const { client, clock } = cluster;
 t.teardown(() => cluster.stop());
 
