@@ -35,6 +35,8 @@ export async function buildConsole(
     splitting: true,
     format: 'esm',
     target: ['chrome120', 'firefox121', 'safari17.4'],
+    // Also for the views of features, which lie outside the console's folder.
+    tsconfig: join(root, 'src/console/tsconfig.json'),
     minify: true,
     legalComments: 'none',
     loader: { '.svg': 'dataurl' },
