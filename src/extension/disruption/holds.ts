@@ -34,8 +34,13 @@ const STORED = v.array(
 export const isSameHolder = (a: Holder, b: Holder): boolean =>
   a.kind === b.kind && a.name === b.name && (!a.uid || !b.uid || a.uid === b.uid);
 
-export const isSameHold = (a: Hold, b: Hold): boolean =>
-  a.node === b.node && isSameHolder(a.holder, b.holder);
+/** Returns a search for the entry of `holds` with a hold's node and holder. One may name a thousand nodes. */
+export function finderIn(
+  holds: readonly Hold[],
+): (hold: Pick<Hold, 'node' | 'holder'>) => Hold | undefined {
+  const byNode = Map.groupBy(holds, ({ node }) => node);
+  return ({ node, holder }) => byNode.get(node)?.find((one) => isSameHolder(one.holder, holder));
+}
 
 /** The holds that are in force. A trace knows better than the Lease what stops. */
 export function settle(
@@ -48,12 +53,13 @@ export function settle(
   },
 ): Hold[] {
   const { traces, down, votersDown, nowMs } = facts;
+  const [findStored, findTrace] = [finderIn(stored), finderIn(traces)];
   const begun = traces.map((trace) => {
-    const granted = stored.find((hold) => isSameHold(hold, trace));
+    const granted = findStored(trace);
     return granted ? { ...granted, stops: trace.stops } : trace;
   });
   const others = stored.flatMap((hold) => {
-    if (traces.some((trace) => isSameHold(hold, trace))) return [];
+    if (findTrace(hold)) return [];
     const leftMs = (hold.untilMs ?? 0) - nowMs;
     // The clock of the leader that granted it may be ahead.
     if (leftMs > 0 && leftMs < 2 * GRANT_MS) return hold;

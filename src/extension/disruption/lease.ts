@@ -3,7 +3,8 @@
 import type { ControllerContext } from '../../../agents/cluster/common/controller.ts';
 import { isNodeReady } from '../../../agents/common/host-state.ts';
 import { isNotFound } from '../../client/errors.ts';
-import type { Client, Informer, KindName } from '../../client/types.ts';
+import { kindNamed } from '../../client/kind-named.ts';
+import type { Client, Informer } from '../../client/types.ts';
 import { runInSharedBudget, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../lib/invariant.ts';
 import type { Lease } from '../../resources/generated/kinds.ts';
@@ -15,11 +16,11 @@ import {
 import { isFailed } from '../../resources/storage/replicated/summary.ts';
 import { type Claim, decideClaim, type Situation, type Volume } from './decide-claim.ts';
 import {
+  finderIn,
   formatHolds,
   GRANT_MS,
   type Hold,
   type Holder,
-  isSameHold,
   parseHolds,
   settle,
 } from './holds.ts';
@@ -73,9 +74,10 @@ export async function take(
   invariant(refusal === undefined, 'only a claim that is granted is taken', { claim, refusal });
   const { nodes, care: _, ...shared } = claim;
   const untilMs = Math.floor(clock.nowMs()) + GRANT_MS;
+  const findObserved = finderIn(observed.holds);
   const granted = nodes.map((node) => {
     const hold = { ...shared, node, untilMs };
-    const before = observed.holds.find((one) => isSameHold(one, hold));
+    const before = findObserved(hold);
     // An order that repeats every second costs a write only twice a minute.
     const isFresh = Math.abs(untilMs - (before?.untilMs ?? 0)) < GRANT_MS / 2;
     return {
@@ -84,7 +86,8 @@ export async function take(
       ...(isFresh && { untilMs: before?.untilMs }),
     };
   });
-  const others = observed.holds.filter((one) => !granted.some((hold) => isSameHold(one, hold)));
+  const findGranted = finderIn(granted);
+  const others = observed.holds.filter((one) => !findGranted(one));
   await writeLease(client, observed.lease, [...others, ...granted]);
 }
 
@@ -102,7 +105,8 @@ export async function release(
   const { traces, down } = await observeTraces(context);
   const stored = storedIn(lease);
   const isOwn = ({ holder }: Hold) => holder.kind === kind;
-  const isLeft = (hold: Hold) => isOwn(hold) && !traces.some((one) => isSameHold(one, hold));
+  const findTrace = finderIn(traces);
+  const isLeft = (hold: Hold) => isOwn(hold) && !findTrace(hold);
   const votersDown = stored.some(isLeft) ? (await context.ports.observeVoters()).down : [];
   for (const node of votersDown) down.add(node);
   const ended = stored
@@ -179,15 +183,15 @@ function* readVolumes(client: Client): Steps<Volume[]> {
   // On the only node, no waiting would bring a second copy.
   if (client.informer('Node').keys().drop(1).next().done) return volumes;
   for (const volume of client.informer(REPLICATED_VOLUMES).scan()) {
+    yield;
     const { metadata, status } = volume;
     if (!status?.isProvisioned || deletionOf(volume)) continue;
     const inSync = copiesInSync(status).flatMap((copy) => (isFailed(copy) ? [] : copy.node));
     volumes.push({ name: metadata.name, copies: status.copies.map(({ node }) => node), inSync });
-    yield;
   }
   return volumes;
 }
 
 /** The features that declare these kinds may be absent. */
 const informerOf = <T>(client: Client, kind: string) =>
-  client.informer(kind as KindName) as unknown as Informer<T>;
+  client.informer(kindNamed(kind)) as unknown as Informer<T>;

@@ -1,10 +1,10 @@
 /** How an object asks for a certificate, and the kind in which the proxies find its challenges. */
 
-import type { KindName } from '../../../../src/client/types.ts';
+import { kindNamed } from '../../../../src/client/kind-named.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 
 /** The feature `certificates` declares the kind. Without that feature it has no objects. */
-export const TLS_CERTIFICATE_KIND = 'tlscertificates.skein.io' as KindName;
+export const TLS_CERTIFICATE_KIND = kindNamed('tlscertificates.skein.io');
 /** With the value `true` it asks the issuer `default`. */
 export const TLS_ACME_ANNOTATION = 'kubernetes.io/tls-acme';
 /** Asks the issuer that it names. */

@@ -3,11 +3,12 @@
 import { TLS_ACME_ANNOTATION } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
 import { formatKey, keyOf } from '../../../client/keys.ts';
+import { kindNamed } from '../../../client/kind-named.ts';
 import type { ReconcilerWatch } from '../../../client/reconciler.ts';
-import type { Client, KindMap, KindName } from '../../../client/types.ts';
+import type { Client, KindMap } from '../../../client/types.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 
-const THEIR_CERTIFICATES = 'certificates.cert-manager.io' as KindName;
+const THEIR_CERTIFICATES = kindNamed('certificates.cert-manager.io');
 const ANNOTATIONS = ['cert-manager.io/issuer', 'cert-manager.io/cluster-issuer'];
 /** Without it cert-manager has no issuer for `kubernetes.io/tls-acme`. */
 const FLAG = '--default-issuer-name';

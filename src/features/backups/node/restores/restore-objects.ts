@@ -2,6 +2,7 @@
 
 import { getIfPresent, ifFound } from '../../../../../agents/common/writes.ts';
 import { ApiError, isAlreadyExists, isTransient } from '../../../../client/errors.ts';
+import { kindNamed } from '../../../../client/kind-named.ts';
 import type { Client, KindMap, KindName } from '../../../../client/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
@@ -220,7 +221,7 @@ function kindOf({ resource }: Saved): KindName {
   const builtIn = allKinds.find(
     ({ plural, group }) => resource === (group ? `${plural}.${group}` : plural),
   );
-  return (builtIn?.kind ?? resource) as KindName;
+  return kindNamed(builtIn?.kind ?? resource);
 }
 
 function find(
