@@ -43,7 +43,7 @@ export const rebootNoteOf = (node: Annotated) =>
 export const isCordonedForReboot = (node: Annotated): boolean =>
   rebootNoteOf(node)?.wasCordoned === false;
 
-/** Undefined unless it is JSON that fits the schema: a node can write its own annotations. */
+/** Undefined unless it is JSON that fits the schema: users can write it too. */
 export function readAnnotation<S extends v.GenericSchema>(
   { metadata }: Annotated,
   name: string,

@@ -1,7 +1,7 @@
 /**
  * NodeRestriction: the checks of a node's writes that need the object: its own Node without changes
- * of taints, ownerReferences or restricted labels, mirror pods only, and only the status fields
- * that a node reports. Unlike the node authorizer's limits, they hold whatever roles grant.
+ * of taints, ownerReferences or restricted labels and annotations, mirror pods only, and only the
+ * status fields that a node reports. Unlike the node authorizer's limits, they hold whatever roles grant.
  */
 
 import { sameMeaning } from '../../resources/common/equality.ts';
@@ -25,6 +25,13 @@ import { refuse } from './types.ts';
 const OWN_LABELS =
   /^(kubernetes\.io\/(hostname|arch|os)|beta\.kubernetes\.io\/(arch|os|instance-type)|(topology|failure-domain\.beta)\.kubernetes\.io\/(region|zone)|node\.kubernetes\.io\/.+|kubelet\.kubernetes\.io\/.+)$/;
 const RESERVED = /(^|\.)(kubernetes|k8s)\.io\//;
+/** The leader's notes of disruptions. A forged one would hold up other nodes' upgrades and reboots. */
+const LEADER_ANNOTATIONS = [
+  'skein.io/upgrading',
+  'skein.io/reboot',
+  'skein.io/reboot-result',
+  'chaos.skein.io/drain',
+];
 const KUBELET_SIGNERS = [
   'kubernetes.io/kube-apiserver-client-kubelet',
   'kubernetes.io/kubelet-serving',
@@ -129,7 +136,7 @@ function checkClaimStatus(request: AdmissionRequest, node: string): void {
 function checkNode(request: AdmissionRequest, node: string): void {
   const object = request.object as Node;
   const old = request.old as Node | undefined;
-  const { name, labels = {} } = object.metadata;
+  const { name, labels = {}, annotations } = object.metadata;
   if (name !== node) refuse(request, `node "${node}" is not allowed to modify node "${name}"`);
   if (request.operation === 'delete') return;
   if (old !== undefined && !sameMeaning(object.spec?.taints, old.spec?.taints)) {
@@ -141,6 +148,10 @@ function checkNode(request: AdmissionRequest, node: string): void {
   if (!sameMeaning(owners, old?.metadata.ownerReferences ?? [])) {
     refuse(request, `node "${node}" is not allowed to modify ownerReferences`);
   }
+  const note = LEADER_ANNOTATIONS.find(
+    (key) => annotations?.[key] !== old?.metadata.annotations?.[key],
+  );
+  if (note) refuse(request, `node "${node}" is not allowed to modify the annotation ${note}`);
   const before = old?.metadata.labels ?? {};
   const changed = [...new Set([...Object.keys(labels), ...Object.keys(before)])]
     .filter((key) => labels[key] !== before[key])

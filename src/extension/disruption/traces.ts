@@ -56,7 +56,7 @@ export function traceOfReboot(node: Node): Hold[] {
   // The note has the kernel's boot id, a slash and the start of init; the Node has only the first.
   const [kernelBoot] = note.bootId.split('/');
   const hasBooted = (node.status?.nodeInfo?.bootID || kernelBoot) !== kernelBoot;
-  // The node can write the note, and no name of an object is longer.
+  // A user can write the note, and no name of an object is longer.
   const holder = { kind: 'RebootPolicy', name: note.policy.slice(0, 253) } as const;
   return [{ holder, node: node.metadata.name, stops: hasBooted ? ['copies'] : REBOOT_STOPS }];
 }

@@ -1,7 +1,13 @@
 /** The node authorizer and NodeRestriction, over HTTP. */
 
 import t from 'tap';
+import {
+  REBOOT_ANNOTATION,
+  UPGRADING_ANNOTATION,
+} from '../../../agents/common/node-maintenance.ts';
 import { referencesOf } from '../../../src/api/auth/nodes/pod-references.ts';
+import { DRAIN_ANNOTATION } from '../../../src/features/chaos/kinds/kinds.ts';
+import { RESULT_ANNOTATION } from '../../../src/features/maintenance/cluster/reboots/reboot-result.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { certificateRequest } from '../../support/certificate-request.ts';
 import { type Harness, startServer } from '../http/harness.ts';
@@ -97,6 +103,37 @@ t.test('nodes: may read what their pods refer to, and nothing else', async (t) =
   t.equal(await code(`${API}/secrets/of-n2`), 403, 'a label binds no pod');
   await server.create(`${API}/pods/late/binding`, { metadata, target: { name: 'n1' } });
   t.equal(await code(`${API}/secrets/of-n2`), 200, 'a binding does');
+});
+
+t.test('nodes: may not write the notes of their own disruptions', async (t) => {
+  const server = await start(t);
+  const node = { as: await server.user('system:node:n1', ['system:nodes']) };
+  const annotate = (path: string, annotations: object, sender: object) =>
+    server.ask(path, {
+      ...sender,
+      method: 'PATCH',
+      body: { metadata: { annotations } },
+      headers: { 'Content-Type': 'application/merge-patch+json' },
+    });
+  const own = '/api/v1/nodes/n1';
+  for (const key of [
+    UPGRADING_ANNOTATION,
+    REBOOT_ANNOTATION,
+    RESULT_ANNOTATION,
+    DRAIN_ANNOTATION,
+  ]) {
+    t.match(await annotate(own, { [key]: 'forged' }, node), {
+      code: 403,
+      body: { message: `node "n1" is not allowed to modify the annotation ${key}` },
+    });
+    t.equal((await annotate(own, { [key]: 'true' }, {})).code, 200, 'a controller may');
+    t.equal((await annotate(own, { [key]: null }, node)).code, 403, 'nor remove it');
+    t.equal((await annotate(`${own}/status`, { [key]: 'x' }, node)).code, 403, 'nor by status');
+    t.match(await annotate(own, { 'acme.com/last': key }, node), {
+      code: 200,
+      body: { metadata: { annotations: { [key]: 'true', 'acme.com/last': key } } },
+    });
+  }
 });
 
 t.test('nodes: may write their own Node and the status of their pods', async (t) => {
