@@ -43,7 +43,7 @@ export function claimOf(
 /** Returns as many nodes as the mode asks for, or why there are fewer. */
 export function chooseNodes(experiment: NodeChaos, seed: string, world: NodeWorld): NodeChoice {
   const { spec } = experiment;
-  const matches = matchesOf(spec, seed, world);
+  const matches = matchesOf(experiment, seed, world);
   if (!Array.isArray(matches)) return { blocked: matches };
   const count = spec.target.role === 'minority' ? minorityOf(spec, world) : matches.length;
   const wanted = countWanted({ mode: 'all', ...spec }, count, seed);
@@ -64,14 +64,21 @@ export function chooseNodes(experiment: NodeChaos, seed: string, world: NodeWorl
 }
 
 /** The candidates in the order in which they are chosen. */
-function matchesOf(
-  { target }: NodeChaosSpec,
-  seed: string,
-  { nodes, voters }: NodeWorld,
-): string[] | Obstacle {
+function matchesOf(experiment: NodeChaos, seed: string, world: NodeWorld): string[] | Obstacle {
+  const { target } = experiment.spec;
+  const { nodes, voters } = world;
+  // A node may be down only because of its holder, and then the target is right.
+  const whyHeld = (names: readonly string[]): Obstacle | undefined => {
+    const busy = whyRefused(claimOf(experiment, names), world);
+    return busy?.reason === 'NodeBusy' ? busy : undefined;
+  };
   const up = nodes.filter(({ name, isLost }) => !isLost && !voters.down.includes(name));
-  const missing = target.nodes?.find((wanted) => !up.some(({ name }) => name === wanted));
-  if (missing !== undefined) return noTargets(`node ${missing} does not exist or is down`);
+  const absent = target.nodes?.filter((wanted) => !up.some(({ name }) => name === wanted)) ?? [];
+  if (absent.length > 0) {
+    const missing = absent.find((name) => !world.holds.some(({ node }) => node === name));
+    const held = missing === undefined ? whyHeld(absent) : undefined;
+    return held ?? noTargets(`node ${missing ?? absent[0]} does not exist or is down`);
+  }
   if (target.role === 'minority' && voters.groups.some(({ length }) => length < 3)) {
     return noTargets('a cluster with fewer than three voters has no minority');
   }
@@ -86,9 +93,9 @@ function matchesOf(
     .filter(isMatch)
     .map(({ name }) => ({ name, rank: rankOf(seed, name) + Number(isLast(name)) }))
     .sort((a, b) => a.rank - b.rank);
-  return ranked.length > 0
-    ? ranked.map(({ name }) => name)
-    : noTargets('no node that is up matches');
+  if (ranked.length > 0) return ranked.map(({ name }) => name);
+  const down = nodes.filter(isMatch).map(({ name }) => name);
+  return whyHeld(down) ?? noTargets('no node that is up matches');
 }
 
 /** At least one, so that the guard says why there is none to spare. */

@@ -95,3 +95,14 @@ t.test('nodes: the guard lets pass what takes no vote, and what overrides it', a
   t.same(choose({ allowQuorumLoss: true }, { paused: ['b'] }), ['a']);
   t.match(choose({ allowQuorumLoss: true }, { drained: ['a'] }), { reason: 'NodeBusy' });
 });
+
+t.test('nodes: a target that is down for another holder names that holder', async (t) => {
+  const held = { down: ['e'], paused: ['e'] };
+  const busy = { reason: 'NodeBusy', message: /e is hit by NodeChaos other/ };
+  t.match(choose(named('d', 'e'), held), busy);
+  t.match(choose({ target: { zone: 'north' } }, { ...held, down: ['e', 'worker'] }), busy);
+  t.same(choose({ target: { zone: 'north' } }, held), ['worker']);
+  t.match(choose(named('e', 'z'), held), { reason: 'NoTargets', message: /node z/ });
+  t.match(choose({ target: { zone: 'south' } }, held), { reason: 'NoTargets' });
+  t.match(choose(named('e'), { down: ['e'] }), { reason: 'NoTargets' });
+});
