@@ -19,6 +19,8 @@ export type ReadData = (kind: 'Secret' | 'ConfigMap', name: string) => Texts | u
 
 type ValuesFile = {
   readonly text: string;
+  /** Where a person finds the text. */
+  readonly origin: string;
   readonly isSecret?: boolean;
   readonly ignoreUpdates?: boolean;
 };
@@ -79,7 +81,10 @@ export function desiredOf(chart: HelmChart, config: ChartSettings, read: ReadDat
     return data ?? {};
   };
   const source = sourceOf(spec, need);
-  const files = [chart.spec, config].flatMap((settings) => valuesOf(settings, read, need));
+  const files = [
+    ...valuesOf(chart.spec, 'HelmChart', { read, need }),
+    ...valuesOf(config, 'HelmChartConfig', { read, need }),
+  ];
   const isTooLarge =
     files.reduce((sum, { text }) => sum + text.length, 0) > VALUES_MIB_MAX * 2 ** 20;
   const values = isTooLarge ? [] : files;
@@ -130,16 +135,23 @@ function sourceOf(
   return { kind: 'repository', url: repo, name: chart };
 }
 
-function valuesOf(settings: ChartSettings, read: ReadData, need: Need): ValuesFile[] {
+function valuesOf(
+  settings: ChartSettings,
+  kind: string,
+  { read, need }: { readonly read: ReadData; readonly need: Need },
+): ValuesFile[] {
   const { valuesContent, values, valuesSecrets = [] } = settings;
   const files: ValuesFile[] = [];
-  if (valuesContent) files.push({ text: valuesContent });
-  if (values) files.push({ text: canonicalJson(values) });
+  if (valuesContent)
+    files.push({ text: valuesContent, origin: `spec.valuesContent of the ${kind}` });
+  if (values) files.push({ text: canonicalJson(values), origin: `spec.values of the ${kind}` });
   for (const { name, keys = [], ignoreUpdates = false } of valuesSecrets) {
     if (keys.length === 0) continue;
     const data = ignoreUpdates ? read('Secret', name) : need('Secret', name, keys);
-    for (const text of keys.map((key) => data?.[key])) {
-      if (typeof text === 'string') files.push({ text, isSecret: true, ignoreUpdates });
+    for (const key of keys) {
+      const text = data?.[key];
+      const origin = `the key ${key} of the Secret ${name}`;
+      if (typeof text === 'string') files.push({ text, origin, isSecret: true, ignoreUpdates });
     }
   }
   return files;

@@ -186,3 +186,15 @@ t.test("charts: helm's error becomes one short line without secrets", async (t) 
   t.equal(errorText(stderr, desired), 'password: *** *** https://***@host/');
   t.equal(errorText('x'.repeat(100_000), desired).length, 703);
 });
+
+t.test("charts: helm's error names the field whose values it cannot parse", async (t) => {
+  const chart = helmChart('web/shop', { ...REPO, ...SECRET, valuesContent: 'a: b: c' });
+  const desired = desiredOf(chart, { valuesContent: 'd: e: f' }, () => ({ k: 'g: h: i' }));
+  const textOf = (file: number) =>
+    errorText(`Error: failed to parse values-${file}.yaml: yaml: line 2: no`, desired);
+  t.strictSame([1, 2, 3].map(textOf), [
+    'failed to parse spec.valuesContent of the HelmChart: yaml: line 2: no',
+    'failed to parse the key k of the Secret s: yaml: line 2: no',
+    'failed to parse spec.valuesContent of the HelmChartConfig: yaml: line 2: no',
+  ]);
+});

@@ -10,11 +10,14 @@ const SECRET_WORDS_MAX = 10_000;
 const SECRET_WORD = /[^\s"',{}[\]]{6,}/g;
 /** Where the cause begins, after warnings and progress. `helm repo update` names it before its error. */
 const CAUSE = /Unable to get an update|(?<=^Error: )/m;
+/** As `releaseRun` names it. A chart's own file of such a name has a folder before it. */
+const VALUES_FILE = /(?<= )values-(\d+)\.yaml/g;
 
 /** One line of limited length, without the words of the chart's Secrets and without passwords in URLs. */
 export function errorText(stderr: string, { values, access }: Desired): string {
   const from = Math.max(0, stderr.search(CAUSE));
   let text = stderr.slice(from, from + READ_CHARACTERS_MAX);
+  text = text.replace(VALUES_FILE, (file, number) => values[number - 1]?.origin ?? file);
   const secrets = values.filter(({ isSecret }) => isSecret).map((file) => file.text);
   const words = [...secrets, access.auth['password']].join('\n').match(SECRET_WORD) ?? [];
   if (words.length > SECRET_WORDS_MAX)
