@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net';
 import type { KindName } from '../../../../src/client/types.ts';
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { canonicalIp } from '../../../../src/lib/ip.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
@@ -97,12 +98,10 @@ export function* collectClaims(view: SourceView, zones: readonly string[]): Step
         const zone = claims.get(zones.find((one) => isWithin(name, one)) ?? '');
         if (zone === undefined) continue;
         isConcerned = true;
-        if (!zone.has(name)) zone.set(name, []);
         const records = recordsOf(name, targets, report);
         const holdsHost = ledger.had(object.metadata.namespace ?? '', holdsFact(hostName(name)));
-        zone
-          .get(name)
-          ?.push({ name, object, resource, records, ttl, holdsHost, gateways, consentsTo });
+        const claim = { name, object, resource, records, ttl, holdsHost, gateways, consentsTo };
+        appendTo(zone, name, claim);
         yield;
       }
       // Names of other zones may be the business of another controller, with other annotations.

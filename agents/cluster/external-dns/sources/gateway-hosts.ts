@@ -1,27 +1,19 @@
 /** The hostnames of Gateways and of the routes that they have accepted, whatever their class. */
 
+import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import type { ParentRef } from '../../../common/routing/gateway/attachment.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
+import type { ListenerSpec } from '../../../common/routing/gateway/listeners.ts';
 import { listOf } from './annotations.ts';
 import { type Host, hostnameSources, type Report, type SourceView } from './source.ts';
-
-type Listener = { name: string; port: number; protocol: string; hostname?: string };
 
 type Conditions = { type: string; status: string }[];
 
 /** Also a ListenerSet, which has a `parentRef` instead of addresses. */
 type Gateway = KubeObject & {
-  spec?: { listeners?: Listener[]; parentRef?: ParentRef };
+  spec?: { listeners?: ListenerSpec[]; parentRef?: ParentRef };
   status?: { addresses?: { type?: string; value: string }[]; conditions?: Conditions };
-};
-
-type ParentRef = {
-  group?: string;
-  kind?: string;
-  namespace?: string;
-  name: string;
-  sectionName?: string;
-  port?: number;
 };
 
 type Route = KubeObject & {
@@ -81,12 +73,12 @@ export function* routeHosts(object: KubeObject, view: SourceView, report: Report
 
 /** The object if it has listeners, and the parents that have accepted it, as `<kind>/<key>`. */
 export function gatewaysOf(object: KubeObject): string[] {
-  const { kind = '', metadata, spec, status } = object as Gateway;
+  const { kind = '', metadata, spec } = object as Gateway;
   const idOf = (ref: ParentRef) =>
     `${ref.kind ?? 'Gateway'}/${ref.namespace ?? metadata.namespace}/${ref.name}`;
   if (kind in ROUTE_PROTOCOLS) return acceptedParents(object as Route).map(idOf);
   if (kind !== 'Gateway' && kind !== 'ListenerSet') return [];
-  const parent = isAccepted(status?.conditions) ? spec?.parentRef : undefined;
+  const parent = isConditionTrue(object as Gateway, 'Accepted') ? spec?.parentRef : undefined;
   return [{ kind, name: metadata.name }, ...(parent ? [parent] : [])].map(idOf);
 }
 
@@ -101,7 +93,7 @@ function acceptedParents({ metadata, spec, status }: Route): ParentRef[] {
   const idOf = ({ group, kind, namespace, name, sectionName, port }: ParentRef) =>
     [group, kind, namespace, name, sectionName, port].join('/');
   const accepted = (status?.parents ?? [])
-    .filter(({ conditions }) => isAccepted(conditions))
+    .filter((parent) => isConditionTrue({ status: parent }, 'Accepted'))
     .map(({ parentRef }) => idOf(complete(parentRef)));
   return (spec?.parentRefs ?? [])
     .map(complete)
@@ -119,15 +111,11 @@ function narrow(a: string, b: string): string | undefined {
   return covers(a, b) ? b : undefined;
 }
 
-function isAccepted(conditions: Conditions = []): boolean {
-  return conditions.some(({ type, status }) => type === 'Accepted' && status === 'True');
-}
-
 function targetsOf(gateway: Gateway, view: SourceView): string[] {
   if (gateway.kind === 'ListenerSet') {
     const { namespace = gateway.metadata.namespace, name = '' } = gateway.spec?.parentRef ?? {};
     const parent = view.get(GATEWAY_KINDS.Gateway, { namespace, name });
-    if (parent === undefined || !isAccepted(gateway.status?.conditions)) return [];
+    if (parent === undefined || !isConditionTrue(gateway, 'Accepted')) return [];
     return listOf(gateway, 'target') ?? targetsOf(parent as Gateway, view);
   }
   const addresses = gateway.status?.addresses ?? [];

@@ -39,7 +39,7 @@ type Site = {
   readonly gateway: Gateway;
   readonly room: { rules: number };
 };
-type ParentRef = Shaped<typeof PARENT_REF>;
+export type ParentRef = Shaped<typeof PARENT_REF>;
 type Candidate = {
   readonly route: Route;
   readonly namespace: string;

@@ -9,7 +9,7 @@ import { fieldOf, holds, itemsOf, mergeEntries, Problem, type Stored } from './c
 import { preciseHostname } from './hostnames.ts';
 import { GATEWAY_GROUP } from './kinds.ts';
 import type { Objects, Referrer } from './objects.ts';
-import { listOf, oneOf, read, struct, text } from './shapes.ts';
+import { listOf, oneOf, type Reference, read, struct, text } from './shapes.ts';
 
 export type Policy = {
   readonly object: Stored;
@@ -145,9 +145,7 @@ function readTls(objects: Objects, object: Stored): Pick<Policy, 'tls' | 'unreso
 /** The PEM of an item of `caCertificateRefs`. `kindReason` is for an object of another kind. */
 export function readBundle(
   objects: Objects,
-  ref: { readonly name: string } & Partial<
-    Readonly<Record<'group' | 'kind' | 'namespace', string>>
-  >,
+  ref: Reference,
   { owner, kindReason }: { readonly owner: Referrer; readonly kindReason: string },
 ): string | Problem {
   const { group, kind, namespace = owner.namespace, name } = ref;

@@ -10,14 +10,12 @@ import {
   listOf,
   oneOf,
   portNumber,
-  REFERENCE_FIELDS,
+  REFERENCE,
   type Shaped,
   struct,
-  text,
   unsupported,
 } from './shapes.ts';
 
-const REFERENCE = struct({ name: text }, REFERENCE_FIELDS);
 const VALIDATION = struct(
   { caCertificateRefs: listOf(REFERENCE, 16) },
   { mode: oneOf('AllowValidOnly', 'AllowInsecureFallback') },

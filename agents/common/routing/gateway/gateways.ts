@@ -20,7 +20,7 @@ import {
   anything,
   listOf,
   oneOf,
-  REFERENCE_FIELDS,
+  REFERENCE,
   read,
   type Shaped,
   struct,
@@ -59,9 +59,8 @@ const GATEWAY = struct(
   },
 );
 type Spec = Shaped<typeof GATEWAY>;
-const GATEWAY_REF = struct({ name: text }, REFERENCE_FIELDS);
 const LISTENER_SET = struct(
-  { parentRef: GATEWAY_REF, listeners: listOf(anything, LISTENERS_MAX) },
+  { parentRef: REFERENCE, listeners: listOf(anything, LISTENERS_MAX) },
   {},
 );
 

@@ -14,7 +14,8 @@ import {
   listOf,
   oneOf,
   portNumber,
-  REFERENCE_FIELDS,
+  REFERENCE,
+  type Reference,
   read,
   type Shaped,
   struct,
@@ -34,7 +35,7 @@ export type Listener = {
   readonly mode?: Mode;
   readonly certificates: readonly Certificate[];
   /** Of a listener that terminates TLS, whether or not the Secrets exist. */
-  readonly certificateRefs?: readonly Shaped<typeof SECRET_REF>[];
+  readonly certificateRefs?: readonly Reference[];
   /** These two come from the Gateway's `spec.tls`. With a problem, backends with TLS are invalid. */
   readonly backendCertificate?: Certificate | Problem;
   readonly clientTrust?: ClientTrust;
@@ -70,7 +71,6 @@ export const NAMESPACES = struct(
     selector: struct({}, { matchLabels: textMap, matchExpressions: listOf(EXPRESSION, 64) }),
   },
 );
-const SECRET_REF = struct({ name: text }, REFERENCE_FIELDS);
 const LISTENER = struct(
   { name: text, port: portNumber, protocol: text },
   {
@@ -79,7 +79,7 @@ const LISTENER = struct(
       {},
       {
         mode: oneOf('Terminate', 'Passthrough'),
-        certificateRefs: listOf(SECRET_REF, 64),
+        certificateRefs: listOf(REFERENCE, 64),
         options: struct({}, {}),
       },
     ),
@@ -89,7 +89,7 @@ const LISTENER = struct(
     ),
   },
 );
-type Spec = Shaped<typeof LISTENER>;
+export type ListenerSpec = Shaped<typeof LISTENER>;
 
 /** The listener at `field` of its owner. */
 export function* readListener(
@@ -158,7 +158,7 @@ function unreadable(stored: unknown, refused: Problem): Listener {
   };
 }
 
-function modeOf({ protocol, tls }: Spec, field: string): Mode | Problem {
+function modeOf({ protocol, tls }: ListenerSpec, field: string): Mode | Problem {
   const isPassthrough = tls?.mode === 'Passthrough';
   switch (protocol) {
     case 'TLS':
@@ -178,7 +178,10 @@ function modeOf({ protocol, tls }: Spec, field: string): Mode | Problem {
   }
 }
 
-function kindsOf(spec: Spec, mode: Mode): { kinds: readonly RouteKind[]; problem?: Problem } {
+function kindsOf(
+  spec: ListenerSpec,
+  mode: Mode,
+): { kinds: readonly RouteKind[]; problem?: Problem } {
   const possible: readonly RouteKind[] = MODES[mode].kinds;
   const asked = (spec.allowedRoutes?.kinds ?? []).map(({ group = GATEWAY_GROUP, kind }) =>
     group === GATEWAY_GROUP ? possible.find((one) => one === kind) : undefined,
@@ -193,7 +196,7 @@ function kindsOf(spec: Spec, mode: Mode): { kinds: readonly RouteKind[]; problem
 /** One unfit certificate refuses all: its clients would get another name's. */
 function* readCertificates(
   objects: Objects,
-  { tls }: Spec,
+  { tls }: ListenerSpec,
   owner: Referrer,
 ): Steps<Certificate[] | Problem> {
   const place = { owner, field: 'tls.certificateRefs', reason: 'InvalidCertificateRef' };
@@ -212,7 +215,7 @@ function* readCertificates(
 /** The certificate that a reference at `field` names. A problem has `reason`, or is RefNotPermitted. */
 export function readCertificate(
   objects: Objects,
-  ref: Shaped<typeof SECRET_REF>,
+  ref: Reference,
   {
     owner,
     field,

@@ -94,6 +94,8 @@ export const textMap: Shape<Readonly<Record<string, string>>> = (value) =>
 
 /** The fields of a reference to another object, besides its `name`. */
 export const REFERENCE_FIELDS = { group: text, kind: text, namespace: text };
+export const REFERENCE = struct({ name: text }, REFERENCE_FIELDS);
+export type Reference = Shaped<typeof REFERENCE>;
 
 const textValues = listOf(text, MAP_ENTRIES_MAX);
 const absent: Shape<never> = () => ' is not supported: remove it';
