@@ -35,6 +35,15 @@ export const POD_FAULT_KINDS = [
 
 export type PodFaultKind = (typeof POD_FAULT_KINDS)[number];
 
+/** What a stop or a failed StatusCheck ends. Parents come first, so that they start nothing new. */
+export const PAUSED_KINDS = [
+  'Schedule',
+  'Workflow',
+  'GameDay',
+  'NodeChaos',
+  ...POD_FAULT_KINDS,
+] as const;
+
 /** The service account in kube-system of the controllers of all these kinds. */
 export const CHAOS_ACCOUNT = 'chaos-controller';
 

@@ -65,3 +65,14 @@ export type Experiment<Spec = PodFaultSpec, Status = ChaosStatus> = KubeObject &
   readonly spec: Spec;
   readonly status?: Status;
 };
+
+/** True from the first order to a node until the fault is undone. */
+export function isInProgress(status: ChaosStatus | undefined): boolean {
+  return ['Injecting', 'Injected', 'Recovering'].includes(status?.phase ?? '');
+}
+
+/** True for an experiment, Workflow or GameDay that has ended, in whichever way. */
+export function isFinished(object: KubeObject): boolean {
+  const { status } = object as { status?: { phase?: string; endTime?: string } };
+  return object.kind === 'Workflow' ? status?.endTime !== undefined : status?.phase === 'Finished';
+}

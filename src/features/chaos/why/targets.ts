@@ -12,6 +12,7 @@ import type { KubeObject } from '../../../resources/types.ts';
 import type { ExperimentRecord } from '../kinds/experiment-record.ts';
 import { CHAOS_KINDS, type ChaosKind } from '../kinds/kinds.ts';
 import type { NetworkChaosSpec } from '../kinds/schemas/pod-faults.ts';
+import { isInProgress } from '../kinds/status.ts';
 import { BLAMES, type Blame, blameForNode, blameForPod, blameForService } from './blame.ts';
 import { type AnyExperiment, CHAOS_REASON, pauseRemedy, titleWithAction } from './experiment.ts';
 
@@ -87,7 +88,8 @@ function* disturbanceOfPod(pod: Pod, own: Diagnosis, world: World): Steps<Distur
   for (const { record, experiment } of experimentsOn(world, `pod ${pod.metadata.uid}`)) {
     yield;
     const isKill = experiment.spec?.action === 'container-kill';
-    if (isKill ? !kills.some((atMs) => isDuring(atMs, record)) : !holds(experiment)) continue;
+    if (isKill ? !kills.some((atMs) => isDuring(atMs, record)) : !isInProgress(experiment.status))
+      continue;
     const relation = isKill ? 'had a container killed by' : 'is a target of';
     found.push({ experiment, relation, blame: blameForPod(experiment, own, kills.length > 0) });
   }
@@ -102,7 +104,7 @@ function* disturbanceOfNode(
   const found: Disturbance[] = [];
   for (const { experiment } of experimentsOn(world, `node ${metadata.name}`)) {
     yield;
-    if (holds(experiment))
+    if (isInProgress(experiment.status))
       found.push({ experiment, relation: 'is a target of', blame: blameForNode(experiment, own) });
   }
   return strongest(found);
@@ -113,7 +115,7 @@ function strongest(found: readonly Disturbance[]): Disturbance | undefined {
   return found.toSorted(
     (a, b) =>
       BLAMES.indexOf(a.blame) - BLAMES.indexOf(b.blame) ||
-      Number(holds(b.experiment)) - Number(holds(a.experiment)),
+      Number(isInProgress(b.experiment.status)) - Number(isInProgress(a.experiment.status)),
   )[0];
 }
 
@@ -127,7 +129,7 @@ function* disturbanceOfService(
   const found: Disturbance[] = [];
   for (const { record, experiment } of experimentsOn(world, `namespace ${metadata.namespace}`)) {
     yield;
-    if (!holds(experiment)) continue;
+    if (!isInProgress(experiment.status)) continue;
     const hit = new Set<string>();
     for (const { pod: key } of record.spec.targets) {
       yield;
@@ -155,10 +157,6 @@ function cutsOffPods({ kind, spec, status }: AnyExperiment): boolean {
   if (kind !== 'NetworkChaos' || status?.phase !== 'Injected') return false;
   const { action, target, loss } = spec as NetworkChaosSpec;
   return target !== undefined && (action === 'partition' || Number(loss?.loss) === 100);
-}
-
-function holds({ status }: AnyExperiment): boolean {
-  return ['Injecting', 'Injected', 'Recovering'].includes(status?.phase ?? '');
 }
 
 /** When those of the pod's containers ended whose last run got SIGKILL. */

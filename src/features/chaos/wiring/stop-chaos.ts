@@ -16,8 +16,9 @@ import {
   isCarriedOut,
   isPaused,
   PAUSE_ANNOTATION,
-  POD_FAULT_KINDS,
+  PAUSED_KINDS,
 } from '../kinds/kinds.ts';
+import { isFinished } from '../kinds/status.ts';
 import {
   type ChaosStopReport,
   ENDED_FAULTS,
@@ -34,19 +35,7 @@ export type StopComponents = {
   readonly log: Logger;
 };
 
-/** Those that create others come first. */
-export const PAUSED_KINDS = [
-  'Schedule',
-  'Workflow',
-  'GameDay',
-  'NodeChaos',
-  ...POD_FAULT_KINDS,
-] as const;
-
 type Sweep = Pick<ChaosStopReport, 'ended' | 'unreached'>;
-type Ending = KubeObject & {
-  readonly status?: { readonly phase?: string; readonly endTime?: string };
-};
 
 const PAUSE = { [PAUSE_ANNOTATION]: 'true' };
 /** `skein chaos run` would wait for a paused GameDay without end. */
@@ -110,7 +99,7 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
       const definition = CHAOS_KINDS[kind];
       const body = { metadata: { annotations: kind === 'GameDay' ? ABORT : PAUSE } };
       const { items } = await limited(() => client.list(definition));
-      const pause = async ({ metadata: { namespace, name = '' } }: Ending) => {
+      const pause = async ({ metadata: { namespace, name = '' } }: KubeObject) => {
         const key = { ...(namespace !== undefined && { namespace }), name };
         try {
           await limited(() => client.patch(definition, key, { type: 'merge', body }));
@@ -120,7 +109,7 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
           if (!isNotFound(error)) notPaused ??= `${kind} ${name}: ${messageOf(error)}`;
         }
       };
-      await Promise.all((items as readonly Ending[]).filter(isRunning).map(pause));
+      await Promise.all((items as readonly KubeObject[]).filter(isRunning).map(pause));
     }
   } catch (error) {
     notPaused = messageOf(error);
@@ -128,13 +117,9 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
   return { paused, ...(notPaused !== undefined && { notPaused }) };
 }
 
-const isRunning = (object: Ending): boolean =>
-  !isStopped(object) && object.status?.phase !== 'Finished' && !isEndedWorkflow(object);
+const isRunning = (object: KubeObject): boolean => !isStopped(object) && !isFinished(object);
 
-const isStopped = (object: Ending): boolean =>
+const isStopped = (object: KubeObject): boolean =>
   object.kind === 'GameDay'
     ? object.metadata.annotations?.[ABORT_ANNOTATION] !== undefined
     : isPaused(object);
-
-const isEndedWorkflow = ({ kind, status }: Ending): boolean =>
-  kind === 'Workflow' && status?.endTime !== undefined;

@@ -5,9 +5,8 @@ import { wrongMethod } from '../../../api/http/errors.ts';
 import type { Exchange } from '../../../api/http/exchange.ts';
 import { send } from '../../../api/http/respond.ts';
 import type { ServerParts } from '../../../api/server/diagnostic-routes.ts';
-import { CHAOS_KINDS } from '../kinds/kinds.ts';
+import { CHAOS_KINDS, PAUSED_KINDS } from '../kinds/kinds.ts';
 import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
-import { PAUSED_KINDS } from './stop-chaos.ts';
 
 /** Rejects with ApiError. */
 export async function serveStopRoute(

@@ -2,7 +2,7 @@
 
 import type { EventType } from '../../../../client/events.ts';
 import { findCondition, isConditionTrue } from '../../../../resources/common/conditions.ts';
-import type { ChaosStatus } from '../../kinds/status.ts';
+import { type ChaosStatus, isInProgress } from '../../kinds/status.ts';
 
 export type ExperimentEvent = readonly [type: EventType, reason: string, message: string];
 
@@ -29,7 +29,7 @@ export function decideEvents(before: ChaosStatus | undefined, now: ChaosStatus):
     events.push(['Warning', 'Failed', now.message ?? '']);
   }
   if (became('Paused')) events.push(['Normal', 'Paused', 'The experiment was paused']);
-  if (became('AllRecovered') && wasRunningOrRecovering(before)) {
+  if (became('AllRecovered') && isInProgress(before)) {
     events.push(['Normal', 'Recovered', 'The fault has ended on all nodes']);
   }
   if (
@@ -43,10 +43,6 @@ export function decideEvents(before: ChaosStatus | undefined, now: ChaosStatus):
     events.push(['Normal', 'Finished', ['The experiment has finished', ...counted].join(', ')]);
   }
   return events;
-}
-
-function wasRunningOrRecovering(status: ChaosStatus | undefined): boolean {
-  return ['Injecting', 'Injected', 'Recovering'].includes(status?.phase ?? '');
 }
 
 function injectedIds(status: ChaosStatus | undefined): string[] {

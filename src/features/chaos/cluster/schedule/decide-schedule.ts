@@ -7,7 +7,7 @@ import { specIn } from '../../kinds/embedding.ts';
 import type { GameDay } from '../../kinds/game-day.ts';
 import { isPaused } from '../../kinds/kinds.ts';
 import { NEVER_DUE, PAUSED_WITH_SCHEDULE, type Schedule, timesOf } from '../../kinds/schedule.ts';
-import type { Experiment } from '../../kinds/status.ts';
+import { type Experiment, isFinished } from '../../kinds/status.ts';
 import { STOPPED_REASON, type WorkflowStatus } from '../../kinds/workflow.ts';
 import { childOf, namePart } from '../common/children.ts';
 
@@ -104,11 +104,6 @@ function runAt(schedule: Schedule, dueMs: number): Experiment<unknown> {
   const name = `${namePart(metadata.name, 242)}-${Math.floor(dueMs / 1000)}`;
   const labels = { 'managed-by': namePart(metadata.name, 63) };
   return childOf(schedule, { kind: spec.type, name, labels, spec: specIn(spec, spec.type) });
-}
-
-/** True for a run that has ended, in whichever way. */
-export function isFinished({ kind, status }: Run): boolean {
-  return kind === 'Workflow' ? status?.endTime !== undefined : status?.phase === 'Finished';
 }
 
 function isPausedWithSchedule({ metadata }: Run): boolean {

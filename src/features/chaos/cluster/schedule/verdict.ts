@@ -2,9 +2,9 @@
 
 import { isPodFaultKind } from '../../kinds/kinds.ts';
 import type { ScheduleStatus } from '../../kinds/schedule.ts';
-import type { Experiment, RunVerdict } from '../../kinds/status.ts';
+import { type Experiment, isFinished, type RunVerdict } from '../../kinds/status.ts';
 import { doubtOf } from '../common/doubt.ts';
-import { isFinished, type Run } from './decide-schedule.ts';
+import type { Run } from './decide-schedule.ts';
 
 type Results = Pick<ScheduleStatus, 'verdict' | 'inconclusive'>;
 

@@ -10,8 +10,9 @@ import {
   CHAOS_KINDS,
   type ExperimentKind,
   PAUSE_ANNOTATION,
-  POD_FAULT_KINDS,
+  PAUSED_KINDS,
 } from '../../kinds/kinds.ts';
+import { isFinished } from '../../kinds/status.ts';
 import {
   ABORTED_BY_ANNOTATION,
   GUARDS_ANNOTATION,
@@ -19,15 +20,6 @@ import {
 } from '../../kinds/status-check.ts';
 import { ABORT_WORKFLOW_ANNOTATION } from '../../kinds/workflow.ts';
 import { isRefusal } from '../common/children.ts';
-
-/** Parents come first, so that they start nothing new. */
-const GUARDED: readonly ExperimentKind[] = [
-  'Schedule',
-  'Workflow',
-  'GameDay',
-  'NodeChaos',
-  ...POD_FAULT_KINDS,
-];
 
 /**
  * Aborts all that the check guards and that has not ended. It is idempotent, and rejects if a retry
@@ -40,11 +32,11 @@ export async function abortGuarded(
   failure: string,
 ): Promise<void> {
   const errors: unknown[] = [];
-  for (const kind of GUARDED) {
+  for (const kind of PAUSED_KINDS) {
     const informer = metadataInformer(context.client, CHAOS_KINDS[kind]);
     await informer.whenSynced(context.signal);
     for (const object of informer.scan()) {
-      if (!isGuardedBy(object, check) || hasEnded(object)) continue;
+      if (!isGuardedBy(object, check) || isFinished(object)) continue;
       await abort(context, object, { kind, check, failure }).catch((error) => errors.push(error));
     }
   }
@@ -85,14 +77,9 @@ function isGuardedBy({ metadata }: KubeObject, check: StatusCheck): boolean {
   const { namespace, annotations, ownerReferences = [] } = metadata;
   const named = annotations?.[GUARDS_ANNOTATION];
   if (named === undefined) {
-    const hasParent = ownerReferences.some(({ kind }) => GUARDED.some((one) => one === kind));
+    const hasParent = ownerReferences.some(({ kind }) => PAUSED_KINDS.some((one) => one === kind));
     return namespace === check.metadata.namespace && !hasParent;
   }
   const keys = named.split(',').map((text) => text.trim());
   return keys.some((key) => (key.includes('/') ? key : `${namespace}/${key}`) === keyOf(check));
-}
-
-function hasEnded(object: KubeObject): boolean {
-  const { status } = object as { status?: { phase?: string; endTime?: string } };
-  return object.kind === 'Workflow' ? status?.endTime !== undefined : status?.phase === 'Finished';
 }
