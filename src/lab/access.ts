@@ -2,6 +2,7 @@
 
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
 import { isAlive } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { StallFacts } from '../lib/event-loop/loop-watch.ts';
@@ -71,26 +72,12 @@ export async function labLoadImage(
       const { init } = lab.processesOf(host);
       if (!init || !(await isAlive(init))) return;
       const docker = dockerAt(pathInHost(init, '/run/docker.sock'));
-      await loadArchive(docker, await open(), source);
+      const answer = await text(await docker.loadImage(await open()));
+      const failed = /"error":"([^"]*)"/.exec(answer);
+      if (failed) throw new SkeinError('runtime-failed', `loading ${source}: ${failed[1]}`);
       report(`${source} is on ${host.name}`);
     }),
   );
-}
-
-type ImageLoader = {
-  loadImage(stream: NodeJS.ReadableStream): Promise<NodeJS.ReadableStream>;
-};
-
-async function loadArchive(
-  docker: ImageLoader,
-  stream: NodeJS.ReadableStream,
-  source: string,
-): Promise<void> {
-  const answer = await docker.loadImage(stream);
-  let text = '';
-  for await (const chunk of answer) text += chunk.toString();
-  const failed = /"error":"([^"]*)"/.exec(text);
-  if (failed) throw new SkeinError('runtime-failed', `loading ${source}: ${failed[1]}`);
 }
 
 /**

@@ -12,7 +12,7 @@ import { runCommand } from '../lib/linux/command.ts';
 import { endAllIn } from './host-processes.ts';
 import { launch } from './launch.ts';
 import { attachmentOf } from './nat-plan.ts';
-import { portsOf } from './network.ts';
+import { applyRules, portsOf } from './network.ts';
 import { hostOf, type LabPlan } from './plan.ts';
 import type { DelayRule, LabState } from './state.ts';
 import { pause } from './wait.ts';
@@ -98,9 +98,7 @@ export async function ensureDelayLine(
   const id = await identify(child.pid ?? 0);
   if (!id) throw new SkeinError('command-failed', 'the delay line did not start');
   await waitForDevice(plan, id);
-  await runCommand('ip', ['netns', 'exec', plan.switchNetns, 'nft', '-f', '-'], {
-    input: delayRuleset(plan, present, dropped),
-  });
+  await applyRules(plan.switchNetns, delayRuleset(plan, present, dropped));
   return id;
 }
 

@@ -3,9 +3,9 @@
 import { callControl } from '../control/client.ts';
 import { isAlive } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { runCommand } from '../lib/linux/command.ts';
 import type { StopRequest } from './hollow/protocol.ts';
 import { hollowCutRuleset, hollowName, processOf, selectHollow } from './hollow-plan.ts';
+import { applyRules } from './network.ts';
 import { type LabSession, nameFlag, onLab } from './session.ts';
 import type { HollowState } from './state.ts';
 
@@ -54,9 +54,7 @@ export async function setHollowFaults(
   change: Partial<Pick<HollowState, 'cut' | 'off'>>,
 ): Promise<void> {
   const { cut, off, ...rest } = { ...hollowOf(lab), ...change };
-  await runCommand('ip', ['netns', 'exec', lab.plan.hollowHost.netns, 'nft', '-f', '-'], {
-    input: hollowCutRuleset([...new Set([...cut, ...off])]),
-  });
+  await applyRules(lab.plan.hollowHost.netns, hollowCutRuleset([...new Set([...cut, ...off])]));
   await lab.save({ hollow: { ...rest, cut: [...new Set(cut)], off: [...new Set(off)] } });
 }
 

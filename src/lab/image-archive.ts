@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import { pack } from 'tar-stream';
 
 export type ImageFile = {
@@ -32,12 +33,6 @@ export type ImageSpec = {
 
 const EPOCH = new Date(0);
 
-async function collect(stream: AsyncIterable<unknown>): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of stream) chunks.push(chunk as Uint8Array);
-  return Buffer.concat(chunks);
-}
-
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 async function buildLayer(spec: ImageSpec): Promise<Buffer> {
@@ -52,7 +47,7 @@ async function buildLayer(spec: ImageSpec): Promise<Buffer> {
     layer.entry({ name: path, type: 'symlink', linkname: target, mtime: EPOCH });
   }
   layer.finalize();
-  return collect(layer);
+  return buffer(layer);
 }
 
 /** Returns the archive's bytes. Everything is held in memory: for images of a few megabytes. */
@@ -97,5 +92,5 @@ export async function buildImageArchive(
   }
   add('manifest.json', Buffer.from(JSON.stringify(manifest)));
   archive.finalize();
-  return collect(archive);
+  return buffer(archive);
 }

@@ -49,6 +49,7 @@ import {
   createState,
   type DockerSetup,
   type LabDaemons,
+  type LabState,
   planOf,
   readState,
   removeLab,
@@ -128,16 +129,9 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     if (existing && (existing.nodes !== nodes || hadWorkers !== workers || had !== ipFamilies)) {
       const size = `${existing.nodes - hadWorkers} nodes${hadWorkers > 0 ? ` and --workers ${hadWorkers}` : ''}`;
       const other = had === ipFamilies ? size : `--ip-families ${had}`;
-      throw new SkeinError(
-        'config-invalid',
-        `lab "${name}" exists with ${other}; take it down first: skein lab down${nameFlag(name)}`,
-      );
+      throw existsOtherwise(name, `with ${other}`);
     }
-    if (existing) checkSameWitness(name, existing.witness === true, options.witness === true);
-    if (existing && options.nats) checkSameNats(name, existing.nats ?? [], options.nats);
-    if (existing && options.clusters) {
-      checkSameClusters(name, existing.clusters ?? [], options.clusters);
-    }
+    if (existing) checkSameLayout(existing, options);
     const state =
       existing ??
       (await createState(name, {
@@ -297,40 +291,31 @@ async function changeNat(lab: LabSession, host: HostPlan, change: Partial<NatSit
   await changeRouter(lab.plan, nat.router);
 }
 
-function checkSameWitness(name: string, had: boolean, wanted: boolean): void {
-  if (had === wanted) return;
-  throw new SkeinError(
-    'config-invalid',
-    `lab "${name}" exists ${had ? 'with' : 'without'} --witness; take it down first: skein lab down${nameFlag(name)}`,
-  );
+/** Throws config-invalid unless a lab has the witness, routers and clusters that are asked for. */
+function checkSameLayout(had: LabState, { name, witness, nats, clusters }: LabUpOptions): void {
+  if ((had.witness === true) !== (witness === true)) {
+    throw existsOtherwise(name, `${had.witness ? 'with' : 'without'} --witness`);
+  }
+  if (nats && describeNats(had.nats) !== describeNats(nats)) {
+    throw existsOtherwise(name, `with ${describeNats(had.nats) || 'no NAT'}`);
+  }
+  if (clusters && describeClusters(had.clusters) !== describeClusters(clusters)) {
+    throw existsOtherwise(name, `with ${describeClusters(had.clusters) || 'one cluster'}`);
+  }
 }
 
-/** Throws config-invalid unless a lab has the routers that are asked for. */
-function checkSameNats(name: string, had: readonly NatSite[], wanted: readonly NatSite[]): void {
-  const describe = (sites: readonly NatSite[]) =>
-    sites.map(({ hosts, kind = 'cone' }) => `${hosts.join(',')} behind ${kind} NAT`).join(' and ');
-  if (describe(had) === describe(wanted)) return;
-  throw new SkeinError(
-    'config-invalid',
-    `lab "${name}" exists with ${describe(had) || 'no NAT'}; take it down first: skein lab down${nameFlag(name)}`,
-  );
-}
+const describeNats = (sites: readonly NatSite[] = []): string =>
+  sites.map(({ hosts, kind = 'cone' }) => `${hosts.join(',')} behind ${kind} NAT`).join(' and ');
 
-function checkSameClusters(
-  name: string,
-  had: readonly FurtherCluster[],
-  wanted: readonly FurtherCluster[],
-): void {
-  const describe = (clusters: readonly FurtherCluster[]) =>
-    clusters
-      .map((one) => `--cluster ${one.name}=${one.hosts.toSorted().join(',')}`)
-      .sort()
-      .join(' ');
-  if (describe(had) === describe(wanted)) return;
-  throw new SkeinError(
-    'config-invalid',
-    `lab "${name}" exists with ${describe(had) || 'one cluster'}; take it down first: skein lab down${nameFlag(name)}`,
-  );
+const describeClusters = (clusters: readonly FurtherCluster[] = []): string =>
+  clusters
+    .map((one) => `--cluster ${one.name}=${one.hosts.toSorted().join(',')}`)
+    .sort()
+    .join(' ');
+
+function existsOtherwise(name: string, how: string): SkeinError {
+  const remedy = `take it down first: skein lab down${nameFlag(name)}`;
+  return new SkeinError('config-invalid', `lab "${name}" exists ${how}; ${remedy}`);
 }
 
 async function setProgram(

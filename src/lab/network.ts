@@ -56,7 +56,8 @@ function bridgeOf(plan: LabPlan, { nat }: HostPlan): { netns: string; bridge: st
     : { netns: plan.switchNetns, bridge: BRIDGE };
 }
 
-async function applyRules(netns: string, rules: string): Promise<void> {
+/** Applies an nftables script in a namespace, as one transaction. */
+export async function applyRules(netns: string, rules: string): Promise<void> {
   await runCommand('ip', ['netns', 'exec', netns, 'nft', '-f', '-'], { input: rules });
 }
 

@@ -7,8 +7,10 @@
 import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
+import { text as textOf } from 'node:stream/consumers';
 import { urlToHttpOptions } from 'node:url';
 import { parse } from 'yaml';
+import { jsonOrUndefined } from '../../lib/json-or-undefined.ts';
 
 export type Answer = {
   readonly code: number;
@@ -179,20 +181,10 @@ export class ApiClient {
 
 /** Parses the Status in a response; returns an empty one for other contents. */
 export function statusOf(answer: Answer): Status {
-  try {
-    return JSON.parse(answer.text) as Status;
-  } catch {
-    return {};
-  }
+  return (jsonOrUndefined(answer.text) ?? {}) as Status;
 }
 
 function bodyOf(body: unknown): string | Buffer | undefined {
   if (body === undefined || typeof body === 'string' || Buffer.isBuffer(body)) return body;
   return JSON.stringify(body);
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
-  return Buffer.concat(chunks).toString('utf8');
 }

@@ -5,6 +5,7 @@
 
 import { messageOf } from '../../lib/errors.ts';
 import type { LabCluster } from '../cluster.ts';
+import { pause } from '../wait.ts';
 import type { ApiClient } from './api-client.ts';
 import type { Clients } from './clients.ts';
 import { type ConfigMap, compareWithBooks } from './ledger.ts';
@@ -105,9 +106,7 @@ async function watcherDifferences(
       (name) => listed.get(name) !== follower.known.get(name),
     );
   const deadline = performance.now() + CATCH_UP_MS;
-  while (wrong().length > 0 && performance.now() < deadline) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  while (wrong().length > 0 && performance.now() < deadline) await pause(POLL_MS);
   return [
     ...wrong().map(
       (name) =>

@@ -114,15 +114,45 @@ async function forgetSite(cluster: LabCluster, host: string): Promise<void> {
 const all = (scene: FaultScene, one: (scene: FaultScene) => Promise<void>): Promise<void> =>
   Promise.all(scene.cluster.machines.map((victim) => one({ ...scene, victim }))).then(() => {});
 
+const ofLeader = (fault: Fault): Fault => ({ ...fault, victim: 'leader' });
+
+const KILL: Fault = { says: () => 'SIGKILL to its skein', lastMs: SHORT, begin: kill };
+const POWER_CUT: Fault = { says: () => 'its power is cut', lastMs: SHORT, begin: powerCut };
+const FREEZE: Fault = { says: () => 'its skein freezes (SIGSTOP)', lastMs: LONG, begin: freeze };
+const ISOLATE: Fault = {
+  says: () => 'it is cut off from all others',
+  lastMs: SHORT,
+  begin: isolate,
+};
+const DEAFEN: Fault = {
+  says: () => 'it hears nobody, but is heard',
+  lastMs: SHORT,
+  begin: async ({ cluster, victim }) => {
+    for (const host of others(cluster, victim)) await cluster.cutOneWay(host, victim);
+  },
+};
+const SLOW_DISK: Fault = {
+  says: ({ amount }) => `its disk takes ${slowDiskMs(amount)} ms longer to sync`,
+  lastMs: LONG,
+  begin: ({ cluster, victim, amount }) =>
+    cluster.disk(victim, { name: 'slow', delayMs: slowDiskMs(amount) }),
+};
+const HANG_DISK: Fault = { says: () => 'its disk hangs', lastMs: LONG, begin: hang };
+const FAIL_DISK: Fault = {
+  says: () => 'its disk fails to sync (EIO)',
+  lastMs: SHORT,
+  begin: ({ cluster, victim }) => cluster.disk(victim, { name: 'failing' }),
+};
+const CLOCK: Fault = {
+  says: ({ amount }) => `its wall clock jumps an hour ${amount < 0.5 ? 'back' : 'ahead'}`,
+  lastMs: LONG,
+  begin: ({ cluster, victim, amount }) => cluster.clock(victim, clockMs(amount)),
+};
+
 /** By name, as in `--only`. */
 export const FAULTS = {
-  kill: { says: () => 'SIGKILL to its skein', lastMs: SHORT, begin: kill },
-  'kill-leader': {
-    says: () => 'SIGKILL to its skein',
-    victim: 'leader',
-    lastMs: SHORT,
-    begin: kill,
-  },
+  kill: KILL,
+  'kill-leader': ofLeader(KILL),
   'kill-all': {
     says: () => 'and all others: SIGKILL to every skein at once',
     harms: 'all',
@@ -130,13 +160,8 @@ export const FAULTS = {
     lastMs: SHORT,
     begin: (scene) => all(scene, kill),
   },
-  'power-cut': { says: () => 'its power is cut', lastMs: SHORT, begin: powerCut },
-  'power-cut-leader': {
-    says: () => 'its power is cut',
-    victim: 'leader',
-    lastMs: SHORT,
-    begin: powerCut,
-  },
+  'power-cut': POWER_CUT,
+  'power-cut-leader': ofLeader(POWER_CUT),
   blackout: {
     says: () => 'and all others lose power at once',
     harms: 'all',
@@ -150,32 +175,16 @@ export const FAULTS = {
     lastMs: SHORT,
     begin: ({ cluster, victim }) => cluster.stopHost(victim),
   },
-  freeze: { says: () => 'its skein freezes (SIGSTOP)', lastMs: LONG, begin: freeze },
-  'freeze-leader': {
-    says: () => 'its skein freezes (SIGSTOP)',
-    victim: 'leader',
-    lastMs: LONG,
-    begin: freeze,
-  },
+  freeze: FREEZE,
+  'freeze-leader': ofLeader(FREEZE),
   cut: {
     says: ({ other }) => `its link to ${other} is cut`,
     lastMs: SHORT,
     begin: ({ cluster, victim, other }) => cluster.cut(victim, other),
   },
-  isolate: { says: () => 'it is cut off from all others', lastMs: SHORT, begin: isolate },
-  'isolate-leader': {
-    says: () => 'it is cut off from all others',
-    victim: 'leader',
-    lastMs: SHORT,
-    begin: isolate,
-  },
-  deafen: {
-    says: () => 'it hears nobody, but is heard',
-    lastMs: SHORT,
-    begin: async ({ cluster, victim }) => {
-      for (const host of others(cluster, victim)) await cluster.cutOneWay(host, victim);
-    },
-  },
+  isolate: ISOLATE,
+  'isolate-leader': ofLeader(ISOLATE),
+  deafen: DEAFEN,
   'mute-leader': {
     says: () => 'nobody hears it, but it hears',
     victim: 'leader',
@@ -184,14 +193,7 @@ export const FAULTS = {
       for (const host of others(cluster, victim)) await cluster.cutOneWay(victim, host);
     },
   },
-  'deafen-leader': {
-    says: () => 'it hears nobody, but is heard',
-    victim: 'leader',
-    lastMs: SHORT,
-    begin: async ({ cluster, victim }) => {
-      for (const host of others(cluster, victim)) await cluster.cutOneWay(host, victim);
-    },
-  },
+  'deafen-leader': ofLeader(DEAFEN),
   flap: {
     says: ({ other }) => `its link to ${other} comes and goes`,
     victim: 'leader',
@@ -211,37 +213,12 @@ export const FAULTS = {
     begin: ({ cluster, victim, other, amount }) =>
       cluster.delay(victim, other, 1, lostPercent(amount)),
   },
-  'slow-disk': {
-    says: ({ amount }) => `its disk takes ${slowDiskMs(amount)} ms longer to sync`,
-    lastMs: LONG,
-    begin: ({ cluster, victim, amount }) =>
-      cluster.disk(victim, { name: 'slow', delayMs: slowDiskMs(amount) }),
-  },
-  'slow-disk-leader': {
-    says: ({ amount }) => `its disk takes ${slowDiskMs(amount)} ms longer to sync`,
-    victim: 'leader',
-    lastMs: LONG,
-    begin: ({ cluster, victim, amount }) =>
-      cluster.disk(victim, { name: 'slow', delayMs: slowDiskMs(amount) }),
-  },
-  'hang-disk': { says: () => 'its disk hangs', lastMs: LONG, begin: hang },
-  'hang-disk-leader': {
-    says: () => 'its disk hangs',
-    victim: 'leader',
-    lastMs: [7_000, 10_000],
-    begin: hang,
-  },
-  'fail-disk': {
-    says: () => 'its disk fails to sync (EIO)',
-    lastMs: SHORT,
-    begin: ({ cluster, victim }) => cluster.disk(victim, { name: 'failing' }),
-  },
-  'fail-disk-leader': {
-    says: () => 'its disk fails to sync (EIO)',
-    victim: 'leader',
-    lastMs: SHORT,
-    begin: ({ cluster, victim }) => cluster.disk(victim, { name: 'failing' }),
-  },
+  'slow-disk': SLOW_DISK,
+  'slow-disk-leader': ofLeader(SLOW_DISK),
+  'hang-disk': HANG_DISK,
+  'hang-disk-leader': { ...ofLeader(HANG_DISK), lastMs: [7_000, 10_000] },
+  'fail-disk': FAIL_DISK,
+  'fail-disk-leader': ofLeader(FAIL_DISK),
   'fill-disk': {
     says: () => 'its disk is full (ENOSPC)',
     lastMs: LONG,
@@ -252,17 +229,8 @@ export const FAULTS = {
     lastMs: SHORT,
     begin: ({ cluster, victim }) => cluster.disk(victim, { name: 'read-only' }),
   },
-  clock: {
-    says: ({ amount }) => `its wall clock jumps an hour ${amount < 0.5 ? 'back' : 'ahead'}`,
-    lastMs: LONG,
-    begin: ({ cluster, victim, amount }) => cluster.clock(victim, clockMs(amount)),
-  },
-  'clock-leader': {
-    says: ({ amount }) => `its wall clock jumps an hour ${amount < 0.5 ? 'back' : 'ahead'}`,
-    victim: 'leader',
-    lastMs: LONG,
-    begin: ({ cluster, victim, amount }) => cluster.clock(victim, clockMs(amount)),
-  },
+  clock: CLOCK,
+  'clock-leader': ofLeader(CLOCK),
   rejoin: {
     says: ({ other }) => `${other} removes it for good; it joins again as a new node`,
     other: 'node',

@@ -104,11 +104,7 @@ function missingObservations({ steps, operations, terms, containers }: Verdict):
 }
 
 function byKind(steps: readonly StepOutcome[]): [string, StepOutcome[]][] {
-  const found = new Map<string, StepOutcome[]>();
-  for (const step of steps) {
-    // Two simultaneous faults are counted under the first, the main one.
-    const kind = step.kinds[0] ?? '';
-    found.set(kind, [...(found.get(kind) ?? []), step]);
-  }
+  // Two simultaneous faults are counted under the first, the main one.
+  const found = Map.groupBy(steps, ({ kinds }) => kinds[0] ?? '');
   return [...found].sort(([a], [b]) => a.localeCompare(b));
 }
