@@ -20,8 +20,6 @@ export type Saved = {
   /** The snapshot's id; from restic 0.14 only its first eight digits. */
   readonly snapshot: string;
   readonly bytes: number;
-  /** What the repository did not have yet, before compression. */
-  readonly addedBytes: number;
 };
 
 export type SavedDirectory = Saved & { readonly root: Ownership };
@@ -38,7 +36,6 @@ export type Inventory = {
 type Summary = {
   readonly snapshot_id?: string;
   readonly total_bytes_processed?: number;
-  readonly data_added?: number;
 };
 
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
@@ -239,7 +236,7 @@ async function textOf(output: AsyncIterable<Buffer>): Promise<string> {
 function savedIn(output: string): Saved {
   const line = output.split('\n').findLast((one) => one.includes('"message_type":"summary"'));
   const summary = JSON.parse(line ?? '{}') as Summary;
-  const { snapshot_id: snapshot, total_bytes_processed = 0, data_added = 0 } = summary;
+  const { snapshot_id: snapshot, total_bytes_processed = 0 } = summary;
   if (!snapshot) throw new SkeinError('command-failed', 'restic has reported no snapshot');
-  return { snapshot, bytes: total_bytes_processed, addedBytes: data_added };
+  return { snapshot, bytes: total_bytes_processed };
 }

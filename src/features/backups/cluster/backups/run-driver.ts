@@ -3,7 +3,7 @@
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
 import { deleteIfPresent, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
-import { messageOf, SkeinError } from '../../../../lib/errors.ts';
+import { hasCode, messageOf } from '../../../../lib/errors.ts';
 import { runInSharedBudget, type Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { goDurationMs } from '../../../../resources/common/go-duration.ts';
@@ -216,6 +216,6 @@ function* chosenClaims({ client }: Context, { spec }: BackupSchedule): Work<Chos
 /** A write that the API refuses is waited for like any other obstacle, so it cannot hold up the run. */
 function asFailure(error: unknown): Prepared {
   const message = messageOf(error);
-  const isFinal = error instanceof SkeinError && error.code === 'config-invalid';
+  const isFinal = hasCode(error, 'config-invalid');
   return isFinal ? { kind: 'failed', isFinal, message } : { kind: 'waiting', why: message };
 }

@@ -164,6 +164,5 @@ async function saveStream(
   input: Bytes,
   options: { readonly tags: readonly string[]; readonly file: string },
 ): Promise<BackupReport> {
-  const { snapshot, bytes } = await restic.backupStream(input, options);
-  return { kind: 'done', saved: { snapshot, bytes } };
+  return { kind: 'done', saved: await restic.backupStream(input, options) };
 }

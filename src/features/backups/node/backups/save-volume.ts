@@ -73,11 +73,10 @@ async function saveRemote(saving: Saving, source: VolumeSource): Promise<Outcome
 
 async function saveFiles({ restic, task }: Saving, directory: string): Promise<SavedPart> {
   const earlier = await snapshotsOf(restic, task.run);
-  const { snapshot, bytes, root } = await restic.backupDirectory(directory, {
+  return restic.backupDirectory(directory, {
     tags: tagsOf(task.run, 'volume', task.claim),
     parent: earlier.find((one) => tagValue(one, 'name') === task.claim)?.id,
   });
-  return { snapshot, bytes, root };
 }
 
 async function saveArchive({ restic, task }: Saving, archive: Bytes): Promise<SavedPart> {

@@ -2,7 +2,7 @@
 
 import type { NodeAgentContext } from '../../../../../agents/node/common/node-agent.ts';
 import type { Timer } from '../../../../lib/clock.ts';
-import { messageOf, SkeinError } from '../../../../lib/errors.ts';
+import { hasCode, messageOf } from '../../../../lib/errors.ts';
 import {
   BACKUP_LEASE_MS,
   type BackupOrder,
@@ -77,7 +77,7 @@ export class TaskRunner {
         (error: unknown): BackupReport => ({
           kind: 'failed',
           message: `on node ${this.#context.nodeName}: ${messageOf(error)}`,
-          isFinal: error instanceof SkeinError && error.code === 'config-invalid',
+          isFinal: hasCode(error, 'config-invalid'),
         }),
       )
       .then((report) => {

@@ -95,7 +95,7 @@ async function select(task: ObjectsTask): Promise<readonly Saved[]> {
   const { namespace = '', claim, newName } = restore.spec;
   const lacks = (what: string) => refused(`run ${index.run} has no ${what}; ${OTHER_RUN}`);
   if (claim === undefined) {
-    refuseTaken(restore, await find(client, 'Namespace', { name: newName ?? namespace }));
+    refuseTaken(restore, await getIfPresent(client, 'Namespace', { name: newName ?? namespace }));
     const isCopy = (newName ?? namespace) !== namespace;
     const all = (await read(namespace)).filter(
       (saved) => isRestorable(saved) && !(isCopy && managesRelease(saved.resource, saved.object)),
@@ -106,7 +106,7 @@ async function select(task: ObjectsTask): Promise<readonly Saved[]> {
   if (!partOf(index, { namespace, name: claim }))
     throw lacks(`data of claim ${namespace}/${claim}`);
   const key = { namespace, name: newName ?? claim };
-  refuseTaken(restore, await find(client, 'PersistentVolumeClaim', key));
+  refuseTaken(restore, await getIfPresent(client, 'PersistentVolumeClaim', key));
   const saved = (await read(namespace)).find(
     ({ resource, object }) => resource === CLAIMS && object.metadata.name === claim,
   );
@@ -144,7 +144,7 @@ async function place(task: ObjectsTask, saved: Saved): Promise<KubeObject> {
   const [{ metadata, ...content }] = copies;
   const isClaim = saved.resource === CLAIMS;
   if (isClaim && !hadData(task, saved.object)) delete metadata.annotations?.[RESTORING];
-  const live = (await find(client, kind, metadata)) ?? (await create(client, kind, copies));
+  const live = (await getIfPresent(client, kind, metadata)) ?? (await create(client, kind, copies));
   if (isClaim) refuseTaken(restore, live);
   if (isOwn(restore, live)) return live;
   const patch = (body: object) => client.patch(kind, metadata, { type: 'merge', body });
@@ -222,14 +222,6 @@ function kindOf({ resource }: Saved): KindName {
     ({ plural, group }) => resource === (group ? `${plural}.${group}` : plural),
   );
   return kindNamed(builtIn?.kind ?? resource);
-}
-
-function find(
-  client: Client,
-  kind: KindName,
-  key: KubeObject['metadata'],
-): Promise<KubeObject | undefined> {
-  return getIfPresent(client, kind, key);
 }
 
 const refused = (text: string): SkeinError => new SkeinError('config-invalid', text);
