@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { localCommand } from '../../../cli/arguments.ts';
 import { askKubectl, kubectlFlagsOf, withKubeconfig } from '../../../cli/cluster-access.ts';
+import { say } from '../../../cli/output.ts';
 import type { KindName } from '../../../client/types.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { HUB_USERS, HUB_USERS_BINDING, hubUsersBinding } from '../kinds/access.ts';
@@ -36,10 +37,8 @@ async function setAccess(role: string, command: Command): Promise<void> {
   // First, so that sessions under the former role end, and an interruption leaves access off.
   await setEnabled(false);
   await kubectl('delete', 'clusterrolebinding', HUB_USERS_BINDING, '--ignore-not-found');
-  if (role === 'none') return void process.stdout.write("The hub's users have no access here.\n");
+  if (role === 'none') return say("The hub's users have no access here.");
   await askKubectl({ ...flags, input: JSON.stringify(hubUsersBinding(role)) }, 'create', '-f', '-');
   await setEnabled(true);
-  process.stdout.write(
-    `The hub's users have the role ${role} here, as far as the hub's service account has it.\n`,
-  );
+  say(`The hub's users have the role ${role} here, as far as the hub's service account has it.`);
 }

@@ -23,6 +23,8 @@ type WriteOptions = {
   readonly confirmations?: readonly string[] | undefined;
 };
 
+type Page<T> = { readonly items: T[]; readonly metadata: { readonly continue?: string } };
+
 const GROUP = '/apis/skein.io/v1';
 /** A write conflicts with those of the status. */
 const WRITES_MAX = 8;
@@ -68,19 +70,8 @@ export class BundleApi {
     return this.#call('get', `bundlerevisions/${name}`);
   }
 
-  async sites(): Promise<Site[]> {
-    const sites: Site[] = [];
-    let next = '';
-    do {
-      const path = `sites?limit=${PAGE_SITES}&continue=${encodeURIComponent(next)}`;
-      const page = await this.#call<{ items: Site[]; metadata: { continue?: string } }>(
-        'get',
-        path,
-      );
-      sites.push(...page.items);
-      next = page.metadata.continue ?? '';
-    } while (next !== '');
-    return sites;
+  sites(): Promise<Site[]> {
+    return listAll(this.#flags, 'sites', { limit: PAGE_SITES });
   }
 
   /** Returns `old` if nothing changes. Rejects if somebody has changed the spec since `old` was read. */
@@ -124,6 +115,23 @@ export class BundleApi {
     const call = { ...this.#flags, input: body ? JSON.stringify(body) : '' };
     const file = body ? ['--validate=false', '--filename=-'] : [];
     return parseJson(await askKubectl(call, verb, ...file, '--raw', `${GROUP}/${path}`)) as T;
+  }
+}
+
+/** Reads all objects of a kind of the fleet, in pages of `limit`. Rejects as `askKubectl` does. */
+export async function listAll<T>(
+  flags: KubeconfigFlags,
+  plural: string,
+  { limit, labelSelector = '' }: { readonly limit: number; readonly labelSelector?: string },
+): Promise<T[]> {
+  const items: T[] = [];
+  const query = new URLSearchParams({ limit: String(limit), labelSelector });
+  for (;;) {
+    const path = `${GROUP}/${plural}?${query}`;
+    const page = JSON.parse(await askKubectl(flags, 'get', '--raw', path)) as Page<T>;
+    items.push(...page.items);
+    if (!page.metadata.continue) return items;
+    query.set('continue', page.metadata.continue);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { escapeControls } from '../../../cli/describe-why.ts';
 import { formatTable } from '../../../cli/output.ts';
-import { findCondition } from '../../../resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import { ageOf } from '../../../resources/common/human-duration.ts';
 import { matchesSelector, parseLabelSelector } from '../../../resources/common/labels.ts';
 import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
@@ -86,7 +86,7 @@ export function describeBundle(bundle: BundleOutline, sites: readonly Site[]): s
 
 function ownBlocks(hub: Hub, bundles: readonly SiteBundle[]): Lines[] {
   const { site, addresses } = hub.spec;
-  const state = findCondition(hub, CONNECTED)?.status === 'True' ? 'connected' : 'offline';
+  const state = isConditionTrue(hub, CONNECTED) ? 'connected' : 'offline';
   return [
     [
       `This is the site ${site} of the hub at ${addresses.join(', ')}. It is ${state}.`,

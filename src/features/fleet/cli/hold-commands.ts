@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { localCommand } from '../../../cli/arguments.ts';
 import { askKubectl, kubectlFlagsOf, withKubeconfig } from '../../../cli/cluster-access.ts';
+import { say } from '../../../cli/output.ts';
 import type { KindName } from '../../../client/types.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 
@@ -32,9 +33,9 @@ async function setHold(bundle: string, hold: boolean, command: Command): Promise
   }
   const patch = JSON.stringify({ spec: { hold } });
   await askKubectl(flags, 'patch', SITE_BUNDLES, bundle, '--type=merge', `--patch=${patch}`);
-  process.stdout.write(
+  say(
     hold
-      ? `${bundle} stays as it is here until: skein fleet release ${bundle}\n`
-      : `${bundle} follows the hub again, within this site's maintenance windows.\n`,
+      ? `${bundle} stays as it is here until: skein fleet release ${bundle}`
+      : `${bundle} follows the hub again, within this site's maintenance windows.`,
   );
 }

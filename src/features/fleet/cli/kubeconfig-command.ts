@@ -11,6 +11,7 @@ import {
   siteName,
   withKubeconfig,
 } from '../../../cli/cluster-access.ts';
+import { say } from '../../../cli/output.ts';
 import type { KindName } from '../../../client/types.ts';
 import { isSiteServer, SITES_DOMAIN, sitePath } from '../../../contracts/site-access.ts';
 import { SkeinError } from '../../../lib/errors.ts';
@@ -70,7 +71,7 @@ async function addSiteContexts(named: readonly string[], flags: Flags): Promise<
   refuseTaken(path, taken);
   const count = entries.length === 1 ? '1 context' : `${entries.length} contexts`;
   const example = `kubectl --context ${entries[0]?.name} get pods -A`;
-  process.stdout.write(`Wrote ${count} to ${path}. Try: ${example}\n`);
+  say(`Wrote ${count} to ${path}. Try: ${example}`);
 }
 
 /** Named sites are not looked up: their user may have no other permission at the hub. */

@@ -2,13 +2,14 @@
 
 import { askKubectl, type KubeconfigFlags } from '../../../cli/cluster-access.ts';
 import { escapeControls, toJson } from '../../../cli/describe-why.ts';
-import { SkeinError } from '../../../lib/errors.ts';
+import { hasCode, type SkeinError } from '../../../lib/errors.ts';
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Hub } from '../kinds/hub.ts';
 import type { Site } from '../kinds/site.ts';
 import type { SiteBundle } from '../kinds/site-bundle.ts';
 import { factsOf } from '../kinds/site-facts.ts';
+import { invalid, listAll } from './bundle-api.ts';
 import {
   type BundleOutline,
   describeBundle,
@@ -27,7 +28,6 @@ export type StatusQuestion = {
 };
 
 type Warn = (line: string) => void;
-type Page<T> = { readonly items: T[]; readonly metadata: { readonly continue?: string } };
 
 const TARGET = /^(?:(site|bundle)s?\/)?([a-z0-9][-a-z0-9.]{0,252})$/;
 /** A page of the largest objects must fit into the output of one kubectl. */
@@ -53,10 +53,7 @@ export async function readStatus(
   }
   const [, kind, name] = TARGET.exec(what) ?? [];
   if (!name) {
-    throw new SkeinError(
-      'config-invalid',
-      `expected the name of a site or bundle/<name>, got ${JSON.stringify(what)}`,
-    );
+    throw invalid(`expected the name of a site or bundle/<name>, got ${JSON.stringify(what)}`);
   }
   if (kind === 'bundle') {
     const whole = await find<Bundle>(flags, 'bundles', name);
@@ -66,10 +63,7 @@ export async function readStatus(
     return isJson ? toJson({ bundle, sites }) : describeBundle(bundle, sites);
   }
   if (isFiltered) {
-    throw new SkeinError(
-      'config-invalid',
-      '--selector and --unhealthy choose among sites; leave them out, or the name',
-    );
+    throw invalid('--selector and --unhealthy choose among sites; leave them out, or the name');
   }
   const site = await find<Site>(flags, 'sites', name);
   if (!site)
@@ -84,7 +78,7 @@ async function readFleet(
   warn: Warn,
 ): Promise<FleetStatus> {
   const leaveOut = (error: unknown): never[] => {
-    if (!(error instanceof SkeinError) || error.code !== 'remote-failed') throw error;
+    if (!hasCode(error, 'remote-failed')) throw error;
     warn(`left out: ${escapeControls(error.message.trim())}`);
     return [];
   };
@@ -121,20 +115,12 @@ function outlineOf({ metadata: { name, labels = {} }, status = {} }: Bundle): Bu
   return { metadata: { name, labels }, status };
 }
 
-async function list<T>(
+function list<T>(
   flags: KubeconfigFlags,
   plural: keyof typeof PAGE_LENGTHS,
   labelSelector = '',
 ): Promise<T[]> {
-  const items: T[] = [];
-  const query = new URLSearchParams({ limit: String(PAGE_LENGTHS[plural]), labelSelector });
-  for (;;) {
-    const path = `/apis/skein.io/v1/${plural}?${query}`;
-    const page = JSON.parse(await askKubectl(flags, 'get', '--raw', path)) as Page<T>;
-    items.push(...page.items);
-    if (!page.metadata.continue) return items;
-    query.set('continue', page.metadata.continue);
-  }
+  return listAll(flags, plural, { limit: PAGE_LENGTHS[plural], labelSelector });
 }
 
 async function find<T>(
@@ -152,5 +138,4 @@ async function find<T>(
   return text.trim() === '' ? undefined : (JSON.parse(text) as T);
 }
 
-const absent = (what: string): SkeinError =>
-  new SkeinError('config-invalid', `this cluster has no ${what}`);
+const absent = (what: string): SkeinError => invalid(`this cluster has no ${what}`);

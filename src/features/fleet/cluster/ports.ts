@@ -1,20 +1,15 @@
 /** What the fleet's controllers need of the node. src/features/fleet/wiring/ builds it at first use. */
 
-import type { FleetTransport } from '../../../contracts/fleet-transport.ts';
 import type { AccessPorts } from './access/protocol.ts';
 import type { ArtifactPorts } from './artifacts/ports.ts';
 import type { BundlePorts } from './bundles/grant.ts';
 import type { RolloutPorts } from './rollout/bundle-reconciler.ts';
 import type { ServicePorts } from './services/ports.ts';
+import type { SitePorts } from './sites/site/site-identity.ts';
 import type { SummaryHubPorts } from './summary/summary-hub.ts';
 import type { SummarySitePorts } from './summary/summary-site.ts';
 
-export type FleetPorts = {
-  /** Changes when the cluster is restored or recovered. */
-  readonly clusterId: string;
-  /** True once every node that may lead knows successions of keys. */
-  canRotate(): boolean;
-  readonly transport: FleetTransport;
+export type FleetPorts = SitePorts & {
   readonly artifacts: ArtifactPorts;
   readonly access: AccessPorts;
   readonly summary: SummaryHubPorts & SummarySitePorts;

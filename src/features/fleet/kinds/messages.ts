@@ -26,3 +26,6 @@ export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
 /** Checks the value itself, so that it keeps its unknown fields. */
 export const fits = <T>(schema: SchemaOf<T>, value: unknown): value is T => v.is(schema, value);
+
+/** The size of a value as JSON. */
+export const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));

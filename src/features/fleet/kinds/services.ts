@@ -8,7 +8,7 @@ import {
 } from '../../../resources/common/metadata-validation.ts';
 import { dnsLabelProblems, labelKeyProblems } from '../../../resources/common/names-validation.ts';
 import { choice, integer } from '../../../resources/declared/schema.ts';
-import type { Fault, Section } from './messages.ts';
+import { bytesOf, type Fault, type Section } from './messages.ts';
 
 export type SharedPort = Infer<typeof PORT>;
 /** What the exports of one name should agree on. An absent field has the default of a Service. */
@@ -40,9 +40,6 @@ export const TOO_MANY_IMPORTS: Fault = {
   reason: 'TooManyImports',
   message: `More Services are exported to this cluster than it can import (${IMPORTS_MAX}), so the newest are left out. Narrow the annotation skein.io/importing-sites of the hub's namespaces.`,
 };
-
-/** The size of a value as JSON. */
-export const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 
 /** `TCP/80`. Across clusters a port is known by this, not by its name. */
 export const portId = ({

@@ -1,6 +1,6 @@
 /** Reads a Site's status for those who show it. Pure. */
 
-import { findCondition } from '../../../resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { BundleState } from './bundle-sections.ts';
 import { CONNECTED } from './names.ts';
 import type { Site } from './site.ts';
@@ -18,7 +18,7 @@ export function factsOf(site: Site): SiteFacts {
   const bundleCounts: Partial<Record<BundleState, number>> = {};
   for (const { state } of bundles) bundleCounts[state] = (bundleCounts[state] ?? 0) + 1;
   return {
-    isConnected: findCondition(site, CONNECTED)?.status === 'True',
+    isConnected: isConditionTrue(site, CONNECTED),
     isUnhealthy: findCondition(site, 'Healthy')?.status === 'False',
     driftCount: bundles.filter(({ drift }) => drift?.length).length,
     bundleCounts,

@@ -41,7 +41,7 @@ async function loadCommands(
   const { nodeName, fleetPort } = config;
   await core.store.readBarrier();
   const isServed = (name: string): boolean =>
-    isConditionTrue(client.definitionOutlines().get({ name }) ?? {}, 'Established');
+    isConditionTrue(client.definitionOutlines().get({ name }), 'Established');
   if (!(await holdsWithin(clock, DEFINITIONS_WAIT_MS, () => [SITES, HUBS].every(isServed)))) {
     requireLevel(core.consensus.levels().level, OWN_KINDS_LEVEL);
     throw new SkeinError(

@@ -6,14 +6,12 @@ import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
 import { parseImageName } from '../../../../resources/core/pod/image-name.ts';
 import type { Artifacts, CarriedImage, CarriedPackage } from '../../kinds/artifacts.ts';
 import { carriedTag } from '../../kinds/carried-tags.ts';
-import type { SiteContext } from '../common/context.ts';
+import type { Right, SiteContext } from '../common/context.ts';
 import { decideRenames, keptNames } from './decide-images.ts';
 import { type ArtifactsState, type Attempt, FetchJob } from './fetch-job.ts';
 import { ImageKeeper } from './image-keeper.ts';
 import { spreadPackage } from './package-copies.ts';
 import type { ArtifactPorts, Receipt } from './ports.ts';
-
-type Right = { readonly verb: string; readonly group: string; readonly resource: string };
 
 type Revisions = {
   /** All that the site may yet apply, or return to. */

@@ -2,18 +2,16 @@
 
 import { MANIFEST_KIND } from '../../../../../agents/common/manifests/claims.ts';
 import { DRIFT_DELAY_MS, DriftWatch } from '../../../../../agents/common/manifests/drift-watch.ts';
-import { sameStatus } from '../../../../../agents/common/writes.ts';
 import {
   OWN_KEY,
   type Reconciler,
   type ReconcilerWatch,
   runReconciler,
 } from '../../../../client/reconciler.ts';
-import type { InformerEvent, KindName, ReconcileResult } from '../../../../client/types.ts';
+import type { KindName, ReconcileResult } from '../../../../client/types.ts';
 import { TimeBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
 import { confirmationsOf } from '../../../../resources/common/removal.ts';
-import type { KubeObject } from '../../../../resources/types.ts';
 import type { BundleContent } from '../../kinds/bundle-content.ts';
 import {
   BUNDLE_ASSIGNMENTS,
@@ -24,6 +22,7 @@ import { HUBS } from '../../kinds/hub.ts';
 import { type Release, SITE_BUNDLES, type SiteBundle } from '../../kinds/site-bundle.ts';
 import type { ArtifactPorts } from '../artifacts/ports.ts';
 import { SiteArtifacts } from '../artifacts/site-artifacts.ts';
+import { changeOf } from '../common/change-of.ts';
 import type { SiteContext } from '../common/context.ts';
 import { hubOf } from '../common/site-objects.ts';
 import { storeAssignment } from './assignments.ts';
@@ -206,10 +205,6 @@ class SiteBundles {
 
 /** A write of a status alone queues nothing, so that it does not defeat the backoff. */
 function watches(all: () => string[]): ReconcilerWatch[] {
-  const changeOf =
-    <T extends KubeObject>(part: (object: T) => unknown) =>
-    (event: InformerEvent<T>) =>
-      event.type !== 'modified' || !sameStatus(part(event.object), part(event.previous));
   const ofSpec = changeOf(({ metadata }) => [metadata.generation, confirmationsOf(metadata)]);
   return [
     { kind: SITE_BUNDLES.name, keys: OWN_KEY, filter: ofSpec },

@@ -4,8 +4,7 @@ import { CLUSTER_FENCE } from '../../../../../agents/cluster/common/controller.t
 import { serviceAccountIdentity } from '../../../../../agents/common/identity.ts';
 import type { ObjectApi, Writer } from '../../../../../agents/common/manifests/object-api.ts';
 import type { Hub } from '../../kinds/hub.ts';
-
-type Right = { readonly verb: string; readonly group: string; readonly resource: string };
+import type { Right } from '../common/context.ts';
 
 /** The API as one user. */
 export type Access = {

@@ -6,6 +6,7 @@ import {
   type BundleReport,
   MESSAGE_CHARACTERS_MAX,
 } from '../../kinds/bundle-sections.ts';
+import { bytesOf } from '../../kinds/messages.ts';
 import type { BundleProgress, SiteBundle, StoredAssignment } from '../../kinds/site-bundle.ts';
 import { isSameAttempt, type Verdict } from './decide-bundle.ts';
 
@@ -84,5 +85,3 @@ export function reportsOf(
     return brief;
   });
 }
-
-const bytesOf = (value: object): number => Buffer.byteLength(JSON.stringify(value));

@@ -44,3 +44,6 @@ export type SiteContext = ControllerContext & {
  * signal fires. A site's parts run whether or not it is connected.
  */
 export type FleetPart<Context> = (context: Context) => Promise<void>;
+
+/** What a site may let its hub do in all namespaces. */
+export type Right = { readonly verb: string; readonly group: string; readonly resource: string };

@@ -1,15 +1,13 @@
 /** The part of a hub that rolls out Bundles. See README.md. */
 
-import { sameStatus } from '../../../../../agents/common/writes.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../../client/reconciler.ts';
-import type { InformerEvent } from '../../../../client/types.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { confirmationsOf } from '../../../../resources/common/removal.ts';
-import type { KubeObject } from '../../../../resources/types.ts';
 import { BUNDLES } from '../../kinds/bundle.ts';
 import { BUNDLE_ASSIGNMENTS, BUNDLE_REPORTS } from '../../kinds/bundle-sections.ts';
 import { HubArtifacts } from '../artifacts/hub-artifacts.ts';
 import type { ArtifactPorts } from '../artifacts/ports.ts';
+import { changeOf } from '../common/change-of.ts';
 import type { HubContext } from '../common/context.ts';
 import { serveRevisions } from '../common/revision-fetch.ts';
 import { BundleReconciler, gatherMs, type RolloutPorts } from './bundle-reconciler.ts';
@@ -67,13 +65,9 @@ export async function runRolloutHub(
 }
 
 /** False for a change of the status: the pass that wrote it has scheduled the next. */
-function needsPass(event: InformerEvent<KubeObject>): boolean {
-  if (event.type !== 'modified') return true;
-  const gist = ({ metadata }: KubeObject) => [
-    metadata.generation,
-    metadata.deletionTimestamp,
-    metadata.finalizers,
-    confirmationsOf(metadata),
-  ];
-  return !sameStatus(gist(event.object), gist(event.previous));
-}
+const needsPass = changeOf(({ metadata }) => [
+  metadata.generation,
+  metadata.deletionTimestamp,
+  metadata.finalizers,
+  confirmationsOf(metadata),
+]);

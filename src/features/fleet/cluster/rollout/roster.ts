@@ -16,6 +16,7 @@ import {
   type RevisionAssignment,
 } from '../../kinds/bundle-sections.ts';
 import { roundOf } from '../../kinds/bundle-sequence.ts';
+import { bytesOf } from '../../kinds/messages.ts';
 import { decideSite, type SiteDecision } from './decide-site.ts';
 import { divideReplicas } from './divide-replicas.ts';
 import type { Plan, Revision, SiteFacts, Standing, TimedStanding } from './plan.ts';
@@ -259,7 +260,7 @@ function fitting(all: BundleAssignment[], { reports }: SiteFacts): BundleAssignm
   let bytesLeft = ASSIGNMENTS_KIB_MAX * 1024;
   all.sort((a, b) => (a.name < b.name ? -1 : 1));
   for (const one of all.toSorted((a, b) => isNew(a) - isNew(b))) {
-    const bytes = Buffer.byteLength(JSON.stringify(one));
+    const bytes = bytesOf(one);
     if (bytes > bytesLeft || taken.size === BUNDLES_PER_SITE_MAX) continue;
     bytesLeft -= bytes;
     taken.add(one);

@@ -2,8 +2,9 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { TokenBucket } from '../../../../lib/token-bucket.ts';
+import { bytesOf } from '../../kinds/messages.ts';
 import type { SiteSummary } from '../../kinds/summary.ts';
-import { bytesOf, type FoundProblem, type Observation, summarize } from './summarize.ts';
+import { type FoundProblem, type Observation, summarize } from './summarize.ts';
 
 type Sighting = { readonly problem: FoundProblem; readonly atMs: number };
 type Report = {

@@ -2,6 +2,7 @@
 
 import type { ObjectRef, Problem } from '../../../../contracts/diagnostics.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
+import { bytesOf } from '../../kinds/messages.ts';
 import {
   PROBLEMS_MAX,
   REMEDIES_MAX,
@@ -39,8 +40,6 @@ export function summarize({ members, problems, backupTimes }: Observation): Site
     ...(backupMs > 0 && { lastBackupTime: isoSeconds(backupMs) }),
   };
 }
-
-export const bytesOf = (value: object): number => Buffer.byteLength(JSON.stringify(value));
 
 function mostSevere(problems: readonly FoundProblem[]): SiteProblem[] {
   const listed: SiteProblem[] = [];

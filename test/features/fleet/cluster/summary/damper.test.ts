@@ -1,12 +1,11 @@
 import t from 'tap';
 import { Damper } from '../../../../../src/features/fleet/cluster/summary/damper.ts';
 import {
-  bytesOf,
   type FoundProblem,
   type Observation,
   summarize,
 } from '../../../../../src/features/fleet/cluster/summary/summarize.ts';
-import { fits } from '../../../../../src/features/fleet/kinds/messages.ts';
+import { bytesOf, fits } from '../../../../../src/features/fleet/kinds/messages.ts';
 import {
   type SiteSummary,
   SUMMARY_REPORT,

@@ -15,10 +15,10 @@ import type { InformerEvent, ReconcileResult } from '../../../../../client/types
 import { runInSharedBudget, TimeBudget } from '../../../../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
 import { IMPORT_LABEL } from '../../../../../resources/networking/multicluster.ts';
-import type { KubeObject } from '../../../../../resources/types.ts';
 import { HUBS } from '../../../kinds/hub.ts';
 import { SERVICE_EXPORTS, SERVICE_IMPORTS } from '../../../kinds/multicluster.ts';
 import { type ServicesAssignment, TOO_MANY_IMPORTS } from '../../../kinds/services.ts';
+import { changeOf } from '../../common/change-of.ts';
 import { hubOf } from '../../common/site-objects.ts';
 import type { Flow } from '../flows/flow.ts';
 import type { FlowRequest } from '../flows/protocol.ts';
@@ -155,9 +155,7 @@ export class ClusterServices {
     const exports = this.#context.client.informer(SERVICE_EXPORTS.name);
     const ifExported = (key: string) => (exports.get(parseKey(key)) ? [EXPORTS, key] : []);
     const everything = { since: 'now', keys: () => [EVERYTHING] } as const;
-    const isNewSpec = (event: InformerEvent<KubeObject>) =>
-      event.type !== 'modified' ||
-      event.previous.metadata.generation !== event.object.metadata.generation;
+    const isNewSpec = changeOf(({ metadata }) => metadata.generation);
     return [
       { kind: SERVICE_EXPORTS.name, since: 'now', keys: () => [EXPORTS] },
       { kind: SERVICE_IMPORTS.name, since: 'now', keys: OWN_KEY },
@@ -177,8 +175,7 @@ export class ClusterServices {
 
   /** True if the gateway's own addresses may have changed. */
   #observeNode(event: InformerEvent<Node>): boolean {
-    if (event.type === 'modified' && sameJson(sourcesOf(event.previous), sourcesOf(event.object)))
-      return false;
+    if (!changeOf(sourcesOf)(event)) return false;
     this.#gateway.forgetSources();
     return event.key.name === this.#side.nodeName;
   }

@@ -11,9 +11,9 @@ import {
   validateAnnotations,
   validateLabels,
 } from '../../../../../resources/common/metadata-validation.ts';
+import { bytesOf } from '../../../kinds/messages.ts';
 import type { ServiceExport } from '../../../kinds/multicluster.ts';
 import {
-  bytesOf,
   type ExportedService,
   type ExportVerdict,
   HOSTS_MAX,

@@ -9,8 +9,9 @@ import {
   runInSharedBudget,
   type Steps,
 } from '../../../../../lib/event-loop/time-budget.ts';
+import { bytesOf } from '../../../kinds/messages.ts';
 import { SERVICE_EXPORTS, type ServiceExport } from '../../../kinds/multicluster.ts';
-import { bytesOf, EXPORTS_MAX, type ExportedService } from '../../../kinds/services.ts';
+import { EXPORTS_MAX, type ExportedService } from '../../../kinds/services.ts';
 import { type Flow, FlowLimits, type SocketAddress, shareOf } from '../flows/flow.ts';
 import { byAffinity, type FlowRequest, refused } from '../flows/protocol.ts';
 import { TCP } from '../flows/tcp.ts';

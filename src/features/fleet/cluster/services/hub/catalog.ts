@@ -3,9 +3,8 @@
 import { parseKey } from '../../../../../client/keys.ts';
 import type { Steps } from '../../../../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../../../../resources/common/equality.ts';
-import type { Labels } from '../../../kinds/messages.ts';
+import { bytesOf, type Labels } from '../../../kinds/messages.ts';
 import {
-  bytesOf,
   type ExportedService,
   type ExportVerdict,
   IMPORTS_MAX,

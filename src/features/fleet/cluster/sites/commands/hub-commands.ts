@@ -1,6 +1,6 @@
 /** The node's side of `skein fleet token`, `announce`, `revoke` and `accept`. */
 
-import { ifFound } from '../../../../../../agents/common/writes.ts';
+import { getIfPresent, ifFound } from '../../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../../client/types.ts';
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
 import { HUB_KEY_SECRET } from '../../../../../membership/hub-key.ts';
@@ -216,14 +216,14 @@ export async function awaitDistrust({ client, clock }: CommandComponents): Promi
 
 /** Rejects with config-invalid unless the cluster is a hub. */
 export async function requireHubKey(client: Client): Promise<void> {
-  const secret = await ifFound(client.get('Secret', HUB_KEY_SECRET));
+  const secret = await getIfPresent(client, 'Secret', HUB_KEY_SECRET);
   if (secret === undefined)
     throw invalid('this cluster is no hub; "skein fleet token" makes it one');
 }
 
 async function requireSite({ client }: CommandComponents, name: string): Promise<Site> {
   checkNameAndLabels({ site: name });
-  const site = await ifFound(client.get(SITES.name, { name }));
+  const site = await getIfPresent(client, SITES.name, { name });
   if (site === undefined) throw invalid(`this cluster has no Site ${name}; see: kubectl get sites`);
   return site;
 }

@@ -3,7 +3,7 @@
 import { ifFound } from '../../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../../client/types.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
-import { findCondition } from '../../../../../resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../../../../resources/common/conditions.ts';
 import { formatLabels } from '../../../../../resources/common/labels.ts';
 import { dnsLabelProblems } from '../../../../../resources/common/names-validation.ts';
 import { HUB_USERS_BINDING, hubUsersBinding } from '../../../kinds/access.ts';
@@ -188,9 +188,9 @@ async function connect(
   const body = { apiVersion: 'skein.io/v1', kind: 'Hub', metadata, spec };
   if (hubOf(client) === undefined) await client.create(HUBS.name, body as Hub);
   else await client.patch(HUBS.name, { name: HUB_NAME }, { type: 'merge', body });
-  const connected = () => findCondition(hubOf(client) ?? {}, CONNECTED);
-  if (await holdsWithin(clock, CONNECT_WAIT_MS, () => connected()?.status === 'True')) return;
-  const why = connected()?.message ?? 'See: skein why hub/hub';
+  const isConnected = () => isConditionTrue(hubOf(client), CONNECTED);
+  if (await holdsWithin(clock, CONNECT_WAIT_MS, isConnected)) return;
+  const why = findCondition(hubOf(client), CONNECTED)?.message ?? 'See: skein why hub/hub';
   throw new SkeinError(
     'peer-unreachable',
     `this cluster has joined and keeps dialling, but is not connected. ${why}`,

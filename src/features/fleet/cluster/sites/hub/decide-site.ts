@@ -1,7 +1,7 @@
 /** What a hub concludes about one site: whether it is a copy, and its conditions. Pure. */
 
 import { isoSeconds } from '../../../../../lib/iso-seconds.ts';
-import { findCondition } from '../../../../../resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../../../../resources/common/conditions.ts';
 import type { Fault } from '../../../kinds/messages.ts';
 import { CONNECTED } from '../../../kinds/names.ts';
 import {
@@ -70,7 +70,7 @@ export function decideSiteStatus(
   };
   const { lastContactTime: _, copy: seen, ...kept } = site.status ?? {};
   const copy = seen && isWithin(facts.copyAgeMs, COPY_FORGOTTEN_MS) ? seen : undefined;
-  const wasConnected = findCondition(site, CONNECTED)?.status === 'True';
+  const wasConnected = isConditionTrue(site, CONNECTED);
   const refusal = readmissionFault(site);
   const isOnline =
     presence.kind === 'connected' ||

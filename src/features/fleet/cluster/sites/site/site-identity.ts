@@ -15,7 +15,9 @@ export type SiteIdentity = Infer<typeof IDENTITY>;
 
 export type SitePorts = {
   readonly transport: FleetTransport;
+  /** Changes when the cluster is restored or recovered. */
   readonly clusterId: string;
+  /** True once every node that may lead knows successions of keys. */
   canRotate(): boolean;
 };
 
