@@ -1,11 +1,13 @@
 /** The evictions of a drain. */
 
 import { ApiError, isConflict, isNotFound } from '../../../src/client/errors.ts';
+import { keyOf } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-spec.ts';
-import type { Pod } from '../../common/kinds.ts';
+import type { Pod, PodDisruptionBudget } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
-import { isPodFinished } from './pods.ts';
+import { isPodActive, isPodFinished } from './pods.ts';
+import { addSelectorIndex, selecting } from './selector-index.ts';
 
 /**
  * As `kubectl drain --ignore-daemonsets`; also true for a pod that is terminating. A pod without a
@@ -16,6 +18,20 @@ export function leavesInDrain(pod: Pod): boolean {
   const owner = ownerReferences.find(({ controller }) => controller);
   const isStatic = annotations[MIRROR_ANNOTATION] !== undefined;
   return !isPodFinished(pod) && !isStatic && owner !== undefined && owner.kind !== 'DaemonSet';
+}
+
+/** The budgets that refuse to evict one of `pods`. The API also refuses a pod that has several. */
+export function blockingBudgets(
+  client: Pick<Client, 'informer'>,
+  pods: readonly Pod[],
+): PodDisruptionBudget[] {
+  const blocking = pods.filter(isPodActive).flatMap((pod) => {
+    const informer = client.informer('PodDisruptionBudget');
+    addSelectorIndex(informer);
+    const budgets = selecting(informer, pod);
+    return budgets.filter(({ status }) => budgets.length > 1 || !status?.disruptionsAllowed);
+  });
+  return [...new Map(blocking.map((budget) => [keyOf(budget), budget])).values()];
 }
 
 /** Returns false if the pod was gone, and the API's refusal, which is a 429 for a disruption budget. */

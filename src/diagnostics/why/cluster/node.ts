@@ -1,11 +1,14 @@
 /** Explains why a node is not ready, or takes no new pods. */
 
+import { blockingBudgets, leavesInDrain } from '../../../../agents/cluster/common/drain.ts';
+import { podsOn } from '../../../../agents/cluster/common/pod-index.ts';
 import { isHostUp } from '../../../../agents/common/host-state.ts';
-import { isCordonedForReboot } from '../../../../agents/common/node-maintenance.ts';
+import { isCordonedForReboot, rebootNoteOf } from '../../../../agents/common/node-maintenance.ts';
 import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
+import { keyOf } from '../../../client/keys.ts';
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
 import { kubectl, shell } from '../common/commands.ts';
@@ -20,7 +23,7 @@ import {
 } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
-import { refOf } from '../common/refs.ts';
+import { listOf, refOf } from '../common/refs.ts';
 import { explainOrphans } from './kept-volumes.ts';
 
 const HISTORY_MAX = 3;
@@ -58,7 +61,12 @@ export const nodeExplainer: Explainer<Node> = {
       ...history.slice(0, HISTORY_MAX).map(({ text, time }) => ({ text, time })),
       ...warningsOf(world, node),
     ];
-    return diagnose(node, { ...evaluate(node, world), evidence });
+    const finding = evaluate(node, world);
+    return diagnose(node, {
+      ...finding,
+      cause: finding.cause + drainClause(node, world),
+      evidence,
+    });
   },
 };
 
@@ -102,6 +110,17 @@ function evaluate(node: Node, world: World): Finding {
       { text: 'When its maintenance is over', command: shell('kubectl', 'uncordon', name) },
     ],
   };
+}
+
+/** Names the budgets that hold up the drain for a reboot. Empty if the user may see none. */
+function drainClause(node: Node, world: World): string {
+  if (rebootNoteOf(node)?.phase !== 'Draining') return '';
+  const pods = [...podsOn(world.client.informer('Pod'), node.metadata.name)].filter(
+    (pod) => leavesInDrain(pod) && world.mayRead(refOf(pod)),
+  );
+  const budgets = blockingBudgets(world.client, pods).filter((one) => world.mayRead(refOf(one)));
+  if (budgets.length === 0) return '';
+  return `; PodDisruptionBudget ${listOf(budgets.map(keyOf))} blocks its drain`;
 }
 
 /** A node reports itself as not ready for its container runtime, and while its machine shuts down. */
