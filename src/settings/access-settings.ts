@@ -6,9 +6,11 @@
 import { AUTHORIZATION_MODES, type AuthorizationMode } from '../api/auth/authorization-modes.ts';
 import {
   atLeastOne,
+  byDefault,
   expected,
   list,
   oneOf,
+  orEmpty,
   path,
   text,
   trueOrFalse,
@@ -35,11 +37,7 @@ export type AccessConfig = {
   readonly maxRequestsInflight: number;
 };
 
-const orNone =
-  (read: (value: unknown) => string) =>
-  (value: unknown): string =>
-    value === '' ? '' : read(value);
-const anyText = orNone(text);
+const anyText = orEmpty(text);
 const httpsUrl = (value: unknown): string =>
   URL.canParse(text(value)) && text(value).startsWith('https://')
     ? text(value)
@@ -47,9 +45,8 @@ const httpsUrl = (value: unknown): string =>
 
 const optional = (describe: string, read: (value: unknown) => string = anyText) => ({
   describe,
-  shownDefault: 'none',
-  fallback: () => '',
-  read: orNone(read),
+  ...byDefault(''),
+  read: orEmpty(read),
 });
 
 /** By their YAML keys, as in SETTINGS. */
@@ -57,27 +54,23 @@ export const ACCESS_SETTINGS = {
   maxRequestsInflight: {
     describe:
       'number of requests that this node serves at once; API Priority and Fairness divides it among the priority levels and queues the rest',
-    shownDefault: '128',
-    fallback: () => 128,
+    ...byDefault(128),
     read: whole(8, 10_000),
   },
   anonymousAuth: {
     describe:
       'serve requests without credentials as system:anonymous, who by default may read only version and health',
-    shownDefault: 'true',
-    fallback: () => true,
+    ...byDefault(true),
     read: trueOrFalse,
   },
   console: {
     describe: 'serve the web console at /ui/ on the API port, and accept its sessions',
-    shownDefault: 'true',
-    fallback: () => true,
+    ...byDefault(true),
     read: trueOrFalse,
   },
   authorizationMode: {
     describe: `authorizers, separated by commas (${AUTHORIZATION_MODES.join(', ')}); a request is allowed if one of them allows it`,
-    shownDefault: 'Node,RBAC',
-    fallback: () => ['Node', 'RBAC'],
+    ...byDefault(['Node', 'RBAC']),
     read: atLeastOne(list(AUTHORIZATION_MODES.length, oneOf(...AUTHORIZATION_MODES))),
   },
   authorizationPolicyFile: optional('file of ABAC policies, one JSON object per line', path),
@@ -89,8 +82,7 @@ export const ACCESS_SETTINGS = {
   oidcClientId: optional('client id that ID tokens must be issued for'),
   oidcUsernameClaim: {
     describe: 'claim of the ID token that holds the user name',
-    shownDefault: 'sub',
-    fallback: () => 'sub',
+    ...byDefault('sub'),
     read: text,
   },
   oidcUsernamePrefix: {

@@ -1,6 +1,6 @@
 /** The settings of the audit log. Names and meanings are those of a Kubernetes API server's flags; its files have limits unless others are set. */
 
-import { path, whole } from './setting-readers.ts';
+import { byDefault, orEmpty, path, whole } from './setting-readers.ts';
 
 export type AuditConfig = {
   /** Files are empty when there are none. */
@@ -16,41 +16,38 @@ export type AuditConfig = {
   readonly auditWebhookConfigFile: string;
 };
 
-const none = (read: (value: unknown) => string) => ({
-  shownDefault: 'none',
-  fallback: () => '',
-  read: (value: unknown) => (value === '' ? '' : read(value)),
-});
-const count = (fallback: number, min: number) => ({
-  shownDefault: String(fallback),
-  fallback: () => fallback,
-  read: whole(min, 1_000_000),
-});
+const COUNT_MAX = 1_000_000;
 
 /** By their YAML keys, as in SETTINGS. */
 export const AUDIT_SETTINGS = {
   auditPolicyFile: {
     describe: 'file with an audit.k8s.io/v1 Policy, which says what the audit log records',
-    ...none(path),
+    ...byDefault(''),
+    read: orEmpty(path),
   },
   auditLogPath: {
     describe: 'file to write audit events to, one per line; a single dash for standard output',
-    ...none((value) => (value === '-' ? '-' : path(value))),
+    ...byDefault(''),
+    read: orEmpty((value) => (value === '-' ? '-' : path(value))),
   },
   auditLogMaxage: {
     describe: 'days for which rotated audit logs are kept; 0: no limit',
-    ...count(30, 0),
+    ...byDefault(30),
+    read: whole(0, COUNT_MAX),
   },
   auditLogMaxbackup: {
     describe: 'number of rotated audit logs that are kept; 0: no limit',
-    ...count(10, 0),
+    ...byDefault(10),
+    read: whole(0, COUNT_MAX),
   },
   auditLogMaxsize: {
     describe: 'size, in MiB, at which the audit log is rotated',
-    ...count(100, 1),
+    ...byDefault(100),
+    read: whole(1, COUNT_MAX),
   },
   auditWebhookConfigFile: {
     describe: 'kubeconfig of a webhook that receives audit events in batches',
-    ...none(path),
+    ...byDefault(''),
+    read: orEmpty(path),
   },
 } as const;

@@ -2,6 +2,7 @@
 
 import {
   atLeastOne,
+  byDefault,
   expected,
   ipAddress,
   isNodeName,
@@ -40,20 +41,17 @@ export const DNS_SETTINGS = {
   clusterDns: {
     describe:
       'name servers of pods. node: the built-in resolver; IP addresses: a cluster DNS that you run; none: those of the host',
-    shownDefault: 'node',
-    fallback: () => 'node',
+    ...byDefault('node'),
     read: readClusterDns,
   },
   clusterDomain: {
     describe: 'DNS domain of Services and pods. Set the same value on every node',
-    shownDefault: 'cluster.local',
-    fallback: () => 'cluster.local',
+    ...byDefault('cluster.local'),
     read: readDomain,
   },
   resolvConf: {
     describe: 'file with the name servers and search domains for names outside the cluster',
-    shownDefault: '/etc/resolv.conf',
-    fallback: () => '/etc/resolv.conf',
+    ...byDefault('/etc/resolv.conf'),
     read: path,
   },
 } as const;

@@ -1,6 +1,6 @@
 /** Settings for images: registries, and garbage collection of images and containers. */
 
-import { duration, oneOf, onOrOff, path, whole } from './setting-readers.ts';
+import { byDefault, duration, oneOf, onOrOff, path, whole } from './setting-readers.ts';
 
 export type ImageConfig = {
   readonly imagesDir: string;
@@ -31,69 +31,59 @@ export const IMAGE_SETTINGS = {
   imagesDir: {
     describe:
       'folder of image archives that are loaded and pinned, at each start and when they appear',
-    shownDefault: '/etc/skein/images',
-    fallback: () => '/etc/skein/images',
+    ...byDefault('/etc/skein/images'),
     read: path,
   },
   imagePullFallback: {
     describe:
       'local: use an image that the node has when its registry is unreachable; never: fail the pull',
-    shownDefault: 'local',
-    fallback: () => 'local',
+    ...byDefault('local'),
     read: oneOf('local', 'never'),
   },
   imageGcHighThresholdPercent: {
     describe:
       'usage of the image disk, in percent, above which unused images are removed, the least recently used first; 100: never',
-    shownDefault: '85',
-    fallback: () => 85,
+    ...byDefault(85),
     read: whole(1, 100),
   },
   imageGcLowThresholdPercent: {
     describe: 'usage of the image disk, in percent, at which the removal of unused images stops',
-    shownDefault: '80',
-    fallback: () => 80,
+    ...byDefault(80),
     read: whole(0, 99),
   },
   imageMaximumGcAge: {
     describe:
       'remove images that were unused for this long, even if the disk has room; 0s: no age limit',
-    shownDefault: '0s',
-    fallback: () => '0s',
+    ...byDefault('0s'),
     read: duration,
   },
   deadContainerMaximumAge: {
     describe:
       'remove exited containers, which are kept for their logs, after this long; 0s: keep them until their pod is deleted, the container has restarted twice more, or the disk fills up',
-    shownDefault: '0s',
-    fallback: () => '0s',
+    ...byDefault('0s'),
     read: duration,
   },
   peerImages: {
     describe:
       'on: fetch an image from another node when no registry provides it; off: use registries only',
-    shownDefault: 'on',
-    fallback: () => 'on',
+    ...byDefault('on'),
     read: onOrOff,
   },
   imagePullsMax: {
     describe: 'maximum number of parallel image pulls',
-    shownDefault: '3',
-    fallback: () => 3,
+    ...byDefault(3),
     read: whole(1, PULLS_MAX),
   },
   registryConfig: {
     describe:
       "file with this node's registry credentials, as written by docker login; credential helpers are supported",
-    shownDefault: '/root/.docker/config.json',
-    fallback: () => '/root/.docker/config.json',
+    ...byDefault('/root/.docker/config.json'),
     read: path,
   },
   privateRegistry: {
     describe:
       "mirrors, credentials and TLS settings of registries, in the format of k3s's registries.yaml; read at every pull",
-    shownDefault: '/etc/skein/registries.yaml',
-    fallback: () => '/etc/skein/registries.yaml',
+    ...byDefault('/etc/skein/registries.yaml'),
     read: path,
   },
 } as const;

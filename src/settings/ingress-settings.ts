@@ -1,6 +1,6 @@
 /** Settings of the built-in controller of Ingresses and Gateways. */
 
-import { onOrOff, path } from './setting-readers.ts';
+import { byDefault, onOrOff, path } from './setting-readers.ts';
 
 export type IngressConfig = {
   readonly ingress: 'on' | 'off';
@@ -12,8 +12,7 @@ export const INGRESS_SETTINGS = {
   ingress: {
     describe:
       'whether this node serves Ingresses and Gateways; with off on every node, no class and no Gateway API definition is installed',
-    shownDefault: 'on',
-    fallback: () => 'on',
+    ...byDefault('on'),
     read: onOrOff,
   },
   ingressAccessLog: {

@@ -1,7 +1,7 @@
 /** Settings of what other programs expect of a kubelet: its port, its Lease, its shutdown. */
 
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
-import { duration, expected, whole } from './setting-readers.ts';
+import { byDefault, duration, expected, whole } from './setting-readers.ts';
 
 export type KubeletConfig = {
   /** 0: the kubelet API is not served. */
@@ -19,22 +19,19 @@ export const KUBELET_SETTINGS = {
   kubeletPort: {
     describe:
       'TCP port of the kubelet API, for Prometheus, metrics-server and agents; a free one is used if it is taken; 0 turns it off',
-    shownDefault: '10250',
-    fallback: () => 10_250,
+    ...byDefault(10_250),
     read: whole(0, 65_535),
   },
   nodeLeaseDurationSeconds: {
     describe:
       'duration of the node Leases, in seconds; while a program reads them they are renewed after three quarters of it; 0: no Leases',
-    shownDefault: '40',
-    fallback: () => 40,
+    ...byDefault(40),
     read: whole(0, 86_400),
   },
   shutdownGracePeriod: {
     describe:
       'longest time that a power-off or reboot waits for the pods to stop; needs systemd; 0s turns it off',
-    shownDefault: '2m',
-    fallback: () => '2m',
+    ...byDefault('2m'),
     read: readShutdownPeriod,
   },
 } as const;

@@ -1,7 +1,7 @@
 /** Settings of the built-in load balancer. */
 
 import { parseSpan, SPAN_FORMS } from '../lib/address-span.ts';
-import { expected, list, onOrOff, text } from './setting-readers.ts';
+import { byDefault, expected, list, onOrOff, text } from './setting-readers.ts';
 
 export type LoadBalancerConfig = {
   readonly loadBalancer: 'on' | 'off';
@@ -19,8 +19,7 @@ export const LOAD_BALANCER_SETTINGS = {
   loadBalancer: {
     describe:
       'whether this node serves Services of type LoadBalancer; with off on every node, they are left to another controller',
-    shownDefault: 'on',
-    fallback: () => 'on',
+    ...byDefault('on'),
     read: onOrOff,
   },
   loadBalancerAddresses: {

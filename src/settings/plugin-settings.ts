@@ -1,7 +1,7 @@
 /** The directory that a node shares with CSI drivers, DRA drivers and device plugins. */
 
 import { join, resolve } from 'node:path';
-import { path } from './setting-readers.ts';
+import { orEmpty, path } from './setting-readers.ts';
 
 export type PluginConfig = {
   /** Empty: the default of `kubeletDirOf`. */
@@ -14,7 +14,7 @@ export const PLUGIN_SETTINGS = {
       "directory for the sockets and mounts of CSI drivers and device plugins, like the kubelet's root-dir",
     shownDefault: '/var/lib/kubelet; with another --data-dir, kubelet in that directory',
     fallback: () => '',
-    read: (value: unknown) => (value === '' ? '' : path(value)),
+    read: orEmpty(path),
   },
 } as const;
 

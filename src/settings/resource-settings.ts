@@ -10,7 +10,7 @@ import {
   SIGNALS,
 } from '../../agents/node/pods/eviction/thresholds.ts';
 import { parseQuantity } from '../resources/common/quantity.ts';
-import { duration, expected, list, path, text, whole } from './setting-readers.ts';
+import { byDefault, duration, expected, list, path, text, whole } from './setting-readers.ts';
 
 export type ResourceConfig = {
   /** The parent of the pods' cgroups. */
@@ -59,64 +59,54 @@ const items =
 export const RESOURCE_SETTINGS = {
   cgroupRoot: {
     describe: 'parent cgroup of all pods; nodes that share a machine each need their own',
-    shownDefault: '/',
-    fallback: () => '/',
+    ...byDefault('/'),
     read: path,
   },
   kubeReserved: {
     describe:
       'resources reserved for Skein and Docker, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
-    shownDefault: 'memory=200Mi',
-    fallback: () => ['memory=200Mi'],
+    ...byDefault(['memory=200Mi']),
     read: items(RESERVABLE.length, reserved),
   },
   systemReserved: {
     describe: 'resources reserved for the operating system, in the format of --kube-reserved',
-    shownDefault: 'memory=100Mi',
-    fallback: () => ['memory=100Mi'],
+    ...byDefault(['memory=100Mi']),
     read: items(RESERVABLE.length, reserved),
   },
   podPidsLimit: {
     describe: 'maximum number of processes in a pod; 0: no limit',
-    shownDefault: '0',
-    fallback: () => 0,
+    ...byDefault(0),
     read: whole(0, PIDS_MAX),
   },
   evictionHard: {
     describe: `thresholds at which pods are evicted at once, separated by commas; signals are ${SIGNALS.join(', ')}`,
-    shownDefault: HARD_DEFAULTS.join(','),
-    fallback: () => [...HARD_DEFAULTS],
+    ...byDefault(HARD_DEFAULTS),
     read: items(THRESHOLDS_MAX, readThreshold),
   },
   evictionSoft: {
     describe:
       'thresholds at which pods are evicted after a grace period, in the format of --eviction-hard',
-    shownDefault: 'none',
-    fallback: () => [],
+    ...byDefault([]),
     read: items(THRESHOLDS_MAX, readThreshold),
   },
   evictionSoftGracePeriod: {
     describe: 'grace period of each threshold of --eviction-soft: memory.available=1m30s',
-    shownDefault: 'none',
-    fallback: () => [],
+    ...byDefault([]),
     read: items(THRESHOLDS_MAX, readGracePeriod),
   },
   evictionMinimumReclaim: {
     describe: 'amount that an eviction frees beyond its threshold: nodefs.available=500Mi',
-    shownDefault: 'none',
-    fallback: () => [],
+    ...byDefault([]),
     read: items(THRESHOLDS_MAX, readReclaim),
   },
   evictionPressureTransitionPeriod: {
     describe: 'how long a node keeps a pressure condition after the pressure has ended',
-    shownDefault: '5m',
-    fallback: () => '5m',
+    ...byDefault('5m'),
     read: duration,
   },
   evictionMaxPodGracePeriod: {
     describe: 'longest termination grace period, in seconds, of a pod that a soft threshold evicts',
-    shownDefault: '0',
-    fallback: () => 0,
+    ...byDefault(0),
     read: whole(0, 3600),
   },
 } as const;

@@ -9,6 +9,12 @@ import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { cidrContains, familyOf, unmappedIp } from '../lib/ip.ts';
 import { booleanOf } from '../lib/read-yaml.ts';
 
+/** The default of a setting, which the help shows as it is. */
+export const byDefault = (value: string | number | boolean | readonly string[]) => ({
+  shownDefault: String(value) || 'none',
+  fallback: () => value,
+});
+
 export const expected = (what: string): never => {
   throw new Error(`expected ${what}`);
 };
@@ -16,6 +22,12 @@ export const text = (value: unknown): string =>
   typeof value === 'string' && value !== '' ? value : expected('a non-empty text');
 export const path = (value: unknown): string =>
   text(value).startsWith('/') ? text(value) : expected('an absolute path');
+/** Also takes the empty text, which stands for none or for a default that depends on other settings. */
+export const orEmpty =
+  (read: (value: unknown) => string) =>
+  (value: unknown): string =>
+    value === '' ? '' : read(value);
+
 /** A path, or a `unix://` URL as in DOCKER_HOST. */
 export const localSocket = (value: unknown): string =>
   /^(?:unix:\/\/)?(\/.*)$/.exec(text(value))?.[1] ??

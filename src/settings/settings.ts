@@ -19,6 +19,7 @@ import { PLUGIN_SETTINGS, type PluginConfig } from './plugin-settings.ts';
 import { RESOURCE_SETTINGS, type ResourceConfig } from './resource-settings.ts';
 import {
   atLeastOne,
+  byDefault,
   expected,
   ipAddress,
   isNodeName,
@@ -26,6 +27,7 @@ import {
   localSocket,
   NODE_NAME_RULE,
   oneOf,
+  orEmpty,
   path,
   reachableAddresses,
   readPeerAddress,
@@ -141,8 +143,7 @@ const zone = (value: unknown): string =>
 export const SETTINGS = {
   dataDir: {
     describe: "directory for this node's identity, Raft log, snapshots and volumes",
-    shownDefault: '/var/lib/skein',
-    fallback: () => '/var/lib/skein',
+    ...byDefault('/var/lib/skein'),
     read: path,
   },
   nodeName: {
@@ -166,53 +167,45 @@ export const SETTINGS = {
   },
   apiPort: {
     describe: 'TCP port of the Kubernetes API',
-    shownDefault: '6443',
-    fallback: () => 6443,
+    ...byDefault(6443),
     read: whole(1, 65_535),
   },
   meshPort: {
     describe: 'TCP port of the mesh between nodes',
-    shownDefault: '7946',
-    fallback: () => 7946,
+    ...byDefault(7946),
     read: whole(1, 65_535),
   },
   fleetPort: {
     describe: 'TCP port at which the sites of a fleet connect; closed unless this cluster is a hub',
-    shownDefault: '7945',
-    fallback: () => 7945,
+    ...byDefault(7945),
     read: whole(1, 65_535),
   },
   peers: {
     describe:
       'further addresses at which to look for members, separated by commas; one that answers is enough. Needed when all nodes changed their addresses at once and share no local network',
-    shownDefault: 'none',
-    fallback: () => [],
+    ...byDefault([]),
     read: list(PEERS_MAX, readPeerAddress),
   },
   localDiscovery: {
     describe:
       'fallback: look for the other members by multicast (UDP port 7946) when a majority, or for a worker every replica, has been unreachable for some seconds; off: never',
-    shownDefault: 'fallback',
-    fallback: () => 'fallback',
+    ...byDefault('fallback'),
     read: oneOf('fallback', 'off'),
   },
   dockerSocket: {
     describe: "the socket of this machine's Docker daemon; DOCKER_HOST is ignored",
-    shownDefault: '/var/run/docker.sock',
-    fallback: () => '/var/run/docker.sock',
+    ...byDefault('/var/run/docker.sock'),
     read: localSocket,
   },
   cniBinDirs: {
     describe: 'directories of CNI plugins, separated by commas',
-    shownDefault: '/opt/cni/bin,/usr/lib/cni',
-    fallback: () => ['/opt/cni/bin', '/usr/lib/cni'],
+    ...byDefault(['/opt/cni/bin', '/usr/lib/cni']),
     read: atLeastOne(list(CNI_DIRS_MAX, path)),
   },
   cniConfDir: {
     describe:
       'directory of CNI configurations; a configuration found there replaces the built-in pod network',
-    shownDefault: '/etc/cni/net.d',
-    fallback: () => '/etc/cni/net.d',
+    ...byDefault('/etc/cni/net.d'),
     read: path,
   },
   clusterCidr: {
@@ -232,88 +225,75 @@ export const SETTINGS = {
   secretsEncryption: {
     describe:
       'encrypt Secrets in the Raft log, snapshots and backups; read when the cluster is created, changed later with `skein secrets`',
-    shownDefault: 'true',
-    fallback: () => true,
+    ...byDefault(true),
     read: trueOrFalse,
   },
   podNetwork: {
     describe:
       'vxlan: always tunnel pod traffic between nodes; auto: route it directly to nodes on the same link',
-    shownDefault: 'vxlan',
-    fallback: () => 'vxlan',
+    ...byDefault('vxlan'),
     read: oneOf('vxlan', 'auto'),
   },
   networkPolicy: {
     describe: 'enforce NetworkPolicies; set it to false if a CNI plugin enforces them',
-    shownDefault: 'true',
-    fallback: () => true,
+    ...byDefault(true),
     read: trueOrFalse,
   },
   podNetworkEncryption: {
     describe:
       'required: pod traffic between nodes goes through WireGuard or is dropped; preferred: also exchange plaintext with nodes that have it off, to switch a running cluster',
-    shownDefault: 'off',
-    fallback: () => 'off',
+    ...byDefault('off'),
     read: oneOf('off', 'preferred', 'required'),
   },
   podNetworkKeyHours: {
     describe: 'hours after which the WireGuard keys of all nodes are rotated',
-    shownDefault: '168',
-    fallback: () => 168,
+    ...byDefault(168),
     read: whole(1, 87_600),
   },
   defaultTolerationSeconds: {
     describe:
       'seconds for which a pod without tolerations of its own stays on a node that is not ready or unreachable',
-    shownDefault: '300',
-    fallback: () => 300,
+    ...byDefault(300),
     read: whole(0, 86_400),
   },
   cloudVolumes: {
     describe:
       "local: claims of a StorageClass with a cloud provisioner (kubernetes.io/aws-ebs, ebs.csi.aws.com, ...) get a volume on a node's disk; off: they wait for that provisioner. Set the same value on every node",
-    shownDefault: 'off',
-    fallback: () => 'off',
+    ...byDefault('off'),
     read: oneOf('local', 'off'),
   },
   enableAdmissionPlugins: {
     describe: `admission plugins to turn on besides the default ones, separated by commas: ${ADMISSION_PLUGINS.join(', ')}`,
-    shownDefault: 'none',
-    fallback: () => [],
+    ...byDefault([]),
     read: list(ADMISSION_PLUGINS.length, admissionPlugin),
   },
   disableAdmissionPlugins: {
     describe: 'default admission plugins to turn off, separated by commas',
-    shownDefault: 'none',
-    fallback: () => [],
+    ...byDefault([]),
     read: list(ADMISSION_PLUGINS.length, admissionPlugin),
   },
   votersMax: {
     describe:
       'maximum number of nodes that vote in Raft (1, 3 or 5); the others replicate the data without a vote',
-    shownDefault: '5',
-    fallback: () => 5,
+    ...byDefault(5),
     read: votersMax,
   },
   replicasMax: {
     describe:
       "number of nodes that hold the whole store and the cluster's keys; further nodes join as workers, and one is promoted when a replica is lost. Up to three more are promoted to spread the voters over zones. Set the same value on all nodes. Lowering it makes no replica a worker",
-    shownDefault: '9',
-    fallback: () => 9,
+    ...byDefault(9),
     read: whole(1, 100),
   },
   reads: {
     describe:
       'quorum: the leader confirms each read with a majority; lease: it answers at once while it holds a lease, and a failed leader is replaced up to 300 ms later. Do not use lease on machines that can be paused together with their clocks',
-    shownDefault: 'quorum',
-    fallback: () => 'quorum',
+    ...byDefault('quorum'),
     read: oneOf('quorum', 'lease'),
   },
   link: {
     describe:
       'metered: this node pays for its traffic, and is probed less often: a power loss or a cut link is noticed after 21 s instead of 2.5 s. It becomes a voter only if the cluster has no three other nodes, and saves nothing while it is one',
-    shownDefault: 'normal',
-    fallback: () => 'normal',
+    ...byDefault('normal'),
     read: oneOf('normal', 'metered'),
   },
   zone: {
@@ -325,65 +305,56 @@ export const SETTINGS = {
   },
   historyMinutes: {
     describe: 'minutes for which past changes are kept, so that watches can resume',
-    shownDefault: '10',
-    fallback: () => 10,
+    ...byDefault(10),
     read: whole(1, 1440),
   },
   historyMib: {
     describe: 'maximum memory for past changes, in MiB; the oldest are dropped first',
-    shownDefault: '64',
-    fallback: () => 64,
+    ...byDefault(64),
     read: whole(1, 4096),
   },
   storeQuotaMib: {
     describe:
       'maximum size of all objects of the cluster, in MiB; above it new objects are refused until some are deleted. Set the same value on every node',
-    shownDefault: '2048',
-    fallback: () => 2048,
+    ...byDefault(2048),
     read: whole(16, 65_536),
   },
   diskReserveMib: {
     describe:
       'free disk space, in MiB, below which this node refuses new objects and avoids being the leader; 0: no limit',
-    shownDefault: '128',
-    fallback: () => 128,
+    ...byDefault(128),
     read: whole(0, 1_048_576),
   },
   containerLogMaxMib: {
     describe: "size, in MiB, at which a container's log is rotated",
-    shownDefault: '10',
-    fallback: () => 10,
+    ...byDefault(10),
     read: whole(1, 10_240),
   },
   containerLogMaxFiles: {
     describe: 'number of log files that are kept for each container',
-    shownDefault: '5',
-    fallback: () => 5,
+    ...byDefault(5),
     read: whole(2, 100),
   },
   podManifestPath: {
     describe: 'directory or file of static pods, which this node runs with or without a cluster',
     shownDefault: 'manifests in the data directory',
     fallback: () => '',
-    read: (value) => (value === '' ? '' : path(value)),
+    read: orEmpty(path),
   },
   maxContainerRestartPeriodSeconds: {
     describe:
       'longest CrashLoopBackOff delay, in seconds; the first delay is 10 s, or this value if it is less',
-    shownDefault: '300',
-    fallback: () => 300,
+    ...byDefault(300),
     read: whole(1, 300),
   },
   warmUp: {
     describe: 'has no effect; accepted because release 0.3.0 had it',
-    shownDefault: 'false',
-    fallback: () => false,
+    ...byDefault(false),
     read: trueOrFalse,
   },
   logLevel: {
     describe: 'lowest level of the messages that are logged',
-    shownDefault: 'info',
-    fallback: () => 'info',
+    ...byDefault('info'),
     read: oneOf('debug', 'info', 'warn', 'error'),
   },
   ...SITE_SETTINGS,

@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import { cidrContains } from '../lib/ip.ts';
 import {
+  byDefault,
   expected,
   ipAddress,
   isNodeName,
@@ -76,26 +77,22 @@ export const SITE_SETTINGS = {
   writeKubeconfig: {
     describe:
       "add an administrator's context to ~/.kube/config of the user who starts the node; a service without HOME never does",
-    shownDefault: 'true',
-    fallback: () => true,
+    ...byDefault(true),
     read: trueOrFalse,
   },
   helmController: {
     describe: 'install the charts that HelmChart objects name, while this node leads',
-    shownDefault: 'true',
-    fallback: () => true,
+    ...byDefault(true),
     read: trueOrFalse,
   },
   chartsDir: {
     describe: 'folder of chart archives that HelmCharts can install without a network',
-    shownDefault: '/etc/skein/charts',
-    fallback: () => '/etc/skein/charts',
+    ...byDefault('/etc/skein/charts'),
     read: path,
   },
   manifestsDir: {
     describe: 'folder of YAML and JSON manifests that are applied to the cluster and kept applied',
-    shownDefault: '/etc/skein/manifests',
-    fallback: () => '/etc/skein/manifests',
+    ...byDefault('/etc/skein/manifests'),
     read: path,
   },
 } as const;

@@ -1,7 +1,7 @@
 /** Settings for the snapshots that a replica keeps of the cluster's state. */
 
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
-import { duration, expected, onOrOff, path, whole } from './setting-readers.ts';
+import { byDefault, duration, expected, onOrOff, orEmpty, path, whole } from './setting-readers.ts';
 
 export type SnapshotConfig = {
   readonly snapshots: 'on' | 'off';
@@ -17,14 +17,12 @@ const INTERVAL_MS_MIN = 10_000;
 export const SNAPSHOT_SETTINGS = {
   snapshots: {
     describe: "on: a replica keeps snapshots of the cluster's state; off: only on request",
-    shownDefault: 'on',
-    fallback: () => 'on',
+    ...byDefault('on'),
     read: onOrOff,
   },
   snapshotInterval: {
     describe: 'time between two snapshots',
-    shownDefault: '12h',
-    fallback: () => '12h',
+    ...byDefault('12h'),
     read: (value: unknown): string =>
       (readDuration(duration(value)) ?? 0) >= INTERVAL_MS_MIN
         ? duration(value)
@@ -32,15 +30,14 @@ export const SNAPSHOT_SETTINGS = {
   },
   snapshotRetention: {
     describe: 'number of snapshots that this replica keeps',
-    shownDefault: '5',
-    fallback: () => 5,
+    ...byDefault(5),
     read: whole(1, 1000),
   },
   snapshotDir: {
     describe: 'folder of the snapshots',
     shownDefault: 'snapshots in the data directory',
     fallback: () => '',
-    read: (value: unknown): string => (value === '' ? '' : path(value)),
+    read: orEmpty(path),
   },
 } as const;
 
