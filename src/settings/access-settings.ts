@@ -3,10 +3,11 @@
  * kube-apiserver's flags.
  */
 
-import { AUTHORIZATION_MODES, type AuthorizationMode } from '../api/auth/authorization-modes.ts';
+import { AUTHORIZATION_MODES } from '../api/auth/authorization-modes.ts';
 import {
   atLeastOne,
   byDefault,
+  type ConfigOf,
   expected,
   list,
   oneOf,
@@ -17,25 +18,7 @@ import {
   whole,
 } from './setting-readers.ts';
 
-export type AccessConfig = {
-  /** Whether requests without credentials are served, as system:anonymous. */
-  readonly anonymousAuth: boolean;
-  /** Whether /ui/ and its sessions are served. */
-  readonly console: boolean;
-  readonly authorizationMode: readonly AuthorizationMode[];
-  /** Empty when there is no such file; the same for the following ones. */
-  readonly authorizationPolicyFile: string;
-  readonly tokenAuthFile: string;
-  readonly oidcIssuerUrl: string;
-  readonly oidcClientId: string;
-  readonly oidcUsernameClaim: string;
-  readonly oidcUsernamePrefix: string;
-  readonly oidcGroupsClaim: string;
-  readonly oidcGroupsPrefix: string;
-  readonly oidcCaFile: string;
-  /** Divided among the priority levels of flow control. */
-  readonly maxRequestsInflight: number;
-};
+export type AccessConfig = ConfigOf<typeof ACCESS_SETTINGS>;
 
 const anyText = orEmpty(text);
 const httpsUrl = (value: unknown): string =>

@@ -1,20 +1,8 @@
 /** The settings of the audit log. Names and meanings are those of a Kubernetes API server's flags; its files have limits unless others are set. */
 
-import { byDefault, orEmpty, path, whole } from './setting-readers.ts';
+import { byDefault, type ConfigOf, orEmpty, path, whole } from './setting-readers.ts';
 
-export type AuditConfig = {
-  /** Files are empty when there are none. */
-  readonly auditPolicyFile: string;
-  /** `-` for standard output. */
-  readonly auditLogPath: string;
-  /** Days; 0 for ever. */
-  readonly auditLogMaxage: number;
-  /** 0 for any number. */
-  readonly auditLogMaxbackup: number;
-  /** MiB. */
-  readonly auditLogMaxsize: number;
-  readonly auditWebhookConfigFile: string;
-};
+export type AuditConfig = ConfigOf<typeof AUDIT_SETTINGS>;
 
 const COUNT_MAX = 1_000_000;
 

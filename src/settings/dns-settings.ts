@@ -12,17 +12,10 @@ import {
   text,
 } from './setting-readers.ts';
 
-export type DnsConfig = {
-  /** `node`: this node's resolver. Otherwise the name servers of pods; none: the host's. */
-  readonly clusterDns: 'node' | readonly string[];
-  readonly clusterDomain: string;
-  readonly resolvConf: string;
-};
-
 /** The limit of resolv.conf(5). */
 const NAMESERVERS_MAX = 3;
 
-function readClusterDns(value: unknown): DnsConfig['clusterDns'] {
+function readClusterDns(value: unknown): 'node' | string[] {
   if (value === 'node') return value;
   try {
     return value === 'none' ? [] : atLeastOne(list(NAMESERVERS_MAX, ipAddress))(value);
@@ -38,6 +31,7 @@ function readDomain(value: unknown): string {
 
 /** By their YAML keys, as in SETTINGS. */
 export const DNS_SETTINGS = {
+  /** An empty list: the host's name servers. */
   clusterDns: {
     describe:
       'name servers of pods. node: the built-in resolver; IP addresses: a cluster DNS that you run; none: those of the host',

@@ -2,28 +2,6 @@
 
 import { byDefault, duration, oneOf, onOrOff, path, whole } from './setting-readers.ts';
 
-export type ImageConfig = {
-  readonly imagesDir: string;
-  readonly imagePullFallback: 'local' | 'never';
-  readonly peerImages: 'on' | 'off';
-  /** 1: serialized. */
-  readonly imagePullsMax: number;
-  /** The node's own credentials for registries. */
-  readonly registryConfig: string;
-  /** The path of `registries.yaml`, which may be absent. */
-  readonly privateRegistry: string;
-  /**
-   * Usage of the images' disk, in percent, at which garbage collection starts, and at which it
-   * stops.
-   */
-  readonly imageGcHighThresholdPercent: number;
-  readonly imageGcLowThresholdPercent: number;
-  /** How long an unused image is kept; 0s: without limit, if there is room. */
-  readonly imageMaximumGcAge: string;
-  /** How long an exited container is kept for its logs; 0s: as long as its pod. */
-  readonly deadContainerMaximumAge: string;
-};
-
 const PULLS_MAX = 64;
 
 /** By their YAML keys, as in SETTINGS. */
@@ -80,6 +58,7 @@ export const IMAGE_SETTINGS = {
     ...byDefault('/root/.docker/config.json'),
     read: path,
   },
+  /** The file may be absent. */
   privateRegistry: {
     describe:
       "mirrors, credentials and TLS settings of registries, in the format of k3s's registries.yaml; read at every pull",

@@ -2,12 +2,6 @@
 
 import { byDefault, onOrOff, path } from './setting-readers.ts';
 
-export type IngressConfig = {
-  readonly ingress: 'on' | 'off';
-  /** A file's path, or `off`; empty: in the data directory. */
-  readonly ingressAccessLog: string;
-};
-
 export const INGRESS_SETTINGS = {
   ingress: {
     describe:
@@ -15,6 +9,7 @@ export const INGRESS_SETTINGS = {
     ...byDefault('on'),
     read: onOrOff,
   },
+  /** Empty: in the data directory. */
   ingressAccessLog: {
     describe:
       'file that gets a line of JSON for each Ingress or Gateway request through this node, or off',

@@ -3,15 +3,6 @@
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { byDefault, duration, expected, whole } from './setting-readers.ts';
 
-export type KubeletConfig = {
-  /** 0: the kubelet API is not served. */
-  readonly kubeletPort: number;
-  /** 0: no Leases are written while this node leads. */
-  readonly nodeLeaseDurationSeconds: number;
-  /** A duration. `0s`: a shutdown of the machine does not wait for pods. */
-  readonly shutdownGracePeriod: string;
-};
-
 /** Less leaves no time for a grace period; after 30 min systemd powers off by force. */
 const SHUTDOWN_MS = { min: 10_000, max: 25 * 60_000 };
 

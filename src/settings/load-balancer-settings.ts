@@ -3,12 +3,6 @@
 import { parseSpan, SPAN_FORMS } from '../lib/address-span.ts';
 import { byDefault, expected, list, onOrOff, text } from './setting-readers.ts';
 
-export type LoadBalancerConfig = {
-  readonly loadBalancer: 'on' | 'off';
-  /** The addresses of the AddressPool `default`; empty: that pool is left as it is. */
-  readonly loadBalancerAddresses: readonly string[];
-};
-
 /** As `maxItems` in the definition of AddressPool. */
 const SPANS_MAX = 64;
 
@@ -22,6 +16,7 @@ export const LOAD_BALANCER_SETTINGS = {
     ...byDefault('on'),
     read: onOrOff,
   },
+  /** Empty: the AddressPool is left as it is. */
   loadBalancerAddresses: {
     describe:
       'unused addresses of the local network for LoadBalancer Services, separated by commas: 192.168.1.240-192.168.1.250 or CIDR blocks; written to the AddressPool "default" at each start',

@@ -3,12 +3,8 @@
 import { join, resolve } from 'node:path';
 import { orEmpty, path } from './setting-readers.ts';
 
-export type PluginConfig = {
-  /** Empty: the default of `kubeletDirOf`. */
-  readonly kubeletDir: string;
-};
-
 export const PLUGIN_SETTINGS = {
+  /** Empty: the default of `kubeletDirOf`. */
   kubeletDir: {
     describe:
       "directory for the sockets and mounts of CSI drivers and device plugins, like the kubelet's root-dir",
@@ -22,7 +18,7 @@ export const PLUGIN_SETTINGS = {
 export function kubeletDirOf({
   kubeletDir,
   dataDir,
-}: PluginConfig & { readonly dataDir: string }): string {
+}: Readonly<Record<'kubeletDir' | 'dataDir', string>>): string {
   if (kubeletDir !== '') return resolve(kubeletDir);
   return resolve(dataDir) === '/var/lib/skein' ? '/var/lib/kubelet' : join(dataDir, 'kubelet');
 }

@@ -12,25 +12,6 @@ import {
 import { parseQuantity } from '../resources/common/quantity.ts';
 import { byDefault, duration, expected, list, path, text, whole } from './setting-readers.ts';
 
-export type ResourceConfig = {
-  /** The parent of the pods' cgroups. */
-  readonly cgroupRoot: string;
-  /** Items like memory=200Mi. */
-  readonly kubeReserved: readonly string[];
-  readonly systemReserved: readonly string[];
-  /** Most processes of one pod; 0: no limit. */
-  readonly podPidsLimit: number;
-  /** Items like memory.available<100Mi. */
-  readonly evictionHard: readonly string[];
-  readonly evictionSoft: readonly string[];
-  /** Items like memory.available=1m30s, one for each soft threshold. */
-  readonly evictionSoftGracePeriod: readonly string[];
-  readonly evictionMinimumReclaim: readonly string[];
-  readonly evictionPressureTransitionPeriod: string;
-  /** Seconds. */
-  readonly evictionMaxPodGracePeriod: number;
-};
-
 const RESERVABLE = ['cpu', 'memory', 'ephemeral-storage', 'pid'];
 const THRESHOLDS_MAX = SIGNALS.length;
 const PIDS_MAX = 4_194_304;

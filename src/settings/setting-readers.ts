@@ -9,6 +9,11 @@ import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { cidrContains, familyOf, unmappedIp } from '../lib/ip.ts';
 import { booleanOf } from '../lib/read-yaml.ts';
 
+/** The values that a table of settings yields, by their keys. */
+export type ConfigOf<Table extends Record<string, { read(value: unknown): unknown }>> = {
+  readonly [Key in keyof Table]: Readonly<ReturnType<Table[Key]['read']>>;
+};
+
 /** The default of a setting, which the help shows as it is. */
 export const byDefault = (value: string | number | boolean | readonly string[]) => ({
   shownDefault: String(value) || 'none',
@@ -43,8 +48,8 @@ const reachable = (value: unknown): string =>
     ? expected('an address that other nodes can reach')
     : ipAddress(value);
 /** One address, or one of each family. */
-export const reachableAddresses = (value: unknown): string[] => {
-  const addresses = atLeastOne(list(2, reachable))(value);
+export const reachableAddresses = (value: unknown): [string, ...string[]] => {
+  const addresses = atLeastOne(list(2, reachable))(value) as [string, ...string[]];
   const isOneEach = new Set(addresses.map(familyOf)).size === addresses.length;
   return isOneEach ? addresses : expected('at most one IPv4 and one IPv6 address');
 };
@@ -56,9 +61,9 @@ export const whole =
     return fits ? number : expected(`a whole number from ${min} to ${max}`);
   };
 export const oneOf =
-  (...choices: readonly string[]) =>
-  (value: unknown): string =>
-    choices.includes(text(value)) ? text(value) : expected(`one of ${choices.join(', ')}`);
+  <T extends string>(...choices: readonly T[]) =>
+  (value: unknown): T =>
+    choices.find((choice) => choice === text(value)) ?? expected(`one of ${choices.join(', ')}`);
 export const duration = (value: unknown): string =>
   readDuration(text(value)) === undefined ? expected('a duration like 5m or 1m30s') : text(value);
 /** Also the words of YAML 1.1: yes, no, on and off. */

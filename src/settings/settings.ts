@@ -6,20 +6,21 @@
 import { hostname } from 'node:os';
 import { ADMISSION_PLUGINS } from '../api/admission/plugin-names.ts';
 import type { LogLevel } from '../lib/logger.ts';
-import { ACCESS_SETTINGS, type AccessConfig } from './access-settings.ts';
-import { AUDIT_SETTINGS, type AuditConfig } from './audit-settings.ts';
+import { ACCESS_SETTINGS } from './access-settings.ts';
+import { AUDIT_SETTINGS } from './audit-settings.ts';
 import { cidrList } from './cluster-cidrs.ts';
 import { defaultAdvertiseAddress } from './default-address.ts';
-import { DNS_SETTINGS, type DnsConfig } from './dns-settings.ts';
-import { IMAGE_SETTINGS, type ImageConfig } from './image-settings.ts';
-import { INGRESS_SETTINGS, type IngressConfig } from './ingress-settings.ts';
-import { KUBELET_SETTINGS, type KubeletConfig } from './kubelet-settings.ts';
-import { LOAD_BALANCER_SETTINGS, type LoadBalancerConfig } from './load-balancer-settings.ts';
-import { PLUGIN_SETTINGS, type PluginConfig } from './plugin-settings.ts';
-import { RESOURCE_SETTINGS, type ResourceConfig } from './resource-settings.ts';
+import { DNS_SETTINGS } from './dns-settings.ts';
+import { IMAGE_SETTINGS } from './image-settings.ts';
+import { INGRESS_SETTINGS } from './ingress-settings.ts';
+import { KUBELET_SETTINGS } from './kubelet-settings.ts';
+import { LOAD_BALANCER_SETTINGS } from './load-balancer-settings.ts';
+import { PLUGIN_SETTINGS } from './plugin-settings.ts';
+import { RESOURCE_SETTINGS } from './resource-settings.ts';
 import {
   atLeastOne,
   byDefault,
+  type ConfigOf,
   expected,
   ipAddress,
   isNodeName,
@@ -35,83 +36,10 @@ import {
   trueOrFalse,
   whole,
 } from './setting-readers.ts';
-import { SITE_SETTINGS, type SiteConfig } from './site-settings.ts';
-import { SNAPSHOT_SETTINGS, type SnapshotConfig } from './snapshot-settings.ts';
+import { SITE_SETTINGS } from './site-settings.ts';
+import { SNAPSHOT_SETTINGS } from './snapshot-settings.ts';
 
-/** Settings that are defined in separate files. */
-type PartsConfig = AccessConfig &
-  AuditConfig &
-  DnsConfig &
-  ImageConfig &
-  IngressConfig &
-  KubeletConfig &
-  LoadBalancerConfig &
-  PluginConfig &
-  ResourceConfig &
-  SnapshotConfig &
-  SiteConfig;
-
-export type NodeConfig = PartsConfig & {
-  readonly dataDir: string;
-  readonly nodeName: string;
-  /** Addresses under which other nodes and clients reach this one; at most one of each family. */
-  readonly advertiseAddress: readonly [string, ...string[]];
-  /** Undefined: every address of the families in use. */
-  readonly bindAddress: string | undefined;
-  readonly apiPort: number;
-  readonly meshPort: number;
-  readonly fleetPort: number;
-  /** Multiaddrs of members, in addition to known ones. */
-  readonly peers: readonly string[];
-  /** Whether to use local discovery when too few members are reachable. */
-  readonly localDiscovery: 'fallback' | 'off';
-  readonly dockerSocket: string;
-  readonly cniBinDirs: readonly string[];
-  readonly cniConfDir: string;
-  /** The ranges of a new cluster, with commas; `cidrsOf` returns the lists. */
-  readonly clusterCidr: string;
-  readonly serviceCidr: string;
-  /** Whether a new cluster encrypts its Secrets at rest. */
-  readonly secretsEncryption: boolean;
-  readonly podNetwork: 'vxlan' | 'auto';
-  readonly networkPolicy: boolean;
-  readonly podNetworkEncryption: 'off' | 'preferred' | 'required';
-  readonly podNetworkKeyHours: number;
-  readonly defaultTolerationSeconds: number;
-  /**
-   * Whether local volumes replace those of cloud provisioners in StorageClasses; the same on every
-   * node.
-   */
-  readonly cloudVolumes: 'local' | 'off';
-  /** Admission plugins to enable or disable, relative to the default ones. */
-  readonly enableAdmissionPlugins: readonly string[];
-  readonly disableAdmissionPlugins: readonly string[];
-  readonly votersMax: number;
-  readonly replicasMax: number;
-  readonly reads: 'quorum' | 'lease';
-  readonly link: 'normal' | 'metered';
-  /** Failure domain of the machine; empty: that of the Node's label. */
-  readonly zone: string;
-  /**
-   * Age of the events from which watches resume and earlier lists are served, if their size allows.
-   */
-  readonly historyMinutes: number;
-  readonly historyMib: number;
-  /** Size of all objects of the cluster, as text. */
-  readonly storeQuotaMib: number;
-  /** Free disk space below which new objects are refused; 0: no limit. */
-  readonly diskReserveMib: number;
-  /** Directory of static pods' manifests; empty: `manifests` in the data directory. */
-  readonly podManifestPath: string;
-  /** Rotation of each container's log. */
-  readonly containerLogMaxMib: number;
-  readonly containerLogMaxFiles: number;
-  /** Longest backoff (CrashLoopBackOff) before a container is restarted. */
-  readonly maxContainerRestartPeriodSeconds: number;
-  /** Has no effect, but for a warning. */
-  readonly warmUp: boolean;
-  readonly logLevel: LogLevel;
-};
+export type NodeConfig = ConfigOf<typeof SETTINGS>;
 
 export type SettingKey = keyof NodeConfig;
 
@@ -159,6 +87,7 @@ export const SETTINGS = {
     fallback: defaultAdvertiseAddress,
     read: reachableAddresses,
   },
+  /** Undefined: every address of the families in use. */
   bindAddress: {
     describe: 'address to listen on',
     shownDefault: '0.0.0.0, or :: (both families) on a node that uses IPv6',
@@ -180,6 +109,7 @@ export const SETTINGS = {
     ...byDefault(7945),
     read: whole(1, 65_535),
   },
+  /** As multiaddrs. */
   peers: {
     describe:
       'further addresses at which to look for members, separated by commas; one that answers is enough. Needed when all nodes changed their addresses at once and share no local network',
@@ -208,6 +138,7 @@ export const SETTINGS = {
     ...byDefault('/etc/cni/net.d'),
     read: path,
   },
+  /** With commas, as is `serviceCidr`; `cidrsOf` returns the lists. */
   clusterCidr: {
     describe:
       'address range of pods: IPv4, IPv6, or both separated by a comma, the primary first; fixed when the cluster is created',
@@ -296,6 +227,7 @@ export const SETTINGS = {
     ...byDefault('normal'),
     read: oneOf('normal', 'metered'),
   },
+  /** Empty: that of the Node's label. */
   zone: {
     describe:
       "rack, room or site of this node; voters are spread over zones. Stored as the Node's label topology.kubernetes.io/zone",
@@ -335,6 +267,7 @@ export const SETTINGS = {
     ...byDefault(5),
     read: whole(2, 100),
   },
+  /** Empty: `manifests` in the data directory. */
   podManifestPath: {
     describe: 'directory or file of static pods, which this node runs with or without a cluster',
     shownDefault: 'manifests in the data directory',
@@ -355,7 +288,7 @@ export const SETTINGS = {
   logLevel: {
     describe: 'lowest level of the messages that are logged',
     ...byDefault('info'),
-    read: oneOf('debug', 'info', 'warn', 'error'),
+    read: oneOf<LogLevel>('debug', 'info', 'warn', 'error'),
   },
   ...SITE_SETTINGS,
   ...SNAPSHOT_SETTINGS,
@@ -368,7 +301,7 @@ export const SETTINGS = {
   ...IMAGE_SETTINGS,
   ...ACCESS_SETTINGS,
   ...AUDIT_SETTINGS,
-} as const satisfies Record<SettingKey, Setting>;
+} as const satisfies Record<string, Setting>;
 
 export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
 

@@ -15,18 +15,6 @@ import {
   trueOrFalse,
 } from './setting-readers.ts';
 
-/** The first three hold for the whole cluster; undefined leaves the cluster's value as it is. */
-export type SiteConfig = {
-  readonly clusterName: string | undefined;
-  readonly tlsSan: readonly string[] | undefined;
-  /** Empty: none. */
-  readonly apiAddress: string | undefined;
-  readonly writeKubeconfig: boolean;
-  readonly manifestsDir: string;
-  readonly chartsDir: string;
-  readonly helmController: boolean;
-};
-
 const NAMES_MAX = 64;
 const DNS_CHARACTERS_MAX = 253;
 
@@ -47,11 +35,12 @@ function subjectName(value: unknown): string {
 
 function movingAddress(value: unknown): string {
   if (value === 'none') return '';
-  const [address = ''] = reachableAddresses([value]);
+  const [address] = reachableAddresses([value]);
   const isLoopback = cidrContains('127.0.0.0/8', address) || address === '::1';
   return isLoopback ? expected('an unused address of the local network') : address;
 }
 
+/** The first three hold for the whole cluster; undefined leaves the cluster's value as it is. */
 export const SITE_SETTINGS = {
   clusterName: {
     describe:
@@ -67,6 +56,7 @@ export const SITE_SETTINGS = {
     fallback: () => undefined,
     read: optional((value) => (value === 'none' ? [] : list(NAMES_MAX, subjectName)(value))),
   },
+  /** Empty: none. */
   apiAddress: {
     describe:
       'virtual IP of the API, or none: an unused address of the local network that moves to a healthy node and is written to kubeconfigs. Needs keepalived; setting it on one node sets it for all',

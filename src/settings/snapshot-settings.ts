@@ -3,14 +3,6 @@
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { byDefault, duration, expected, onOrOff, orEmpty, path, whole } from './setting-readers.ts';
 
-export type SnapshotConfig = {
-  readonly snapshots: 'on' | 'off';
-  readonly snapshotInterval: string;
-  readonly snapshotRetention: number;
-  /** Empty: in the data directory. */
-  readonly snapshotDir: string;
-};
-
 const INTERVAL_MS_MIN = 10_000;
 
 /** By their YAML keys, as in SETTINGS. */
@@ -33,6 +25,7 @@ export const SNAPSHOT_SETTINGS = {
     ...byDefault(5),
     read: whole(1, 1000),
   },
+  /** Empty: in the data directory. */
   snapshotDir: {
     describe: 'folder of the snapshots',
     shownDefault: 'snapshots in the data directory',
