@@ -50,6 +50,12 @@ export const oneOf =
     throw new InvalidArgumentError(`Expected ${choices.join(' or ')}.`);
   };
 
+/** `--output`, for a command that prints text or JSON. */
+export const outputOption = (): Option =>
+  new Option('-o, --output <format>', 'text or json')
+    .argParser(oneOf('text', 'json'))
+    .default('text');
+
 /** Adds a command for this machine's node, which it finds by its data directory. */
 export function localCommand(program: Command, usage: string, about: string): Command {
   const dataDir = new Option('--data-dir <path>', "the node's data directory [SKEIN_DATA_DIR]");

@@ -1,7 +1,7 @@
 /** Waits for the node that systemd starts, shows its progress, and says why it did not come up. */
 
 import { awaitProgress, type ProgressWait } from '../control/await-progress.ts';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { readControl } from '../control/client.ts';
 import { machineWorkMs, observeStart, type Progress } from '../control/start-progress.ts';
 import { abortableWait } from '../lib/async.ts';
 import { SkeinError } from '../lib/errors.ts';
@@ -53,7 +53,7 @@ export async function awaitService(wait: ServiceWait): Promise<void> {
 }
 
 function answers(dataDir: string): Promise<boolean> {
-  return callControl(controlSocketPath(dataDir), { method: 'GET', path: '/status' }).then(
+  return readControl(dataDir, '/status').then(
     () => true,
     () => false,
   );

@@ -4,13 +4,12 @@ import type { Command } from 'commander';
 import { controlSocketPath, streamControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { BackupSummary } from '../recovery/backup-file.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
 import { say, sayAside } from './output.ts';
 import { readSecret } from './read-secret.ts';
 import { addRestoreCommand } from './restore-command.ts';
 
-const outputFormat = oneOf('text', 'json');
 /**
  * Deadline for the first byte: the node waits for a leader, and derives a key from the passphrase.
  */
@@ -49,7 +48,7 @@ function addBackup(program: Command): void {
       '--local',
       "back up this node's copy, which may be stale; for a cluster without a quorum",
     )
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .addHelpText('after', '\nskein verify <file> checks a backup, skein restore <file> uses it.')
     .action(async (path: string, flags: BackupFlags) => {
       const { passBackup, refuseExisting, verifyBackup, writeBackupFile } = await import(

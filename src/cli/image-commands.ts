@@ -6,14 +6,12 @@
 import { createReadStream } from 'node:fs';
 import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { callControl, controlSocketPath, uploadControl } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl, uploadControl } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { RemovalOnNode } from '../node/agents/cluster-images.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import { describeImages, type ImagesReport, onlyPinned } from './describe-images.ts';
 import { say, sayAside } from './output.ts';
-
-const outputFormat = oneOf('text', 'json');
 
 /** Includes the time for nodes that do not answer. */
 const LIST_DEADLINE_MS = 20_000;
@@ -32,7 +30,7 @@ export function addImageCommands(program: Command): void {
     'list the images of all nodes, with their sizes and the nodes that have them',
   )
     .option('--pinned', 'only those from skein image load or a Bundle, which are never collected')
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .addHelpText(
       'after',
       '\nWith [name], only images whose name contains it are listed.\nA node fetches an image from another node when no registry provides it.',
@@ -73,11 +71,7 @@ export function addImageCommands(program: Command): void {
 
 /** The images of all nodes. */
 export const listImages = (dataDir: string): Promise<ImagesReport> =>
-  callControl<ImagesReport>(controlSocketPath(dataDir), {
-    method: 'GET',
-    path: '/images',
-    deadlineMs: LIST_DEADLINE_MS,
-  });
+  readControl(dataDir, '/images', LIST_DEADLINE_MS);
 
 async function load(path: string, { dataDir, allNodes = false }: Loading): Promise<void> {
   if (path !== '-') {

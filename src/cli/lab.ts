@@ -5,13 +5,12 @@ import type { Command } from 'commander';
 import { DISK_CONDITIONS, describeDisk, parseDiskCondition } from '../lab/disk-condition.ts';
 import type { HostFaults, LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { executable, oneOf, percent, seconds, wholeNumber } from './arguments.ts';
+import { executable, outputOption, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
 import { addHollowCommands } from './lab-hollow.ts';
 import { type UpFlags, upOptionsOf, withUpFlags } from './lab-up.ts';
 import { formatTable, printSecret, say, sayAside } from './output.ts';
 
-const outputFormat = oneOf('text', 'json');
 const LOG_LINES_SHOWN = 200;
 
 type Named = { readonly name: string };
@@ -71,7 +70,7 @@ function addLifeCommands(lab: Command): void {
     },
   );
   sub(lab, 'status', 'show what runs on each host, and its view of the cluster')
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .action(async ({ name, output }: Named & { output: string }) => {
       const status = await (await load()).labStatus(name);
       say(output === 'json' ? JSON.stringify(status, null, 2) : describeLab(status));

@@ -1,16 +1,12 @@
 /** For commands that print the states of objects from this node's replica. */
 
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { readControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { sayAside } from './output.ts';
 
 /** Says so on standard error, and resolves with true, if the node cannot know the present states. */
 export async function warnIfNotCurrent(dataDir: string): Promise<boolean> {
-  const request = { method: 'GET', path: '/status' } as const;
-  const { node, role, quorum } = await callControl<NodeStatusReport>(
-    controlSocketPath(dataDir),
-    request,
-  );
+  const { node, role, quorum } = await readControl<NodeStatusReport>(dataDir, '/status');
   if (role === 'worker')
     sayAside(`Unknown: the worker ${node} does not hold these objects; ask a replica`);
   else if (!quorum)

@@ -1,10 +1,10 @@
 /** `skein kubeconfig`, `doctor`, `manifests`, `uninstall`: setting a machine up, and clearing it. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { ManifestStatus } from '../resources/manifest.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { warnIfNotCurrent } from './last-known.ts';
 import { formatTable, printSecret, say, sayAside } from './output.ts';
@@ -32,14 +32,13 @@ export function addMachineCommands(program: Command): void {
       serverUrl,
     )
     .action(runKubeconfig);
-  const output = ['-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text'] as const;
   withSettings(
     program
       .command('doctor')
       .description(
         'check this machine and print a remedy for each problem; works before the first start and while the node runs',
       )
-      .option(...output),
+      .addOption(outputOption()),
   )
     .addHelpText('after', '\nExit code: 0 no errors (there may be warnings), 1 errors.')
     .action(runDoctor);
@@ -48,7 +47,7 @@ export function addMachineCommands(program: Command): void {
     'manifests',
     'show the state of each file in the manifests folders of all nodes',
   )
-    .option(...output)
+    .addOption(outputOption())
     .addHelpText(
       'after',
       '\nExit code: 1 if a file has failed, or if a worker or a node without a quorum lists files.',
@@ -109,8 +108,7 @@ async function runDoctor({ output, ...settings }: SettingFlags & OutputFlags): P
 }
 
 async function runManifests({ dataDir, output }: OutputFlags & { dataDir: string }): Promise<void> {
-  const request = { method: 'GET', path: '/manifests' } as const;
-  const manifests = await callControl<ManifestStatus[]>(controlSocketPath(dataDir), request);
+  const manifests = await readControl<ManifestStatus[]>(dataDir, '/manifests');
   const rows = manifests
     .sort((one, other) => (one.file < other.file ? -1 : 1))
     .map(({ file, state, objects, node, message }) => [file, state, objects.length, node, message]);

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { CidrSettings } from '../settings/cluster-cidrs.ts';
 import { localCommand } from './arguments.ts';
+import { say } from './output.ts';
 
 type AddOptions = Partial<CidrSettings> & { readonly dataDir: string };
 
@@ -44,7 +45,7 @@ async function addRange(cidr: string, { dataDir }: { readonly dataDir: string })
     body: { cidr },
     deadlineMs: DEADLINE_MS,
   });
-  process.stdout.write(`${cidr} is a pod range of the cluster (PodRange ${name})\n`);
+  say(`${cidr} is a pod range of the cluster (PodRange ${name})`);
 }
 
 async function addFamily({ dataDir, clusterCidr, serviceCidr }: AddOptions): Promise<void> {
@@ -60,5 +61,5 @@ async function addFamily({ dataDir, clusterCidr, serviceCidr }: AddOptions): Pro
     'Now restart Skein on every node, one at a time; containers keep running.',
     'Pods created after that have both families. Services keep theirs until you change ipFamilyPolicy.',
   ];
-  process.stdout.write(`${lines.join('\n')}\n`);
+  say(lines.join('\n'));
 }

@@ -6,16 +6,16 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ActorInfo } from '../actors/types.ts';
 import type { PathsReport } from '../contracts/paths.ts';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { Feature } from '../extension/feature.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
-import { localCommand, oneOf, seconds } from './arguments.ts';
+import { localCommand, outputOption, seconds } from './arguments.ts';
 import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
 import { describeActors, describeStatus } from './describe.ts';
 import { describePaths } from './describe-paths.ts';
 import { toJson } from './describe-why.ts';
-import { formatTable, printSecret, say } from './output.ts';
+import { formatTable, printSecret, say, sayAside } from './output.ts';
 import {
   isServiceDefault,
   PROGRAM,
@@ -26,8 +26,6 @@ import {
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 import { type CheckedStatus, faultsIn, outagesAmong } from './status-verdict.ts';
 import { askOverview, PROBING_DEADLINE_MS } from './why-commands.ts';
-
-const outputFormat = oneOf('text', 'json');
 
 /** Exit codes of `skein status`, for scripts and service managers. */
 const EXIT_UNWELL = 1;
@@ -77,7 +75,7 @@ async function run(
   }
   const { config, given, warnings } = await loadConfig(flags);
   if (asService) {
-    for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
+    for (const warning of warnings) sayAside(`warning: ${warning}`);
     const { runAsService } = await import('./run-service.ts');
     return runAsService(config, flags, token);
   }
@@ -161,14 +159,11 @@ type ResetFlags = { readonly yes: true; readonly keepPods?: boolean };
 
 type AtNode = { readonly dataDir: string; readonly output?: string };
 
-const ask = <T>(dataDir: string, path: string): Promise<T> =>
-  callControl<T>(controlSocketPath(dataDir), { method: 'GET', path });
-
 function addStatusCommands(program: Command): void {
   const about =
     'show the cluster as this node sees it: members, Raft leader and term, revision, health';
   withKubeconfig(localCommand(program, 'status', about))
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .option(
       '--check',
       `exit with ${EXIT_UNWELL} also for a lost voter, a failing node, an outage or a check that warns`,
@@ -189,9 +184,9 @@ function addStatusCommands(program: Command): void {
     'actors',
     "show this node's controllers and agents (actors): queue depth, rate, restarts, last failure",
   )
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .action(async ({ dataDir, output }: AtNode) => {
-      const tree = await ask<ActorInfo>(dataDir, '/actors');
+      const tree = await readControl<ActorInfo>(dataDir, '/actors');
       say(output === 'json' ? JSON.stringify(tree, null, 2) : describeActors(tree));
     });
 }
@@ -216,12 +211,14 @@ async function showStatus(flags: StatusFlags, command: Command) {
 async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<CheckedStatus> {
   const status = await (isRemote
     ? askApi<NodeStatusReport>(flags, 'status')
-    : ask<NodeStatusReport>(flags.dataDir, '/status'));
+    : readControl<NodeStatusReport>(flags.dataDir, '/status'));
   // Without a quorum the objects are stale, and the check fails anyway.
   if (!flags.check || !status.quorum) return status;
   const outages: string[] = [];
   try {
-    if (status.role === 'worker') return await askCheckOfWorker(flags.dataDir);
+    // A worker lacks most objects, so its replica counts the outages.
+    if (status.role === 'worker')
+      return await readControl(flags.dataDir, '/status/check', PROBING_DEADLINE_MS);
     const { problems, unobserved } = await askOverview({ ...flags, isRemote });
     outages.push(...outagesAmong(problems));
     // The overview has only what the user may get.
@@ -232,16 +229,6 @@ async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<Checked
   } catch (error) {
     return { ...status, outages: [...outages, `the outages are unknown: ${messageOf(error)}`] };
   }
-}
-
-/** A worker lacks most objects, so its replica counts the outages. */
-function askCheckOfWorker(dataDir: string): Promise<NodeStatusReport> {
-  const request = {
-    method: 'GET',
-    path: '/status/check',
-    deadlineMs: PROBING_DEADLINE_MS,
-  } as const;
-  return callControl(controlSocketPath(dataDir), request);
 }
 
 async function showPaths(flags: StatusFlags, isRemote: boolean): Promise<void> {
@@ -378,7 +365,7 @@ function addTokenCommands(program: Command): void {
     });
   localCommand(token, 'list', 'list the valid join tokens, without their secrets').action(
     async ({ dataDir }: AtNode) => {
-      const { tokens } = await ask<{
+      const { tokens } = await readControl<{
         tokens: { id: string; expiresAtMs: number; role?: string }[];
       }>(dataDir, '/tokens');
       const rows = tokens.map(({ id, expiresAtMs, role = 'any' }) => [

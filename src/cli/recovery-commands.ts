@@ -5,12 +5,10 @@ import { type Command, Option } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { RecoveryPlan } from '../recovery/recover.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, oneOf, outputOption } from './arguments.ts';
 import { verifyBackupFile } from './backup-commands.ts';
 import { describeDataDir, describePlan } from './describe-recovery.ts';
 import { printSecret, say, sayAside } from './output.ts';
-
-const outputFormat = oneOf('text', 'json');
 
 /** Adds the commands to `program`. */
 export function addRecoveryCommands(program: Command): void {
@@ -25,7 +23,7 @@ function addVerify(program: Command): void {
     .description(
       "check a stopped node's Raft log and snapshot, or a backup file; changes nothing, and reports the contents, incomplete writes (harmless) and damage, with a remedy",
     )
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .addHelpText('after', '\nExit code: 0 intact, 1 damaged.')
     .action(async (path: string, { output }: { output: string }) => {
       const entry = await stat(path).catch((cause: unknown) => {
@@ -71,7 +69,7 @@ function addRecover(program: Command): void {
       '--no-return',
       'of two machines: never let the other one return by itself, because it is stolen or compromised',
     )
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .action(recover);
 }
 

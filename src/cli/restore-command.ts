@@ -5,7 +5,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { Restored } from '../recovery/restore.ts';
 import { SETTING_KEYS } from '../settings/settings.ts';
-import { oneOf } from './arguments.ts';
+import { outputOption } from './arguments.ts';
 import { describeDoubt } from './describe-recovery.ts';
 import { say } from './output.ts';
 import { readSecret } from './read-secret.ts';
@@ -52,7 +52,7 @@ export function addRestoreCommand(program: Command): void {
       '--secrets-key-file <path>',
       'the old cluster key (skein secrets key), when the keys are not taken from the backup',
     )
-    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text');
+    .addOption(outputOption());
   setAction(withSettings(command), () => {
     throw new SkeinError('config-invalid', 'name a backup file');
   });

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import type { NodeStatusReport, RotationStatus } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { localCommand, seconds } from './arguments.ts';
@@ -96,10 +96,7 @@ async function settled(first: RotationStatus, flags: Flags): Promise<RotationSta
     if (line !== told) sayAside(line);
     told = line;
     await pause(LOOK_MS);
-    const report = await callControl<NodeStatusReport>(controlSocketPath(flags.dataDir), {
-      method: 'GET',
-      path: '/status',
-    });
+    const report = await readControl<NodeStatusReport>(flags.dataDir, '/status');
     status = report.rotation ?? status;
   }
   return status;

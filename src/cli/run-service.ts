@@ -14,7 +14,7 @@ import { withSettingsSaved } from '../settings/config-file.ts';
 import { DEFAULT_CONFIG_FILE } from '../settings/find-config-file.ts';
 import { type NodeConfig, SETTING_KEYS, variableOf } from '../settings/settings.ts';
 import { awaitService, type Invocation } from './await-service.ts';
-import { sayAside } from './output.ts';
+import { say, sayAside } from './output.ts';
 import { JOIN_TOKEN_FILE, PROGRAM, serviceUnit } from './service-unit.ts';
 import type { SettingFlags } from './settings-flags.ts';
 import { welcome } from './welcome.ts';
@@ -42,7 +42,7 @@ export async function runAsService(
 ): Promise<void> {
   refuseUnsuited(flags);
   for (const { what, remedy } of await findLeftovers(config))
-    process.stderr.write(`warning: ${what}; ${remedy}\n`);
+    sayAside(`warning: ${what}; ${remedy}`);
   await ensureUnit();
   const servicePid = Number(await property('MainPID'));
   const pid = await nodeProcess(config.dataDir);
@@ -66,7 +66,7 @@ export async function runAsService(
     }
   }
   if (token !== undefined && isMember) {
-    process.stderr.write('This machine is a member of a cluster already: the token is not used.\n');
+    sayAside('This machine is a member of a cluster already: the token is not used.');
   }
   try {
     if (isChanged) await saveSettings(after);
@@ -79,9 +79,7 @@ export async function runAsService(
   }
   // Not earlier: after a reboot, a machine that has not joined would make a cluster of its own.
   await systemctl('enable', UNIT);
-  process.stdout.write(
-    `The node runs as ${UNIT}, also after a reboot. Its settings: ${DEFAULT_CONFIG_FILE}\n`,
-  );
+  say(`The node runs as ${UNIT}, also after a reboot. Its settings: ${DEFAULT_CONFIG_FILE}`);
   await welcome(config);
 }
 

@@ -2,14 +2,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import type { SecretsStatus } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { localCommand, oneOf, seconds } from './arguments.ts';
+import { localCommand, outputOption, seconds } from './arguments.ts';
 import { describeSecrets } from './describe.ts';
 import { printSecret, say, sayAside } from './output.ts';
-
-const outputFormat = oneOf('text', 'json');
 
 /** A change waits for a quorum, and a status for nodes that do not answer. */
 const DEADLINE_MS = 20_000;
@@ -37,7 +35,7 @@ export function addSecretsCommands(program: Command): void {
     'status',
     'show what is encrypted with which key, and which nodes still have older data',
   )
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .action(async ({ dataDir, output }: Reading) => show(await read(dataDir), output));
   addChangeAction(
     localCommand(
@@ -78,11 +76,7 @@ export function addSecretsCommands(program: Command): void {
 }
 
 const read = (dataDir: string): Promise<SecretsStatus> =>
-  callControl(controlSocketPath(dataDir), {
-    method: 'GET',
-    path: '/secrets',
-    deadlineMs: DEADLINE_MS,
-  });
+  readControl(dataDir, '/secrets', DEADLINE_MS);
 
 function show(status: SecretsStatus, output: string): void {
   say(output === 'json' ? JSON.stringify(status, null, 2) : describeSecrets(status));
@@ -97,7 +91,7 @@ function addChangeAction(command: Command, action: string): Command {
       seconds,
       TIMEOUT_SECONDS,
     )
-    .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .addOption(outputOption())
     .action(async ({ dataDir, output, wait, timeout, kinds }: Changing) => {
       let status = await callControl<SecretsStatus>(controlSocketPath(dataDir), {
         method: 'POST',

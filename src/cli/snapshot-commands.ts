@@ -2,9 +2,9 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
 import { formatTable, say, sayAside } from './output.ts';
 import { loadConfig } from './settings-flags.ts';
@@ -20,7 +20,7 @@ export function addSnapshotCommands(program: Command): void {
     'snapshots [folder]',
     "list and verify this node's snapshots of the cluster's state, also while the node is stopped",
   )
-    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .addOption(outputOption())
     .action(async (folder: string | undefined, flags: Flags) => list(folder, flags));
   const snapshot = program
     .command('snapshot')
@@ -36,9 +36,7 @@ export function addSnapshotCommands(program: Command): void {
 /** A running node knows its flags. For a stopped one there are only the file and the environment. */
 async function directoryOf(dataDir: string): Promise<string> {
   try {
-    const request = { method: 'GET', path: '/snapshots' } as const;
-    return (await callControl<{ directory: string }>(controlSocketPath(dataDir), request))
-      .directory;
+    return (await readControl<{ directory: string }>(dataDir, '/snapshots')).directory;
   } catch {
     const { dataPaths } = await import('../data-directory/data-dir.ts');
     return (await loadConfig({ dataDir })).config.snapshotDir || dataPaths(dataDir).snapshots;

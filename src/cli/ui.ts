@@ -8,11 +8,11 @@ import { text } from 'node:stream/consumers';
 import { parse } from 'yaml';
 import type { LoginCode } from '../contracts/console-session.ts';
 import { isSiteServer } from '../contracts/site-access.ts';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { readControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { type AccessFlags, mayUseSocket, runKubectl } from './cluster-access.ts';
-import { printSecret } from './output.ts';
+import { printSecret, say, sayAside } from './output.ts';
 
 export type UiFlags = AccessFlags & {
   readonly open: boolean;
@@ -38,12 +38,11 @@ const decoded = (data = ''): string => Buffer.from(data, 'base64').toString();
 
 /** Prints the link on standard output, and what to expect on standard error. */
 export async function runUi(flags: UiFlags): Promise<void> {
-  const socket = controlSocketPath(flags.dataDir);
   const isLocal = !flags.kubeconfig && !flags.context && mayUseSocket(flags.dataDir);
-  const { server, authority, askForCode } = await (isLocal ? ofNode(socket) : ofKubectl(flags));
+  const { server, authority, askForCode } = await (isLocal ? ofNode : ofKubectl)(flags);
   if (flags.ca) {
     if (authority === '') throw new SkeinError('config-invalid', 'the kubeconfig names no CA');
-    return void process.stdout.write(`${authority.trim()}\n`);
+    return say(authority.trim());
   }
   if (isSiteServer(server)) {
     const remedy = "log in with the hub's context, and open the site on the page Fleet";
@@ -66,13 +65,10 @@ To trust all nodes, import the output of "skein ui --ca" into a browser profile 
 }
 
 /** The node itself, not `--api-address`: that may be gone with the quorum. */
-async function ofNode(socket: string): Promise<Access> {
-  const status = await callControl<NodeStatusReport>(socket, { method: 'GET', path: '/status' });
+async function ofNode({ dataDir }: UiFlags): Promise<Access> {
+  const status = await readControl<NodeStatusReport>(dataDir, '/status');
   const server = status.apiAddress;
-  const { kubeconfig } = await callControl<{ kubeconfig: string }>(socket, {
-    method: 'GET',
-    path: '/kubeconfig',
-  });
+  const { kubeconfig } = await readControl<{ kubeconfig: string }>(dataDir, '/kubeconfig');
   const { clusters, users } = parse(kubeconfig) as Kubeconfig;
   const authority = decoded(clusters?.[0]?.cluster['certificate-authority-data']);
   const askForCode = async () => {
@@ -116,8 +112,6 @@ function maybeOpenBrowser(url: string): void {
   const program = BROWSER || (hasDesktop ? 'xdg-open' : undefined);
   if (program === undefined) return;
   const child = spawn(program, [url], { detached: true, stdio: 'ignore' });
-  child.on('error', () =>
-    process.stderr.write(`${program} did not start; open the link by hand\n`),
-  );
+  child.on('error', () => sayAside(`${program} did not start; open the link by hand`));
   child.unref();
 }

@@ -1,14 +1,14 @@
 /** `skein volume deleted` and `undelete`. They quote the reports of nodes, which may be untrusted. */
 
 import type { Command } from 'commander';
-import { callControl, controlSocketPath } from '../control/client.ts';
+import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type {
   DeletedVolume,
   UndeleteOutcome,
   UndeleteRequest,
 } from '../resources/storage/deleted-volumes.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { escapeControls, toJson } from './describe-why.ts';
 import { formatTable, say } from './output.ts';
@@ -28,7 +28,7 @@ const DEADLINE_MS = 400_000;
 /** Adds the commands to `skein volume`. */
 export function addUndeleteCommands(volume: Command): void {
   localCommand(volume, 'deleted', 'list the deleted volumes whose data is still kept')
-    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .addOption(outputOption())
     .action(list);
   localCommand(volume, 'undelete', 'bring a deleted local or replicated volume back as a claim')
     .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
@@ -39,11 +39,7 @@ export function addUndeleteCommands(volume: Command): void {
 }
 
 async function list({ dataDir, output }: ListFlags): Promise<void> {
-  const request = { method: 'GET', path: '/volumes/deleted' } as const;
-  const answer = await callControl<{ volumes: DeletedVolume[] }>(
-    controlSocketPath(dataDir),
-    request,
-  );
+  const answer = await readControl<{ volumes: DeletedVolume[] }>(dataDir, '/volumes/deleted');
   if (output === 'json') return say(toJson(answer));
   const rows = answer.volumes.map(({ name, claim, storage, storageClass, nodes, ...times }) => {
     const when = [times.createdAt || '-', times.deletedAt, times.keptUntil || 'no limit'].map(

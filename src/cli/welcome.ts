@@ -2,7 +2,12 @@
 
 import { readlink } from 'node:fs/promises';
 import { awaitProgress, type Patience } from '../control/await-progress.ts';
-import { callControl, controlSocketPath, DEFAULT_DATA_DIR } from '../control/client.ts';
+import {
+  callControl,
+  controlSocketPath,
+  DEFAULT_DATA_DIR,
+  readControl,
+} from '../control/client.ts';
 import { observeStart } from '../control/start-progress.ts';
 import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport } from '../control/types.ts';
@@ -83,11 +88,10 @@ const isReady = ({ quorum, members, node }: NodeStatusReport): boolean =>
   quorum && members.some((member) => member.node === node && member.ready === 'True');
 
 async function waitUntilReady(dataDir: string, pid: number): Promise<NodeStatusReport> {
-  const request = { method: 'GET', path: '/status', deadlineMs: CALL_DEADLINE_MS } as const;
   const observeNode = observeStart(dataDir, pid);
   let status: NodeStatusReport | undefined;
   const observe = async () => {
-    status = await callControl<NodeStatusReport>(controlSocketPath(dataDir), request);
+    status = await readControl<NodeStatusReport>(dataDir, '/status', CALL_DEADLINE_MS);
     if (isReady(status)) return 'done';
     const progress = await observeNode();
     return progress ? { ...progress, step: 'waiting for the node to become Ready' } : 'ended';

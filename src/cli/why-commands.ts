@@ -5,7 +5,7 @@ import type { Explanation, Overview } from '../contracts/diagnostics.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { ConnectionAnswer } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import {
   type AccessFlags,
   askApi,
@@ -15,6 +15,7 @@ import {
   withKubeconfig,
 } from './cluster-access.ts';
 import { describeExplanation, describeProblems, toJson } from './describe-why.ts';
+import { say, sayAside } from './output.ts';
 
 type Flags = AccessFlags & {
   readonly namespace?: string;
@@ -76,7 +77,7 @@ export function addWhyCommands(program: Command): void {
     .argument('[kind]', 'a kind, <kind>/<name>, or leader; without it, all problems are listed')
     .argument('[name]', "the object's name")
     .option('-n, --namespace <name>', `the namespace of the object ${NAMESPACE_DEFAULT}`)
-    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .addOption(outputOption())
     // Options after `connection` are that command's.
     .enablePositionalOptions()
     .addHelpText('after', EXAMPLES)
@@ -92,7 +93,7 @@ export function addWhyCommands(program: Command): void {
     .argument('<pod>', 'the pod that connects: [namespace/]name')
     .argument('<target>', '<pod, Service or address>:<port>[/tcp, /udp or /sctp]')
     .option('-n, --namespace <name>', `the namespace of the pod ${NAMESPACE_DEFAULT}`)
-    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .addOption(outputOption())
     .addHelpText('after', CONNECTION_EXAMPLES)
     .action(async (pod: string, to: string, _flags, command: Command) =>
       explainConnection(pod, to, await askingOf(command)),
@@ -113,7 +114,7 @@ async function askingOf(command: Command): Promise<Asking> {
   if (flags.site === undefined) return { ...flags, isRemote: usesKubeconfig(command) };
   // A remedy's command would act on the hub if it were run as it stands.
   if (flags.output === 'text') {
-    process.stderr.write(`Asking the site ${flags.site}. Commands below are meant for it.\n`);
+    sayAside(`Asking the site ${flags.site}. Commands below are meant for it.`);
   }
   return { ...flags, ...(await kubectlFlagsOf(command)), isRemote: true };
 }
@@ -141,7 +142,7 @@ async function listProblems(asking: Asking): Promise<void> {
   const { problems, problemCount, unobserved } = await askOverview(asking);
   const answer = { problems, problemCount, ...(unobserved && { unobserved }) };
   const text = describeProblems(answer, { isFiltered: asking.isRemote });
-  process.stdout.write(`${asking.output === 'json' ? toJson(answer) : text}\n`);
+  say(asking.output === 'json' ? toJson(answer) : text);
   if (problemCount > 0 || unobserved?.missedCount) process.exitCode = 1;
 }
 
@@ -152,9 +153,7 @@ async function explain(word: string, name: string | undefined, asking: Asking): 
         ...parseObject(word, name),
         namespace: await namespaceOf(asking),
       }));
-  process.stdout.write(
-    `${asking.output === 'json' ? toJson(answer) : describeExplanation(answer)}\n`,
-  );
+  say(asking.output === 'json' ? toJson(answer) : describeExplanation(answer));
   const isBeyondProbes = answer.severity === 'unknown' && NEVER_PROBED.includes(answer.reason);
   if (answer.severity !== 'ok' && !isBeyondProbes) process.exitCode = 1;
 }
@@ -163,7 +162,7 @@ async function explainConnection(pod: string, to: string, asking: Asking): Promi
   const from = pod.includes('/') ? pod : `${await namespaceOf(asking)}/${pod}`;
   const answer = await ask<ConnectionAnswer>(asking, 'connection', { from, to });
   const line = `${answer.allowed ? 'allowed' : 'refused'}: ${answer.reason}`;
-  process.stdout.write(`${asking.output === 'json' ? JSON.stringify(answer) : line}\n`);
+  say(asking.output === 'json' ? JSON.stringify(answer) : line);
   if (!answer.allowed) process.exitCode = 1;
 }
 

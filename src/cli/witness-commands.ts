@@ -7,7 +7,7 @@ import { type ControlRequest, callControl, controlSocketPath } from '../control/
 import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { WITNESS_DATA_DIR } from '../witness/service-paths.ts';
-import { localCommand, oneOf } from './arguments.ts';
+import { localCommand, outputOption } from './arguments.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable, say } from './output.ts';
 
@@ -30,7 +30,7 @@ export function addWitnessCommands(program: Command): void {
         `the witness' data directory [SKEIN_DATA_DIR] (default: ${WITNESS_DATA_DIR} for root, else ~/.local/state/skein-witness)`,
       );
   atWitness('list', 'on a witness: show its sites, the clusters that it serves')
-    .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
+    .addOption(outputOption())
     .addHelpText('after', '\nExit code: 1 if a site fails, or is not connected with all replicas.')
     .action(async ({ dataDir, output }: AtWitness & { readonly output: string }) => {
       const request = { method: 'GET', path: '/sites' } as const;

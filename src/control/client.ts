@@ -14,6 +14,7 @@ export const DEFAULT_DATA_DIR = '/var/lib/skein';
 
 /** Root also reads streams from a witness, which it does not trust. */
 const REFUSAL_BYTES_MAX = 64 * 1024;
+const DEADLINE_MS = 10_000;
 
 export const controlSocketPath = (dataDir: string): string => `${dataDir}/skein.sock`;
 
@@ -31,7 +32,7 @@ export type ControlRequest = {
  * error when it refuses.
  */
 export async function callControl<T>(socketPath: string, options: ControlRequest): Promise<T> {
-  const { method, path, body, deadlineMs = 10_000 } = options;
+  const { method, path, body, deadlineMs = DEADLINE_MS } = options;
   const signal = AbortSignal.timeout(deadlineMs);
   const text = body === undefined ? undefined : JSON.stringify(body);
   // Node.js adds no length to a DELETE.
@@ -42,9 +43,16 @@ export async function callControl<T>(socketPath: string, options: ControlRequest
       throw signal.aborted ? late(deadlineMs, cause) : unanswered(socketPath, cause);
     },
   );
-  const value = parse(answer.text);
-  if (answer.status < 300 && value !== undefined) return value as T;
-  throw refusal(answer.text);
+  return decode(answer);
+}
+
+/** As `callControl`, for a GET of the process that has the data directory. */
+export function readControl<T>(
+  dataDir: string,
+  path: string,
+  deadlineMs = DEADLINE_MS,
+): Promise<T> {
+  return callControl(controlSocketPath(dataDir), { method: 'GET', path, deadlineMs });
 }
 
 /** Rebuilds the process's error. */
@@ -65,7 +73,7 @@ export async function streamControl(
   socketPath: string,
   options: ControlRequest & { readonly signal?: AbortSignal | undefined },
 ): Promise<AsyncIterable<Buffer>> {
-  const { method, path, body, deadlineMs = 10_000, signal } = options;
+  const { method, path, body, deadlineMs = DEADLINE_MS, signal } = options;
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const headers = { 'content-type': 'application/json' };
   const call = http.request({ socketPath, method, path, headers, signal }, resolve);
@@ -104,30 +112,28 @@ export async function uploadControl<T>(
   });
   call.on('error', (cause) => reject(unanswered(socketPath, cause)));
   source.pipe(call);
-  const chunks: Buffer[] = [];
-  for await (const chunk of (await promise) as AsyncIterable<Buffer>) chunks.push(chunk);
-  const text = Buffer.concat(chunks).toString('utf8');
-  const value = parse(text);
-  if (((await promise).statusCode ?? 500) < 300 && value !== undefined) return value as T;
-  throw refusal(text);
+  return decode(await readAnswer(await promise));
 }
 
 type Answer = { readonly status: number; readonly text: string };
 
 function exchange(options: RequestOptions, body: string | undefined): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const call = http.request(options, (response) => {
-      const chunks: Buffer[] = [];
-      response.on('data', (chunk: Buffer) => chunks.push(chunk));
-      response.on('error', reject);
-      response.on('end', () => {
-        const text = Buffer.concat(chunks).toString('utf8');
-        resolve({ status: response.statusCode ?? 500, text });
-      });
-    });
+    const call = http.request(options, (response) => readAnswer(response).then(resolve, reject));
     call.on('error', reject);
     call.end(body);
   });
+}
+
+async function readAnswer(response: IncomingMessage): Promise<Answer> {
+  const text = Buffer.concat(await response.toArray()).toString('utf8');
+  return { status: response.statusCode ?? 500, text };
+}
+
+function decode<T>({ status, text }: Answer): T {
+  const value = parse(text);
+  if (status < 300 && value !== undefined) return value as T;
+  throw refusal(text);
 }
 
 function parse(text: string): unknown {

@@ -3,6 +3,7 @@
  * change.
  */
 
+import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { listenAddress } from '../settings/own-addresses.ts';
@@ -29,10 +30,7 @@ async function checkPort(config: NodeConfig, key: 'apiPort' | 'meshPort'): Promi
   const port = config[key];
   const server = createServer();
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ host, port, exclusive: true }, resolve);
-    });
+    await once(server.listen({ host, port, exclusive: true }), 'listening');
   } catch (cause) {
     throw new SkeinError('config-invalid', explain(cause, { flag: flagOf(key), host, port }), {
       cause,

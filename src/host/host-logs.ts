@@ -37,12 +37,8 @@ async function namesIn(directory: string): Promise<string[]> {
 }
 
 async function readPart(path: string, offset: number): Promise<Uint8Array> {
-  const file = await open(path, 'r');
-  try {
-    const part = Buffer.alloc(PART_BYTES);
-    const { bytesRead } = await file.read(part, 0, PART_BYTES, offset);
-    return part.subarray(0, bytesRead);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'r');
+  const part = Buffer.alloc(PART_BYTES);
+  const { bytesRead } = await file.read(part, 0, PART_BYTES, offset);
+  return part.subarray(0, bytesRead);
 }

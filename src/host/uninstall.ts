@@ -1,7 +1,7 @@
 /** `skein uninstall`: leaves the cluster, stops the node and resets the machine. Safe to repeat. */
 
 import { readdir } from 'node:fs/promises';
-import { callControl } from '../control/client.ts';
+import { callControl, readControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { dataPaths, type NodeFile, readNodeFile } from '../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -84,8 +84,7 @@ async function observeCluster(
   const replicas = file.members.filter(({ peer }) => peer !== file.peer).map(({ node }) => node);
   if (file.role === 'worker') return { role: 'worker', replicas };
   if (replicas.length > 0) return { role: 'replica', replicas };
-  const request = { method: 'GET', path: '/status' } as const;
-  const workers = await callControl<NodeStatusReport>(dataPaths(dataDir).socket, request).then(
+  const workers = await readControl<NodeStatusReport>(dataDir, '/status').then(
     ({ members }) => members.flatMap(({ node, role }) => (role.endsWith('worker') ? node : [])),
     () => workersOnDisk().catch(() => undefined),
   );
@@ -136,8 +135,7 @@ async function consequencesOf(
 
 /** Undefined also for a node that does not answer: it cannot leave either, or is of release 0.3.0. */
 async function volumesAtRisk(dataDir: string): Promise<string | undefined> {
-  const request = { method: 'GET', path: '/leave', deadlineMs: LEAVE_DEADLINE_MS } as const;
-  const asked = callControl<{ risk?: string }>(dataPaths(dataDir).socket, request);
+  const asked = readControl<{ risk?: string }>(dataDir, '/leave', LEAVE_DEADLINE_MS);
   return (await asked.catch(() => undefined))?.risk;
 }
 

@@ -46,6 +46,7 @@ import {
 import { WITNESSES_PREFIX } from '../membership/witness-records.ts';
 import { WORKERS_PREFIX } from '../membership/worker-records.ts';
 import { loadIdentity } from '../mesh/identity.ts';
+import type { Pod } from '../resources/generated/kinds.ts';
 import { ROTATION_KEY } from '../rotation/record.ts';
 import { apiEndpoint, meshAddresses } from '../settings/own-addresses.ts';
 import type { NodeConfig } from '../settings/settings.ts';
@@ -227,7 +228,7 @@ async function refuseFilled({ root }: DataPaths): Promise<void> {
  */
 async function keysFor(
   path: string,
-  { header, keys }: { readonly header: BackupHeader; readonly keys: Buffer | undefined },
+  { header, keys }: OpenBackup,
   { passphrase, misreadings = [], newAuthority = false, secretsKey }: RestoreOptions,
 ): Promise<{ readonly keys: BackupKeys; readonly kept: boolean }> {
   if (!keys && passphrase !== undefined) {
@@ -284,15 +285,6 @@ function recordOf(peer: string, config: RestoreOptions['config']): MemberRecord 
     api: apiEndpoint(config),
   };
 }
-
-type Pod = {
-  readonly metadata: {
-    readonly namespace?: string;
-    readonly name?: string;
-    readonly ownerReferences?: readonly { readonly controller?: boolean }[];
-  };
-  readonly spec?: { readonly nodeName?: string };
-};
 
 /** Returns the deletions of the old cluster's nodes and of the pods bound to them. */
 function omitOldNodes(state: StoreState, nodeName: string, { keepsPods = true }) {

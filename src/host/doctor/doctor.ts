@@ -2,7 +2,7 @@
 
 import { missingPrerequisites } from '../../../agents/node/common/replicated-prerequisites.ts';
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
-import { callControl } from '../../control/client.ts';
+import { readControl } from '../../control/client.ts';
 import { remedyLines, twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
@@ -66,7 +66,7 @@ async function checksFor(
   given: ReadonlySet<string>,
 ): Promise<Record<string, () => Promise<Finding[]>>> {
   const paths = dataPaths(config.dataDir);
-  const ask = <T>(path: string) => callControl<T>(paths.socket, { method: 'GET', path });
+  const ask = <T>(path: string) => readControl<T>(config.dataDir, path);
   const status = await ask<NodeStatusReport>('/status').catch(() => undefined);
   const cluster = await readNodeFile(paths.cluster).catch(() => undefined);
   const ranges = cluster ?? (await rangesOfNewCluster(config, given));

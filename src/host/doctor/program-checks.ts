@@ -33,10 +33,8 @@ export async function checkPrograms(config: NodeConfig): Promise<Finding[]> {
   const required = await missingPrerequisites(config);
   const findings = required.map(({ what, remedy }) => failure(`missing: ${what}`, remedy));
   for (const [program, use] of Object.entries(OPTIONAL_PROGRAMS)) {
-    let path: string;
-    try {
-      path = findProgram({ program, package: program });
-    } catch {
+    const path = pathOf(program);
+    if (path === undefined) {
       const detail = `missing: the program "${program}", for ${use}`;
       findings.push(warning(detail, `apt-get install ${program}`));
       continue;
@@ -59,16 +57,18 @@ export function evaluateVolumeSupport(missing: readonly string[]): Finding[] {
   return orElse(findings, 'the programs and devices for replicated volumes are there');
 }
 
+function pathOf(program: string): string | undefined {
+  try {
+    return findProgram({ program, package: program });
+  } catch {
+    return undefined;
+  }
+}
+
 type WireguardParts = { readonly hasTools: boolean; readonly hasDevice: boolean };
 
 async function observeWireguard(): Promise<WireguardParts> {
-  const has = (program: string): boolean => {
-    try {
-      return Boolean(findProgram({ program, package: program }));
-    } catch {
-      return false;
-    }
-  };
+  const has = (program: string): boolean => pathOf(program) !== undefined;
   const inKernel = () =>
     runCommand('unshare', ['--net', 'ip', 'link', 'add', 'probe', 'type', 'wireguard']).then(
       () => true,

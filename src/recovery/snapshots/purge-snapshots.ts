@@ -64,7 +64,7 @@ async function revisionOf(path: string): Promise<number> {
   try {
     return (await readBackup(content, path)).header.revision;
   } catch (error) {
-    if (hasCode(error, 'data-damaged') || hasCode(error, 'version-unsupported')) return Infinity;
+    if (hasCode(error, 'data-damaged', 'version-unsupported')) return Infinity;
     throw error;
   } finally {
     content.destroy();
