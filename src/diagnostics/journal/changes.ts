@@ -3,7 +3,7 @@
 import { REVISION, REVISION_HISTORY } from '../../../agents/cluster/common/revisions.ts';
 import type { Deployment, Node, Pod, ReplicaSet } from '../../../agents/common/kinds.ts';
 import type { KindMap } from '../../client/types.ts';
-import { findCondition } from '../../resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../resources/common/conditions.ts';
 
 type Autoscaler = KindMap['HorizontalPodAutoscaler'];
 
@@ -61,9 +61,7 @@ export function isRolledOut(set: KindMap['StatefulSet'] | KindMap['DaemonSet']):
 /** The pod's node evicted it: under pressure, or for a critical pod. */
 export function podChange(pod: Pod, previous: Pod): string | undefined {
   const target = findCondition(pod, 'DisruptionTarget');
-  if (target?.status !== 'True' || findCondition(previous, 'DisruptionTarget')?.status === 'True') {
-    return undefined;
-  }
+  if (target?.status !== 'True' || isConditionTrue(previous, 'DisruptionTarget')) return undefined;
   const { metadata, spec } = pod;
   return `${metadata.name} was evicted from ${spec.nodeName}: ${target.message ?? target.reason}`;
 }

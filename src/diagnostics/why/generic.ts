@@ -98,6 +98,7 @@ function isBad({ type, status }: Condition): boolean {
   return status === 'False' ? GOOD_IF_TRUE.test(type) : status === 'True' && BAD_IF_TRUE.test(type);
 }
 
-function conditionsOf(object: KubeObject): Condition[] {
+/** The conditions of an object of any kind. */
+export function conditionsOf(object: KubeObject): Condition[] {
   return conditionsIn((object as { status?: unknown }).status);
 }

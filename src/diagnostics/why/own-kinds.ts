@@ -7,7 +7,6 @@ import { kubectl } from './common/commands.ts';
 import {
   type Condition,
   conditionEvidence,
-  conditionsIn,
   diagnose,
   type Finding,
   fine,
@@ -17,7 +16,7 @@ import {
 import type { Explainer } from './common/explainer.ts';
 import { eventEvidence, eventsOf, warningsOf } from './common/lookups.ts';
 import { countOf, refOf, titleOf } from './common/refs.ts';
-import { genericExplainer } from './generic.ts';
+import { conditionsOf, genericExplainer } from './generic.ts';
 
 const EVENTS_MAX = 5;
 /** No controller writes conditions on these. */
@@ -86,9 +85,6 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
     });
   },
 };
-
-const conditionsOf = (object: KubeObject): Condition[] =>
-  conditionsIn((object as { status?: unknown }).status);
 
 const isUnhealthy = ({ type, status }: Condition): boolean =>
   type === 'Healthy' && status === 'False';

@@ -1,7 +1,7 @@
 /** The history of a workload and the patches that restore it, as in `kubectl rollout undo`. */
 
 import type { KubeObject } from '../../api/types.ts';
-import { type Fields, valueAt, without } from '../common/values.ts';
+import { type Fields, LAST_APPLIED, valueAt, without } from '../common/values.ts';
 
 type Revision = {
   readonly number: number;
@@ -19,7 +19,7 @@ const OWN_ANNOTATIONS = [
   'deployment.kubernetes.io/desired-replicas',
   'deployment.kubernetes.io/max-replicas',
   'deprecated.deployment.rollback.to',
-  'kubectl.kubernetes.io/last-applied-configuration',
+  LAST_APPLIED,
 ];
 
 /** The revisions among ReplicaSets or ControllerRevisions that `workload` controls, newest first. */

@@ -4,7 +4,7 @@ import type { ObjectRef } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import type { HorizontalPodAutoscaler as Autoscaler } from '../../../resources/generated/kinds.ts';
-import { kubectl, patching, shell } from '../common/commands.ts';
+import { kubectl, kubectlIn, patching } from '../common/commands.ts';
 import {
   type Condition,
   causedBy,
@@ -118,7 +118,7 @@ function* withoutMetrics(autoscaler: Autoscaler, active: Condition, world: World
   const remedy = active.reason?.endsWith('ResourceMetric')
     ? {
         text: 'Check that the pods are measured',
-        command: shell('kubectl', '-n', `${target.namespace}`, 'top', 'pods'),
+        command: kubectlIn(target.namespace, 'top', 'pods'),
       }
     : {
         text: 'Check that a metrics adapter serves the metric',

@@ -21,6 +21,11 @@ export function kubectl(verb: string, object: ObjectRef, ...rest: readonly strin
   return shell('kubectl', ...scope, ...verb.split(' '), `${kind}/${object.name}`, ...rest);
 }
 
+/** A kubectl command without an existing object, in a namespace. */
+export function kubectlIn(namespace: string | undefined, ...words: readonly string[]): string {
+  return shell('kubectl', '-n', namespace ?? 'default', ...words);
+}
+
 /** `kubectl patch`. A strategic patch merges lists by key; custom resources take none. */
 export function kubectlPatch(
   object: ObjectRef,

@@ -47,3 +47,8 @@ export function listOf(names: readonly string[]): string {
 export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
+
+/** `2026-11-20 20:20 UTC`. */
+export function timeText(time: Date | number): string {
+  return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}

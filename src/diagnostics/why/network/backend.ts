@@ -4,7 +4,7 @@ import { isManaged } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import type { ObjectKey } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
-import { kubectl, shell } from '../common/commands.ts';
+import { kubectl, kubectlIn } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding, isFault } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readableNames } from '../common/lookups.ts';
@@ -36,7 +36,7 @@ export function* evaluateBackend(
   if (service === 'hidden') return undefined;
   if (service === 'missing') {
     const names = yield* readableNames(world, 'Service', namespace);
-    const command = shell('kubectl', '-n', namespace, 'get', 'services');
+    const command = kubectlIn(namespace, 'get', 'services');
     return {
       severity: 'error',
       reason: 'ServiceNotFound',

@@ -11,11 +11,11 @@ import { decodeBase64Text } from '../../../lib/decode-text.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Secret } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import { shell } from '../common/commands.ts';
+import { kubectlIn } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding, fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readable } from '../common/lookups.ts';
-import { refOf, titleOf } from '../common/refs.ts';
+import { refOf, timeText, titleOf } from '../common/refs.ts';
 import { genericExplainer } from '../generic.ts';
 import { evaluateRefusal } from './refusals.ts';
 
@@ -133,7 +133,7 @@ export function evaluatePresented(
   return {
     severity: 'error',
     reason: 'CertificateExpired',
-    cause: `${effect}: clients get one that expired on ${format(validToDate)}`,
+    cause: `${effect}: clients get one that expired on ${timeText(validToDate)}`,
     remedies: [{ text: 'Ask someone who may write its Secret to replace it' }],
   };
 }
@@ -157,15 +157,15 @@ function evaluateValidity(secret: Secret, { nowMs }: World): Finding {
     return {
       ...failing,
       reason: 'CertificateExpired',
-      cause: `${subject} expired on ${format(to)}`,
+      cause: `${subject} expired on ${timeText(to)}`,
     };
   if (nowMs < from.getTime())
     return {
       ...failing,
       reason: 'CertificateNotYetValid',
-      cause: `${subject} is not valid before ${format(from)}`,
+      cause: `${subject} is not valid before ${timeText(from)}`,
     };
-  return fine('CertificateValid', `${subject} is valid until ${format(to)}`);
+  return fine('CertificateValid', `${subject} is valid until ${timeText(to)}`);
 }
 
 function leafOf({ data }: Secret): X509Certificate | undefined {
@@ -202,20 +202,8 @@ function replacement(key: ObjectKey): Remedy {
 }
 
 function createCommand({ namespace = '', name }: ObjectKey): string {
-  return shell(
-    'kubectl',
-    '-n',
-    namespace,
-    'create',
-    'secret',
-    'tls',
-    name,
-    '--cert=tls.crt',
-    '--key=tls.key',
-  );
+  return kubectlIn(namespace, 'create', 'secret', 'tls', name, '--cert=tls.crt', '--key=tls.key');
 }
-
-const format = (date: Date): string => `${date.toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 
 function tlsIndex({ type }: Secret): string[] {
   return type === TLS ? [TLS] : [];

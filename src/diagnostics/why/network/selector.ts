@@ -4,7 +4,7 @@ import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
 import type { Pod, Service } from '../../../resources/generated/kinds.ts';
-import { kubectl, shell } from '../common/commands.ts';
+import { kubectl, kubectlIn } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { readable } from '../common/lookups.ts';
@@ -48,7 +48,7 @@ export function* evaluateSelector(service: Service, world: World): Steps<Finding
   const isExposed = service.spec.type === 'NodePort' || service.spec.type === 'LoadBalancer';
   const severity = isExposed && !isNew(world, service) ? 'error' : 'warning';
   if (!meant) {
-    const command = shell('kubectl', '-n', namespace, 'get', 'pods', '--show-labels');
+    const command = kubectlIn(namespace, 'get', 'pods', '--show-labels');
     const remedies = [
       { text: 'Start its pods in this namespace, or correct the selector', command },
     ];

@@ -5,13 +5,13 @@ import type { ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
 import type { Container, Volume } from '../../../resources/generated/kinds.ts';
-import { kubectlPatch } from '../common/commands.ts';
+import { kubectlIn, kubectlPatch } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { readableNames } from '../common/lookups.ts';
 import { listOf, refTo } from '../common/refs.ts';
 import type { ContainerCase, PodCase } from './pod-case.ts';
-import { changeContainer, changeSpec, kubectlIn } from './remedies.ts';
+import { changeContainer, changeSpec } from './remedies.ts';
 
 type Reference = {
   readonly kind: 'ConfigMap' | 'Secret';

@@ -5,10 +5,11 @@ import { isRegistryUnreachable } from '../../../../agents/node/pods/runtime/dock
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
 import { parseImageName } from '../../../resources/core/pod/image-name.ts';
+import { kubectlIn } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import { lookUp } from '../common/lookups.ts';
 import { type ContainerCase, excerpt, lastEvent } from './pod-case.ts';
-import { changeContainer, changeSpec, kubectlIn } from './remedies.ts';
+import { changeContainer, changeSpec } from './remedies.ts';
 
 /** Registries and Docker report the cause of a failed pull only as text. */
 const NO_ANSWER =

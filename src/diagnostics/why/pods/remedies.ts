@@ -1,7 +1,7 @@
 /** Remedies that change a pod's spec where the user has written it. */
 
 import type { ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
-import { kubectl, kubectlPatch, patching, shell } from '../common/commands.ts';
+import { kubectl, kubectlPatch, patching } from '../common/commands.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import type { ContainerCase, PodCase } from './pod-case.ts';
 
@@ -73,11 +73,6 @@ export function readLogs({ pod, spec, status }: ContainerCase): Remedy {
   const previous = status.state?.terminated || !status.lastState?.terminated ? [] : ['--previous'];
   const command = kubectl('logs', refOf(pod), '-c', spec.name, ...previous);
   return { text: 'Read its output', command };
-}
-
-/** A kubectl command without an existing object, in the pod's namespace. */
-export function kubectlIn(namespace: string | undefined, ...words: readonly string[]): string {
-  return shell('kubectl', '-n', namespace ?? 'default', ...words);
 }
 
 function replace(object: ObjectRef, patch: object): string {

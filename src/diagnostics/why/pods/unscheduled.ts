@@ -9,7 +9,7 @@ import { claimsOf } from '../../../resources/common/protection.ts';
 import { LACKS_ROOM } from '../cluster/bound-claim.ts';
 import { isOfCopies } from '../cluster/copies.ts';
 import { CLAIM_RECREATED } from '../cluster/kept-volumes.ts';
-import { patching } from '../common/commands.ts';
+import { kubectlIn, patching } from '../common/commands.ts';
 import {
   causedBy,
   type Finding,
@@ -24,7 +24,7 @@ import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { similarName } from './config.ts';
 import { describeObstacle } from './obstacles.ts';
 import type { PodCase } from './pod-case.ts';
-import { changeSpec, kubectlIn } from './remedies.ts';
+import { changeSpec } from './remedies.ts';
 import { evaluateNodes, storageOf, type Verdict } from './verdicts.ts';
 
 const DEFAULT_SCHEDULER = 'default-scheduler';

@@ -15,6 +15,7 @@ import { controllerOf } from '../../../../agents/common/owners.ts';
 import { TAINT_UNSCHEDULABLE } from '../../../../agents/common/taints.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { World } from '../common/explainer.ts';
+import { oncePerWorld } from '../common/lookups.ts';
 
 export type Refusal = { readonly filter: string; readonly reason: string };
 
@@ -26,15 +27,14 @@ const INTENT = new Set(['NodeAffinity', 'VolumeBinding']);
 const INTENT_WEIGHT = 100;
 
 /** Replicas get the same verdicts, which one question therefore computes once. */
-const shared = new WeakMap<World, Map<string, readonly Verdict[]>>();
+const shared = oncePerWorld(() => new Map<string, readonly Verdict[]>());
 
 /** The verdict of each node, the one that is closest to fitting first. */
 export function* evaluateNodes(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   const owner = controllerOf(info.pod);
   const isReplica = /^(Replica|Job)/.test(owner?.kind ?? '') && info.claims.length === 0;
   const key = isReplica && owner ? owner.uid : info.uid;
-  const known = shared.get(world) ?? new Map<string, readonly Verdict[]>();
-  shared.set(world, known);
+  const known = shared(world);
   const verdicts = known.get(key) ?? (yield* runFilters(info, world));
   // Only the last result is kept: replicas are neighbours, and a result has an entry for each node.
   known.clear();

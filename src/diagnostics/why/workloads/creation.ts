@@ -4,11 +4,11 @@ import type { ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { addQuantities, formatQuantity, quantityOf } from '../../../resources/common/quantity.ts';
 import type { PodSpec } from '../../../resources/generated/kinds.ts';
-import { patching, shell } from '../common/commands.ts';
+import { kubectlIn, patching, shell } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { refTo, titleOf } from '../common/refs.ts';
-import { changeTemplate, editCommand, kubectlIn } from '../pods/remedies.ts';
+import { changeTemplate, editCommand } from '../pods/remedies.ts';
 import { findTypo } from '../pods/units.ts';
 
 export type Refused = {

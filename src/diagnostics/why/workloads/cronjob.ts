@@ -3,12 +3,11 @@
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { parseSchedule } from '../../../resources/batch/schedule.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
-import { kubectl, patching } from '../common/commands.ts';
+import { kubectl, kubectlIn, patching } from '../common/commands.ts';
 import { causedBy, type Finding, isFault, unknown } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf, mayReadAll } from '../common/lookups.ts';
-import { refOf, titleOf } from '../common/refs.ts';
-import { kubectlIn } from '../pods/remedies.ts';
+import { refOf, timeText, titleOf } from '../common/refs.ts';
 import { suspended } from './job.ts';
 import { conditionOf, diagnoseWorkload, ownedOf } from './workload.ts';
 
@@ -104,8 +103,4 @@ function explainMissedRun(
     'Run it by hand',
     command,
   );
-}
-
-function timeText(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }

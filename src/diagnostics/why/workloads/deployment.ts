@@ -3,6 +3,7 @@
 import { findCurrent } from '../../../../agents/cluster/deployment/decide-deployment.ts';
 import { revisionOf } from '../../../../agents/cluster/deployment/metadata.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { Deployment, Pod } from '../../../resources/generated/kinds.ts';
 import { kubectl } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
@@ -19,7 +20,7 @@ export const deploymentExplainer: Explainer<Deployment> = {
     const isSettled = [replicas, readyReplicas, updatedReplicas].every(
       (count) => count === spec.replicas,
     );
-    return !isSettled || conditionOf(deployment, 'ReplicaFailure') !== undefined;
+    return !isSettled || isConditionTrue(deployment, 'ReplicaFailure');
   },
   *explain(deployment, world) {
     return diagnoseWorkload(deployment, yield* findCause(deployment, world), world);

@@ -3,6 +3,7 @@
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { BUNDLE_ANNOTATION, MANIFEST_ANNOTATION } from '../../../contracts/manifests.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching } from '../common/commands.ts';
 import type { Condition, Finding } from '../common/diagnosis.ts';
@@ -15,7 +16,8 @@ import { commonestCause, conditionOf, diagnoseWorkload, explainPods, ownedOf } f
 
 export const jobExplainer: Explainer<Job> = {
   // A CronJob reports for its Jobs, of which only the last counts.
-  mayHaveProblem: (job) => controllerOf(job)?.kind !== 'CronJob' && !conditionOf(job, 'Complete'),
+  mayHaveProblem: (job) =>
+    controllerOf(job)?.kind !== 'CronJob' && !isConditionTrue(job, 'Complete'),
   *explain(job, world) {
     return diagnoseWorkload(job, yield* findCause(job, world), world);
   },
@@ -32,7 +34,7 @@ function* findCause(job: Job, world: World): Steps<Finding> {
   const { parallelism = 1, completions, template, suspend } = job.spec;
   const { succeeded = 0, failed = 0, active = 0, ready = 0 } = job.status ?? {};
   const title = titleOf(job);
-  if (conditionOf(job, 'Complete')) {
+  if (isConditionTrue(job, 'Complete')) {
     return fine('Completed', `${title} is complete: ${countOf(succeeded, 'pod')} succeeded`);
   }
   const failure = conditionOf(job, 'Failed') ?? conditionOf(job, 'FailureTarget');
