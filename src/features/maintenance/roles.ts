@@ -19,6 +19,7 @@ export const ROLES = {
     update skein.io rebootpolicies/status
     list,watch,patch core nodes
     list,watch core pods
+    list,watch policy poddisruptionbudgets
     create core pods/eviction
     ${LEASE_RULES}
     ${EVENTS}`,

@@ -27,12 +27,14 @@ export type NodeFacts = {
   /** Ready, and with its pod network. */
   readonly isHealthy: boolean;
   readonly isCordoned: boolean;
-  /** Undefined if it has not answered, or has no policy. */
+  /** Undefined if it has not answered, or has neither a policy nor a note. */
   readonly report: RebootReport | undefined;
   readonly note: (RebootNote & { readonly ageMs: number }) | undefined;
   readonly result: (RebootResult & { readonly ageMs: number }) | undefined;
   /** Those that its drain waits for, as namespace/name. */
   readonly pods: readonly string[];
+  /** The PodDisruptionBudgets that keep any of those, as namespace/name. */
+  readonly budgets: readonly string[];
 };
 
 export type World = Situation & {

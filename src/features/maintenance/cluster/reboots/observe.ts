@@ -1,7 +1,7 @@
 /** Reads the facts for reboots from the informers. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
-import { leavesInDrain } from '../../../../../agents/cluster/common/drain.ts';
+import { blockingBudgets, leavesInDrain } from '../../../../../agents/cluster/common/drain.ts';
 import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
@@ -38,15 +38,17 @@ export function observe(
     const ageOf = (stamp: string) => Math.max(0, nowMs - sinceMs(node, stamp, nowMs));
     // The pods of the only node have nowhere to go. Its shutdown stops them in order.
     const isDrained = note?.phase === 'Draining' && nodes.length > 1;
+    const pods = isDrained ? podsToDrain(client, node) : [];
     return {
       name,
       policy: policy && policies.get(policy),
       isHealthy: isNodeReady(node) && !lacksPodNetwork(node),
       isCordoned: node.spec.unschedulable === true,
-      report: policy && reportOf(name),
+      report: (policy ?? note) && reportOf(name),
       note: note && { ...note, ageMs: ageOf(note.since) },
       result: result && { ...result, ageMs: ageOf(result.time) },
-      pods: isDrained ? podsToDrain(client, node).map(keyOf) : [],
+      pods: pods.map(keyOf),
+      budgets: blockingBudgets(client, pods).map(keyOf),
     };
   };
   return { world: { ...situation, nodes: nodes.map(factsOf) }, policies };

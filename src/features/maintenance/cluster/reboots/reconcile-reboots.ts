@@ -6,7 +6,7 @@ import { addNodeIndex } from '../../../../../agents/cluster/common/pod-index.ts'
 import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
-import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
+import { REBOOT_ANNOTATION, rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
 import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import { runReconciler } from '../../../../client/reconciler.ts';
@@ -83,8 +83,8 @@ async function advance(context: Context): Promise<number> {
   for (const [policy, facts] of policies) {
     await recordStanding(context, policy, decideStatus(facts, world, step));
   }
-  if (policies.size === 0) return Infinity;
   if (step?.node.note) return AGAIN_MS.active;
+  if (policies.size === 0) return Infinity;
   const isWaiting = world.nodes.some(({ report }) => report?.isRequired);
   return Math.min(askInMs, isWaiting ? AGAIN_MS.waiting : Infinity);
 }
@@ -103,6 +103,10 @@ async function perform(context: Context, node: Node, step: Step): Promise<void> 
       const note = JSON.stringify({ ...step.note, since: time });
       await patchNode(context, node, { note, result: null, spec: { unschedulable: true } });
       return recordEvent(context, node, ['Normal', step.note.phase, message]);
+    }
+    case 'uncordon': {
+      const note = JSON.stringify({ ...rebootNoteOf(node), wasCordoned: true });
+      return patchNode(context, node, { note, result: null, spec: { unschedulable: null } });
     }
     case 'end': {
       const {

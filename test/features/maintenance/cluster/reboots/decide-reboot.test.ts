@@ -42,7 +42,7 @@ const rebooted = (ageMs: number) =>
   ({ result: { reason: 'Rebooted', message: '', time: '', bootId: 'old', ageMs } }) as const;
 
 function worldOf({ a, b, ...rest }: Case, phase: Partial<NodeFacts> = {}): World {
-  const well = { policy: POLICY, isHealthy: true, isCordoned: false, pods: [] };
+  const well = { policy: POLICY, isHealthy: true, isCordoned: false, pods: [], budgets: [] };
   const node = { ...well, note: undefined, result: undefined };
   const nodes = [
     { name: 'a', ...node, report: ASKS, ...phase, ...a },
@@ -72,7 +72,7 @@ const CASES: Record<string, readonly [Case, idle: string, draining: string, rebo
     'Rebooting',
     'RebootFailed',
   ],
-  'it has no policy': [{ a: { policy: undefined } }, 'rest', CANCELLED, CANCELLED],
+  'it has no policy': [{ a: { policy: undefined } }, 'rest', CANCELLED, 'uncordon'],
   'the window is closed': [
     { a: { policy: { ...POLICY, closed: 'day' } } },
     'rest',
@@ -148,3 +148,22 @@ t.test('reboots: an order that is held back names the holder', async (t) => {
   const step = stepOf({ holds: [paused('b')] }, inPhase('Rebooting'));
   t.match(step, { kind: 'wait', message: /b is hit by NodeChaos other$/ });
 });
+
+t.test('reboots: without a policy the wait for an ordered reboot has an end', async (t) => {
+  const after = (ageMs: number, a: Partial<NodeFacts>) =>
+    outcomeOf({ a: { ...a, policy: undefined } }, inPhase('Rebooting', ageMs));
+  const down = { isHealthy: false, report: undefined };
+  t.equal(after(899_000, down), 'uncordon');
+  t.equal(after(900_000, down), 'RebootFailed');
+  t.equal(after(900_000, {}), CANCELLED);
+});
+
+t.test(
+  'reboots: a node that was uncordoned for want of a policy gets no further order',
+  async (t) => {
+    const note = { ...inPhase('Rebooting').note, wasCordoned: true };
+    t.equal(outcomeOf({ a: { policy: undefined } }, { note }), 'wait');
+    t.equal(outcomeOf({}, { note }), 'wait');
+    t.equal(outcomeOf({}, { note, isCordoned: true }), 'order');
+  },
+);
