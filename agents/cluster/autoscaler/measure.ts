@@ -13,6 +13,7 @@ import type {
   Pod,
 } from '../../common/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
+import { isPodActive } from '../common/pods.ts';
 
 /** Usage of a pod's containers by name, in thousandths of the resource's unit. */
 export type PodFigures = {
@@ -188,10 +189,8 @@ export function groupPods(
   const unready: Pod[] = [];
   const missing: Pod[] = [];
   for (const pod of pods) {
-    const phase = pod.status?.phase;
-    if (pod.metadata.deletionTimestamp !== undefined || phase === 'Failed' || phase === 'Succeeded')
-      continue;
-    if (phase !== 'Running') unready.push(pod);
+    if (!isPodActive(pod)) continue;
+    if (pod.status?.phase !== 'Running') unready.push(pod);
     else if (!hasMetric(pod)) missing.push(pod);
     else if (isTooEarly?.(pod)) unready.push(pod);
     else sampled.push(pod);

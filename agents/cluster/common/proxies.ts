@@ -11,6 +11,7 @@ import {
   parseReport,
 } from '../../common/routing/ingress-services.ts';
 import type { IngressService } from '../../common/routing/translation.ts';
+import { matchesLabels } from './selector-index.ts';
 
 /** A node that runs without `--ingress off`. */
 export type ProxyNode = ProxyReport & {
@@ -49,10 +50,7 @@ export function selectNodes(
   nodes: readonly ProxyNode[],
   { nodeSelector = {} }: IngressService,
 ): ProxyNode[] {
-  const wanted = Object.entries(nodeSelector);
-  return nodes.filter(
-    ({ isUp, labels }) => isUp && wanted.every(([key, value]) => labels[key] === value),
-  );
+  return nodes.filter(({ isUp, labels }) => isUp && matchesLabels(nodeSelector, labels));
 }
 
 const itemsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);

@@ -8,7 +8,7 @@ import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../../common/kinds.t
 import { admitsNode } from '../../common/node-selectors.ts';
 import { firstUntolerated } from '../../common/taints.ts';
 import { pastMs } from '../../common/times.ts';
-import { isPodReady, msUntilAvailable } from '../common/pods.ts';
+import { isPodActive, isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
 
@@ -84,7 +84,7 @@ function placementsOf({ daemonSet, nodes, pods }: DaemonInputs): NodePlacement[]
       shouldRun: fits && free(['NoSchedule', 'NoExecute']),
       mayStay: fits && free(['NoExecute']),
       pods: there,
-      running: there.filter(isRunning).sort((a, b) => createdMs(a) - createdMs(b)),
+      running: there.filter(isPodActive).sort((a, b) => createdMs(a) - createdMs(b)),
     };
   });
 }
@@ -98,7 +98,7 @@ function surplusPods(
   const staying = placement.pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   if (!placement.mayStay) return staying;
   const over = staying.filter(
-    (pod) => !isRunning(pod) && nowMs - pastMs(pod, createdMs(pod), nowMs) >= FAILED_REPLACED_MS,
+    (pod) => !isPodActive(pod) && nowMs - pastMs(pod, createdMs(pod), nowMs) >= FAILED_REPLACED_MS,
   );
   if (!surges) return [...over, ...placement.running.slice(1)];
   // With maxSurge, an old and a new pod may run side by side.
@@ -164,7 +164,7 @@ function describe(
     if (until.includes(0)) available++;
     waits.push(...until.filter((ms) => ms !== undefined && ms > 0).map(Number));
   }
-  const failed = placements.flatMap(({ pods }) => pods.filter((pod) => !isRunning(pod)));
+  const failed = placements.flatMap(({ pods }) => pods.filter((pod) => !isPodActive(pod)));
   waits.push(
     ...failed.map((pod) => pastMs(pod, createdMs(pod), nowMs) + FAILED_REPLACED_MS - nowMs),
   );
@@ -183,11 +183,6 @@ function describe(
     ...(available === wanted.length ? {} : { numberUnavailable: wanted.length - available }),
   };
   return { status, againMs: due.length === 0 ? undefined : Math.min(...due) };
-}
-
-function isRunning({ metadata, status }: Pod): boolean {
-  const over = status?.phase === 'Failed' || status?.phase === 'Succeeded';
-  return !over && metadata.deletionTimestamp === undefined;
 }
 
 function hashOf({ metadata }: Pod): string | undefined {

@@ -8,7 +8,7 @@ import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
+import { isEmptySelector, matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { Deployment, Pod, ReplicaSet } from '../../common/kinds.ts';
 import { byName, controllerOf, controllerReference, decideClaim } from '../../common/owners.ts';
 import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
@@ -91,7 +91,7 @@ class DeploymentController {
     const { client, clock, events } = this.#context;
     const deployment = client.informer('Deployment').get(parseKey(key));
     if (!deployment) return { kind: 'done' };
-    if (selectsEverything(deployment)) {
+    if (isEmptySelector(deployment.spec.selector)) {
       const text = 'This deployment is selecting all pods. A non-empty selector is required.';
       events.event(subjectOf(deployment), 'Warning', 'SelectingAll', text);
       return { kind: 'terminal', reason: text };
@@ -250,11 +250,6 @@ class DeploymentController {
 /** Thrown to repeat the step with another hash. */
 class CollisionError extends Error {
   override readonly name = 'CollisionError';
-}
-
-function selectsEverything(deployment: Deployment): boolean {
-  const { matchLabels = {}, matchExpressions = [] } = deployment.spec.selector;
-  return Object.keys(matchLabels).length === 0 && matchExpressions.length === 0;
 }
 
 function hasEnded(event: { readonly type: string; readonly object: Pod }): boolean {

@@ -16,6 +16,7 @@ import {
 import { validateLabelSelector } from '../common/selectors-validation.ts';
 import {
   validateChoice,
+  validateGrammar,
   validateName,
   validateOptionalChoice,
 } from '../common/values-validation.ts';
@@ -88,7 +89,7 @@ function annotationErrors(
   return annotations.flatMap(({ key = '', valueExpression = '' }, index) => {
     const at = `spec.auditAnnotations[${index}]`;
     const whole = `${policy}/${key}`;
-    const errors = labelKeyProblems(whole).map((why) => invalid(`${at}.key`, whole, why));
+    const errors = validateGrammar(whole, labelKeyProblems, `${at}.key`);
     if (keys.has(key)) errors.push(duplicate(`${at}.key`, key));
     keys.add(key);
     const place = `${at}.valueExpression`;

@@ -7,7 +7,7 @@ import { duplicate, invalid, notSupported, required } from '../common/field-erro
 import { dns1035LabelProblems, dnsSubdomainProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateLabelSelector } from '../common/selectors-validation.ts';
-import { validateOptionalChoice } from '../common/values-validation.ts';
+import { validateGrammar, validateOptionalChoice } from '../common/values-validation.ts';
 import { validateWebhookClient } from '../common/webhook-client-validation.ts';
 import type {
   MutatingWebhook,
@@ -172,7 +172,7 @@ function reviewVersionErrors(versions: readonly string[] = [], at: string): Fiel
   const errors = versions.flatMap((version, index) =>
     isRepeated[index]
       ? [invalid(`${at}[${index}]`, version, 'duplicate version')]
-      : dns1035LabelProblems(version).map((why) => invalid(`${at}[${index}]`, version, why)),
+      : validateGrammar(version, dns1035LabelProblems, `${at}[${index}]`),
   );
   return versions.some((version) => REVIEW_VERSIONS.includes(version))
     ? errors

@@ -1,6 +1,8 @@
 /** Validation of `spec.conversion` of a CustomResourceDefinition. */
-import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+
+import { forbidden, invalid, required } from '../common/field-errors.ts';
 import { dns1035LabelProblems } from '../common/names-validation.ts';
+import { validateChoice, validateGrammar } from '../common/values-validation.ts';
 import { validateWebhookClient } from '../common/webhook-client-validation.ts';
 import type { CustomResourceConversion } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
@@ -19,11 +21,7 @@ export function conversionErrors(
 ): FieldError[] {
   if (conversion === undefined) return [];
   const { strategy, webhook } = conversion;
-  const errors: FieldError[] = [];
-  if (strategy === '') errors.push(required(`${path}.strategy`));
-  else if (!STRATEGIES.includes(strategy)) {
-    errors.push(notSupported(`${path}.strategy`, strategy, STRATEGIES));
-  }
+  const errors = validateChoice(strategy, STRATEGIES, `${path}.strategy`);
   const reviews = `${path}.conversionReviewVersions`;
   const { clientConfig, conversionReviewVersions = [] } = webhook ?? {};
   if (strategy !== 'Webhook') {
@@ -47,9 +45,7 @@ function reviewErrors(versions: readonly string[], path: string): FieldError[] {
       errors.push(invalid(`${path}[${index}]`, version, 'duplicate version'));
       return;
     }
-    for (const problem of dns1035LabelProblems(version)) {
-      errors.push(invalid(`${path}[${index}]`, version, problem));
-    }
+    errors.push(...validateGrammar(version, dns1035LabelProblems, `${path}[${index}]`));
   });
   if (!versions.some((version) => (REVIEW_VERSIONS as readonly string[]).includes(version))) {
     errors.push(

@@ -3,7 +3,7 @@
  * kind of the definitions themselves. Admission accepts their names and sets their first status.
  */
 import { PLAIN_TABLE } from '../common/columns.ts';
-import { declareKind, validatorsOf } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, validatorsOf } from '../common/declare-kind.ts';
 import type { CustomResourceDefinition } from '../generated/kinds.ts';
 import { completeDefinition } from './complete.ts';
 import { withCondition } from './names.ts';
@@ -26,6 +26,7 @@ const RULES = {
 
 /** The declaration of CustomResourceDefinition. */
 export const customResourceDefinitionKind = declareKind<CustomResourceDefinition>({
+  ...PLAIN,
   group: 'apiextensions.k8s.io',
   version: 'v1',
   kind: 'CustomResourceDefinition',
@@ -36,8 +37,6 @@ export const customResourceDefinitionKind = declareKind<CustomResourceDefinition
   // v1beta1 does not require the annotation api-approved.kubernetes.io.
   served: [{ ...definitionV1beta1, validators: validatorsOf(RULES) }],
   hasStatus: true,
-  subresources: [],
-  createOnUpdate: false,
   updatesNeedVersion: true,
   countsGeneration: true,
   defaults: (definition) => {

@@ -4,6 +4,7 @@
  * `preserveUnknownFields: false`.
  */
 
+import { withoutUndefined } from '../common/declare-kind.ts';
 import { sameJson } from '../common/equality.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type {
@@ -78,7 +79,7 @@ function today(spec: OlderSpec): CustomResourceDefinitionSpec {
     ...kept,
     ...(conversion === undefined ? {} : { conversion: conversionToday(conversion) }),
     versions: versions.map((version) => {
-      const all = { ...defined(common), ...version };
+      const all = { ...withoutUndefined(common), ...version };
       const columns = all.additionalPrinterColumns?.map(({ JSONPath, ...column }) => {
         return { ...column, jsonPath: JSONPath ?? '' };
       });
@@ -92,7 +93,7 @@ function conversionToday(conversion: OlderConversion): CustomResourceConversion 
   const { strategy = '', webhookClientConfig, conversionReviewVersions = [] } = conversion;
   if (strategy !== 'Webhook' && webhookClientConfig === undefined) return { strategy };
   const clientConfig = webhookClientConfig;
-  const webhook = { ...defined({ clientConfig }), conversionReviewVersions };
+  const webhook = { ...withoutUndefined({ clientConfig }), conversionReviewVersions };
   return { strategy, webhook };
 }
 
@@ -107,7 +108,7 @@ function then(spec: CustomResourceDefinitionSpec): OlderSpec {
     },
   );
   const { clientConfig, conversionReviewVersions } = conversion?.webhook ?? {};
-  const older = defined({
+  const older = withoutUndefined({
     strategy: conversion?.strategy,
     webhookClientConfig: clientConfig,
     conversionReviewVersions,
@@ -118,17 +119,11 @@ function then(spec: CustomResourceDefinitionSpec): OlderSpec {
     ...rest,
     ...(versions[0] === undefined ? {} : { version: versions[0].name }),
     ...common,
-    ...defined({ validation: schema }),
+    ...withoutUndefined({ validation: schema }),
     versions: [...own],
     ...(conversion === undefined ? {} : { conversion: older }),
     preserveUnknownFields,
   };
-}
-
-/** The members that are not undefined. */
-function defined<T extends object>(members: T): T {
-  const entries = Object.entries(members).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries) as T;
 }
 
 const PARTS = ['schema', 'subresources', 'additionalPrinterColumns', 'selectableFields'] as const;

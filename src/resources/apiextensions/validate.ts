@@ -2,9 +2,11 @@
  * Validation of CustomResourceDefinitions, with upstream's messages and order: names, versions,
  * schemas, subresources, columns, conversion.
  */
+
 import { sameMeaning } from '../common/equality.ts';
-import { invalid, notSupported, required } from '../common/field-errors.ts';
+import { immutable, invalid, required } from '../common/field-errors.ts';
 import { dns1035LabelProblems, dnsSubdomainProblems } from '../common/names-validation.ts';
+import { validateChoice } from '../common/values-validation.ts';
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionNames,
@@ -19,7 +21,6 @@ import { splitShared } from './v1beta1.ts';
 import { partsErrors } from './versions.ts';
 
 const WARNING_LENGTH_MAX = 256;
-const IMMUTABLE = 'field is immutable';
 const APPROVAL = 'api-approved.kubernetes.io';
 
 /** Validates a definition, except for its metadata. */
@@ -35,11 +36,7 @@ export function validateDefinition(definition: CustomResourceDefinition): FieldE
     );
   }
   errors.push(...groupErrors(spec.group));
-  const scopes = ['Cluster', 'Namespaced'];
-  if (spec.scope === '') errors.push(required('spec.scope'));
-  else if (!scopes.includes(spec.scope)) {
-    errors.push(notSupported('spec.scope', spec.scope, scopes));
-  }
+  errors.push(...validateChoice(spec.scope, ['Cluster', 'Namespaced'], 'spec.scope'));
   const { shared, own } = splitShared(spec.versions);
   errors.push(...versionsErrors(spec, own));
   for (const name of ['plural', 'singular', 'kind', 'listKind'] as const) {
@@ -70,7 +67,7 @@ export function validateDefinitionUpdate(
 ): FieldError[] {
   const errors: FieldError[] = [];
   const fixed = (field: string, value: string, before: string) => {
-    if (value !== before) errors.push(invalid(field, value, IMMUTABLE));
+    if (value !== before) errors.push(immutable(field, value));
   };
   if (isEstablished(old)) {
     fixed('spec.scope', spec.scope, old.spec.scope);

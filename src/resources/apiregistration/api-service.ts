@@ -10,7 +10,7 @@ import {
   portNumberProblems,
 } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateOptionalName } from '../common/values-validation.ts';
+import { validateGrammar, validateOptionalName } from '../common/values-validation.ts';
 import type { APIService, APIServiceSpec } from '../generated/kinds.ts';
 import { METADATA_PARTS } from '../object-meta.ts';
 import type { FieldError } from '../types.ts';
@@ -105,7 +105,7 @@ function validateApiService({ metadata, spec }: APIService): FieldError[] {
   }
   errors.push(
     ...validateOptionalName(group, dnsSubdomainProblems, 'spec.group'),
-    ...dns1035LabelProblems(version).map((why) => invalid('spec.version', version, why)),
+    ...validateGrammar(version, dns1035LabelProblems, 'spec.version'),
   );
   if (groupPriorityMinimum <= 0 || groupPriorityMinimum > GROUP_PRIORITY_MAX) {
     const why = `must be positive and less than ${GROUP_PRIORITY_MAX}`;

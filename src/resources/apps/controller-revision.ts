@@ -3,22 +3,20 @@
  * immutable.
  */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind } from '../common/declare-kind.ts';
-import { sameMeaning } from '../common/equality.ts';
-import { invalid, required } from '../common/field-errors.ts';
+import { declareKind, PLAIN } from '../common/declare-kind.ts';
+import { required } from '../common/field-errors.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateNonNegative } from '../common/values-validation.ts';
+import { validateNonNegative, validateUnchanged } from '../common/values-validation.ts';
 import type { ControllerRevision } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 
 /** The declaration of ControllerRevision. */
 export const controllerRevisionKind = declareKind<ControllerRevision>({
+  ...PLAIN,
   group: 'apps',
   version: 'v1',
   kind: 'ControllerRevision',
   plural: 'controllerrevisions',
-  shortNames: [],
-  categories: [],
   namespaced: true,
   schema: 'io.k8s.api.apps.v1.ControllerRevision',
   served: (['v1beta2', 'v1beta1'] as const).map((version) =>
@@ -27,17 +25,11 @@ export const controllerRevisionKind = declareKind<ControllerRevision>({
       lifetime: ['v1.9', 'v1.16'],
     }),
   ),
-  hasStatus: false,
-  subresources: [],
-  createOnUpdate: false,
-  nameRule: 'dns-subdomain',
-  countsGeneration: false,
   validate: ({ data, revision }) => [
     ...validateNonNegative(revision, 'revision'),
     ...dataErrors(data),
   ],
-  validateUpdate: ({ data }, old) =>
-    sameMeaning(data, old.data) ? [] : [invalid('data', data ?? null, 'field is immutable')],
+  validateUpdate: ({ data }, old) => validateUnchanged(data ?? null, old.data, 'data'),
   columns: [
     NAME_COLUMN,
     column('Controller', 'Whose revision it is.'),

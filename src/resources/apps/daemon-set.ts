@@ -10,13 +10,17 @@ import {
   templateCells,
   wideColumn,
 } from '../common/columns.ts';
-import { declareKind, specAndStatus, takeAnnotation } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, specAndStatus, takeAnnotation } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { invalid, notSupported, required } from '../common/field-errors.ts';
 import { isZeroShare, validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { parseInt64 } from '../common/int64.ts';
 import { formatLabelSelector, formatLabels } from '../common/labels.ts';
-import { validateCollisionCount, validateNonNegative } from '../common/values-validation.ts';
+import {
+  validateCollisionCount,
+  validateNonNegative,
+  validateUnchanged,
+} from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
 import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
 import {
@@ -33,7 +37,6 @@ import type {
 } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
-import { validateSelectorUnchanged } from './workloads-validation.ts';
 
 /**
  * Counts the changes of a DaemonSet's template; older versions show it as
@@ -61,6 +64,7 @@ const lifecycle = specAndStatus<DaemonSet>(() => ({
 
 /** The declaration of DaemonSet. */
 export const daemonSetKind = declareKind<DaemonSet>({
+  ...PLAIN,
   group: 'apps',
   version: 'v1',
   kind: 'DaemonSet',
@@ -81,8 +85,6 @@ export const daemonSetKind = declareKind<DaemonSet>({
     legacyVersion<DaemonSet>('DaemonSet', 'apps', 'v1beta2', { since: 'v1.9' }),
   ],
   ...lifecycle,
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (daemonSet) => {
     const spec = daemonSet.spec ?? {};
     daemonSet.spec = spec;
@@ -105,8 +107,8 @@ export const daemonSetKind = declareKind<DaemonSet>({
     setTemplateGeneration(daemonSet, templateGeneration(old)),
   validate: validateDaemonSet,
   warnings: ({ spec }) => podWarnings(spec.template, 'spec.template'),
-  validateUpdate: (daemonSet, old) =>
-    validateSelectorUnchanged(daemonSet.spec.selector, old.spec.selector),
+  validateUpdate: ({ spec }, old) =>
+    validateUnchanged(spec.selector, old.spec.selector, 'spec.selector'),
   validateStatusUpdate: ({ status }, old) => validateDaemonSetStatus(status, old.status),
   columns: [
     NAME_COLUMN,

@@ -9,22 +9,21 @@ import {
   templateCells,
   wideColumn,
 } from '../common/columns.ts';
-import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, replicaScale, specAndStatus } from '../common/declare-kind.ts';
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import { isZeroShare, validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { formatLabelSelector } from '../common/labels.ts';
-import { validateCollisionCount, validateNonNegative } from '../common/values-validation.ts';
+import {
+  validateCollisionCount,
+  validateNonNegative,
+  validateUnchanged,
+} from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
 import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
 import type { Deployment, DeploymentSpec, DeploymentStrategy } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
-import {
-  countErrors,
-  type ReplicaCounts,
-  selectedTemplateErrors,
-  validateSelectorUnchanged,
-} from './workloads-validation.ts';
+import { countErrors, type ReplicaCounts, selectedTemplateErrors } from './workloads-validation.ts';
 
 /** Stands for "no limit" in the versions without one. */
 const UNLIMITED = 2 ** 31 - 1;
@@ -44,6 +43,7 @@ const CURRENT: DeploymentDefaults = {
 
 /** The declaration of Deployment. */
 export const deploymentKind = declareKind<Deployment>({
+  ...PLAIN,
   group: 'apps',
   version: 'v1',
   kind: 'Deployment',
@@ -72,8 +72,6 @@ export const deploymentKind = declareKind<Deployment>({
   ...specAndStatus<Deployment>(() => ({})),
   statusKeeps: ['labels'],
   scale: replicaScale<Deployment>(({ spec }) => formatLabelSelector(spec.selector)),
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (deployment) => {
     const spec = deployment.spec ?? {};
     deployment.spec = spec;
@@ -85,8 +83,8 @@ export const deploymentKind = declareKind<Deployment>({
     ...nameWarnings(metadata.name),
     ...podWarnings(spec.template, 'spec.template'),
   ],
-  validateUpdate: (deployment, old) =>
-    validateSelectorUnchanged(deployment.spec.selector, old.spec.selector),
+  validateUpdate: ({ spec }, old) =>
+    validateUnchanged(spec.selector, old.spec.selector, 'spec.selector'),
   validateStatusUpdate: ({ status }, old) => [
     ...validateDeploymentCounts(status),
     ...validateCollisionCount(status?.collisionCount, old.status?.collisionCount),

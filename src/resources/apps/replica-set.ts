@@ -1,22 +1,19 @@
 /** ReplicaSets. */
 
 import { REPLICA_COLUMNS, replicaCells } from '../common/columns.ts';
-import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, replicaScale, specAndStatus } from '../common/declare-kind.ts';
 import { formatLabelSelector } from '../common/labels.ts';
-import { validateNonNegative } from '../common/values-validation.ts';
+import { validateNonNegative, validateUnchanged } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
 import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
 import type { ReplicaSet } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
-import {
-  selectedTemplateErrors,
-  validateReplicaCounts,
-  validateSelectorUnchanged,
-} from './workloads-validation.ts';
+import { selectedTemplateErrors, validateReplicaCounts } from './workloads-validation.ts';
 
 /** The declaration of ReplicaSet. */
 export const replicaSetKind = declareKind<ReplicaSet>({
+  ...PLAIN,
   group: 'apps',
   version: 'v1',
   kind: 'ReplicaSet',
@@ -31,8 +28,6 @@ export const replicaSetKind = declareKind<ReplicaSet>({
   ],
   ...specAndStatus<ReplicaSet>(() => ({ replicas: 0 })),
   scale: replicaScale<ReplicaSet>(({ spec }) => formatLabelSelector(spec.selector)),
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (replicaSet) => {
     const spec = replicaSet.spec ?? {};
     replicaSet.spec = spec;
@@ -44,8 +39,8 @@ export const replicaSetKind = declareKind<ReplicaSet>({
     ...nameWarnings(metadata.name),
     ...podWarnings(spec.template, 'spec.template'),
   ],
-  validateUpdate: (replicaSet, old) =>
-    validateSelectorUnchanged(replicaSet.spec.selector, old.spec.selector),
+  validateUpdate: ({ spec }, old) =>
+    validateUnchanged(spec.selector, old.spec.selector, 'spec.selector'),
   validateStatusUpdate: (replicaSet) => validateReplicaCounts(replicaSet.status),
   columns: REPLICA_COLUMNS,
   cells: (replicaSet, nowMs) =>

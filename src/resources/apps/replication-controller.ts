@@ -3,7 +3,7 @@
  */
 
 import { REPLICA_COLUMNS, replicaCells } from '../common/columns.ts';
-import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, replicaScale, specAndStatus } from '../common/declare-kind.ts';
 import { required } from '../common/field-errors.ts';
 import { formatLabels } from '../common/labels.ts';
 import { olderVersion } from '../common/older-version.ts';
@@ -18,6 +18,7 @@ import { validateReplicaCounts } from './workloads-validation.ts';
 
 /** The declaration of ReplicationController. */
 export const replicationControllerKind = declareKind<ReplicationController>({
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'ReplicationController',
@@ -26,15 +27,12 @@ export const replicationControllerKind = declareKind<ReplicationController>({
   categories: ['all'],
   namespaced: true,
   schema: 'io.k8s.api.core.v1.ReplicationController',
-  served: [],
   orphansByDefault: true,
   ...specAndStatus<ReplicationController>(() => ({ replicas: 0 })),
   scale: replicaScale<ReplicationController>(({ spec }) => plainSelector(spec.selector)),
   scaleVersions: [
     olderVersion('ReplicationController', 'extensions', 'v1beta1', { storage: 'v1' }),
   ],
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (controller) => {
     const spec = controller.spec ?? {};
     controller.spec = spec;

@@ -8,7 +8,7 @@ import {
   TEMPLATE_COLUMNS,
   templateCells,
 } from '../common/columns.ts';
-import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, replicaScale, specAndStatus } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, required } from '../common/field-errors.ts';
 import { isZeroShare, validateShare, validateShareMax } from '../common/int-or-string.ts';
@@ -55,6 +55,7 @@ const CHANGEABLE = [
 
 /** The declaration of StatefulSet. */
 export const statefulSetKind = declareKind<StatefulSet>({
+  ...PLAIN,
   group: 'apps',
   version: 'v1',
   kind: 'StatefulSet',
@@ -75,7 +76,6 @@ export const statefulSetKind = declareKind<StatefulSet>({
   ],
   ...specAndStatus<StatefulSet>(() => ({ replicas: 0 })),
   scale: replicaScale<StatefulSet>(({ spec }) => formatLabelSelector(spec.selector)),
-  subresources: [],
   nameRule: 'dns-label',
   defaults: (statefulSet) => {
     const spec = statefulSet.spec ?? {};
@@ -153,8 +153,8 @@ function validateStatefulSet({ spec }: StatefulSet): FieldError[] {
   return [
     ...managementErrors(spec.podManagementPolicy, 'spec.podManagementPolicy'),
     ...strategyErrors(spec.updateStrategy ?? {}, 'spec.updateStrategy'),
-    ...retentionErrors(retention?.whenDeleted, `${kept}.whenDeleted`),
-    ...retentionErrors(retention?.whenScaled, `${kept}.whenScaled`),
+    ...validateOptionalChoice(retention?.whenDeleted, ['Retain', 'Delete'], `${kept}.whenDeleted`),
+    ...validateOptionalChoice(retention?.whenScaled, ['Retain', 'Delete'], `${kept}.whenScaled`),
     ...validateNonNegative(spec.replicas, 'spec.replicas'),
     ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
     ...validateNonNegative(spec.ordinals?.start, 'spec.ordinals.start'),
@@ -271,8 +271,4 @@ function rollingErrors(rolling: RollingUpdateStatefulSetStrategy, field: string)
   errors.push(...validateShare(maxUnavailable, at));
   if (isZeroShare(maxUnavailable)) errors.push(invalid(at, maxUnavailable, 'cannot be 0'));
   return [...errors, ...validateShareMax(maxUnavailable, at)];
-}
-
-function retentionErrors(policy: string | undefined, field: string): FieldError[] {
-  return validateOptionalChoice(policy, ['Retain', 'Delete'], field);
 }

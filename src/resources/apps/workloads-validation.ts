@@ -1,7 +1,6 @@
 /** Validation that workloads share: selector, pod template, and the pod counts of the status. */
 
 import type { Int64 } from '../../lib/exact-json.ts';
-import { sameMeaning } from '../common/equality.ts';
 import { invalid } from '../common/field-errors.ts';
 import { isSoundSelector } from '../common/selectors-validation.ts';
 import { validateNonNegative } from '../common/values-validation.ts';
@@ -13,16 +12,6 @@ import {
 } from '../core/pod/validation/templates.ts';
 import type { LabelSelector, PodTemplateSpec } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
-
-/** Refuses a change of a workload's selector. */
-export function validateSelectorUnchanged(
-  selector: LabelSelector | undefined,
-  old: LabelSelector | undefined,
-): FieldError[] {
-  return sameMeaning(selector, old)
-    ? []
-    : [invalid('spec.selector', selector, 'field is immutable')];
-}
 
 /** Pod counts in a status, by the field names of Deployments and ReplicaSets. */
 export type ReplicaCounts = {

@@ -1,7 +1,7 @@
 /** HorizontalPodAutoscalers: scale a workload by the metrics of its pods. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { assignOptional, declareKind } from '../common/declare-kind.ts';
+import { assignOptional, declareKind, PLAIN, withoutUndefined } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import { validateNonNegative, validateOptionalChoice } from '../common/values-validation.ts';
@@ -26,6 +26,7 @@ const WINDOW_SECONDS_MAX = 3600;
 
 /** The declaration of HorizontalPodAutoscaler. */
 export const horizontalPodAutoscalerKind = declareKind<HorizontalPodAutoscaler>({
+  ...PLAIN,
   group: 'autoscaling',
   version: 'v2',
   kind: 'HorizontalPodAutoscaler',
@@ -36,10 +37,6 @@ export const horizontalPodAutoscalerKind = declareKind<HorizontalPodAutoscaler>(
   schema: 'io.k8s.api.autoscaling.v2.HorizontalPodAutoscaler',
   served: autoscalerVersions,
   hasStatus: true,
-  subresources: [],
-  createOnUpdate: false,
-  nameRule: 'dns-subdomain',
-  countsGeneration: false,
   defaults: (autoscaler) => {
     const spec = autoscaler.spec ?? { maxReplicas: 0 };
     autoscaler.spec = spec;
@@ -100,8 +97,7 @@ function withDefaults(
   rules: HPAScalingRules | undefined,
   defaults: HPAScalingRules,
 ): HPAScalingRules {
-  const given = Object.entries(rules ?? {}).filter(([, value]) => value !== undefined);
-  return { ...defaults, ...Object.fromEntries(given) };
+  return { ...defaults, ...withoutUndefined(rules ?? {}) };
 }
 
 /** `cpu: 12%/50%, 3/10 (avg) + 1 more...`, as kubectl's users know it. */

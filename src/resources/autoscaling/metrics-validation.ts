@@ -2,7 +2,7 @@
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import { pathSegmentProblems } from '../common/names-validation.ts';
 import { parseQuantity } from '../common/quantity.ts';
-import { validateDnsLabel, validateName } from '../common/values-validation.ts';
+import { validateDnsLabel, validateGrammar, validateName } from '../common/values-validation.ts';
 import type {
   CrossVersionObjectReference,
   MetricIdentifier,
@@ -143,5 +143,5 @@ function targetErrors(target: MetricTarget, field: string): FieldError[] {
 function metricErrors(metric: MetricIdentifier | undefined, field: string): FieldError[] {
   const name = metric?.name ?? '';
   if (name === '') return [required(`${field}.name`, 'must specify a metric name')];
-  return pathSegmentProblems(name).map((problem) => invalid(`${field}.name`, name, problem));
+  return validateGrammar(name, pathSegmentProblems, `${field}.name`);
 }

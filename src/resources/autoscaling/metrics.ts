@@ -2,6 +2,7 @@
  * Conversion of HorizontalPodAutoscaler metrics between autoscaling/v2 and v2beta1, which has a
  * field per target; the annotations of autoscaling/v1 use the v2beta1 form, too.
  */
+import { withoutUndefined } from '../common/declare-kind.ts';
 import type {
   CrossVersionObjectReference,
   LabelSelector,
@@ -57,7 +58,7 @@ export function metricOfFlat(flat: FlatMetric): MetricSpec {
     // v2beta1 requires a target value of object metrics; beside an average, zero stands for none.
     const value = averageValue !== undefined && isZero(source) ? undefined : source.targetValue;
     const averageUtilization = source.targetAverageUtilization;
-    const target = compact({ type: '', value, averageValue, averageUtilization });
+    const target = withoutUndefined({ type: '', value, averageValue, averageUtilization });
     target.type = typeOf(target);
     return { ...identityOfFlat(source, name), target };
   });
@@ -67,7 +68,7 @@ export function metricOfFlat(flat: FlatMetric): MetricSpec {
 export function statusOfFlat(flat: FlatMetric): MetricStatus {
   return convert(flat, (source: FlatSource, name) => {
     const averageValue = name === 'object' ? source.averageValue : source.currentAverageValue;
-    const current = compact({
+    const current = withoutUndefined({
       value: source.currentValue,
       averageValue,
       averageUtilization: source.currentAverageUtilization,
@@ -82,7 +83,7 @@ export function flatOfMetric(metric: MetricSpec): FlatMetric {
     const { value, averageValue, averageUtilization } = source.target ?? {};
     const average = name === 'object' ? { averageValue } : { targetAverageValue: averageValue };
     const targetAverageUtilization = averageUtilization;
-    return compact({
+    return withoutUndefined({
       ...flatIdentity(source, name),
       ...average,
       targetValue: value,
@@ -97,7 +98,7 @@ export function flatOfStatus(metric: MetricStatus): FlatMetric {
     const { value, averageValue, averageUtilization } = source.current ?? {};
     // Pods metrics always have an average in v2beta1.
     const currentAverageValue = averageValue ?? (name === 'external' ? undefined : '0');
-    return compact({
+    return withoutUndefined({
       ...flatIdentity(source, name),
       currentValue: value,
       currentAverageUtilization: averageUtilization,
@@ -122,19 +123,19 @@ function convert<From, To extends { type: string }>(
 function identityOfFlat(source: FlatSource, name: SourceName): object {
   const { metricName = '', selector, metricSelector, target, container } = source;
   if (name === 'resource' || name === 'containerResource') {
-    return compact({ name: source.name, container });
+    return withoutUndefined({ name: source.name, container });
   }
-  const metric = compact({ name: metricName, selector: selector ?? metricSelector });
-  return compact({ metric, describedObject: name === 'object' ? target : undefined });
+  const metric = withoutUndefined({ name: metricName, selector: selector ?? metricSelector });
+  return withoutUndefined({ metric, describedObject: name === 'object' ? target : undefined });
 }
 
 function flatIdentity(source: Source, name: SourceName): object {
   const { metric, describedObject, container } = source;
   if (name === 'resource' || name === 'containerResource') {
-    return compact({ name: source.name, container });
+    return withoutUndefined({ name: source.name, container });
   }
   const selector = name === 'external' ? 'metricSelector' : 'selector';
-  return compact({
+  return withoutUndefined({
     metricName: metric?.name,
     [selector]: metric?.selector,
     target: describedObject,
@@ -148,9 +149,4 @@ function isZero({ targetValue }: FlatSource): boolean {
 function typeOf({ averageValue, averageUtilization }: Omit<MetricTarget, 'type'>): string {
   if (averageUtilization !== undefined) return 'Utilization';
   return averageValue === undefined ? 'Value' : 'AverageValue';
-}
-
-function compact<T extends object>(object: T): T {
-  const present = Object.entries(object).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(present) as T;
 }

@@ -9,7 +9,7 @@ import {
   templateCells,
   wideColumn,
 } from '../common/columns.ts';
-import { declareKind, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, specAndStatus } from '../common/declare-kind.ts';
 import { invalid, notSupported, required } from '../common/field-errors.ts';
 import { ageOf } from '../common/human-duration.ts';
 import { formatLabelSelector } from '../common/labels.ts';
@@ -30,6 +30,7 @@ const ZONE_PART = /^(?!-|\.{1,2}$)[A-Za-z._0-9+-]{1,14}$/;
 
 /** The declaration of CronJob. */
 export const cronJobKind = declareKind<CronJob>({
+  ...PLAIN,
   group: 'batch',
   version: 'v1',
   kind: 'CronJob',
@@ -51,8 +52,6 @@ export const cronJobKind = declareKind<CronJob>({
     }),
   ],
   ...specAndStatus<CronJob>(() => ({})),
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (cronJob) => {
     const spec = cronJob.spec ?? { schedule: '' };
     cronJob.spec = spec;

@@ -1,7 +1,6 @@
 /** Validation of Jobs, and of the Job templates of CronJobs. */
 
 import { isConditionTrue } from '../common/conditions.ts';
-import { sameMeaning } from '../common/equality.ts';
 import {
   invalid,
   invalidWithoutValue,
@@ -16,6 +15,7 @@ import {
   validateDomainPath,
   validateNonNegative,
   validateOptionalChoice,
+  validateUnchanged,
 } from '../common/values-validation.ts';
 import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
 import { validateTemplateLabels } from '../core/pod/validation/templates.ts';
@@ -106,7 +106,7 @@ export function validateJobSpec(spec: JobSpec, field: string): FieldError[] {
 /** Refuses changes of a Job's immutable fields. */
 export function validateJobUpdate({ spec }: Job, { spec: old }: Job): FieldError[] {
   const fixed = (field: string, value: unknown, before: unknown) =>
-    sameMeaning(value, before) ? [] : [invalid(field, value ?? null, 'field is immutable')];
+    validateUnchanged(value ?? null, before, field);
   const errors: FieldError[] = [];
   if (!isIndexed(spec)) {
     errors.push(...fixed('spec.completions', spec.completions, old.completions));

@@ -9,7 +9,7 @@ import {
   wideColumn,
 } from '../common/columns.ts';
 import { isConditionTrue } from '../common/conditions.ts';
-import { declareKind, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, specAndStatus } from '../common/declare-kind.ts';
 import { humanDuration } from '../common/human-duration.ts';
 import { formatLabelSelector } from '../common/labels.ts';
 import { INT32_MAX } from '../common/values-validation.ts';
@@ -31,20 +31,17 @@ const lifecycle = specAndStatus<Job>(() => ({}));
 
 /** The declaration of Job. */
 export const jobKind = declareKind<Job>({
+  ...PLAIN,
   group: 'batch',
   version: 'v1',
   kind: 'Job',
   plural: 'jobs',
-  shortNames: [],
   categories: ['all'],
   namespaced: true,
   schema: 'io.k8s.api.batch.v1.Job',
-  served: [],
   orphansByDefault:
     'child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning',
   ...lifecycle,
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (job) => {
     const spec = job.spec ?? {};
     job.spec = spec;

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { invalid, required } from '../common/field-errors.ts';
+import { validateUnchanged } from '../common/values-validation.ts';
 import type { ClusterTrustBundle } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 import { signerErrors } from './certificate-signing-request-validation.ts';
@@ -48,9 +49,11 @@ export function validateTrustBundleUpdate(
   bundle: ClusterTrustBundle,
   old: ClusterTrustBundle,
 ): FieldError[] {
-  const signer = bundle.spec?.signerName ?? '';
-  if (signer === (old.spec?.signerName ?? '')) return [];
-  return [invalid('spec.signerName', signer, 'field is immutable')];
+  return validateUnchanged(
+    bundle.spec?.signerName ?? '',
+    old.spec?.signerName ?? '',
+    'spec.signerName',
+  );
 }
 
 /** The name must start with the signer's name, since RBAC permits writes by name. */

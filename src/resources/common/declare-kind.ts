@@ -13,7 +13,7 @@ import { sameMeaning } from './equality.ts';
 import { nextCount } from './int64.ts';
 import {
   validateAddedFinalizers,
-  validateMeta,
+  validateObjectMeta,
   validateObjectMetaUpdate,
 } from './metadata-validation.ts';
 
@@ -74,7 +74,7 @@ export function validatorsOf<T extends KubeObject>(
 ): Required<Validators<T>> {
   const { validateCreate, plainFinalizers = false } = declaration;
   const validate = (object: T, old?: T): FieldError[] => [
-    ...validateMeta(object, declaration),
+    ...validateObjectMeta(object.metadata, declaration),
     ...(plainFinalizers ? [] : validateAddedFinalizers(object.metadata, old?.metadata)),
     ...(declaration.validate?.(object) ?? []),
   ];
@@ -87,7 +87,7 @@ export function validatorsOf<T extends KubeObject>(
     ],
     validateStatusUpdate: (object, old) => [
       ...validateObjectMetaUpdate(object.metadata, old.metadata),
-      ...validateMeta(object, declaration),
+      ...validateObjectMeta(object.metadata, declaration),
       ...(declaration.validateStatusUpdate?.(object, old) ?? []),
     ],
   };
@@ -188,4 +188,10 @@ export function takeMetadata(
     if (given[part] === undefined) delete metadata[part];
     else Object.assign(metadata, { [part]: given[part] });
   }
+}
+
+/** Returns a copy of the object without its undefined members. */
+export function withoutUndefined<T extends object>(object: T): T {
+  const present = Object.entries(object).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(present) as T;
 }

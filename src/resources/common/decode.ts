@@ -12,6 +12,7 @@ import type { StructureProblem } from '../schema-types.ts';
 import { isPointer, isZero, keepsZero } from './pointers.ts';
 import { canonicalQuantity, QUANTITY_SYNTAX_MESSAGE } from './quantity.ts';
 import { type FieldSchema, typeSchema } from './schema.ts';
+import { INT32_MAX } from './values-validation.ts';
 
 export type StructureOptions = {
   /** Whether unknown fields are dropped: `keep` does not modify the object. Default `drop`. */
@@ -26,7 +27,6 @@ const PROBLEMS_MAX = 20;
 
 const TIME = /^\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/;
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-const INT32_MAX = 2 ** 31 - 1;
 const INT32_MIN = -(2 ** 31);
 /** The limit of int64 as JavaScript clients and earlier releases round it: too large for Go. */
 const INT64_END = 2 ** 63;

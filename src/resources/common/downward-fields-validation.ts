@@ -7,6 +7,7 @@ import type { ObjectFieldSelector, ResourceFieldSelector } from '../generated/ki
 import type { FieldError } from '../types.ts';
 import { invalid, notSupported, required } from './field-errors.ts';
 import { labelKeyProblems } from './names-validation.ts';
+import { validateGrammar } from './values-validation.ts';
 
 const FIELDS: readonly string[] = [
   'limits.cpu',
@@ -93,7 +94,7 @@ export function validateFieldRef(
       return [invalid(field, base, 'does not support subscript')];
     }
     const checked = base === 'metadata.annotations' ? key.toLowerCase() : key;
-    return labelKeyProblems(checked).map((problem) => invalid(field, checked, problem));
+    return validateGrammar(checked, labelKeyProblems, field);
   }
   if (!ENV_FIELDS.includes(path) && !FILE_FIELDS.includes(path)) {
     const why = `error converting fieldPath: field label not supported: ${path}`;

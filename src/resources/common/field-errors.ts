@@ -57,6 +57,11 @@ export function invalidWithoutValue(field: string, detail: string): FieldError {
   return { type: 'Invalid', field, detail };
 }
 
+/** An update changed a field that is fixed at creation. */
+export function immutable(field: string, badValue: unknown): FieldError {
+  return invalid(field, badValue, 'field is immutable');
+}
+
 /** A value is missing. */
 export function required(field: string, detail = ''): FieldError {
   return { type: 'Required', field, detail };

@@ -1,20 +1,15 @@
 /** Validation of metadata, at creation and at update. */
 
-import type { FieldError, KubeObject, ObjectMeta, OwnerReference, ResourceKind } from '../types.ts';
-import { forbidden, invalid, required, tooLong } from './field-errors.ts';
-import {
-  dnsLabelProblems,
-  labelKeyProblems,
-  labelValueProblems,
-  objectNameProblems,
-} from './names-validation.ts';
+import type { FieldError, ObjectMeta, OwnerReference, ResourceKind } from '../types.ts';
+import { forbidden, immutable, invalid, required, tooLong } from './field-errors.ts';
+import { labelKeyProblems, labelValueProblems, objectNameProblems } from './names-validation.ts';
+import { validateDnsLabel, validateGrammar, validateNonNegative } from './values-validation.ts';
 
 /** Maximum size of an object's annotations, keys and values together. */
 const ANNOTATIONS_BYTES_MAX = 256 * 1024;
 const STANDARD_FINALIZERS: readonly string[] = ['kubernetes', 'orphan', 'foregroundDeletion'];
 /** An apiVersion with a version. */
 const VERSION = /^([^/]*\/)?[^/]+$/;
-const IMMUTABLE = 'field is immutable';
 
 type MetaRules = {
   readonly nameRule: ResourceKind['nameRule'];
@@ -40,11 +35,7 @@ export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules): FieldErr
     }
   }
   errors.push(...namespaceErrors(meta.namespace ?? '', rules.namespaced, `${field}.namespace`));
-  if (meta.generation !== undefined && meta.generation < 0) {
-    errors.push(
-      invalid(`${field}.generation`, meta.generation, 'must be greater than or equal to 0'),
-    );
-  }
+  errors.push(...validateNonNegative(meta.generation, `${field}.generation`));
   errors.push(...validateLabels(meta.labels, `${field}.labels`));
   errors.push(...validateAnnotations(meta.annotations, `${field}.annotations`));
   errors.push(...ownerErrors(meta.ownerReferences ?? [], `${field}.ownerReferences`));
@@ -61,7 +52,7 @@ export function validateObjectMetaUpdate(
   const errors: FieldError[] = [];
   const fixed = (name: 'name' | 'namespace' | 'uid' | 'creationTimestamp') => {
     if ((meta[name] ?? '') !== (old[name] ?? '')) {
-      errors.push(invalid(`${field}.${name}`, meta[name] ?? '', IMMUTABLE));
+      errors.push(immutable(`${field}.${name}`, meta[name] ?? ''));
     }
   };
   if (old.deletionTimestamp !== undefined) {
@@ -84,12 +75,10 @@ export function validateObjectMetaUpdate(
   fixed('uid');
   fixed('creationTimestamp');
   if ((meta.deletionTimestamp ?? '') !== (old.deletionTimestamp ?? '')) {
-    errors.push(invalid(`${field}.deletionTimestamp`, meta.deletionTimestamp, IMMUTABLE));
+    errors.push(immutable(`${field}.deletionTimestamp`, meta.deletionTimestamp));
   }
   if (meta.deletionGracePeriodSeconds !== old.deletionGracePeriodSeconds) {
-    errors.push(
-      invalid(`${field}.deletionGracePeriodSeconds`, meta.deletionGracePeriodSeconds, IMMUTABLE),
-    );
+    errors.push(immutable(`${field}.deletionGracePeriodSeconds`, meta.deletionGracePeriodSeconds));
   }
   return errors;
 }
@@ -112,14 +101,6 @@ export function validateFinalizerDomain(finalizer: string, field: string): Field
   if (finalizer.includes('/') || STANDARD_FINALIZERS.includes(finalizer)) return [];
   const why = 'name is neither a standard finalizer name nor is it fully qualified';
   return [invalid(field, finalizer, why)];
-}
-
-/** The metadata part of a kind's `validate`. */
-export function validateMeta(
-  object: KubeObject,
-  kind: Pick<ResourceKind, 'nameRule' | 'namespaced'>,
-): FieldError[] {
-  return validateObjectMeta(object.metadata, kind);
 }
 
 /** Validates a map of labels. */
@@ -157,8 +138,7 @@ function namespaceErrors(namespace: string, namespaced: boolean, field: string):
   if (!namespaced) {
     return namespace === '' ? [] : [forbidden(field, 'not allowed on this type')];
   }
-  if (namespace === '') return [required(field)];
-  return dnsLabelProblems(namespace).map((problem) => invalid(field, namespace, problem));
+  return validateDnsLabel(namespace, field);
 }
 
 function ownerErrors(owners: readonly OwnerReference[], field: string): FieldError[] {
@@ -189,7 +169,7 @@ function ownerErrors(owners: readonly OwnerReference[], field: string): FieldErr
 
 function finalizerErrors(finalizers: readonly string[], field: string): FieldError[] {
   const errors = finalizers.flatMap((finalizer) =>
-    labelKeyProblems(finalizer).map((problem) => invalid(field, finalizer, problem)),
+    validateGrammar(finalizer, labelKeyProblems, field),
   );
   if (finalizers.includes('orphan') && finalizers.includes('foregroundDeletion')) {
     const why = 'finalizer orphan and foregroundDeletion cannot be both set';

@@ -10,6 +10,7 @@ import type { FieldError } from '../types.ts';
 import { forbidden, invalid, required } from './field-errors.ts';
 import { validateLabels } from './metadata-validation.ts';
 import { dnsSubdomainProblems, labelKeyProblems, labelValueProblems } from './names-validation.ts';
+import { validateGrammar } from './values-validation.ts';
 
 /** Validates a LabelSelector. */
 export function validateLabelSelector(
@@ -22,7 +23,7 @@ export function validateLabelSelector(
     const at = `${field}.matchExpressions[${index}]`;
     const values = expression.values ?? [];
     errors.push(...operatorErrors(expression.operator ?? '', values, at));
-    errors.push(...keyErrors(expression.key ?? '', `${at}.key`));
+    errors.push(...validateGrammar(expression.key ?? '', labelKeyProblems, `${at}.key`));
     errors.push(...valueErrors(values, labelValueProblems, `${at}.values`));
   });
   return errors;
@@ -67,7 +68,7 @@ export function validateNodeTerm(term: NodeSelectorTerm, field: string): FieldEr
 
 function nodeLabelErrors(requirement: NodeSelectorRequirement, field: string): FieldError[] {
   const { key = '', operator = '', values = [] } = requirement;
-  const errors = keyErrors(key, `${field}.key`);
+  const errors = validateGrammar(key, labelKeyProblems, `${field}.key`);
   if (operator !== 'Gt' && operator !== 'Lt') {
     return [...operatorErrors(operator, values, field), ...errors];
   }
@@ -108,11 +109,5 @@ function valueErrors(
   problemsOf: (value: string) => string[],
   field: string,
 ): FieldError[] {
-  return values.flatMap((value, index) =>
-    problemsOf(value).map((problem) => invalid(`${field}[${index}]`, value, problem)),
-  );
-}
-
-function keyErrors(key: string, field: string): FieldError[] {
-  return labelKeyProblems(key).map((problem) => invalid(field, key, problem));
+  return values.flatMap((value, index) => validateGrammar(value, problemsOf, `${field}[${index}]`));
 }

@@ -2,7 +2,8 @@
 
 import type { Int64 } from '../../lib/exact-json.ts';
 import type { FieldError } from '../types.ts';
-import { invalid, notSupported, required } from './field-errors.ts';
+import { sameMeaning } from './equality.ts';
+import { immutable, invalid, notSupported, required } from './field-errors.ts';
 import {
   dnsLabelProblems,
   dnsSubdomainProblems,
@@ -13,6 +14,11 @@ import {
 /** Largest value of a 32-bit field. */
 export const INT32_MAX = 2 ** 31 - 1;
 const PATH = /^[A-Za-z0-9/\-._~%!$&'()*+,;=:]+$/;
+
+/** Refuses a value that differs in meaning from `old`. */
+export function validateUnchanged(value: unknown, old: unknown, field: string): FieldError[] {
+  return sameMeaning(value, old) ? [] : [immutable(field, value)];
+}
 
 /** Refuses a negative count. Absent is valid. */
 export function validateNonNegative(value: Int64 | undefined, field: string): FieldError[] {

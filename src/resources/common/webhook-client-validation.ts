@@ -4,6 +4,7 @@ import type { ServiceReference, WebhookClientConfig } from '../generated/kinds.t
 import type { FieldError } from '../types.ts';
 import { invalid, required } from './field-errors.ts';
 import { dnsSubdomainProblems, portNumberProblems } from './names-validation.ts';
+import { validateGrammar } from './values-validation.ts';
 
 /** Scheme, user, host, query and fragment, each of which may be absent (RFC 3986, appendix B). */
 const URL_PARTS =
@@ -52,7 +53,7 @@ function serviceErrors(service: ServiceReference, at: string): FieldError[] {
   for (const problem of portNumberProblems(port)) {
     errors.push(invalid(`${at}.port`, port, `port is not valid: ${problem}`));
   }
-  return [...errors, ...pathProblems(path).map((why) => invalid(`${at}.path`, path, why))];
+  return [...errors, ...validateGrammar(path, pathProblems, `${at}.path`)];
 }
 
 /** Each error quotes the whole path. */

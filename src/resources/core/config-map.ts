@@ -5,6 +5,7 @@ import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, tooLong } from '../common/field-errors.ts';
 import { configKeyProblems } from '../common/names-validation.ts';
+import { validateGrammar } from '../common/values-validation.ts';
 import type { ConfigMap } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 
@@ -38,14 +39,14 @@ function validateConfigMap(configMap: ConfigMap): FieldError[] {
   const errors: FieldError[] = [];
   let bytes = 0;
   for (const [key, value] of Object.entries(configMap.data ?? {})) {
-    errors.push(...keyErrors(key, `data[${key}]`));
+    errors.push(...validateGrammar(key, configKeyProblems, `data[${key}]`));
     if (Object.hasOwn(configMap.binaryData ?? {}, key)) {
       errors.push(invalid(`data[${key}]`, key, 'duplicate of key present in binaryData'));
     }
     bytes += Buffer.byteLength(value);
   }
   for (const [key, value] of Object.entries(configMap.binaryData ?? {})) {
-    errors.push(...keyErrors(key, `binaryData[${key}]`));
+    errors.push(...validateGrammar(key, configKeyProblems, `binaryData[${key}]`));
     bytes += decodedBytes(value);
   }
   if (bytes > DATA_BYTES_MAX) errors.push(tooLong('[]', DATA_BYTES_MAX));
@@ -61,11 +62,6 @@ function validateConfigMapUpdate(configMap: ConfigMap, old: ConfigMap): FieldErr
     if (!sameMeaning(configMap[name], old[name])) errors.push(forbidden(name, IMMUTABLE));
   }
   return errors;
-}
-
-/** Validates a key of `data`. */
-export function keyErrors(key: string, field: string): FieldError[] {
-  return configKeyProblems(key).map((problem) => invalid(field, key, problem));
 }
 
 /** The decoded size of base64 text. */

@@ -1,11 +1,12 @@
 /** Events: reports about an object, kept for an hour. Served in core/v1 and events.k8s.io/v1. */
 
 import { column, NAME_COLUMN, wideColumn } from '../common/columns.ts';
-import { assignOptional, declareKind, validatorsOf } from '../common/declare-kind.ts';
+import { assignOptional, declareKind, PLAIN, validatorsOf } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { invalid, required } from '../common/field-errors.ts';
+import { immutable, invalid, required } from '../common/field-errors.ts';
 import { ageOf } from '../common/human-duration.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
+import { validateGrammar } from '../common/values-validation.ts';
 import type { Event, EventsEvent } from '../generated/kinds.ts';
 import type { FieldError, KubeObject, ServedVersion } from '../types.ts';
 
@@ -40,12 +41,12 @@ const FIXED_FIELDS = [
 
 /** The declaration of Event. */
 export const eventKind = declareKind<Event>({
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'Event',
   plural: 'events',
   shortNames: ['ev'],
-  categories: [],
   namespaced: true,
   schema: 'io.k8s.api.core.v1.Event',
   served: [
@@ -65,12 +66,9 @@ export const eventKind = declareKind<Event>({
         'events.k8s.io/v1beta1 Event is deprecated in v1.19+, unavailable in v1.25+; use events.k8s.io/v1 Event',
     },
   ],
-  hasStatus: false,
-  subresources: [],
   createOnUpdate: true,
   nameRule: 'path-segment',
   ttlMs: TTL_MS,
-  countsGeneration: false,
   plainFinalizers: true,
   validate: (event) => validateEvent(event),
   selectableFields: (event) => ({
@@ -209,9 +207,7 @@ function validateEventUpdate(event: Event, old: Event): FieldError[] {
   // An absent source equals an empty one.
   const [now, before] = [event, old].map((one) => ({ source: {}, ...one }));
   const changed = (field: keyof Event, name: string = field) =>
-    sameMeaning(now?.[field], before?.[field])
-      ? []
-      : [invalid(name, event[field] ?? '', 'field is immutable')];
+    sameMeaning(now?.[field], before?.[field]) ? [] : [immutable(name, event[field] ?? '')];
   return [
     ...(sameMeaning(event.series, old.series) ? [] : seriesErrors(event)),
     ...FIXED_FIELDS.flatMap((field) => changed(field)),
@@ -224,7 +220,7 @@ function reportErrors(event: Event, controllerField: string): FieldError[] {
   const { reportingComponent: controller = '', message = '' } = event;
   return [
     ...(controller === '' ? [required(controllerField)] : []),
-    ...labelKeyProblems(controller).map((problem) => invalid(controllerField, controller, problem)),
+    ...validateGrammar(controller, labelKeyProblems, controllerField),
     ...(['reportingInstance', 'action', 'reason'] as const).flatMap((field) => {
       const text = event[field] ?? '';
       return text === '' ? [required(field)] : lengthErrors(text, WORDS_MAX, field);

@@ -1,10 +1,11 @@
 /** Namespaces. A deleted one stays Terminating until its finalizer is removed. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind } from '../common/declare-kind.ts';
+import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { invalid } from '../common/field-errors.ts';
 import { validateFinalizerDomain } from '../common/metadata-validation.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
+import { validateGrammar } from '../common/values-validation.ts';
 import type { Namespace } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 
@@ -13,21 +14,18 @@ const NAME_LABEL = 'kubernetes.io/metadata.name';
 
 /** The declaration of Namespace. */
 export const namespaceKind = declareKind<Namespace>({
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'Namespace',
   plural: 'namespaces',
   shortNames: ['ns'],
-  categories: [],
   namespaced: false,
   schema: 'io.k8s.api.core.v1.Namespace',
-  served: [],
   hasStatus: true,
   subresources: [{ name: 'finalize', kind: 'Namespace', verbs: ['update'] }],
-  createOnUpdate: false,
   deletedSingly: true,
   nameRule: 'dns-label',
-  countsGeneration: false,
   defaults: (namespace) => {
     if (namespace.metadata.name) {
       namespace.metadata.labels = {
@@ -79,7 +77,7 @@ export function validateNamespaceFinalizers(namespace: Namespace): FieldError[] 
 
 function finalizerErrors(finalizer: string, at: string): FieldError[] {
   return [
-    ...labelKeyProblems(finalizer).map((problem) => invalid(at, finalizer, problem)),
+    ...validateGrammar(finalizer, labelKeyProblems, at),
     ...validateFinalizerDomain(finalizer, at),
   ];
 }

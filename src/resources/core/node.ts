@@ -3,7 +3,7 @@
 import { validateCidr } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../common/columns.ts';
 import { findCondition } from '../common/conditions.ts';
-import { declareKind, PROXY_VERBS } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, PROXY_VERBS } from '../common/declare-kind.ts';
 import { meaningOf, repeats } from '../common/equality.ts';
 import { duplicate, forbidden, invalid } from '../common/field-errors.ts';
 import { validateQuantity } from '../common/resources-validation.ts';
@@ -18,20 +18,17 @@ const UNKNOWN = '<unknown>';
 
 /** The declaration of Node. */
 export const nodeKind = declareKind<Node>({
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'Node',
   plural: 'nodes',
   shortNames: ['no'],
-  categories: [],
   namespaced: false,
   schema: 'io.k8s.api.core.v1.Node',
-  served: [],
   hasStatus: true,
   subresources: [{ name: 'proxy', kind: 'NodeProxyOptions', verbs: PROXY_VERBS }],
   createOnUpdate: true,
-  nameRule: 'dns-subdomain',
-  countsGeneration: false,
   defaults: (node) => {
     node.spec ??= {};
     syncPodCidrs(node.spec);

@@ -3,7 +3,7 @@
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { invalid, required } from '../common/field-errors.ts';
+import { immutable, invalid, required } from '../common/field-errors.ts';
 import { isQuotaResource, resourceNameErrors } from '../common/resource-names.ts';
 import { validateQuantity } from '../common/resources-validation.ts';
 import type {
@@ -96,7 +96,7 @@ function validateResourceQuotaUpdate(quota: ResourceQuota, old: ResourceQuota): 
   const sorted = ({ spec }: ResourceQuota) => [...new Set(spec?.scopes)].sort();
   return sameMeaning(sorted(quota), sorted(old))
     ? []
-    : [invalid('spec.scopes', quota.spec?.scopes, 'field is immutable')];
+    : [immutable('spec.scopes', quota.spec?.scopes)];
 }
 
 /** Validates a ResourceQuota's status. */

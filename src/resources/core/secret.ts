@@ -5,9 +5,11 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, required, tooLong } from '../common/field-errors.ts';
+import { configKeyProblems } from '../common/names-validation.ts';
+import { validateGrammar, validateUnchanged } from '../common/values-validation.ts';
 import type { Secret } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
-import { DATA_BYTES_MAX, decodedBytes, IMMUTABLE, keyErrors } from './config-map.ts';
+import { DATA_BYTES_MAX, decodedBytes, IMMUTABLE } from './config-map.ts';
 
 const REDACTED = '<secret contents redacted>';
 const ACCOUNT_ANNOTATION = 'kubernetes.io/service-account.name';
@@ -54,7 +56,7 @@ function validateSecret(secret: Secret): FieldError[] {
   const errors: FieldError[] = [];
   let bytes = 0;
   for (const [key, value] of Object.entries(data)) {
-    errors.push(...keyErrors(key, `data[${key}]`));
+    errors.push(...validateGrammar(key, configKeyProblems, `data[${key}]`));
     bytes += decodedBytes(value);
   }
   if (bytes > DATA_BYTES_MAX) errors.push(tooLong('data', DATA_BYTES_MAX));
@@ -93,10 +95,7 @@ function validateSecret(secret: Secret): FieldError[] {
 
 /** Validates an update: `type` is immutable, and so is all data if `immutable` is set. */
 function validateSecretUpdate(secret: Secret, old: Secret): FieldError[] {
-  const errors: FieldError[] = [];
-  if ((secret.type ?? '') !== (old.type ?? '')) {
-    errors.push(invalid('type', secret.type ?? '', 'field is immutable'));
-  }
+  const errors = validateUnchanged(secret.type ?? '', old.type ?? '', 'type');
   if (old.immutable === true) {
     if (secret.immutable !== true) errors.push(forbidden('immutable', IMMUTABLE));
     if (!sameMeaning(secret.data, old.data)) errors.push(forbidden('data', IMMUTABLE));

@@ -5,7 +5,7 @@
  */
 import { sameMeaning } from '../common/equality.ts';
 import { nextCount } from '../common/int64.ts';
-import { validateMeta, validateObjectMetaUpdate } from '../common/metadata-validation.ts';
+import { validateObjectMeta, validateObjectMetaUpdate } from '../common/metadata-validation.ts';
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionVersion,
@@ -51,7 +51,7 @@ export function customKind(
   const naming = { nameRule: 'dns-subdomain', namespaced: scope === 'Namespaced' } as const;
   const change = (object: KubeObject, old: KubeObject): FieldError[] => {
     const found = validateObjectMetaUpdate(object.metadata, old.metadata);
-    return check()([...found, ...validateMeta(object, naming)], object, old);
+    return check()([...found, ...validateObjectMeta(object.metadata, naming)], object, old);
   };
   return {
     group,
@@ -79,7 +79,7 @@ export function customKind(
       applyDefaults(object, root());
     },
     ...(hasStatus ? { prepareCreate: dropStatus } : { prepareUpdate: countAll }),
-    validate: (object) => check()(validateMeta(object, naming), object),
+    validate: (object) => check()(validateObjectMeta(object.metadata, naming), object),
     validateUpdate: change,
     validateStatusUpdate: change,
     ...(deprecation === undefined ? {} : { deprecated: deprecation }),

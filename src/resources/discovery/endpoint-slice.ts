@@ -22,6 +22,7 @@ import {
   validateGrammar,
   validateOptionalChoice,
   validateOptionalName,
+  validateUnchanged,
 } from '../common/values-validation.ts';
 import { PROTOCOLS } from '../core/service/endpoints.ts';
 import type { Endpoint, EndpointSlice } from '../generated/kinds.ts';
@@ -130,9 +131,7 @@ function validateEndpointSlice(slice: EndpointSlice): FieldError[] {
 
 /** Validates an update: `addressType` is immutable. */
 function validateEndpointSliceUpdate(slice: EndpointSlice, old: EndpointSlice): FieldError[] {
-  return slice.addressType === old.addressType
-    ? []
-    : [invalid('addressType', slice.addressType, 'field is immutable')];
+  return validateUnchanged(slice.addressType, old.addressType, 'addressType');
 }
 
 function endpointErrors(endpoint: Endpoint, type: string, at: string): FieldError[] {

@@ -5,14 +5,15 @@
 
 import { isIP } from 'node:net';
 import { AGE_COLUMN, ageCell, column, listCell, NAME_COLUMN } from '../common/columns.ts';
+import { declareKind, PLAIN, specAndStatus } from '../common/declare-kind.ts';
 import {
-  assignOptional,
-  countGeneration,
-  declareKind,
-  PLAIN,
-  startGeneration,
-} from '../common/declare-kind.ts';
-import { forbidden, invalid, notSupported, required, tooLong } from '../common/field-errors.ts';
+  forbidden,
+  immutable,
+  invalid,
+  notSupported,
+  required,
+  tooLong,
+} from '../common/field-errors.ts';
 import {
   dns1035LabelProblems,
   dnsLabelProblems,
@@ -24,6 +25,7 @@ import {
 import { olderVersion } from '../common/older-version.ts';
 import {
   validateDomainPath,
+  validateGrammar,
   validateName,
   validateOptionalName,
   validatePortNumber,
@@ -66,18 +68,9 @@ export const ingressKind = declareKind<Ingress>({
   namespaced: true,
   schema: 'io.k8s.api.networking.v1.Ingress',
   served: [older('networking.k8s.io', ['v1.19', 'v1.22']), older('extensions', ['v1.14', 'v1.22'])],
-  hasStatus: true,
-  countsGeneration: true,
+  ...specAndStatus<Ingress>(() => ({ loadBalancer: {} })),
   defaults: (ingress) => {
     ingress.spec ??= {};
-  },
-  prepareCreate: (ingress) => {
-    startGeneration(ingress);
-    ingress.status = { loadBalancer: {} };
-  },
-  prepareUpdate: (ingress, old) => {
-    assignOptional(ingress, 'status', old.status);
-    countGeneration(ingress, old);
   },
   validate: validateIngress,
   validateCreate: validateIngressClassGiven,
@@ -190,12 +183,8 @@ function validateIngress({ spec }: Ingress): FieldError[] {
   tls.forEach((entry, index) => {
     errors.push(...tlsErrors(entry, `spec.tls[${index}]`));
   });
-  if (ingressClassName === undefined) return errors;
-  const problems = dnsSubdomainProblems(ingressClassName);
-  return [
-    ...errors,
-    ...problems.map((problem) => invalid('spec.ingressClassName', ingressClassName, problem)),
-  ];
+  errors.push(...validateGrammar(ingressClassName, dnsSubdomainProblems, 'spec.ingressClassName'));
+  return errors;
 }
 
 /** Refuses a new Ingress whose `ingressClassName` and class annotation differ. */
@@ -220,7 +209,7 @@ export function validateIngressClass({ spec }: IngressClass): FieldError[] {
 export function validateIngressClassUpdate(given: IngressClass, old: IngressClass): FieldError[] {
   return given.spec?.controller === old.spec?.controller
     ? []
-    : [invalid('spec.controller', given.spec?.controller ?? '', 'field is immutable')];
+    : [immutable('spec.controller', given.spec?.controller ?? '')];
 }
 
 function hostErrors(host: string, at: string): FieldError[] {
@@ -272,10 +261,8 @@ function backendErrors({ resource, service }: IngressBackend, at: string): Field
 }
 
 function referenceErrors(reference: TypedLocalObjectReference, at: string): FieldError[] {
-  const { apiGroup } = reference;
-  const group = apiGroup === undefined ? [] : dnsSubdomainProblems(apiGroup);
   return [
-    ...group.map((problem) => invalid(`${at}.apiGroup`, apiGroup, problem)),
+    ...validateGrammar(reference.apiGroup, dnsSubdomainProblems, `${at}.apiGroup`),
     ...validateName(reference.kind, pathSegmentProblems, `${at}.kind`),
     ...validateName(reference.name, pathSegmentProblems, `${at}.name`),
   ];

@@ -7,18 +7,19 @@ import { cidrAddress } from '../../lib/ip.ts';
 import { validateCanonicalCidr, validateCanonicalIp } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
-import { sameMeaning } from '../common/equality.ts';
-import { invalid, required } from '../common/field-errors.ts';
+import { immutable, invalid, required } from '../common/field-errors.ts';
 import { dnsSubdomainProblems, pathSegmentProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateName, validateOptionalName } from '../common/values-validation.ts';
+import {
+  validateName,
+  validateOptionalName,
+  validateUnchanged,
+} from '../common/values-validation.ts';
 import type { IPAddress, ServiceCIDR } from '../generated/kinds.ts';
 import { METADATA_PARTS } from '../object-meta.ts';
 import type { FieldError, KubeObject } from '../types.ts';
 
 const GROUP = 'networking.k8s.io';
-
-const IMMUTABLE = 'field is immutable';
 
 /** The declaration of ServiceCIDR. */
 export const serviceCidrKind = declareKind<ServiceCIDR>({
@@ -65,7 +66,8 @@ export const ipAddressKind = declareKind<IPAddress>({
   // IPv6 addresses contain colons; `validate` checks that the name is an IP address.
   nameRule: 'path-segment',
   validate: validateIpAddress,
-  validateUpdate: validateIpAddressUpdate,
+  validateUpdate: ({ spec }, old) =>
+    validateUnchanged(spec?.parentRef, old.spec?.parentRef, 'spec.parentRef'),
   columns: [NAME_COLUMN, column('ParentRef', 'The object that has the address.')],
   cells: ({ metadata, spec }) => {
     const { group = '', resource = '', namespace = '', name = '' } = spec?.parentRef ?? {};
@@ -101,9 +103,9 @@ function validateServiceCidr({ spec }: ServiceCIDR): FieldError[] {
 function validateServiceCidrUpdate(range: ServiceCIDR, old: ServiceCIDR): FieldError[] {
   const [before, after] = [old.spec?.cidrs ?? [], range.spec?.cidrs ?? []];
   if (after.length < before.length || after.length > 2)
-    return [invalid('spec.cidrs', range.spec?.cidrs, IMMUTABLE)];
+    return [immutable('spec.cidrs', range.spec?.cidrs)];
   return before.flatMap((cidr, index) =>
-    cidr === after[index] ? [] : [invalid(`spec.cidrs[${index}]`, after[index], IMMUTABLE)],
+    cidr === after[index] ? [] : [immutable(`spec.cidrs[${index}]`, after[index])],
   );
 }
 
@@ -120,12 +122,4 @@ function validateIpAddress({ metadata, spec }: IPAddress): FieldError[] {
     ...validateName(parent.name, pathSegmentProblems, `${at}.name`),
     ...validateOptionalName(parent.namespace, pathSegmentProblems, `${at}.namespace`),
   ];
-}
-
-/** Validates an update: `parentRef` is immutable. */
-function validateIpAddressUpdate(address: IPAddress, old: IPAddress): FieldError[] {
-  const parent = address.spec?.parentRef;
-  return sameMeaning(parent, old.spec?.parentRef)
-    ? []
-    : [invalid('spec.parentRef', parent, IMMUTABLE)];
 }

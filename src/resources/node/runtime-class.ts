@@ -2,14 +2,16 @@
  * RuntimeClasses: the container runtime handler of pods, with its overhead and scheduling
  * constraints.
  */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { meaningOf, repeats } from '../common/equality.ts';
-import { duplicate, invalid } from '../common/field-errors.ts';
+import { duplicate } from '../common/field-errors.ts';
 import { validateLabels } from '../common/metadata-validation.ts';
 import { dnsLabelProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateResources } from '../common/resources-validation.ts';
+import { validateGrammar, validateUnchanged } from '../common/values-validation.ts';
 import { validateTolerations } from '../core/pod/validation/scheduling.ts';
 import type { RuntimeClass } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
@@ -32,7 +34,7 @@ export const runtimeClassKind = declareKind<RuntimeClass>({
   ],
   plainFinalizers: true,
   validate: validateRuntimeClass,
-  validateUpdate: validateRuntimeClassUpdate,
+  validateUpdate: ({ handler }, old) => validateUnchanged(handler, old.handler, 'handler'),
   columns: [NAME_COLUMN, column('Handler', 'The runtime, as the node calls it.'), AGE_COLUMN],
   cells: (runtimeClass, nowMs) => [
     runtimeClass.metadata.name,
@@ -46,7 +48,7 @@ function validateRuntimeClass(given: RuntimeClass): FieldError[] {
   const tolerations = scheduling?.tolerations ?? [];
   const isRepeated = repeats(tolerations.map(meaningOf));
   return [
-    ...dnsLabelProblems(handler).map((problem) => invalid('handler', handler, problem)),
+    ...validateGrammar(handler, dnsLabelProblems, 'handler'),
     ...validateResources({ limits: overhead?.podFixed }, 'overhead'),
     ...validateLabels(scheduling?.nodeSelector, 'scheduling.nodeSelector'),
     // Upstream's path repeats the field's name.
@@ -55,11 +57,4 @@ function validateRuntimeClass(given: RuntimeClass): FieldError[] {
       isRepeated[index] ? [duplicate(`scheduling.tolerations[${index}]`, toleration)] : [],
     ),
   ];
-}
-
-/** Validates an update: `handler` is immutable. */
-function validateRuntimeClassUpdate(given: RuntimeClass, old: RuntimeClass): FieldError[] {
-  return given.handler === old.handler
-    ? []
-    : [invalid('handler', given.handler, 'field is immutable')];
 }

@@ -4,7 +4,7 @@
  */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind, specAndStatus } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, specAndStatus } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { invalid } from '../common/field-errors.ts';
 import { validateShare, validateShareMax } from '../common/int-or-string.ts';
@@ -33,12 +33,12 @@ const EVERYTHING = selecting('DoesNotExist');
 
 /** The declaration of PodDisruptionBudget. */
 export const podDisruptionBudgetKind = declareKind<PodDisruptionBudget>({
+  ...PLAIN,
   group: 'policy',
   version: 'v1',
   kind: 'PodDisruptionBudget',
   plural: 'poddisruptionbudgets',
   shortNames: ['pdb'],
-  categories: [],
   namespaced: true,
   updatesNeedVersion: true,
   schema: 'io.k8s.api.policy.v1.PodDisruptionBudget',
@@ -67,8 +67,6 @@ export const podDisruptionBudgetKind = declareKind<PodDisruptionBudget>({
     disruptionsAllowed: 0,
     expectedPods: 0,
   })),
-  subresources: [],
-  nameRule: 'dns-subdomain',
   defaults: (budget) => {
     budget.spec ??= {};
   },

@@ -23,7 +23,7 @@ export const roleBindingKind = declareKind<RoleBinding>({
   ...common<RoleBinding>('RoleBinding'),
   plural: 'rolebindings',
   namespaced: true,
-  validate: validateRoleBinding,
+  validate: (binding) => bindingErrors(binding, ['Role', 'ClusterRole']),
 });
 
 /** The declaration of ClusterRoleBinding. */
@@ -31,7 +31,7 @@ export const clusterRoleBindingKind = declareKind<ClusterRoleBinding>({
   ...common<ClusterRoleBinding>('ClusterRoleBinding'),
   plural: 'clusterrolebindings',
   namespaced: false,
-  validate: validateClusterRoleBinding,
+  validate: (binding) => bindingErrors(binding, ['ClusterRole']),
 });
 
 function common<T extends Binding>(
@@ -110,33 +110,17 @@ function subjectToAlpha(subject: AlphaSubject): void {
   subject.apiVersion = apiGroup === '' ? 'v1' : `${apiGroup}/v1alpha1`;
 }
 
-/** Validates a RoleBinding. */
-function validateRoleBinding(binding: RoleBinding): FieldError[] {
-  return bindingErrors(binding, ['Role', 'ClusterRole']);
-}
-
-/** Validates a ClusterRoleBinding: it cannot refer to a Role. */
-function validateClusterRoleBinding(binding: ClusterRoleBinding): FieldError[] {
-  return bindingErrors(binding, ['ClusterRole']);
-}
-
 /**
  * Validates an update of either binding: `roleRef` is immutable, since the escalation check was
  * made against the binding's author.
  */
-function validateBindingUpdate(
-  binding: RoleBinding | ClusterRoleBinding,
-  old: RoleBinding | ClusterRoleBinding,
-): FieldError[] {
+function validateBindingUpdate(binding: Binding, old: Binding): FieldError[] {
   return sameMeaning(binding.roleRef, old.roleRef)
     ? []
     : [invalid('roleRef', binding.roleRef, 'cannot change roleRef')];
 }
 
-function bindingErrors(
-  binding: RoleBinding | ClusterRoleBinding,
-  roleKinds: readonly string[],
-): FieldError[] {
+function bindingErrors(binding: Binding, roleKinds: readonly string[]): FieldError[] {
   const { apiGroup = '', kind = '', name } = binding.roleRef ?? {};
   const errors: FieldError[] = [];
   if (apiGroup !== GROUP) errors.push(notSupported('roleRef.apiGroup', apiGroup, [GROUP]));

@@ -13,7 +13,7 @@ export const roleKind = declareKind<Role>({
   ...common<Role>('Role'),
   plural: 'roles',
   namespaced: true,
-  validate: validateRole,
+  validate: ({ rules }) => ruleErrors(rules ?? [], true),
 });
 
 /** The declaration of ClusterRole. */
@@ -43,11 +43,6 @@ function common<T extends KubeObject>(
     createOnUpdate: true,
     nameRule: 'path-segment',
   };
-}
-
-/** Validates a Role's rules. */
-function validateRole(role: Role): FieldError[] {
-  return ruleErrors(role.rules ?? [], true);
 }
 
 /** Validates a ClusterRole's rules and `aggregationRule`. */

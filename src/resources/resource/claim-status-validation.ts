@@ -7,14 +7,15 @@ import {
   deviceId,
   RESULTS_MAX,
 } from '../common/device-claims.ts';
-import { sameMeaning } from '../common/equality.ts';
 import { duplicate, forbidden, invalid, required } from '../common/field-errors.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
 import { validateNodeSelector } from '../common/selectors-validation.ts';
 import {
   validateChoice,
+  validateGrammar,
   validateName,
   validateOptionalChoice,
+  validateUnchanged,
 } from '../common/values-validation.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
 import type { AllocatedDeviceStatus, Condition, ResourceClaim } from '../generated/kinds.ts';
@@ -81,9 +82,7 @@ function validateAllocation({ spec, status }: ResourceClaim, old: ResourceClaim)
   const at = 'status.allocation';
   const [allocation, before] = [status?.allocation, old.status?.allocation];
   if (allocation === undefined) return [];
-  if (before !== undefined) {
-    return sameMeaning(allocation, before) ? [] : [invalid(at, allocation, 'field is immutable')];
-  }
+  if (before !== undefined) return validateUnchanged(allocation, before, at);
   const { devices, nodeSelector } = allocation;
   const names = requestNames(spec);
   return [
@@ -151,7 +150,7 @@ function validateCondition(
   const negative = 'must be greater than or equal to zero';
   return [
     ...(isFirst ? [] : [duplicate(`${at}.type`, type)]),
-    ...labelKeyProblems(type).map((problem) => invalid(`${at}.type`, type, problem)),
+    ...validateGrammar(type, labelKeyProblems, `${at}.type`),
     ...validateOptionalChoice(status, ['False', 'True', 'Unknown'], `${at}.status`),
     ...(generation < 0 ? [invalid(`${at}.observedGeneration`, generation, negative)] : []),
     ...(condition.lastTransitionTime ? [] : [required(`${at}.lastTransitionTime`)]),

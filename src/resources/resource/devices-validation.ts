@@ -10,6 +10,7 @@ import {
   tooMany,
 } from '../common/field-errors.ts';
 import { dnsLabelProblems, dnsSubdomainProblems } from '../common/names-validation.ts';
+import { validateGrammar } from '../common/values-validation.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
 import type { DeviceClassConfiguration, DeviceSelector } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
@@ -56,16 +57,14 @@ export const uniqueName = ({ name }: { readonly name: string }) => [name, '.name
 
 /** Validates the name of a request or device. */
 export function validateLabelName(name = '', at: string): FieldError[] {
-  return dnsLabelProblems(name).map((problem) => invalid(at, name, problem));
+  return validateGrammar(name, dnsLabelProblems, at);
 }
 
 /** Validates a pool name: DNS subdomains, separated by slashes. */
 export function validatePoolName(name = '', at: string): FieldError[] {
   if (name === '') return [required(at)];
   if (name.length > POOL_NAME_MAX) return [tooLong(at, POOL_NAME_MAX)];
-  return name
-    .split('/')
-    .flatMap((part) => dnsSubdomainProblems(part).map((problem) => invalid(at, part, problem)));
+  return name.split('/').flatMap((part) => validateGrammar(part, dnsSubdomainProblems, at));
 }
 
 /** Validates the name of an attribute or capacity: `identifier` or `domain/identifier`. */

@@ -4,8 +4,9 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
 import { deviceId } from '../common/device-claims.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { forbidden, invalid } from '../common/field-errors.ts';
+import { forbidden, immutable } from '../common/field-errors.ts';
 import { validateAnnotations, validateLabels } from '../common/metadata-validation.ts';
+import { validateUnchanged } from '../common/values-validation.ts';
 import type {
   ResourceClaim,
   ResourceClaimSpec,
@@ -17,7 +18,6 @@ import type { FieldError } from '../types.ts';
 import { validateClaimStatus } from './claim-status-validation.ts';
 import { validateClaimSpec } from './claim-validation.ts';
 
-const IMMUTABLE = 'field is immutable';
 const SHARED = { ...PLAIN, group: 'resource.k8s.io', version: 'v1', namespaced: true };
 
 /** The declaration of ResourceClaim. */
@@ -37,8 +37,7 @@ export const resourceClaimKind = declareKind<ResourceClaim>({
   prepareUpdate: (claim, old) => assignOptional(claim, 'status', old.status),
   prepareStatusUpdate: prepareStatus,
   validateCreate: ({ spec }) => validateClaimSpec(spec, 'spec'),
-  validateUpdate: ({ spec }, old) =>
-    sameMeaning(spec, old.spec) ? [] : [invalid('spec', spec, IMMUTABLE)],
+  validateUpdate: ({ spec }, old) => validateUnchanged(spec, old.spec, 'spec'),
   validateStatusUpdate: validateClaimStatus,
   columns: [NAME_COLUMN, column('State', 'Whether it is allocated and in use.'), AGE_COLUMN],
   cells: (claim, nowMs) => [claim.metadata.name, stateOf(claim), ageCell(claim, nowMs)],
@@ -58,9 +57,7 @@ export const resourceClaimTemplateKind = declareKind<ResourceClaimTemplate>({
     ...validateClaimSpec(spec.spec, 'spec.spec'),
   ],
   validateUpdate: ({ spec }, old) =>
-    sameMeaning(spec, old.spec)
-      ? []
-      : [invalid('spec', { ...spec.metadata, spec: spec.spec }, IMMUTABLE)],
+    sameMeaning(spec, old.spec) ? [] : [immutable('spec', { ...spec.metadata, spec: spec.spec })],
   columns: [NAME_COLUMN, AGE_COLUMN],
   cells: (template, nowMs) => [template.metadata.name, ageCell(template, nowMs)],
 });

@@ -4,7 +4,7 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { countGeneration, declareKind, PLAIN, startGeneration } from '../common/declare-kind.ts';
 import { invalid, required } from '../common/field-errors.ts';
 import { validateNodeSelector } from '../common/selectors-validation.ts';
-import { validateDnsSubdomain } from '../common/values-validation.ts';
+import { validateDnsSubdomain, validateUnchanged } from '../common/values-validation.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
 import type {
   Device,
@@ -64,9 +64,9 @@ export const resourceSliceKind = declareKind<ResourceSlice>({
   },
   validate: validateSlice,
   validateUpdate: ({ spec }, { spec: old }) => [
-    ...immutable('spec.driver', spec.driver, old.driver),
-    ...immutable('spec.nodeName', spec.nodeName, old.nodeName),
-    ...immutable('spec.pool.name', spec.pool.name, old.pool.name),
+    ...validateUnchanged(spec.driver, old.driver, 'spec.driver'),
+    ...validateUnchanged(spec.nodeName, old.nodeName, 'spec.nodeName'),
+    ...validateUnchanged(spec.pool.name, old.pool.name, 'spec.pool.name'),
   ],
   selectableFields: ({ spec }) => ({
     'spec.nodeName': spec?.nodeName ?? '',
@@ -101,10 +101,6 @@ function dropAlphaFields(spec: ResourceSliceSpec): void {
 
 function keepOnly(object: Record<string, unknown>, fields: readonly string[]): void {
   for (const field of Object.keys(object)) if (!fields.includes(field)) delete object[field];
-}
-
-function immutable(at: string, value: string | undefined, old: string | undefined): FieldError[] {
-  return value === old ? [] : [invalid(at, value, 'field is immutable')];
 }
 
 function validateSlice({ spec }: ResourceSlice): FieldError[] {

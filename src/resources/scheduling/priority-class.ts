@@ -1,9 +1,9 @@
 /** PriorityClasses: named priorities of pods. */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN, startGeneration } from '../common/declare-kind.ts';
-import { forbidden, invalid } from '../common/field-errors.ts';
+import { forbidden } from '../common/field-errors.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateChoice } from '../common/values-validation.ts';
+import { validateChoice, validateUnchanged } from '../common/values-validation.ts';
 import { validateLeaseSeconds } from '../core/pod/fencing-lease.ts';
 import type { PriorityClass } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
@@ -17,7 +17,6 @@ export const SYSTEM_PRIORITIES: Readonly<Record<string, number>> = {
 
 const USER_PRIORITY_MAX = 1_000_000_000;
 const PREEMPTION_POLICIES: readonly string[] = ['PreemptLowerPriority', 'Never'];
-const IMMUTABLE = 'field is immutable';
 
 /** The declaration of PriorityClass. */
 export const priorityClassKind = declareKind<PriorityClass>({
@@ -82,7 +81,7 @@ function validatePriorityClassUpdate(given: PriorityClass, old: PriorityClass) {
   const { value, preemptionPolicy: policy } = given;
   return [
     ...(value === old.value ? [] : [forbidden('value', 'may not be changed in an update.')]),
-    ...(policy === old.preemptionPolicy ? [] : [invalid('preemptionPolicy', policy, IMMUTABLE)]),
+    ...validateUnchanged(policy, old.preemptionPolicy, 'preemptionPolicy'),
   ];
 }
 

@@ -6,7 +6,7 @@
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, PLAIN_TABLE } from '../common/columns.ts';
 import { countGeneration, declareKind, PLAIN } from '../common/declare-kind.ts';
 import { repeats, sameMeaning } from '../common/equality.ts';
-import { duplicate, invalid, notSupported, required } from '../common/field-errors.ts';
+import { duplicate, immutable, invalid, notSupported, required } from '../common/field-errors.ts';
 import { dnsSubdomainProblems, labelKeyProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateQuantity } from '../common/resources-validation.ts';
@@ -15,6 +15,7 @@ import {
   validateGrammar,
   validateNonNegative,
   validateOptionalChoice,
+  validateUnchanged,
 } from '../common/values-validation.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
 import type {
@@ -28,7 +29,6 @@ import type { FieldError, KubeObject } from '../types.ts';
 
 const GROUP = 'storage.k8s.io';
 
-const IMMUTABLE = 'field is immutable';
 const NODE_ID_MAX = 256;
 const TOKEN_SECONDS_MIN = 600;
 const TOKEN_SECONDS_MAX = 2 ** 32;
@@ -157,9 +157,7 @@ function validateCsiDriverUpdate({ spec }: CSIDriver, old: CSIDriver): FieldErro
     ['attachedRequired', spec.attachRequired, old.spec.attachRequired],
     ['volumeLifecycleModes', spec.volumeLifecycleModes, old.spec.volumeLifecycleModes],
   ] as const;
-  return fixed
-    .filter(([, now, before]) => !sameMeaning(now, before))
-    .map(([name, now]) => invalid(`spec.${name}`, now, IMMUTABLE));
+  return fixed.flatMap(([name, now, before]) => validateUnchanged(now, before, `spec.${name}`));
 }
 
 /** Validates a CSINode. */
@@ -182,7 +180,7 @@ function validateCsiNodeUpdate(node: CSINode, old: CSINode): FieldError[] {
       const before = drivers.get(driver.name);
       return before !== undefined && !sameMeaning(driver, before);
     })
-    .map((driver) => invalid('spec.drivers', driver, IMMUTABLE));
+    .map((driver) => immutable('spec.drivers', driver));
 }
 
 /** Validates a CSIStorageCapacity. */
@@ -204,9 +202,9 @@ function validateStorageCapacityUpdate(
   given: CSIStorageCapacity,
   old: CSIStorageCapacity,
 ): FieldError[] {
-  return (['nodeTopology', 'storageClassName'] as const)
-    .filter((name) => !sameMeaning(given[name], old[name]))
-    .map((name) => invalid(name, given[name], IMMUTABLE));
+  return (['nodeTopology', 'storageClassName'] as const).flatMap((name) =>
+    validateUnchanged(given[name], old[name], name),
+  );
 }
 
 function nodeDriverErrors(driver: CSINodeDriver, at: string): FieldError[] {

@@ -9,6 +9,7 @@ import { repeats, sameMeaning } from '../common/equality.ts';
 import {
   duplicate,
   forbidden,
+  immutable,
   invalid,
   notSupported,
   required,
@@ -16,6 +17,7 @@ import {
 } from '../common/field-errors.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
+import { validateGrammar } from '../common/values-validation.ts';
 import { DEFAULT_CLASS_ANNOTATIONS } from '../core/volumes/storage.ts';
 import type {
   StorageClass,
@@ -124,7 +126,7 @@ function validateStorageClass(given: StorageClass): FieldError[] {
 function validateStorageClassUpdate(given: StorageClass, old: StorageClass): FieldError[] {
   const errors = keptErrors(given, old, ['parameters', 'provisioner', 'reclaimPolicy']);
   if (given.volumeBindingMode === old.volumeBindingMode) return errors;
-  return [...errors, invalid('volumeBindingMode', given.volumeBindingMode, 'field is immutable')];
+  return [...errors, immutable('volumeBindingMode', given.volumeBindingMode)];
 }
 
 /** Validates a VolumeAttributesClass. */
@@ -154,7 +156,7 @@ function keptErrors<T extends object>(given: T, old: T, names: readonly (keyof T
 function driverErrors(name: string | undefined, at: string): FieldError[] {
   if (name === undefined || name === '') return [required(at)];
   const folded = name.toLowerCase();
-  return labelKeyProblems(folded).map((problem) => invalid(at, folded, problem));
+  return validateGrammar(folded, labelKeyProblems, at);
 }
 
 function parameterErrors(parameters: Readonly<Record<string, string>> = {}): FieldError[] {
@@ -182,7 +184,7 @@ function topologyErrors(terms: readonly TopologySelectorTerm[]): FieldError[] {
       values.forEach((value, place) => {
         if (isRepeated[place]) errors.push(duplicate(`${at}.values[${place}]`, value));
       });
-      errors.push(...labelKeyProblems(key).map((problem) => invalid(`${at}.key`, key, problem)));
+      errors.push(...validateGrammar(key, labelKeyProblems, `${at}.key`));
       if (keys.has(key)) errors.push(duplicate(`${at}.key`, key));
       keys.add(key);
     });

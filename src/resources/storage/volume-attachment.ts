@@ -2,11 +2,10 @@
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
-import { sameMeaning } from '../common/equality.ts';
-import { forbidden, invalid, required, tooLong } from '../common/field-errors.ts';
+import { forbidden, required, tooLong } from '../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateGrammar } from '../common/values-validation.ts';
+import { validateGrammar, validateUnchanged } from '../common/values-validation.ts';
 import { validateVolumeSource } from '../core/volumes/validation/persistent-volumes.ts';
 import { validateAccessModes } from '../core/volumes/validation/volume-modes.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
@@ -88,9 +87,7 @@ function validateVolumeAttachmentUpdate(
   attachment: VolumeAttachment,
   old: VolumeAttachment,
 ): FieldError[] {
-  return sameMeaning(attachment.spec, old.spec)
-    ? []
-    : [invalid('spec', attachment.spec, 'field is immutable')];
+  return validateUnchanged(attachment.spec, old.spec, 'spec');
 }
 
 /** Validates a VolumeAttachment's status. */

@@ -3,7 +3,7 @@
  * the READY count, and restarts with the time since the last.
  */
 
-import { isConditionTrue } from '../../common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../common/conditions.ts';
 import { ageOf } from '../../common/human-duration.ts';
 import type { ContainerStatus, Pod } from '../../generated/kinds.ts';
 
@@ -47,10 +47,7 @@ export function summarizePod(pod: Pod, nowMs: number): PodSummary {
 }
 
 function phaseReason(pod: Pod): string {
-  const gated = (pod.status?.conditions ?? []).some(
-    (condition) => condition.type === 'PodScheduled' && condition.reason === 'SchedulingGated',
-  );
-  if (gated) return 'SchedulingGated';
+  if (findCondition(pod, 'PodScheduled')?.reason === 'SchedulingGated') return 'SchedulingGated';
   return pod.status?.reason || pod.status?.phase || '';
 }
 

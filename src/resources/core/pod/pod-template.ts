@@ -1,6 +1,6 @@
 /** PodTemplates: stored pod templates; no controller creates pods from them. */
 import { column, NAME_COLUMN, templateCells } from '../../common/columns.ts';
-import { declareKind, startGeneration } from '../../common/declare-kind.ts';
+import { declareKind, PLAIN, startGeneration } from '../../common/declare-kind.ts';
 import { sameMeaning } from '../../common/equality.ts';
 import { nextCount } from '../../common/int64.ts';
 import { formatLabels } from '../../common/labels.ts';
@@ -11,19 +11,13 @@ import { podWarnings } from './warnings.ts';
 
 /** The declaration of PodTemplate. */
 export const podTemplateKind = declareKind<PodTemplate>({
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'PodTemplate',
   plural: 'podtemplates',
-  shortNames: [],
-  categories: [],
   namespaced: true,
   schema: 'io.k8s.api.core.v1.PodTemplate',
-  served: [],
-  hasStatus: false,
-  subresources: [],
-  createOnUpdate: false,
-  nameRule: 'dns-subdomain',
   countsGeneration: true,
   defaults: (object) => {
     object.template ??= { spec: { containers: [] } };

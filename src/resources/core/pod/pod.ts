@@ -2,7 +2,7 @@
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../common/columns.ts';
 import { isConditionTrue } from '../../common/conditions.ts';
-import { assignOptional, PROXY_VERBS } from '../../common/declare-kind.ts';
+import { assignOptional, PLAIN, PROXY_VERBS } from '../../common/declare-kind.ts';
 import type { Pod } from '../../generated/kinds.ts';
 import type { ResourceKind } from '../../types.ts';
 import { summarizePod } from './columns.ts';
@@ -18,6 +18,7 @@ const NONE = '<none>';
 
 /** The declaration of Pod. */
 export const podKind: ResourceKind<Pod> = {
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'Pod',
@@ -28,7 +29,6 @@ export const podKind: ResourceKind<Pod> = {
   categories: ['all'],
   namespaced: true,
   schema: 'io.k8s.api.core.v1.Pod',
-  served: [],
   hasStatus: true,
   statusKeeps: ['ownerReferences'],
   subresources: [
@@ -56,8 +56,6 @@ export const podKind: ResourceKind<Pod> = {
       part: { take: takeResources, validate: validateResize },
     },
   ],
-  createOnUpdate: false,
-  nameRule: 'dns-subdomain',
   countsGeneration: true,
   defaults: defaultPod,
   prepareCreate: (pod, { nowIso }) => {

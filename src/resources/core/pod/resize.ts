@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { maxAmounts, readAmounts, writeAmounts } from '../../common/amounts.ts';
+import { findCondition } from '../../common/conditions.ts';
 import type { Container, Pod, PodSpec } from '../../generated/kinds.ts';
 
 type ResourceList = Readonly<Record<string, string>> | undefined;
@@ -20,10 +21,8 @@ export function withResourcesOf(pod: Pod, source: Pod): Pod {
 }
 
 /** True if the node has refused the spec's resources for good. */
-export function isResizeInfeasible({ status }: Pod): boolean {
-  return (status?.conditions ?? []).some(
-    ({ type, reason }) => type === 'PodResizePending' && reason === 'Infeasible',
-  );
+export function isResizeInfeasible(pod: Pod): boolean {
+  return findCondition(pod, 'PodResizePending')?.reason === 'Infeasible';
 }
 
 /**

@@ -2,24 +2,13 @@
  * Warnings about scheduling constraints: deprecated node labels, and selectors that match nothing.
  */
 
+import { RENAMED_LABELS } from '../../common/labels.ts';
 import { labelValueProblems } from '../../common/names-validation.ts';
 import type { NodeSelectorTerm, PodSpec } from '../../generated/kinds.ts';
 
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
 const NO_SELECTOR = 'labelSelector: a null labelSelector results in matching no pod';
-
-/** Deprecated node labels and their successors. */
-const RENAMED_LABELS: Readonly<Record<string, string>> = {
-  'beta.kubernetes.io/arch': 'deprecated since v1.14; use "kubernetes.io/arch" instead',
-  'beta.kubernetes.io/os': 'deprecated since v1.14; use "kubernetes.io/os" instead',
-  'failure-domain.beta.kubernetes.io/region':
-    'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
-  'failure-domain.beta.kubernetes.io/zone':
-    'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
-  'beta.kubernetes.io/instance-type':
-    'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
-};
 
 /**
  * Warnings about node selector, affinity and topology spread constraints of the pod spec at
@@ -30,7 +19,7 @@ export function placementWarnings(spec: PodSpec, field: string): string[] {
   const nodes = `${field}.affinity.nodeAffinity`;
   return [
     ...Object.keys(spec.nodeSelector ?? {}).flatMap((key) => {
-      const why = RENAMED_LABELS[key];
+      const why = deprecationOf(key);
       return why === undefined ? [] : [`${field}.nodeSelector[${key}]: ${why}`];
     }),
     ...(nodeAffinity?.[REQUIRED]?.nodeSelectorTerms ?? []).flatMap((term, index) =>
@@ -87,6 +76,12 @@ function valueWarnings(term: NodeSelectorTerm | undefined, field: string): strin
 }
 
 function keyWarnings(key: string, field: string): string[] {
-  const why = RENAMED_LABELS[key];
+  const why = deprecationOf(key);
   return why === undefined ? [] : [`${field}: ${key} is ${why}`];
+}
+
+function deprecationOf(key: string): string | undefined {
+  if (!Object.hasOwn(RENAMED_LABELS, key)) return undefined;
+  const [since, name] = RENAMED_LABELS[key] ?? [];
+  return `deprecated since ${since}; use "${name}" instead`;
 }

@@ -8,12 +8,7 @@ import {
   readAmounts,
   writeAmounts,
 } from '../../common/amounts.ts';
-import {
-  compareQuantities,
-  formatQuantity,
-  subtractQuantities,
-  ZERO,
-} from '../../common/quantity.ts';
+import { exceeds, formatQuantity, subtractQuantities, ZERO } from '../../common/quantity.ts';
 import type { Pod, ResourceQuota, ResourceQuotaStatus } from '../../generated/kinds.ts';
 import type { KubeObject } from '../../types.ts';
 import { unspecified } from './pod-usage.ts';
@@ -65,7 +60,9 @@ export function chargeQuota(quota: ResourceQuota, write: ChargedWrite): Charge {
   const before = readAmounts(used);
   const after = addAmounts(before, growth);
   const limits = readAmounts(hard);
-  const exceeded = [...growth.keys()].filter((name) => exceeds(after, limits, name)).sort();
+  const exceeded = [...growth.keys()]
+    .filter((name) => exceeds(after.get(name), limits.get(name)))
+    .sort();
   if (exceeded.length === 0) return { kind: 'allowed', used: writeAmounts(after) };
   const list = (amounts: Amounts) => exceeded.map((name) => `${name}=${textOf(amounts, name)}`);
   return refused(
@@ -90,12 +87,6 @@ function growthOf({ measured, object, old, nowMs }: ChargedWrite): Amounts {
     return [name, had === undefined ? amount : subtractQuantities(amount, had)] as const;
   });
   return new Map(growth.filter(([, { nanos }]) => nanos > 0n));
-}
-
-function exceeds(used: Amounts, limits: Amounts, name: string): boolean {
-  const amount = used.get(name);
-  const limit = limits.get(name);
-  return amount !== undefined && limit !== undefined && compareQuantities(amount, limit) > 0;
 }
 
 function textOf(amounts: Amounts, name: string): string {

@@ -1,8 +1,10 @@
 /** Validation of `status.loadBalancer` of Services and Ingresses. */
+
 import { isIP } from 'node:net';
 import { validateIp } from '../../common/addresses-validation.ts';
 import { forbidden, invalid, notSupported, required } from '../../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../../common/names-validation.ts';
+import { validateGrammar } from '../../common/values-validation.ts';
 import type { Ingress, LoadBalancerIngress, Service } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
 
@@ -50,7 +52,7 @@ function hostErrors({ hostname = '' }: LoadBalancerIngress, at: string): FieldEr
   if (hostname === '') return [];
   const address = 'must be a DNS name, not an IP address';
   return [
-    ...dnsSubdomainProblems(hostname).map((problem) => invalid(at, hostname, problem)),
+    ...validateGrammar(hostname, dnsSubdomainProblems, at),
     ...(isIP(hostname) === 0 ? [] : [invalid(at, hostname, address)]),
   ];
 }

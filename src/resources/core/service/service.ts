@@ -2,7 +2,7 @@
  * Services. The server allocates cluster IPs and node ports; an update that omits them keeps them.
  */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../common/columns.ts';
-import { declareKind, PROXY_VERBS } from '../../common/declare-kind.ts';
+import { declareKind, PLAIN, PROXY_VERBS } from '../../common/declare-kind.ts';
 import { formatLabels } from '../../common/labels.ts';
 import type { Service, ServicePort } from '../../generated/kinds.ts';
 import { validateServiceStatus } from './load-balancer-status.ts';
@@ -20,6 +20,7 @@ const NONE = '<none>';
 
 /** The declaration of Service. */
 export const serviceKind = declareKind<Service>({
+  ...PLAIN,
   group: '',
   version: 'v1',
   kind: 'Service',
@@ -28,12 +29,9 @@ export const serviceKind = declareKind<Service>({
   categories: ['all'],
   namespaced: true,
   schema: 'io.k8s.api.core.v1.Service',
-  served: [],
   hasStatus: true,
   subresources: [{ name: 'proxy', kind: 'ServiceProxyOptions', verbs: PROXY_VERBS }],
-  createOnUpdate: false,
   nameRule: 'dns1035-label',
-  countsGeneration: false,
   defaults: defaultService,
   prepareCreate: (service) => {
     service.status = { loadBalancer: {} };

@@ -1,10 +1,10 @@
 /** Validation of pod status updates. */
 import { isIPv6 } from 'node:net';
 import { validateIp } from '../../../common/addresses-validation.ts';
-import { invalid } from '../../../common/field-errors.ts';
+import { immutable, invalid } from '../../../common/field-errors.ts';
 import { validateObjectMetaUpdate } from '../../../common/metadata-validation.ts';
 import { dnsSubdomainProblems, labelKeyProblems } from '../../../common/names-validation.ts';
-import { validateOptionalName } from '../../../common/values-validation.ts';
+import { validateGrammar, validateOptionalName } from '../../../common/values-validation.ts';
 import type { Pod, PodCondition, PodIP, PodStatus } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 
@@ -28,7 +28,7 @@ export function validatePodStatusUpdate(pod: Pod, old: Pod): FieldError[] {
   );
   const before = old.status?.qosClass;
   if (before !== undefined && status.qosClass !== before) {
-    errors.push(invalid('status.qosClass', status.qosClass, 'field is immutable'));
+    errors.push(immutable('status.qosClass', status.qosClass));
   }
   return [...errors, ...addressErrors(status)];
 }
@@ -48,7 +48,7 @@ function conditionErrors(conditions: readonly PodCondition[]): FieldError[] {
     const at = `status.conditions[${index}]`;
     const { type = '' } = condition;
     return [
-      ...labelKeyProblems(type).map((problem) => invalid(`${at}.Type`, type, problem)),
+      ...validateGrammar(type, labelKeyProblems, `${at}.Type`),
       ...generationErrors(condition, at),
     ];
   });

@@ -40,9 +40,7 @@ export function validateTaints(taints: readonly Taint[], field: string): FieldEr
     const at = `${field}[${index}]`;
     const { key = '' } = taint;
     errors.push(...validateGrammar(key, labelKeyProblems, `${at}.key`));
-    for (const problem of labelValueProblems(taint.value ?? '')) {
-      errors.push(invalid(`${at}.value`, taint.value, problem));
-    }
+    errors.push(...validateGrammar(taint.value, labelValueProblems, `${at}.value`));
     errors.push(...validateChoice(taint.effect ?? '', EFFECTS, `${at}.effect`));
     const identity = `${taint.key}:${taint.effect}`;
     if (seen.has(identity)) {

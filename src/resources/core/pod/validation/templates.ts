@@ -1,6 +1,6 @@
 /** Validation of a workload's selector against its pod template. */
 import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
-import { matchesLabelSelector } from '../../../common/labels.ts';
+import { isEmptySelector, matchesLabelSelector } from '../../../common/labels.ts';
 import { isSoundSelector, validateLabelSelector } from '../../../common/selectors-validation.ts';
 import type { LabelSelector, PodTemplateSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
@@ -50,12 +50,4 @@ export function validateRunsForever(template: PodTemplateSpec, kind: string): Fi
     errors.push(forbidden('spec.template.spec.activeDeadlineSeconds', why));
   }
   return errors;
-}
-
-/** True if a selector is empty, and so matches everything. */
-function isEmptySelector(selector: LabelSelector): boolean {
-  return (
-    Object.keys(selector.matchLabels ?? {}).length === 0 &&
-    (selector.matchExpressions ?? []).length === 0
-  );
 }

@@ -73,11 +73,8 @@ export function validateWindowsOptions(
   field: string,
 ): FieldError[] {
   const { gmsaCredentialSpecName, gmsaCredentialSpec, runAsUserName } = options ?? {};
-  const errors: FieldError[] = [];
-  if (gmsaCredentialSpecName !== undefined) {
-    const at = `${field}.gmsaCredentialSpecName`;
-    errors.push(...validateGrammar(gmsaCredentialSpecName, dnsSubdomainProblems, at));
-  }
+  const at = `${field}.gmsaCredentialSpecName`;
+  const errors = validateGrammar(gmsaCredentialSpecName, dnsSubdomainProblems, at);
   if (gmsaCredentialSpec !== undefined) {
     const wrong = (why: string) =>
       invalid(`${field}.gmsaCredentialSpec`, gmsaCredentialSpec, `gmsaCredentialSpec ${why}`);

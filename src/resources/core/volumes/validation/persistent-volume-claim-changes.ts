@@ -4,7 +4,7 @@
  */
 
 import { sameMeaning } from '../../../common/equality.ts';
-import { forbidden, invalid, notSupported } from '../../../common/field-errors.ts';
+import { forbidden, immutable, invalid, notSupported } from '../../../common/field-errors.ts';
 import { labelKeyProblems } from '../../../common/names-validation.ts';
 import { compareQuantities, quantityOf } from '../../../common/quantity.ts';
 import { isNative } from '../../../common/resource-names.ts';
@@ -13,7 +13,6 @@ import type { FieldError } from '../../../types.ts';
 import { CLASS_ANNOTATION } from '../storage.ts';
 import { validateAmount } from './volume-modes.ts';
 
-const IMMUTABLE = 'field is immutable';
 /** Values of `allocatedResourceStatuses`. */
 const RESIZE_STATUSES = [
   'ControllerResizeInProgress',
@@ -43,7 +42,7 @@ export function validatePersistentVolumeClaimUpdate(
     }
   }
   const { volumeMode } = claim.spec;
-  if (volumeMode !== old.spec.volumeMode) errors.push(invalid('volumeMode', volumeMode, IMMUTABLE));
+  if (volumeMode !== old.spec.volumeMode) errors.push(immutable('volumeMode', volumeMode));
   return [...errors, ...attributesErrors(claim, old)];
 }
 
@@ -75,7 +74,7 @@ function classErrors(claim: PersistentVolumeClaim, old: PersistentVolumeClaim): 
   const after = claim.metadata.annotations?.[CLASS_ANNOTATION];
   const isMoved = after === undefined && claim.spec.storageClassName === before;
   if (before === after || isMoved) return [];
-  return [invalid(`metadata.annotations.${CLASS_ANNOTATION}`, after ?? '', IMMUTABLE)];
+  return [immutable(`metadata.annotations.${CLASS_ANNOTATION}`, after ?? '')];
 }
 
 /** `volumeAttributesClassName` cannot be removed once the volume has the attributes of a class. */

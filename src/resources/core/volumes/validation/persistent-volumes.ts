@@ -1,6 +1,12 @@
 /** Validation of PersistentVolumes: exactly one source, which is immutable. */
 import { sameMeaning } from '../../../common/equality.ts';
-import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
+import {
+  forbidden,
+  immutable,
+  invalid,
+  notSupported,
+  required,
+} from '../../../common/field-errors.ts';
 import { RENAMED_LABELS } from '../../../common/labels.ts';
 import { dnsSubdomainProblems } from '../../../common/names-validation.ts';
 import { validateNodeSelector } from '../../../common/selectors-validation.ts';
@@ -58,7 +64,7 @@ export function validatePersistentVolumeUpdate(
   }
   const { volumeMode, nodeAffinity } = volume.spec;
   if (volumeMode !== old.spec.volumeMode) {
-    errors.push(invalid('volumeMode', volumeMode, 'field is immutable'));
+    errors.push(immutable('volumeMode', volumeMode));
   }
   if (old.spec.nodeAffinity === undefined || sameNodes(nodeAffinity, old.spec.nodeAffinity)) {
     return errors;
