@@ -7,16 +7,11 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { RequestedSubject } from '../../../src/resources/certificates/signers.ts';
+import { isOwnSigner } from '../../../src/resources/certificates/signers.ts';
 import type { CertificateSigningRequest } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import {
-  approvingPermission,
-  endMs,
-  isOurs,
-  phaseOf,
-  signingProblem,
-} from './decide-certificates.ts';
+import { approvingPermission, endMs, phaseOf, signingProblem } from './decide-certificates.ts';
 
 /** The cluster's CA. */
 export interface CertificateSigner {
@@ -70,7 +65,8 @@ async function advance(
   request: CertificateSigningRequest,
 ): Promise<void> {
   const phase = phaseOf(request);
-  if (!isOurs(request) || (phase !== 'pending' && phase !== 'approved')) return;
+  if (!isOwnSigner(request.spec.signerName) || (phase !== 'pending' && phase !== 'approved'))
+    return;
   const pem = Buffer.from(request.spec.request, 'base64').toString();
   const subject = await signer.read(pem).catch((error: unknown) => messageOf(error));
   if (phase === 'pending') {

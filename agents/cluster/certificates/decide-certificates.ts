@@ -5,7 +5,6 @@
 
 import { X509Certificate } from 'node:crypto';
 import {
-  isOwnSigner,
   NODE_CLIENT,
   type RequestedSubject,
   signerProblem,
@@ -18,11 +17,6 @@ const HOUR_MS = 3_600_000;
 /** Denied, failed and signed requests are deleted after an hour, others after a day. */
 const DECIDED_MS = HOUR_MS;
 const PENDING_MS = 24 * HOUR_MS;
-
-/** True if the cluster's CA implements the request's signerName. */
-export function isOurs({ spec }: CertificateSigningRequest): boolean {
-  return isOwnSigner(spec.signerName);
-}
 
 /** The reason why the signer refuses a request for `subject`; undefined if it signs. */
 export function signingProblem(

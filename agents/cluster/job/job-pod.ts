@@ -3,7 +3,7 @@
 import { JOB_NAME_LABELS } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod } from '../../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../../common/owners.ts';
-import { podFromTemplate } from '../common/pods.ts';
+import { isPodFinished, podFromTemplate } from '../common/pods.ts';
 
 /** The tracking finalizer: keeps a finished pod until its Job has counted it. */
 export const TRACKING = 'batch.kubernetes.io/job-tracking';
@@ -62,9 +62,9 @@ export function isTracked({ metadata }: Pod): boolean {
 }
 
 /** True for a terminated pod: it finished, or was deleted and no container runs. */
-export function isOver({ metadata, status }: Pod): boolean {
-  if (status?.phase === 'Succeeded' || status?.phase === 'Failed') return true;
-  return metadata.deletionTimestamp !== undefined && metadata.deletionGracePeriodSeconds === 0;
+export function isOver(pod: Pod): boolean {
+  const { deletionTimestamp, deletionGracePeriodSeconds: grace } = pod.metadata;
+  return isPodFinished(pod) || (deletionTimestamp !== undefined && grace === 0);
 }
 
 /** When the last of its containers terminated, in milliseconds; the deletion time if unknown. */

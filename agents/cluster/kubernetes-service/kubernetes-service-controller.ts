@@ -16,6 +16,7 @@ import { addressesInPodNetwork, isUndialable } from '../../common/undialable.ts'
 import { createUnlessPresent, sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import {
+  type ApiAddresses,
   apiAddresses,
   kubernetesEndpoints,
   kubernetesService,
@@ -91,10 +92,7 @@ async function reconcile(
   return { kind: 'done' };
 }
 
-async function writeEndpoints(
-  client: Client,
-  api: Parameters<typeof kubernetesEndpoints>[0],
-): Promise<void> {
+async function writeEndpoints(client: Client, api: ApiAddresses): Promise<void> {
   const wanted = kubernetesEndpoints(api);
   const present = client.informer('Endpoints').get(KEY);
   if (!present) await client.create('Endpoints', wanted);
@@ -103,10 +101,7 @@ async function writeEndpoints(
   }
 }
 
-async function writeSlice(
-  client: Client,
-  api: Parameters<typeof kubernetesSlice>[0],
-): Promise<void> {
+async function writeSlice(client: Client, api: ApiAddresses): Promise<void> {
   const wanted = kubernetesSlice(api);
   const present = client.informer('EndpointSlice').get(KEY);
   if (!present) await client.create('EndpointSlice', wanted);

@@ -27,6 +27,7 @@ import {
 import { isLastResort, whyNotServing } from '../../common/node-role.ts';
 import { sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
+import { isPodFinished } from '../common/pods.ts';
 import { addressesOfNode, CLAIM, claimsOf, type View } from './assignment.ts';
 import { decideAssignment, statusWith } from './decide-load-balancer.ts';
 import { poolProblems } from './pool-addresses.ts';
@@ -162,9 +163,9 @@ function hasProblem(service: Service): boolean {
   return balancerCondition(service)?.message !== describeAddresses(ingressIps(service));
 }
 
-function activeHostPorts({ spec, status }: Pod): string[] {
-  if (!spec.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return [];
-  return hostPortsOf(spec)
+function activeHostPorts(pod: Pod): string[] {
+  if (!pod.spec.nodeName || isPodFinished(pod)) return [];
+  return hostPortsOf(pod.spec)
     .filter(({ ip }) => !ip.startsWith('127.') && ip !== '::1')
     .map(portKey);
 }

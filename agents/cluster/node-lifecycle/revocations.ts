@@ -10,6 +10,7 @@ import {
 } from '../../../src/resources/core/pod/fencing-lease.ts';
 import type { Node, Pod, Taint } from '../../common/kinds.ts';
 import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE, toleratedSeconds } from '../../common/taints.ts';
+import { isPodFinished } from '../common/pods.ts';
 
 export type FencingStep =
   | { readonly kind: 'revoke'; readonly lease: FencingLease }
@@ -63,9 +64,6 @@ function isEvictedByLease(pod: Pod, taints: readonly Taint[]): boolean {
   // The node kills the pod in any case, so it does not wait for the node's NoExecute taint.
   if (!has(TAINT_UNREACHABLE) || has(TAINT_OUT_OF_SERVICE)) return false;
   if (pod.metadata.deletionTimestamp !== undefined) return true;
-  const phase = pod.status?.phase;
   const taint: Taint = { key: TAINT_UNREACHABLE, effect: 'NoExecute' };
-  return (
-    phase !== 'Succeeded' && phase !== 'Failed' && toleratedSeconds(pod, taint, 0) !== undefined
-  );
+  return !isPodFinished(pod) && toleratedSeconds(pod, taint, 0) !== undefined;
 }

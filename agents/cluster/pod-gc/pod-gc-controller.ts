@@ -35,7 +35,8 @@ export function createPodGcController(deps: ControllerDeps, options: PodGcOption
           kind: 'Pod',
           keys: ({ spec }) => (spec.nodeName ? [spec.nodeName] : []),
           filter: ({ type, object }) =>
-            type !== 'deleted' && !context.client.informer('Node').get({ name: nodeOf(object) }),
+            type !== 'deleted' &&
+            !context.client.informer('Node').get({ name: object.spec.nodeName ?? '' }),
         },
       ],
       reconcile: (node) => reconcile(context, missing, quarantineMs, node),
@@ -68,8 +69,4 @@ async function reconcile(
   logger.info({ node, pods: pods.length }, 'removing pods of a node that does not exist');
   await inBatches(pods, (pod) => deleteIfPresent(client, 'Pod', pod, { gracePeriodSeconds: 0 }));
   return { kind: 'done' };
-}
-
-function nodeOf({ spec }: { readonly spec: { readonly nodeName?: string | undefined } }): string {
-  return spec.nodeName ?? '';
 }

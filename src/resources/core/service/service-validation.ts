@@ -172,13 +172,12 @@ function portErrors(ports: readonly ServicePort[]): FieldError[] {
     if (name === '' && ports.length > 1) errors.push(required(`${at}.name`));
     if (name !== '' && names.has(name)) errors.push(duplicate(`${at}.name`, name));
     names.add(name);
-    const protocolProblems = appProtocol === undefined ? [] : labelKeyProblems(appProtocol);
     return [
       ...errors,
       ...validatePortNumber(port.port, `${at}.port`),
       ...validateChoice(port.protocol, PROTOCOLS, `${at}.protocol`),
       ...validatePortOrName(port.targetPort, `${at}.targetPort`),
-      ...protocolProblems.map((problem) => invalid(`${at}.appProtocol`, appProtocol, problem)),
+      ...validateGrammar(appProtocol, labelKeyProblems, `${at}.appProtocol`),
     ];
   });
 }

@@ -8,9 +8,9 @@ import { forbidden, immutable, invalid, notSupported } from '../../../common/fie
 import { labelKeyProblems } from '../../../common/names-validation.ts';
 import { compareQuantities, quantityOf } from '../../../common/quantity.ts';
 import { isNative } from '../../../common/resource-names.ts';
-import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../../../generated/kinds.ts';
+import type { PersistentVolumeClaim } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { CLASS_ANNOTATION } from '../storage.ts';
+import { CLASS_ANNOTATION, requestedStorage } from '../storage.ts';
 import { validateAmount } from './volume-modes.ts';
 
 /** Values of `allocatedResourceStatuses`. */
@@ -33,8 +33,8 @@ export function validatePersistentVolumeClaimUpdate(
       'spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims';
     errors.push(forbidden('spec', why));
   }
-  const size = storageOf(claim.spec);
-  if (compareQuantities(size, storageOf(old.spec)) < 0) {
+  const size = requestedStorage(claim);
+  if (compareQuantities(size, requestedStorage(old)) < 0) {
     const held = quantityOf(old.status?.capacity?.['storage']);
     if (compareQuantities(size, held) <= 0) {
       const at = 'spec.resources.requests.storage';
@@ -102,10 +102,6 @@ function fixedPart(claim: PersistentVolumeClaim, old: PersistentVolumeClaim): ob
       requests: { ...claim.spec.resources?.requests, ...(bound && { storage: undefined }) },
     },
   };
-}
-
-function storageOf(spec: PersistentVolumeClaimSpec) {
-  return quantityOf(spec.resources?.requests?.['storage']);
 }
 
 function allocatedNameErrors(name: string, at: string): FieldError[] {

@@ -1,6 +1,8 @@
 /** Validation of access modes, volume mode and capacity, for volumes and claims. */
+
 import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
 import { quantityOf, subtractQuantities, unitsOf, ZERO } from '../../../common/quantity.ts';
+import { validateOptionalChoice } from '../../../common/values-validation.ts';
 import type { FieldError } from '../../../types.ts';
 
 const ACCESS_MODES = ['ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOnce', 'ReadWriteOncePod'];
@@ -26,8 +28,7 @@ export function validateAccessModes(
 
 /** Validates `volumeMode`. */
 export function validateVolumeMode(mode: string | undefined, at: string): FieldError[] {
-  if (mode === undefined || VOLUME_MODES.includes(mode)) return [];
-  return [notSupported(at, mode, VOLUME_MODES)];
+  return validateOptionalChoice(mode, VOLUME_MODES, at);
 }
 
 /** Refuses a negative quantity. */
