@@ -4,10 +4,16 @@ import { ApiError, isConflict, isNotFound } from '../../../src/client/errors.ts'
 import { keyOf } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-spec.ts';
-import type { Pod, PodDisruptionBudget } from '../../common/kinds.ts';
+import { mayEvictUnready, needsBudget } from '../../../src/resources/policy/evictable.ts';
+import type { Node, Pod, PodDisruptionBudget } from '../../common/kinds.ts';
+import { rebootNoteOf } from '../../common/node-maintenance.ts';
+import { TAINT_UNSCHEDULABLE, tolerates } from '../../common/taints.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
-import { isPodActive, isPodFinished } from './pods.ts';
+import { podsOn } from './pod-index.ts';
+import { isPodFinished } from './pods.ts';
 import { addSelectorIndex, selecting } from './selector-index.ts';
+
+const CORDON = { key: TAINT_UNSCHEDULABLE, effect: 'NoSchedule' };
 
 /**
  * As `kubectl drain --ignore-daemonsets`; also true for a pod that is terminating. A pod without a
@@ -20,16 +26,28 @@ export function leavesInDrain(pod: Pod): boolean {
   return !isPodFinished(pod) && !isStatic && owner !== undefined && owner.kind !== 'DaemonSet';
 }
 
+/** For a reboot. A successor that came back in spite of the cordon stays, or the drain would never end. */
+export function podsToDrain(client: Pick<Client, 'informer'>, node: Node): Pod[] {
+  const since = rebootNoteOf(node)?.since ?? '';
+  const cameBack = ({ metadata, spec }: Pod) =>
+    (metadata.creationTimestamp ?? '') >= since &&
+    (spec.tolerations ?? []).some((toleration) => tolerates(toleration, CORDON));
+  return [...podsOn(client.informer('Pod'), node.metadata.name)].filter(
+    (pod) => leavesInDrain(pod) && !cameBack(pod),
+  );
+}
+
 /** The budgets that refuse to evict one of `pods`. The API also refuses a pod that has several. */
 export function blockingBudgets(
   client: Pick<Client, 'informer'>,
   pods: readonly Pod[],
 ): PodDisruptionBudget[] {
-  const blocking = pods.filter(isPodActive).flatMap((pod) => {
+  const blocking = pods.filter(needsBudget).flatMap((pod) => {
     const informer = client.informer('PodDisruptionBudget');
     addSelectorIndex(informer);
     const budgets = selecting(informer, pod);
-    return budgets.filter(({ status }) => budgets.length > 1 || !status?.disruptionsAllowed);
+    if (budgets.length > 1) return budgets;
+    return budgets.filter((one) => !one.status?.disruptionsAllowed && !mayEvictUnready(one, pod));
   });
   return [...new Map(blocking.map((budget) => [keyOf(budget), budget])).values()];
 }

@@ -5,9 +5,9 @@
  */
 
 import { isRecord } from '../../lib/is-record.ts';
-import { isConditionTrue } from '../../resources/common/conditions.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
 import type { Pod, PodDisruptionBudget } from '../../resources/generated/kinds.ts';
+import { mayEvictUnready, needsBudget } from '../../resources/policy/evictable.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { namespacePrefix } from '../../store/keys.ts';
 import type { StoredObject } from '../../store/types.ts';
@@ -91,13 +91,6 @@ function versionOf({ apiVersion = '' }: Eviction): string {
   return apiVersion.slice(apiVersion.indexOf('/') + 1);
 }
 
-/** A pod that is pending, has terminated, or is being deleted needs no budget. */
-function needsBudget(pod: Pod): boolean {
-  if (pod.metadata.deletionTimestamp !== undefined) return false;
-  const phase = pod.status?.phase ?? 'Pending';
-  return phase !== 'Succeeded' && phase !== 'Failed' && phase !== 'Pending';
-}
-
 function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
   const kind = verbs.kindNamed('PodDisruptionBudget');
   if (kind === undefined) return plan;
@@ -118,17 +111,6 @@ function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
     checks: [...(plan.checks ?? []), { key, is: 'at', revision }],
     operations: [...(plan.operations ?? []), { op: 'put', key, ...encodeObject(kind, budget) }],
   };
-}
-
-/**
- * An unready pod may be evicted without a disruption if enough others are healthy, or by
- * unhealthyPodEvictionPolicy.
- */
-function mayEvictUnready({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
-  if (isConditionTrue(pod, 'Ready')) return false;
-  if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true;
-  const { currentHealthy = 0, desiredHealthy = 0 } = status ?? {};
-  return desiredHealthy > 0 && currentHealthy >= desiredHealthy;
 }
 
 function budgetsOf(verbs: ApiContext, kind: ResourceKind, pod: Pod): StoredObject[] {

@@ -1,7 +1,6 @@
 /** Explains why a node is not ready, or takes no new pods. */
 
-import { blockingBudgets, leavesInDrain } from '../../../../agents/cluster/common/drain.ts';
-import { podsOn } from '../../../../agents/cluster/common/pod-index.ts';
+import { blockingBudgets, podsToDrain } from '../../../../agents/cluster/common/drain.ts';
 import { isHostUp } from '../../../../agents/common/host-state.ts';
 import { isCordonedForReboot, rebootNoteOf } from '../../../../agents/common/node-maintenance.ts';
 import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
@@ -115,9 +114,7 @@ function evaluate(node: Node, world: World): Finding {
 /** Names the budgets that hold up the drain for a reboot. Empty if the user may see none. */
 function drainClause(node: Node, world: World): string {
   if (rebootNoteOf(node)?.phase !== 'Draining') return '';
-  const pods = [...podsOn(world.client.informer('Pod'), node.metadata.name)].filter(
-    (pod) => leavesInDrain(pod) && world.mayRead(refOf(pod)),
-  );
+  const pods = podsToDrain(world.client, node).filter((pod) => world.mayRead(refOf(pod)));
   const budgets = blockingBudgets(world.client, pods).filter((one) => world.mayRead(refOf(one)));
   if (budgets.length === 0) return '';
   return `; PodDisruptionBudget ${listOf(budgets.map(keyOf))} blocks its drain`;

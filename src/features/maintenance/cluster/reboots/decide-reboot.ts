@@ -10,8 +10,6 @@ export type Step = { readonly node: NodeFacts; readonly message: string } & (
   | { readonly kind: 'wait' | 'evict' }
   | { readonly kind: 'order'; readonly endBoot: string }
   | { readonly kind: 'note'; readonly note: Omit<RebootNote, 'since'> }
-  /** Removes the cordon, and sets the note's `wasCordoned`, so that a later cordon stays. */
-  | { readonly kind: 'uncordon' }
   /** Removes the note and its cordon, and records the result. */
   | { readonly kind: 'end'; readonly reason: RebootResult['reason'] }
 );
@@ -32,9 +30,6 @@ const REST_MS: Readonly<Record<RebootResult['reason'], number>> = {
   RebootCancelled: HOUR_MS / 4,
 };
 const NAMES_SHOWN_MAX = 3;
-/** For a node whose policy is gone: the default of `spec.returnTimeoutSeconds`. */
-const RETURN_TIMEOUT_SECONDS = 900;
-const NO_POLICY = 'no RebootPolicy selects it any more';
 
 /** Undefined if no node is under way or may begin. */
 export function decideReboot(world: World): Step | undefined {
@@ -60,8 +55,7 @@ export function standingResult({ report, result }: NodeFacts): RebootResult | un
 
 /** True if the node is not back in time. */
 export function isOverdue({ note, policy }: NodeFacts): boolean {
-  const seconds = policy?.returnTimeoutSeconds ?? RETURN_TIMEOUT_SECONDS;
-  return note?.phase === 'Rebooting' && note.ageMs >= seconds * 1000;
+  return note?.phase === 'Rebooting' && note.ageMs >= (policy?.returnTimeoutSeconds ?? 0) * 1000;
 }
 
 /** What a node's reboot asks of the disruption lease. It stays with the policy that began it. */
@@ -103,24 +97,17 @@ function beginAttempt(world: World): Step | undefined {
 function continueAttempt(node: NodeFacts, world: World): Step | undefined {
   const { note, policy, report, name } = node;
   if (note === undefined) return undefined;
+  if (policy === undefined) {
+    const late = note.phase === 'Rebooting' ? '. If it has its order, it still reboots' : '';
+    return cancel(node, `no RebootPolicy selects it any more${late}`);
+  }
   if (report && report.bootId !== note.bootId && node.isHealthy) {
     return report.isRequired
       ? end(node, 'RebootStillRequired', `Node ${name} asks for a reboot right after one`)
       : end(node, 'Rebooted', `Node ${name} has rebooted`);
   }
-  if (policy === undefined) return withoutPolicy(node);
   const attempt = { node, policy, note };
   return note.phase === 'Draining' ? drain(attempt, world) : reboot(attempt, world);
-}
-
-/** An order cannot be taken back, so its outcome is awaited. It is not repeated. */
-function withoutPolicy(node: NodeFacts): Step {
-  const { name, note, report } = node;
-  if (note?.phase === 'Draining') return cancel(node, NO_POLICY);
-  const kind = note?.wasCordoned ? 'wait' : 'uncordon';
-  if (!isOverdue(node)) return { kind, node, message: `Node ${name} is rebooting` };
-  if (report && report.bootId === note?.bootId) return cancel(node, NO_POLICY);
-  return end(node, 'RebootFailed', `Node ${name} has not returned from its reboot`);
 }
 
 function drain({ node, policy, note: { ageMs, ...note } }: Attempt, world: World): Step {
@@ -153,10 +140,8 @@ function reboot({ node, note }: Attempt, world: World): Step {
   const { name, report, isHealthy } = node;
   const waiting = { kind: 'wait', node, message: `Node ${name} is rebooting` } as const;
   if (report === undefined || !isHealthy) return waiting;
-  // Pods may have returned while the node had no policy.
-  const refilled = note.wasCordoned && !node.isCordoned ? 'it has been uncordoned' : undefined;
   const obstacle = report.isRequired
-    ? (refilled ?? whyUnwanted(node, world) ?? whyUnsafe(node, world))
+    ? (whyUnwanted(node, world) ?? whyUnsafe(node, world))
     : 'it no longer asks for one';
   if (report.refusal === undefined && !isOverdue(node)) {
     if (obstacle) return { ...waiting, message: `${waiting.message}, but ${obstacle}` };

@@ -27,7 +27,7 @@ export type NodeFacts = {
   /** Ready, and with its pod network. */
   readonly isHealthy: boolean;
   readonly isCordoned: boolean;
-  /** Undefined if it has not answered, or has neither a policy nor a note. */
+  /** Undefined if it has not answered, or has no policy. */
   readonly report: RebootReport | undefined;
   readonly note: (RebootNote & { readonly ageMs: number }) | undefined;
   readonly result: (RebootResult & { readonly ageMs: number }) | undefined;

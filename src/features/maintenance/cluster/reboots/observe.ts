@@ -1,12 +1,10 @@
 /** Reads the facts for reboots from the informers. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
-import { blockingBudgets, leavesInDrain } from '../../../../../agents/cluster/common/drain.ts';
-import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
+import { blockingBudgets, podsToDrain } from '../../../../../agents/cluster/common/drain.ts';
 import { isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
-import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
+import type { Node } from '../../../../../agents/common/kinds.ts';
 import { rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
-import { TAINT_UNSCHEDULABLE, tolerates } from '../../../../../agents/common/taints.ts';
 import { sinceMs } from '../../../../../agents/common/times.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { Client } from '../../../../client/types.ts';
@@ -20,8 +18,6 @@ import type { NodeFacts, PolicyFacts, World } from './facts.ts';
 import { rebootResultOf } from './reboot-result.ts';
 
 type Answers = { readonly situation: Situation; reportOf(node: string): RebootReport | undefined };
-
-const CORDON = { key: TAINT_UNSCHEDULABLE, effect: 'NoSchedule' };
 
 /** The world, and each policy with its facts there. */
 export function observe(
@@ -44,7 +40,7 @@ export function observe(
       policy: policy && policies.get(policy),
       isHealthy: isNodeReady(node) && !lacksPodNetwork(node),
       isCordoned: node.spec.unschedulable === true,
-      report: (policy ?? note) && reportOf(name),
+      report: policy && reportOf(name),
       note: note && { ...note, ageMs: ageOf(note.since) },
       result: result && { ...result, ageMs: ageOf(result.time) },
       pods: pods.map(keyOf),
@@ -67,17 +63,6 @@ export function readPolicies(client: Client): RebootPolicy[] {
 export function policyOf(node: Node, policies: readonly RebootPolicy[]): RebootPolicy | undefined {
   return policies.find(({ spec }) =>
     matchesLabelSelector({ matchLabels: spec.nodeSelector ?? {} }, node.metadata.labels),
-  );
-}
-
-/** A successor that came back in spite of the cordon stays, or the drain would never end. */
-export function podsToDrain(client: Client, node: Node): Pod[] {
-  const since = rebootNoteOf(node)?.since ?? '';
-  const cameBack = ({ metadata, spec }: Pod) =>
-    (metadata.creationTimestamp ?? '') >= since &&
-    (spec.tolerations ?? []).some((toleration) => tolerates(toleration, CORDON));
-  return [...podsOn(client.informer('Pod'), node.metadata.name)].filter(
-    (pod) => leavesInDrain(pod) && !cameBack(pod),
   );
 }
 

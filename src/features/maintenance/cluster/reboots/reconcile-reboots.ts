@@ -1,12 +1,12 @@
 /** Performs the steps of reboots, and writes the status of the policies. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
-import { maybeEvict } from '../../../../../agents/cluster/common/drain.ts';
+import { maybeEvict, podsToDrain } from '../../../../../agents/cluster/common/drain.ts';
 import { addNodeIndex } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
-import { REBOOT_ANNOTATION, rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
+import { REBOOT_ANNOTATION } from '../../../../../agents/common/node-maintenance.ts';
 import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import { runReconciler } from '../../../../client/reconciler.ts';
@@ -19,7 +19,7 @@ import { REBOOT_POLICIES, type RebootPolicy } from '../../kinds/reboot-policy.ts
 import { claimOf, decideReboot, type Step } from './decide-reboot.ts';
 import { decideStatus, REMEDIES, type Standing } from './decide-status.ts';
 import type { RebootPorts } from './facts.ts';
-import { observe, podsToDrain, policyOf, readPolicies } from './observe.ts';
+import { observe, policyOf, readPolicies } from './observe.ts';
 import { RESULT_ANNOTATION, type RebootResult, rebootResultOf } from './reboot-result.ts';
 import { Reports } from './reports.ts';
 
@@ -83,8 +83,8 @@ async function advance(context: Context): Promise<number> {
   for (const [policy, facts] of policies) {
     await recordStanding(context, policy, decideStatus(facts, world, step));
   }
-  if (step?.node.note) return AGAIN_MS.active;
   if (policies.size === 0) return Infinity;
+  if (step?.node.note) return AGAIN_MS.active;
   const isWaiting = world.nodes.some(({ report }) => report?.isRequired);
   return Math.min(askInMs, isWaiting ? AGAIN_MS.waiting : Infinity);
 }
@@ -103,10 +103,6 @@ async function perform(context: Context, node: Node, step: Step): Promise<void> 
       const note = JSON.stringify({ ...step.note, since: time });
       await patchNode(context, node, { note, result: null, spec: { unschedulable: true } });
       return recordEvent(context, node, ['Normal', step.note.phase, message]);
-    }
-    case 'uncordon': {
-      const note = JSON.stringify({ ...rebootNoteOf(node), wasCordoned: true });
-      return patchNode(context, node, { note, result: null, spec: { unschedulable: null } });
     }
     case 'end': {
       const {

@@ -38,7 +38,7 @@ export class Reports {
     const nodes = client
       .informer('Node')
       .list()
-      .filter((node) => isNodeReady(node) && (policyOf(node, policies) ?? rebootNoteOf(node)));
+      .filter((node) => isNodeReady(node) && policyOf(node, policies));
     const names = new Set(nodes.map(({ metadata }) => metadata.name));
     for (const name of this.#answers.keys()) if (!names.has(name)) this.#answers.delete(name);
     const dueInMs = (node: Node): number => {

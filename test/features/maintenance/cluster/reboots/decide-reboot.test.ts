@@ -72,7 +72,7 @@ const CASES: Record<string, readonly [Case, idle: string, draining: string, rebo
     'Rebooting',
     'RebootFailed',
   ],
-  'it has no policy': [{ a: { policy: undefined } }, 'rest', CANCELLED, 'uncordon'],
+  'it has no policy': [{ a: { policy: undefined } }, 'rest', CANCELLED, CANCELLED],
   'the window is closed': [
     { a: { policy: { ...POLICY, closed: 'day' } } },
     'rest',
@@ -148,22 +148,3 @@ t.test('reboots: an order that is held back names the holder', async (t) => {
   const step = stepOf({ holds: [paused('b')] }, inPhase('Rebooting'));
   t.match(step, { kind: 'wait', message: /b is hit by NodeChaos other$/ });
 });
-
-t.test('reboots: without a policy the wait for an ordered reboot has an end', async (t) => {
-  const after = (ageMs: number, a: Partial<NodeFacts>) =>
-    outcomeOf({ a: { ...a, policy: undefined } }, inPhase('Rebooting', ageMs));
-  const down = { isHealthy: false, report: undefined };
-  t.equal(after(899_000, down), 'uncordon');
-  t.equal(after(900_000, down), 'RebootFailed');
-  t.equal(after(900_000, {}), CANCELLED);
-});
-
-t.test(
-  'reboots: a node that was uncordoned for want of a policy gets no further order',
-  async (t) => {
-    const note = { ...inPhase('Rebooting').note, wasCordoned: true };
-    t.equal(outcomeOf({ a: { policy: undefined } }, { note }), 'wait');
-    t.equal(outcomeOf({}, { note }), 'wait');
-    t.equal(outcomeOf({}, { note, isCordoned: true }), 'order');
-  },
-);

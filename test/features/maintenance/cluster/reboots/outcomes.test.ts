@@ -4,21 +4,6 @@ import t from 'tap';
 import { rebootResultOf } from '../../../../../src/features/maintenance/cluster/reboots/reboot-result.ts';
 import { POLICIES, Site } from './site.ts';
 
-t.test(
-  'reboots: a node that has its order is Rebooted although its policy is deleted',
-  async (t) => {
-    const site = await Site.start(t);
-    await site.addPolicy();
-    await site.until(/^True Rebooting/);
-    await site.cluster.client.delete(POLICIES, { name: 'all' });
-    await site.pass(3);
-    t.same(site.cordoned(), []);
-    await site.pass(12);
-    const results = site.cluster.list('Node').flatMap((node) => rebootResultOf(node)?.reason ?? []);
-    t.same([site.reboots, results, site.cordoned()], [['n2: n2'], ['Rebooted'], []]);
-  },
-);
-
 t.test('reboots: the status names the budget that blocks a drain', async (t) => {
   const site = await Site.start(t);
   await site.addGuardedPod('n2');
@@ -29,3 +14,17 @@ t.test('reboots: the status names the budget that blocks a drain', async (t) => 
   await site.until(/^False DrainTimedOut/);
   t.match(site.verdict(), 'PodDisruptionBudget default/db');
 });
+
+t.test(
+  'reboots: a policy that is deleted after the order says that the node still reboots',
+  async (t) => {
+    const site = await Site.start(t);
+    await site.addPolicy();
+    await site.until(/^True Rebooting/);
+    await site.cluster.client.delete(POLICIES, { name: 'all' });
+    await site.pass(3);
+    const results = site.cluster.list('Node').flatMap((node) => rebootResultOf(node) ?? []);
+    t.match(results, [{ reason: 'RebootCancelled', message: /it still reboots$/ }]);
+    t.same([site.reboots, site.cordoned()], [['n2: n2'], []]);
+  },
+);
