@@ -189,7 +189,7 @@ t.test("charts: helm's error becomes one short line without secrets", async (t) 
 
 t.test("charts: helm's error names the field whose values it cannot parse", async (t) => {
   const chart = helmChart('web/shop', { ...REPO, ...SECRET, valuesContent: 'a: b: c' });
-  const desired = desiredOf(chart, { valuesContent: 'd: e: f' }, () => ({ k: 'g: h: i' }));
+  const desired = desiredOf(chart, { valuesContent: 'd: e: f' }, () => ({ k: 'Secret h: i' }));
   const textOf = (file: number) =>
     errorText(`Error: failed to parse values-${file}.yaml: yaml: line 2: no`, desired);
   t.strictSame([1, 2, 3].map(textOf), [

@@ -17,7 +17,6 @@ const VALUES_FILE = /(?<= )values-(\d+)\.yaml/g;
 export function errorText(stderr: string, { values, access }: Desired): string {
   const from = Math.max(0, stderr.search(CAUSE));
   let text = stderr.slice(from, from + READ_CHARACTERS_MAX);
-  text = text.replace(VALUES_FILE, (file, number) => values[number - 1]?.origin ?? file);
   const secrets = values.filter(({ isSecret }) => isSecret).map((file) => file.text);
   const words = [...secrets, access.auth['password']].join('\n').match(SECRET_WORD) ?? [];
   if (words.length > SECRET_WORDS_MAX)
@@ -28,6 +27,7 @@ export function errorText(stderr: string, { values, access }: Desired): string {
     text = text.replaceAll(word, '***').replaceAll(Buffer.from(word).toString('base64'), '***');
   }
   const line = text
+    .replace(VALUES_FILE, (file, number) => values[number - 1]?.origin ?? file)
     .replace(/:\/\/[^\s/]+@/g, '://***@')
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim();
