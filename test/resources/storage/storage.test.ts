@@ -118,6 +118,9 @@ t.test('volume: nodeAffinity is immutable, except for renamed labels', async (t)
     updateErrors(made.kind, withAt(made.object, 'spec.nodeAffinity', nodes(key)), made.object);
   t.same(change('topology.kubernetes.io/zone'), []);
   t.match(change('zone'), [/field is immutable, except for updating from beta label to GA$/]);
+  const odd = admit(withAt(VOLUME, 'spec.nodeAffinity', nodes('constructor'))).object;
+  const moved = withAt(odd, 'spec.nodeAffinity', nodes('zone'));
+  t.match(updateErrors(made.kind, moved, odd), [/field is immutable/], 'a key of Object.prototype');
 });
 
 t.test('storage class: most fields are immutable', async (t) => {

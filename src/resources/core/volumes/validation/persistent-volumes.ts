@@ -121,7 +121,7 @@ function sameNodes(now: VolumeNodeAffinity | undefined, old: VolumeNodeAffinity)
   const used = new Set(expressionsOf(now).map(({ key }) => key));
   const renamed = structuredClone(old);
   for (const expression of expressionsOf(renamed)) {
-    const [, name = ''] = RENAMED_LABELS[expression.key] ?? [];
+    const name = RENAMED_LABELS[expression.key]?.[1] ?? '';
     if (used.has(name) && !used.has(expression.key)) expression.key = name;
   }
   return sameMeaning(now, renamed);
