@@ -13,6 +13,7 @@ export const KUBELET_SETTINGS = {
     ...byDefault(10_250),
     read: whole(0, 65_535),
   },
+  /** The leader's value decides. */
   nodeLeaseDurationSeconds: {
     describe:
       'duration of the node Leases, in seconds; while a program reads them they are renewed after three quarters of it; 0: no Leases',

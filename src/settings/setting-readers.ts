@@ -14,7 +14,7 @@ export type ConfigOf<Table extends Record<string, { read(value: unknown): unknow
   readonly [Key in keyof Table]: Readonly<ReturnType<Table[Key]['read']>>;
 };
 
-/** The default of a setting, which the help shows as it is. */
+/** The default of a setting, for the node and the help. An empty one is shown as "none". */
 export const byDefault = (value: string | number | boolean | readonly string[]) => ({
   shownDefault: String(value) || 'none',
   fallback: () => value,

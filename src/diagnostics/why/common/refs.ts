@@ -1,4 +1,4 @@
-/** References to objects, and their names in sentences. */
+/** References to objects, and how sentences give names, counts and times. */
 
 import type { KindName } from '../../../client/types.ts';
 import type { ObjectRef } from '../../../contracts/diagnostics.ts';

@@ -1,6 +1,6 @@
 /** Explains a pod whose containers run, and that is not ready. */
 
-import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import { type Finding, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
 import { listOf } from '../common/refs.ts';
 import { allowanceMs } from '../common/startup-probes.ts';
@@ -42,7 +42,7 @@ function explainGates(of: PodCase): Finding | undefined {
   const { world, pod, title } = of;
   const containers = findCondition(pod, 'ContainersReady');
   const gates = (pod.spec.readinessGates ?? []).map(({ conditionType }) => conditionType);
-  const closed = gates.filter((type) => !isConditionTrue(pod, type));
+  const closed = gates.filter((type) => findCondition(pod, type)?.status !== 'True');
   if (containers?.status !== 'True' || closed.length === 0) return undefined;
   const open = pod.spec.readinessGates?.filter(
     ({ conditionType }) => !closed.includes(conditionType),

@@ -27,14 +27,14 @@ const INTENT = new Set(['NodeAffinity', 'VolumeBinding']);
 const INTENT_WEIGHT = 100;
 
 /** Replicas get the same verdicts, which one question therefore computes once. */
-const shared = oncePerWorld(() => new Map<string, readonly Verdict[]>());
+const knownVerdicts = oncePerWorld(() => new Map<string, readonly Verdict[]>());
 
 /** The verdict of each node, the one that is closest to fitting first. */
 export function* evaluateNodes(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   const owner = controllerOf(info.pod);
   const isReplica = /^(Replica|Job)/.test(owner?.kind ?? '') && info.claims.length === 0;
   const key = isReplica && owner ? owner.uid : info.uid;
-  const known = shared(world);
+  const known = knownVerdicts(world);
   const verdicts = known.get(key) ?? (yield* runFilters(info, world));
   // Only the last result is kept: replicas are neighbours, and a result has an entry for each node.
   known.clear();
