@@ -10,8 +10,8 @@ scrape_configs:
       authorization: { credentials_file: token }
       tls_config: { ca_file: ca.crt }
       file_sd_configs: [{ files: [nodes.yml] }]
+    # A worker passes this port on to a replica, which would count twice.
     relabel_configs: &api-port
-      # A worker passes this port on to a replica, which would count twice.
       - source_labels: [__meta_kubernetes_node_label_node_restriction_kubernetes_io_skein_role]
         regex: .*worker
         action: drop
