@@ -103,7 +103,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/features/alerts/': labs('alerts'),
   'src/features/backups/': labs('scheduled-backups', 'restore', 'unattended', 'upgrade-last'),
   'src/features/certificates/': labs('tls-certificates'),
-  'src/features/chaos/': [...labs('chaos-'), 'test/features/chaos/'],
+  'src/features/chaos/': [...labs('chaos-', 'disruption'), 'test/features/chaos/'],
   'src/features/charts/': labs('chart-folder', 'unattended'),
   'src/features/fleet/': [
     ...labs(
@@ -123,7 +123,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     'test/features/fleet/',
   ],
   'src/features/maintenance/': [
-    ...labs('rollout', 'housekeeping', 'debian-package', 'upgrade', 'fleet-upgrade'),
+    ...labs('rollout', 'housekeeping', 'debian-package', 'upgrade', 'fleet-upgrade', 'disruption'),
     'test/features/maintenance/',
     'test/machine/unattended',
   ],
