@@ -49,7 +49,7 @@ scrape_configs:
       - { source_labels: [instance], target_label: node }
       - { source_labels: [__metrics_path__], target_label: metrics_path }
       - { replacement: kubelet, target_label: job }
-    metric_relabel_configs: # The job apiserver has these.
+    metric_relabel_configs: # The job apiserver has those of replicas.
       - { source_labels: [__name__], regex: "(apiserver|nodejs|skein)_.*", action: drop }
 
   - job_name: kubelet-cadvisor

@@ -6,7 +6,8 @@ import type { Voters } from './observe-voters.ts';
 export type Claim = Pick<Hold, 'holder' | 'stops' | 'isIrrevocable'> & {
   readonly nodes: readonly string[];
   /**
-   * - `routine` waits until no other is under way, all voters are up, and its volumes have two copies.
+   * - `routine` waits until no other disruption is under way, all voters are up, and its volumes have
+   *   two copies.
    * - `repair` waits for reboots and upgrades of nodes that are up, and where that spares the quorum.
    * - `experiment` never costs the quorum.
    * - `reckless` may cost it, but not together with an upgrade or a reboot that is under way.
