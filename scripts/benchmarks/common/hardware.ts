@@ -2,7 +2,7 @@
 
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { availableParallelism, cpus } from 'node:os';
+import { availableParallelism, cpus, loadavg } from 'node:os';
 import type { BenchHosts } from './hosts.ts';
 
 export type Hardware = {
@@ -31,6 +31,11 @@ export async function measureHardware(lab: BenchHosts): Promise<Hardware> {
 export function describeCores(): string {
   const [model = 'unknown'] = cpus().map(({ model }) => model.trim());
   return `${availableParallelism()} cores (${model})`;
+}
+
+/** Its cores and its load, for the end of a run. */
+export function describeMachine(): string {
+  return `${describeCores()}, load average ${loadavg()[0]?.toFixed(0)} at the end`;
 }
 
 async function measureSync(parent: string): Promise<Hardware['syncMs']> {

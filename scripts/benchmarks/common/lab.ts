@@ -93,3 +93,17 @@ export async function startBenchLab(
     end: () => labDown(name, report),
   };
 }
+
+/** Runs `work` on a fresh lab of this checkout, and takes the lab down. */
+export async function onBenchLab<T>(
+  name: string,
+  nodes: number,
+  work: (lab: BenchLab) => Promise<T>,
+): Promise<T> {
+  const lab = await startBenchLab(name, nodes);
+  try {
+    return await work(lab);
+  } finally {
+    await lab.end();
+  }
+}

@@ -1,0 +1,76 @@
+/** The command line of `scripts/bench`. Pure. */
+
+import { parseArgs } from 'node:util';
+import { PEER_PROGRAMS, type PeerProgram } from '../network/part.ts';
+import type { Part, PartOptions } from './part.ts';
+
+export type Asked = {
+  /** In the order of the table. */
+  readonly parts: readonly Part[];
+  readonly options: PartOptions;
+  readonly save: boolean;
+  readonly help: boolean;
+};
+
+const FLAG = { type: 'boolean', default: false } as const;
+const VALUE = { type: 'string' } as const;
+const PATHS = Object.fromEntries(Object.keys(PEER_PROGRAMS).map((name) => [name, VALUE]));
+const OPTIONS = {
+  ...(PATHS as Record<PeerProgram, typeof VALUE>),
+  help: FLAG,
+  save: FLAG,
+  quick: FLAG,
+  sizes: VALUE,
+};
+
+/** Selects from `all`. Throws on a word or an option that would have no effect. */
+export function parseArguments(
+  args: string[],
+  all: readonly Part[],
+  env: NodeJS.ProcessEnv,
+): Asked {
+  const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
+  const { help, save, quick, sizes } = values;
+  const parts = select(all, positionals);
+  if (save && quick) throw new Error('the figures of --quick are never saved: leave out --save');
+  if (sizes !== undefined && !positionals.includes('scale')) {
+    throw new Error('--sizes needs the part scale');
+  }
+  const pathOf = (name: PeerProgram) => values[name] || env[PEER_PROGRAMS[name]];
+  return { parts, options: { quick, pathOf, sizes }, save, help };
+}
+
+/** The text of `--help`. */
+export function helpOf(all: readonly Part[]): string {
+  const width = Math.max(...all.map(({ command }) => command.length));
+  return `scripts/bench [OPTION...] [PART...]
+
+Runs the named parts, or all. Exits with 1 if a figure misses its limit.
+The first word of a part selects all parts that begin with it.
+
+${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).join('\n')}
+
+  --save   writes the tables, without goals and profiles, to docs/reference/benchmarks.md
+  --quick  a short run that shows that a part works; api, memory, stalls and kubernetes have none
+  --sizes=NODESxPODS,...
+           scale: other sizes than 10x1000,100x10000,1000x100000
+  --kube-apiserver=PATH, --etcd=PATH
+           kubernetes, idle, everyday, scale: programs to compare with, or KUBE_APISERVER and ETCD; else those of the
+           search path. kube-scheduler and kube-controller-manager are taken from beside kube-apiserver
+  --kube-proxy=PATH, --coredns=PATH
+           network: programs to compare with, or KUBE_PROXY and COREDNS; else those of the search path
+  --traefik=PATH
+           ingress: the program to compare with, or TRAEFIK; else that of the search path`;
+}
+
+function select(all: readonly Part[], words: readonly string[]): readonly Part[] {
+  if (words.length === 0) return all;
+  const wordsOf = ({ command }: Part) => command.split(' ');
+  const named = all.filter((part) => wordsOf(part).every((word) => words.includes(word)));
+  const isWholeGroup = (first = '') =>
+    words.includes(first) && !named.some((part) => wordsOf(part)[0] === first);
+  const parts = all.filter((part) => named.includes(part) || isWholeGroup(wordsOf(part)[0]));
+  const unknown = words.filter((word) => !parts.flatMap(wordsOf).includes(word));
+  if (unknown.length > 0) throw new Error(`unknown part: ${unknown.join(' ')}`);
+  return parts;
+}

@@ -1,0 +1,119 @@
+/** The parts of `scripts/bench`, in the order in which they run. */
+
+import { benchFairness } from './api/fairness.ts';
+import { benchMemory } from './api/memory.ts';
+import { benchReaders } from './api/readers.ts';
+import { measureStalls, pastLimit, stallsSection } from './api/stalls.ts';
+import { benchApi } from './api/throughput.ts';
+import { benchWatches } from './api/watches.ts';
+import { benchChaos } from './chaos/index.ts';
+import { describeMachine } from './common/hardware.ts';
+import { onBenchLab } from './common/lab.ts';
+import { stallRow } from './common/limits.ts';
+import type { Part, PartOptions, Report } from './common/part.ts';
+import type { Row } from './common/report.ts';
+import { measureConsensus } from './consensus/compare.ts';
+import { consensusSection } from './consensus/table.ts';
+import { benchEveryday } from './everyday/index.ts';
+import { benchFailover, FAILOVER_PARTS } from './failover/index.ts';
+import { benchIdle } from './idle/index.ts';
+import { benchIngress } from './ingress/index.ts';
+import { compareWithKubernetes } from './kubernetes/compare.ts';
+import { findKubePrograms } from './kubernetes/kube-apiserver.ts';
+import { kubernetesSection } from './kubernetes/table.ts';
+import { NETWORK_PARTS } from './network/index.ts';
+import { benchPressure } from './node/pressure.ts';
+import { benchPods } from './pods/startup.ts';
+import { parseSizes } from './scale/figures.ts';
+import { benchScale } from './scale/index.ts';
+
+/** Parts that need a browser, the package's builder or the tests' labs are loaded when they run. */
+export const PARTS: readonly Part[] = [
+  part('idle', 'Idle node', benchIdle),
+  part('everyday', 'Everyday work', benchEveryday),
+  part('scale', 'Scale', scale),
+  part('api', 'API throughput', api),
+  part('pods', 'Pods', pods),
+  part('start', 'Start', async ({ quick }) => (await import('./node/start.ts')).benchStart(quick)),
+  ...Object.entries(FAILOVER_PARTS).map(([name, faults]) =>
+    part(`failover ${name}`, `Fail-over: ${name}`, ({ quick }) => benchFailover(faults, quick)),
+  ),
+  part('witness', 'Witness', async ({ quick }) =>
+    (await import('./witness/index.ts')).benchWitness(quick),
+  ),
+  part('consensus', 'Consensus and store beside etcd', async ({ quick }) => ({
+    text: consensusSection(await measureConsensus({ quick, report: console.log })),
+  })),
+  part('console', 'Console', async ({ quick }) => {
+    const { benchConsole } = await import('./console/index.ts');
+    return onBenchLab('benchui', 1, (lab) => benchConsole(lab, quick));
+  }),
+  part('memory', 'Many objects, many watches', async () => [
+    // A fresh node for each: memory that ten thousand connections leave must not count for pods.
+    ...(await onBenchLab('bench1', 1, benchWatches)),
+    ...(await onBenchLab('bench1', 1, benchMemory)),
+  ]),
+  part('fairness', 'Fairness', ({ quick }) => benchFairness(quick)),
+  part('pressure', 'The machine under pressure', ({ quick }) => benchPressure(quick)),
+  part('stalls', 'Stalls of the event loop', stalls),
+  ...Object.entries(NETWORK_PARTS).map(([name, measure]) =>
+    part(`network ${name}`, `Network: ${name}`, measure),
+  ),
+  part('ingress', 'Ingress', benchIngress),
+  part('chaos', 'Chaos', benchChaos),
+  part('volumes', 'Replicated volumes', async ({ quick }) =>
+    (await import('./volumes/index.ts')).benchVolumes(quick),
+  ),
+  part('fleet', 'Fleet', async ({ quick }) => (await import('./fleet/index.ts')).benchFleet(quick)),
+  part('fleet', 'Fleet: fail-over', async ({ quick }) =>
+    (await import('./fleet/index.ts')).benchFleetFailover(quick),
+  ),
+  // The last, since it takes over SIGINT and SIGTERM.
+  part('kubernetes', 'The API beside kube-apiserver', kubernetes),
+];
+
+function part(command: string, heading: string, measure: Part['measure']): Part {
+  return { command, heading, measure };
+}
+
+async function scale({ sizes, ...options }: PartOptions): Promise<Report> {
+  const text = await benchScale(options, sizes === undefined ? undefined : parseSizes(sizes));
+  const flags = sizes === undefined ? [] : [`--sizes=${sizes}`];
+  return { text: `Machine: ${describeMachine()}. ${text}`, flags };
+}
+
+async function api(): Promise<Row[]> {
+  const rows: Row[] = [];
+  const add = (more: readonly Row[]) => {
+    rows.push(...more);
+    for (const { what, measured, goal } of more) console.log(`${what}: ${measured} (${goal})`);
+  };
+  const goals = { create: 4000, get: 8000, list: 600 };
+  add(await onBenchLab('bench1', 1, (lab) => benchApi(lab, 'one node', goals)));
+  add(await onBenchLab('bench1', 1, benchReaders));
+  add(await onBenchLab('bench3', 3, (lab) => benchApi(lab, 'three nodes', { create: 1000 })));
+  return rows;
+}
+
+function pods({ quick }: PartOptions): Promise<Row[]> {
+  return onBenchLab('bench1', 1, async (lab) => [
+    ...(await benchPods(lab, quick ? { singles: 10, replicas: [30], idle: 0 } : {})),
+    await stallRow(lab.name, 'meanwhile'),
+  ]);
+}
+
+async function stalls(): Promise<Report> {
+  const measured = await measureStalls(console.log);
+  return { text: stallsSection(measured, describeMachine()), failures: pastLimit(measured) };
+}
+
+async function kubernetes({ pathOf }: PartOptions): Promise<Report> {
+  const programs = await findKubePrograms(pathOf('kube-apiserver'), pathOf('etcd'));
+  const interrupted = new AbortController();
+  // A signal to the whole process group arrives twice.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupted.abort());
+  const turns = await onBenchLab('benchkube', 1, (lab) =>
+    compareWithKubernetes(lab, { programs, report: console.log, signal: interrupted.signal }),
+  );
+  return { text: kubernetesSection(turns, programs.versions, describeMachine()) };
+}

@@ -1,0 +1,28 @@
+import t from 'tap';
+import { parseArguments } from '../../../../scripts/benchmarks/common/arguments.ts';
+
+const COMMANDS = ['scale', 'failover hosts', 'failover disks', 'network dns', 'fleet', 'fleet'];
+const PARTS = COMMANDS.map((command) => ({ command, heading: '', measure: async () => [] }));
+
+const parse = (line: string, env = {}) => parseArguments(line.split(' '), PARTS, env);
+const selected = (line: string) => parse(line).parts.map(({ command }) => command);
+
+t.test('bench: words select parts, which keep their order', async (t) => {
+  t.strictSame(selected('--quick'), COMMANDS);
+  t.strictSame(selected('fleet scale'), ['scale', 'fleet', 'fleet']);
+  t.strictSame(selected('failover'), ['failover hosts', 'failover disks']);
+  t.strictSame(selected('network failover disks'), ['failover disks', 'network dns']);
+});
+
+t.test('bench: an argument without effect is refused', async (t) => {
+  t.throws(() => parse('scales'), /unknown part: scales/);
+  t.throws(() => parse('network disks'), /unknown part: disks/);
+  t.throws(() => parse('--fast'), /--fast/);
+  t.throws(() => parse('fleet --sizes=10x100'), /--sizes needs the part scale/);
+  t.throws(() => parse('--quick --save'), /never saved/);
+});
+
+t.test("bench: a peer's path comes from its option, or else from the environment", async (t) => {
+  const { pathOf } = parse('--etcd=/a', { ETCD: '/b', TRAEFIK: '/c' }).options;
+  t.strictSame([pathOf('etcd'), pathOf('traefik'), pathOf('coredns')], ['/a', '/c', undefined]);
+});
