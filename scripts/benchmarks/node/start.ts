@@ -1,61 +1,152 @@
-/** `scripts/bench start`: the time until a node is Ready, from a checkout and from the package. */
+/** `scripts/bench start`: the time until a node is Ready, beside a release and from the package. */
 
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LabCluster } from '../../../src/lab/cluster.ts';
-import { waitUntil } from '../../../src/lab/wait.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import { DEFAULT_DATA_DIR } from '../../../src/control/client.ts';
+import type { NodeStatusReport } from '../../../src/control/types.ts';
+import { LabCluster, labDown, labUp } from '../../../src/lab/index.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { DebianHost } from '../../../test/e2e/support/debian-hosts.ts';
+import { installRelease } from '../../../test/e2e/support/releases.ts';
 import { buildDeb } from '../../lib/package/deb.ts';
 import { withStage } from '../../lib/package/stage.ts';
-import { startBenchLab } from '../common/lab.ts';
+import { buildProgram } from '../common/built-program.ts';
 import { limitRow, timeOf } from '../common/limits.ts';
 import type { Row } from '../common/report.ts';
 
+/** The samples of one program. */
+export type StartTimes = {
+  /** Without data and without compiled code, as after an installation. */
+  readonly firstMs: number[];
+  /** After SIGTERM, with the compiled code that the first start has left. */
+  readonly restartMs: number[];
+  /** Whole calls of `skein status`, from the launcher to its exit. */
+  readonly statusMs: number[];
+};
+
+export type StartRun = {
+  /** Default 3, which take about 45 s. */
+  readonly rounds?: number;
+  /** The name of the lab. Default benchstart. */
+  readonly lab?: string;
+};
+
 const ROOT = join(import.meta.dirname, '../../..');
-const SKEIN = `${ROOT}/scripts/skein`;
 const HOST = 'node1';
-const FIRST_STARTS = 5;
+const STATUS_CALLS = 5;
+const POLL_MS = 10;
+const READY_DEADLINE_MS = 60_000;
 const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
 /** The disk is this machine's: its usage must not evict pods or delete images. */
 const FLAGS = '--eviction-hard="memory.available<100Mi" --image-gc-high-threshold-percent=100';
 
 /** Needs the Debian roots of scripts/lib/debian-roots.sh. */
 export async function benchStart(quick: boolean): Promise<Row[]> {
-  return [await firstStarts(quick ? 1 : FIRST_STARTS), ...(await installations())];
+  const release = await installRelease('0.4.0');
+  const [own, former] = await measureStarts(await buildProgram(), release.program, {
+    rounds: quick ? 1 : 3,
+  });
+  const beside = (what: string, figure: keyof StartTimes): Row => {
+    const [ownMs, formerMs] = [median(own[figure]), median(former[figure])];
+    return {
+      what,
+      measured: `median ${ownMs.toFixed(0)} ms of ${own[figure].length}`,
+      peer: `0.4.0: ${formerMs.toFixed(0)} ms (${(ownMs / formerMs).toFixed(2)} x)`,
+      goal: '0.5 x',
+    };
+  };
+  const first = 'first `skein up`, until the node is Ready';
+  return [
+    limitRow(first, own.firstMs, { medianMs: 3000 }),
+    beside(`${first}, beside a release`, 'firstMs'),
+    beside('restart, until the node is Ready', 'restartMs'),
+    beside('one call of `skein status`', 'statusMs'),
+    ...(await installations()),
+  ];
 }
 
-async function firstStarts(count: number): Promise<Row> {
-  const lab = await startBenchLab('benchstart', 1);
+/** Measures two programs, each the path of a `skein`, in turns on one host. */
+export async function measureStarts(
+  one: string,
+  other: string,
+  { rounds = 3, lab = 'benchstart' }: StartRun = {},
+): Promise<[StartTimes, StartTimes]> {
+  const report = () => {};
+  const noTimes = (): StartTimes => ({ firstMs: [], restartMs: [], statusMs: [] });
+  const times: [StartTimes, StartTimes] = [noTimes(), noTimes()];
+  await labDown(lab, report);
   try {
-    const cluster = await LabCluster.open(lab.name);
-    const up = [SKEIN, 'up', `--advertise-address=${cluster.address(HOST)}`];
-    const isReady = async () =>
-      (await cluster.status(HOST))?.members.some(({ ready }) => ready === 'True');
+    await labUp({ name: lab, nodes: 1, program: one, report });
+    const cluster = await LabCluster.open(lab);
     await cluster.stopHost(HOST);
-    const times: number[] = [];
-    while (times.length < count) {
-      await cluster.onHost(HOST, [SKEIN, 'reset', '--yes']);
-      const startMs = performance.now();
-      const node = await cluster.spawnOnHost(HOST, [
-        'sh',
-        '-c',
-        `echo $$; exec "$@" > /dev/null 2>&1`,
-        'sh',
-        ...up,
-      ]);
-      const ended = once(node, 'exit');
-      const [pid] = await once(node.stdout ?? node, 'data');
-      await waitUntil('a Ready node', isReady);
-      times.push(performance.now() - startMs);
-      await cluster.onHost(HOST, ['sh', '-c', `kill ${pid}`]);
-      await ended;
+    await cluster.onHost(HOST, [one, 'reset', '--yes']);
+    for (let round = 0; round < rounds; round++) {
+      await measureRound(cluster, one, times[0]);
+      await measureRound(cluster, other, times[1]);
     }
-    return limitRow('first `skein up`, until the node is Ready', times, { medianMs: 3000 });
+    return times;
   } finally {
-    await lab.end();
+    await labDown(lab, report);
   }
 }
+
+/** Adds to `times`, and leaves the host without a node. */
+function measureRound(cluster: LabCluster, program: string, times: StartTimes): Promise<void> {
+  return withStage(async (cache) => {
+    const variable = `NODE_COMPILE_CACHE=${cache}`;
+    const up = ['env', variable, program, 'up', `--advertise-address=${cluster.address(HOST)}`];
+    const dataDir = `${cluster.directory(HOST)}/root${DEFAULT_DATA_DIR}`;
+    const status = () => runCommand('env', [variable, program, 'status', `--data-dir=${dataDir}`]);
+    times.firstMs.push(await timeStart(cluster, up));
+    const callStatus = async () => {
+      // The first call compiles the command, and gives the node time to finish its start.
+      await status();
+      for (let call = 0; call < STATUS_CALLS; call++) times.statusMs.push(await timeOf(status));
+    };
+    times.restartMs.push(await timeStart(cluster, up, callStatus));
+    await cluster.onHost(HOST, ['env', variable, program, 'reset', '--yes']);
+  });
+}
+
+/** Resolves with the time from the start of `up` to a Ready node, after `whileReady` and a stop. */
+async function timeStart(
+  cluster: LabCluster,
+  up: readonly string[],
+  whileReady?: () => Promise<void>,
+): Promise<number> {
+  const script = 'echo $$; exec "$@" > /dev/null 2>&1';
+  const node = await cluster.spawnOnHost(HOST, ['sh', '-c', script, 'sh', ...up]);
+  const ended = once(node, 'exit');
+  const [pid] = await once(node.stdout ?? node, 'data');
+  const startMs = performance.now();
+  while (!isReady(await cluster.status(HOST))) {
+    if (node.exitCode !== null || performance.now() - startMs > READY_DEADLINE_MS) {
+      throw new Error(`no Ready node came of: ${up.join(' ')}`);
+    }
+    await pause(POLL_MS);
+  }
+  const readyMs = performance.now() - startMs;
+  await whileReady?.();
+  await cluster.onHost(HOST, ['sh', '-c', `kill ${pid}`]);
+  await ended;
+  return readyMs;
+}
+
+/**
+ * The Node's condition outlasts a restart, so it is not enough. The checks pass only once this
+ * process has its state and a quorum, and has itself listed Docker's containers.
+ */
+function isReady(status: NodeStatusReport | undefined): boolean {
+  if (status === undefined) return false;
+  return (
+    status.health.every(({ ok }) => ok) && status.members.some(({ ready }) => ready === 'True')
+  );
+}
+
+const median = (values: readonly number[]): number =>
+  values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 
 async function installations(): Promise<Row[]> {
   await using cleanup = new AsyncDisposableStack();
