@@ -2,14 +2,14 @@
 
 import { spawnSync } from 'node:child_process';
 import { basename } from 'node:path';
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { labDown } from '../../../src/lab/lifecycle.ts';
 import { createState, readState } from '../../../src/lab/state.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { Guest } from './guest.ts';
 import { imageOf, RECIPES } from './images.ts';
 import { installSkein } from './install.ts';
-import { KERNELS, type Kernel } from './kernels.ts';
+import { KERNELS, type Kernel, MEMORY_MIB } from './kernels.ts';
 
 const GUEST = 'the name of a lab, for its first host, or such as mine/node2';
 
@@ -22,12 +22,13 @@ program
   .description('boots a guest; makes the lab, or adds its next host')
   .argument('<guest>', GUEST)
   .addOption(new Option('--kernel <kernel>').choices(KERNELS).default(KERNELS[0]))
-  .action(async (name: string, { kernel }: { kernel: Kernel }) => {
+  .option('--memory-mib <mib>', 'the size of its memory', readMib, MEMORY_MIB)
+  .action(async (name: string, { kernel, memoryMib }: { kernel: Kernel; memoryMib: number }) => {
     const [lab, host] = partsOf(name);
     const { nodes } = (await readState(lab)) ?? (await createState(lab, { nodes: 1, flags: [] }));
     const isNext = host === `node${nodes + 1}`;
     const guest = await (isNext ? Guest.add(lab, kernel) : Guest.open(lab, host, kernel));
-    await guest.powerOn();
+    await guest.powerOn(memoryMib);
     console.log(`${host} is up at ${guest.plan.address}; its console: ${guest.consoleLog}`);
   });
 
@@ -79,6 +80,11 @@ program
   });
 
 await program.parseAsync().catch((error: unknown) => program.error(messageOf(error)));
+
+function readMib(text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError('Expected a number such as 512.');
+  return Number(text);
+}
 
 function partsOf(name: string): [lab: string, host: string] {
   const [lab = '', host = 'node1'] = name.split('/');

@@ -16,7 +16,7 @@ import { type HostPlan, hostOf, type LabPlan } from '../../../src/lab/plan.ts';
 import { onLab, openLab } from '../../../src/lab/session.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { waitFor } from '../../e2e/support/cluster.ts';
-import { commandOf, type Kernel, rootImageOf, TAP } from './kernels.ts';
+import { commandOf, type Kernel, MEMORY_MIB, rootImageOf, TAP } from './kernels.ts';
 
 /** Ends a hang. An emulated processor on a busy machine takes minutes for a boot. */
 export const GUEST_DEADLINE_MS = 20 * 60_000;
@@ -39,6 +39,7 @@ export class Guest {
   readonly plan: HostPlan;
   readonly #lab: LabPlan;
   readonly #kernel: Kernel;
+  #memoryMib = MEMORY_MIB;
 
   private constructor(lab: LabPlan, name: string, kernel: Kernel) {
     this.plan = hostOf(lab, name);
@@ -65,12 +66,16 @@ export class Guest {
     return `${this.plan.dir}/console.log`;
   }
 
-  /** Boots, from a fresh disk the first time. Resolves when systemd has started all units. */
-  async powerOn(): Promise<void> {
+  /**
+   * Boots, from a fresh disk the first time. Resolves when systemd has started all units.
+   * `memoryMib` defaults to that of the previous boot, at first to `MEMORY_MIB`.
+   */
+  async powerOn(memoryMib = this.#memoryMib): Promise<void> {
     const { name, dir, netns } = this.plan;
     if (await this.isOn()) throw new Error(`${name} of lab ${this.#lab.name} is running`);
     await mkdir(dir, { recursive: true });
-    const command = await commandOf(this.#kernel, this.#lab, this.plan);
+    this.#memoryMib = memoryMib;
+    const command = await commandOf(this.#kernel, { lab: this.#lab, host: this.plan, memoryMib });
     await copyFile(`${await rootImageOf(this.#kernel)}/key`, `${dir}/key`);
     await onLab(this.#lab.name, () => this.#connect());
     const args = [`--net=/run/netns/${netns}`, ...command];

@@ -22,12 +22,15 @@ export const KERNELS = Object.keys(BOOTS) as Kernel[];
 /** The interface in the host's network namespace to which the guest's own is connected. */
 export const TAP = 'tap0';
 
-const MEMORY_MIB = 2048;
+/** A guest's memory, unless its start names another size. */
+export const MEMORY_MIB = 2048;
+
 /** With fixed addresses qemu can reuse the code that it has translated for another process. */
 const EMULATED = ['mitigations=off', 'norandmaps'];
 
+type Machine = { readonly lab: LabPlan; readonly host: HostPlan; readonly memoryMib: number };
 /** `image` is the folder of the root disk. */
-type Boot = { readonly lab: LabPlan; readonly host: HostPlan; readonly image: string };
+type Boot = Machine & { readonly image: string };
 
 /** Returns the folder of the image whose root disk the kernel boots. */
 export function rootImageOf(kernel: Kernel): Promise<string> {
@@ -35,8 +38,8 @@ export function rootImageOf(kernel: Kernel): Promise<string> {
 }
 
 /** Returns the command that runs one boot of the guest, with its console on standard output. */
-export async function commandOf(kernel: Kernel, lab: LabPlan, host: HostPlan): Promise<string[]> {
-  return BOOTS[kernel].command({ lab, host, image: await rootImageOf(kernel) });
+export async function commandOf(kernel: Kernel, machine: Machine): Promise<string[]> {
+  return BOOTS[kernel].command({ ...machine, image: await rootImageOf(kernel) });
 }
 
 function withAppArmor(boot: Boot): Promise<string[]> {
@@ -47,14 +50,15 @@ function withSeLinux(boot: Boot): Promise<string[]> {
   return userModeLinux(boot, ['security=selinux', networkManagerParameter(boot)]);
 }
 
-async function userModeLinux({ lab, host, image }: Boot, parameters: string[]): Promise<string[]> {
+async function userModeLinux(boot: Boot, parameters: string[]): Promise<string[]> {
+  const { lab, host, image, memoryMib } = boot;
   const kernel = await imageOf('user-mode-linux');
   return [
     // Each system call switches between two processes: on one processor, four times faster.
     ...['taskset', '--cpu-list', await processorOf(lab, host), 'setarch', '--addr-no-randomize'],
     // The guest's memory is an unlinked file in TMPDIR.
     ...['env', `--chdir=${kernel}`, 'TMPDIR=/dev/shm', 'LD_LIBRARY_PATH=libc'],
-    ...['./linux', 'seccomp=on', `mem=${MEMORY_MIB}M`],
+    ...['./linux', 'seccomp=on', `mem=${memoryMib}M`],
     // Without a folder of its own, a guest could mount all files of this machine.
     ...[`uml_dir=${host.dir}`, 'umid=guest', `hostfs=${host.dir}/guest`],
     ...[`ubd0=${host.dir}/disk.cow,${image}/root.raw`, 'ubd1r=modules.raw', 'root=/dev/ubda'],
@@ -89,7 +93,7 @@ async function qemuArm64(boot: Boot): Promise<string[]> {
 }
 
 async function qemuOptions(boot: Boot, parameters: string[]): Promise<string[]> {
-  const { host, image } = boot;
+  const { host, image, memoryMib } = boot;
   const disk = `${host.dir}/disk.qcow2`;
   if (!existsSync(disk)) {
     await runCommand('qemu-img', ['create', '-fqcow2', '-Fraw', `-b${image}/root.raw`, disk]);
@@ -97,7 +101,7 @@ async function qemuOptions(boot: Boot, parameters: string[]): Promise<string[]> 
   const system = ['root=/dev/vda', 'rw', `systemd.hostname=${host.name}`];
   return [
     ...['-nodefaults', '-display', 'none', '-no-reboot', '-serial', 'stdio'],
-    ...['-accel', 'tcg,tb-size=1024', '-m', `${MEMORY_MIB}`, '-device', 'virtio-rng-pci'],
+    ...['-accel', 'tcg,tb-size=1024', '-m', `${memoryMib}`, '-device', 'virtio-rng-pci'],
     ...['-kernel', `${image}/kernel`, '-initrd', `${image}/initrd`],
     ...['-append', [...parameters, ...EMULATED, ...system].join(' ')],
     // With cache=unsafe flushes do not wait for this machine's disk, yet outlast qemu's end.
