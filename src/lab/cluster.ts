@@ -23,7 +23,7 @@ import {
 } from './faults.ts';
 import { enterHost } from './host.ts';
 import { readFaults } from './host-faults.ts';
-import { labNatKind, labReaddress, labStart, labStop } from './lifecycle.ts';
+import { labBoot, labNatKind, labReaddress, labStart, labStop } from './lifecycle.ts';
 import { labCut, labDelay, labIsolate } from './link-faults.ts';
 import { type HostPlan, hostOf, type LabPlan, nodesOf, spareAddress } from './plan.ts';
 import { controlSocketOf } from './session.ts';
@@ -161,6 +161,11 @@ export class LabCluster {
 
   stopHost(host: string): Promise<void> {
     return labStop(this.name, host);
+  }
+
+  /** Starts a host and its Docker, but not Skein. */
+  bootHost(host: string): Promise<void> {
+    return labBoot(this.name, host);
   }
 
   /** `flags` are added for this start of `skein up`; `program` is the host's `skein` from now on. */

@@ -225,12 +225,21 @@ export async function labStart(options: LabStartOptions): Promise<void> {
   await onLab(name, async (lab) => {
     const host = hostOf(lab.plan, hostName);
     await setProgram(lab, [host], program);
-    await ensureSwitch(lab.plan);
-    await ensureHostLink(lab.plan, host);
-    await restoreFaults(lab);
-    await bootHost(lab, host);
+    await connectAndBoot(lab, host);
     await (host.isWitness ? ensureWitness : ensureSkein)(lab, host, flags);
   });
+}
+
+/** As `labStart`, but leaves out Skein. */
+export function labBoot(name: string, hostName: string): Promise<void> {
+  return onLab(name, (lab) => connectAndBoot(lab, hostOf(lab.plan, hostName)));
+}
+
+async function connectAndBoot(lab: LabSession, host: HostPlan): Promise<void> {
+  await ensureSwitch(lab.plan);
+  await ensureHostLink(lab.plan, host);
+  await restoreFaults(lab);
+  await bootHost(lab, host);
 }
 
 /**

@@ -1,6 +1,10 @@
 /**
- * A program, run on a lab's host: does with Docker and the CNI plugins alone what a pod needs, so many times as the first
- * argument says, and prints how many seconds that took. Sandbox, network, container: no API, no probes, no status.
+ * A program, run on a lab's host: does with Docker and the CNI plugins alone what pods need.
+ * Sandbox, network, container: no API, no probes, no status.
+ *
+ *     create <pods> <abreast>    creates and starts them, and prints how many seconds that took
+ *     restart <pods> <abreast>   likewise starts and connects those that a power cut has ended
+ *     remove <pods> <abreast>
  */
 
 import { rm } from 'node:fs/promises';
@@ -8,51 +12,52 @@ import Docker from 'dockerode';
 import { defaultConfig } from '../../../agents/node/network/cni.ts';
 import { createCniRunner } from '../../../agents/node/network/cni-runner.ts';
 
+export type RawVerb = keyof typeof VERBS;
+
 const IMAGE = 'busybox:latest';
 const COMMAND = ['sleep', '100000'];
+/** A power cut empties it. */
 const STATE = '/run/raw-containers';
 /** Does not overlap the pod CIDR. */
 const SUBNET = '10.199.0.0/16';
 const MTU = 1450;
-const REMOVALS_ABREAST = 8;
+const VERBS = { create, restart, remove };
 
-const count = Number(process.argv[2]);
-const abreast = Number(process.argv[3]);
+const [verb, count, abreast] = process.argv.slice(2);
 const docker = new Docker({ socketPath: '/var/run/docker.sock' });
 const cni = createCniRunner(['/opt/cni/bin', '/usr/lib/cni']);
 const config = defaultConfig([SUBNET], MTU, STATE);
-const options = { Image: IMAGE, Cmd: COMMAND, HostConfig: { NetworkMode: 'none' } };
-const ids: string[] = [];
-
-async function startOne(): Promise<void> {
-  const sandbox = await docker.createContainer(options);
-  ids.push(sandbox.id);
-  await sandbox.start();
-  const { State } = await sandbox.inspect();
-  const target = { containerId: sandbox.id, netnsPath: `/proc/${State.Pid}/ns/net`, args: {} };
-  await cni.add(config, target);
-  const join = { NetworkMode: `container:${sandbox.id}` };
-  const container = await docker.createContainer({ ...options, HostConfig: join });
-  ids.push(container.id);
-  await container.start();
-}
-
-/** Does something `times` times, `width` at once. */
-async function inParallel(times: number, width: number, work: () => Promise<void>): Promise<void> {
-  let left = times;
-  const worker = async () => {
-    while (left-- > 0) await work();
-  };
-  await Promise.all(Array.from({ length: Math.min(width, times) }, worker));
-}
 
 const started = performance.now();
-try {
-  await inParallel(count, abreast, startOne);
-  console.log(((performance.now() - started) / 1000).toFixed(3));
-} finally {
-  await inParallel(ids.length, REMOVALS_ABREAST, async () => {
-    await docker.getContainer(ids.pop() ?? '').remove({ force: true });
-  });
-  await rm(STATE, { recursive: true, force: true });
+let next = 0;
+const worker = async () => {
+  while (next < Number(count)) await VERBS[verb as RawVerb](`raw-${next++}`);
+};
+await Promise.all(Array.from({ length: Number(abreast) }, worker));
+console.log(((performance.now() - started) / 1000).toFixed(3));
+if (verb === 'remove') await rm(STATE, { recursive: true, force: true });
+
+async function create(pod: string): Promise<void> {
+  const make = (name: string, NetworkMode: string) =>
+    docker.createContainer({ name, Image: IMAGE, Cmd: COMMAND, HostConfig: { NetworkMode } });
+  const sandbox = await make(`${pod}-sandbox`, 'none');
+  await startSandbox(sandbox);
+  await (await make(pod, `container:${sandbox.id}`)).start();
+}
+
+async function restart(pod: string): Promise<void> {
+  await startSandbox(docker.getContainer(`${pod}-sandbox`));
+  await docker.getContainer(pod).start();
+}
+
+async function remove(pod: string): Promise<void> {
+  for (const name of [pod, `${pod}-sandbox`]) {
+    await docker.getContainer(name).remove({ force: true });
+  }
+}
+
+async function startSandbox(sandbox: Docker.Container): Promise<void> {
+  await sandbox.start();
+  const { Id, State } = await sandbox.inspect();
+  await cni.add(config, { containerId: Id, netnsPath: `/proc/${State.Pid}/ns/net`, args: {} });
 }

@@ -1,6 +1,7 @@
 /**
  * How soon pods run on one host whose images are there: a single one, in phases; 30 and 100 replicas beside the same work done
- * with Docker and the CNI plugins alone in the same run; how soon a hundred are gone; and what a full node costs at rest.
+ * with Docker and the CNI plugins alone in the same run; how soon a hundred are gone; what a full node costs at rest; and
+ * how soon its pods are back after a power cut.
  */
 
 import type { ChildProcess } from 'node:child_process';
@@ -8,15 +9,11 @@ import { readFile } from 'node:fs/promises';
 import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { BenchLab } from '../common/lab.ts';
-import { isReady, PodWatch } from '../common/pod-watch.ts';
+import { isReady } from '../common/pod-watch.ts';
 import type { Row } from '../common/report.ts';
+import { benchPowerCut } from './power-cut.ts';
+import { DEADLINE_MS, HOST, PODS, SPEC, Workload } from './workload.ts';
 
-const HOST = 'node1';
-const NAMESPACE = '/api/v1/namespaces/default';
-const PODS = `${NAMESPACE}/pods`;
-const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
-const RAW = new URL('./raw-containers.ts', import.meta.url).pathname;
-const DEADLINE_MS = 300_000;
 /** As many as a node takes. */
 const FULL = 110;
 const IDLE_MS = 30_000;
@@ -27,25 +24,12 @@ const TICKS_PER_SECOND = 100;
 /** How many pods' containers Docker alone starts at once: what is faster the first time counts, and is kept. */
 const RAW_ABREAST: readonly number[] = [8, 100];
 
-const SPEC = {
-  // With none the API forgets pods before their containers have ended.
-  terminationGracePeriodSeconds: 30,
-  containers: [
-    {
-      name: 'main',
-      image: 'busybox:latest',
-      imagePullPolicy: 'IfNotPresent',
-      command: ['sh', '-c', 'trap "exit 0" TERM; sleep 100000 & wait'],
-    },
-  ],
-};
-
 export type PodBenchOptions = {
   /** Single pods, one after another. Default 50. */
   readonly singles?: number;
   /** Replicas of each roll-out. Default 30 and 100. */
   readonly replicas?: readonly number[];
-  /** Pods that do nothing, for the cost of a node at rest; 0: not measured. Default 110. */
+  /** Pods that do nothing, for the cost of a node at rest and a power cut; 0: not measured. Default 110. */
   readonly idle?: number;
 };
 
@@ -53,18 +37,18 @@ export type PodBenchOptions = {
 export async function benchPods(lab: BenchLab, options: PodBenchOptions = {}): Promise<Row[]> {
   const { singles = 50, replicas = [30, 100], idle = FULL } = options;
   const client = await ApiClient.fromKubeconfig(lab.kubeconfig);
-  const stop = new AbortController();
-  const cluster = await LabCluster.open(lab.name);
-  const watch = new PodWatch(client, HOST, PODS);
-  void watch.follow(stop.signal).catch(() => {});
-  const bench = new PodBench(client, cluster, watch);
+  const workload = new Workload(client, await LabCluster.open(lab.name));
+  const bench = new PodBench(workload);
   try {
     const rows = [...(await bench.singles(singles))];
     for (const count of replicas) rows.push(...(await bench.replicas(count)));
-    if (idle > 0) rows.push(...(await bench.idle(idle, await lab.skeinPid(HOST))));
+    if (idle === 0) return rows;
+    await workload.deploy(idle);
+    rows.push(...(await bench.idle(idle, await lab.skeinPid(HOST))));
+    rows.push(...(await benchPowerCut(workload, idle)));
     return rows;
   } finally {
-    stop.abort();
+    workload.endWatch();
     client.close();
   }
 }
@@ -84,20 +68,16 @@ const PHASE_TEXT: Readonly<Record<Exclude<Phase, 'asked'>, string>> = {
 };
 
 class PodBench {
-  readonly #client: ApiClient;
-  readonly #lab: LabCluster;
-  readonly #watch: PodWatch;
+  readonly #workload: Workload;
   #rawAbreast = RAW_ABREAST;
 
-  constructor(client: ApiClient, lab: LabCluster, watch: PodWatch) {
-    this.#client = client;
-    this.#lab = lab;
-    this.#watch = watch;
+  constructor(workload: Workload) {
+    this.#workload = workload;
   }
 
   async singles(count: number): Promise<readonly Row[]> {
     const command = ['docker', 'events', '--filter', 'type=container', '--format', '{{json .}}'];
-    const events = new ContainerMoments(await this.#lab.spawnOnHost(HOST, command));
+    const events = new ContainerMoments(await this.#workload.lab.spawnOnHost(HOST, command));
     const all: Moments[] = [];
     // The first ones warm up what is compiled and cached at first use.
     for (let index = -5; index < count; index++) {
@@ -124,8 +104,8 @@ class PodBench {
 
   async replicas(count: number): Promise<readonly Row[]> {
     const raw = await this.#raw(count);
-    const ours = await this.#deploy(count);
-    const gone = await this.#undeploy();
+    const ours = await this.#workload.deploy(count);
+    const gone = await this.#workload.undeploy();
     return [
       {
         what: `Deployment of ${count} replicas, API call to all Ready, one host`,
@@ -145,10 +125,8 @@ class PodBench {
   async #raw(count: number): Promise<number> {
     const tries: { readonly abreast: number; readonly seconds: number }[] = [];
     for (const abreast of this.#rawAbreast) {
-      const command = [process.execPath, RAW, String(count), String(abreast)];
-      const { code, stdout, stderr } = await this.#lab.tryOnHost(HOST, command, DEADLINE_MS);
-      if (code !== 0) throw new Error(`containers without Skein: ${stderr}`);
-      tries.push({ abreast, seconds: Number(stdout) });
+      tries.push({ abreast, seconds: await this.#workload.raw('create', count, abreast) });
+      await this.#workload.raw('remove', count);
     }
     tries.sort((one, other) => one.seconds - other.seconds);
     const [best] = tries;
@@ -157,18 +135,17 @@ class PodBench {
     return best.seconds;
   }
 
+  /** The host must run `count` replicas. */
   async idle(count: number, pid: number): Promise<readonly Row[]> {
-    await this.#deploy(count);
     await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
     const idle = await busyPercent(pid);
     const asking = setInterval(() => {
       for (const page of ['stats/summary', 'metrics/cadvisor']) {
         const path = `/api/v1/nodes/${HOST}/proxy/${page}`;
-        void this.#client.call(HOST, path).catch(() => {});
+        void this.#workload.client.call(HOST, path).catch(() => {});
       }
     }, SCRAPE_MS);
     const asked = await busyPercent(pid).finally(() => clearInterval(asking));
-    await this.#undeploy();
     return [
       {
         what: `the whole Skein process with ${count} idle pods`,
@@ -186,45 +163,16 @@ class PodBench {
   async #single(name: string): Promise<Moments> {
     const body = { metadata: { name }, spec: SPEC };
     const asked = Date.now();
-    await this.#client.json(HOST, PODS, { method: 'POST', body });
-    await this.#watch.until(name, (pod) => pod?.spec?.nodeName !== undefined, DEADLINE_MS);
+    await this.#workload.client.json(HOST, PODS, { method: 'POST', body });
+    await this.#workload.watch.until(name, (pod) => pod?.spec?.nodeName !== undefined, DEADLINE_MS);
     const scheduled = Date.now();
-    if (!(await this.#watch.until(name, isReady, DEADLINE_MS))) {
+    if (!(await this.#workload.watch.until(name, isReady, DEADLINE_MS))) {
       throw new Error(`pod ${name} did not become Ready`);
     }
     const ready = Date.now();
-    await this.#client.json(HOST, `${PODS}/${name}`, { method: 'DELETE' });
-    await this.#watch.until(name, (pod) => pod === undefined, DEADLINE_MS);
+    await this.#workload.client.json(HOST, `${PODS}/${name}`, { method: 'DELETE' });
+    await this.#workload.watch.until(name, (pod) => pod === undefined, DEADLINE_MS);
     return { asked, scheduled, ready };
-  }
-
-  /** Seconds until all replicas are Ready. */
-  async #deploy(replicas: number): Promise<number> {
-    const labels = { app: 'bench' };
-    const template = { metadata: { labels }, spec: SPEC };
-    const spec = { replicas, selector: { matchLabels: labels }, template };
-    const body = { metadata: { name: 'bench' }, spec };
-    const started = performance.now();
-    await this.#client.json(HOST, DEPLOYMENTS, { method: 'POST', body });
-    const all = await this.#watch.untilAll(
-      (pods) => pods.filter(isReady).length === replicas,
-      DEADLINE_MS,
-    );
-    if (!all) throw new Error(`${replicas} replicas did not become Ready`);
-    return (performance.now() - started) / 1000;
-  }
-
-  /** Seconds until every pod is gone. */
-  async #undeploy(): Promise<number> {
-    const started = performance.now();
-    const path = `${DEPLOYMENTS}/bench?propagationPolicy=Background`;
-    await this.#client.json(HOST, path, { method: 'DELETE' });
-    const gone = await this.#watch.untilAll((pods) => pods.length === 0, DEADLINE_MS);
-    if (!gone) throw new Error('pods outlive their deployment');
-    while ((await this.#lab.onHost(HOST, ['docker', 'ps', '-aq'])) !== '') {
-      // Nothing of them is left on the host either.
-    }
-    return (performance.now() - started) / 1000;
   }
 }
 

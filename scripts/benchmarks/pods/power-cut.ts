@@ -1,0 +1,68 @@
+/** How soon the pods of a host are back after a power cut, beside plain Docker after the same cut. */
+
+import { isReady, type WatchedPod } from '../common/pod-watch.ts';
+import type { Row } from '../common/report.ts';
+import { DEADLINE_MS, HOST, type Workload } from './workload.ts';
+
+/** Seconds since the power came back. */
+type Return = { readonly docker: number; readonly first: number; readonly all: number };
+
+type ContainerStatuses = { readonly containerStatuses?: readonly { restartCount: number }[] };
+
+/** The host must run `count` replicas that have never restarted; it is left without pods. */
+export async function benchPowerCut(workload: Workload, count: number): Promise<readonly Row[]> {
+  const { docker, first, all } = await podsReturn(workload, count);
+  await workload.undeploy();
+  const raw = await containersReturn(workload, count);
+  return [
+    {
+      what: `${count} pods after a power cut, from the host's start until all are Ready again`,
+      measured: `${all.toFixed(1)} s, ${(all / raw).toFixed(2)} times raw Docker`,
+      peer: `raw Docker: ${raw.toFixed(1)} s`,
+      goal: '1.5 times raw Docker',
+    },
+    {
+      what: 'of that, until Docker answers; until the first pod is Ready again',
+      measured: `${docker.toFixed(1)} s; ${first.toFixed(1)} s`,
+      goal: 'none',
+    },
+  ];
+}
+
+async function podsReturn(workload: Workload, count: number): Promise<Return> {
+  workload.endWatch();
+  const since = await cutPower(workload);
+  const docker = since();
+  await workload.lab.startHost(HOST);
+  const whenBack = async (wanted: number) => {
+    const areBack = (pods: readonly WatchedPod[]) => pods.filter(isBack).length >= wanted;
+    if (await workload.watch.untilAll(areBack, DEADLINE_MS)) return since();
+    throw new Error(`fewer than ${wanted} of ${count} pods have returned after a power cut`);
+  };
+  return { docker, first: await whenBack(1), all: await whenBack(count) };
+}
+
+/** Docker starts the containers that it has, where Skein, like a kubelet, creates new ones. */
+async function containersReturn(workload: Workload, count: number): Promise<number> {
+  await workload.raw('create', count);
+  workload.endWatch();
+  const since = await cutPower(workload);
+  const seconds = since() + (await workload.raw('restart', count));
+  await workload.raw('remove', count);
+  await workload.lab.startHost(HOST);
+  return seconds;
+}
+
+/** Resolves when Docker answers again, with a clock of the seconds since the power came back. */
+async function cutPower({ lab }: Workload): Promise<() => number> {
+  await lab.kill(HOST, true);
+  const started = performance.now();
+  await lab.bootHost(HOST);
+  return () => (performance.now() - started) / 1000;
+}
+
+/** Until the node has reported, a pod is Ready from before the cut. */
+function isBack(pod: WatchedPod): boolean {
+  const [main] = (pod.status as ContainerStatuses | undefined)?.containerStatuses ?? [];
+  return isReady(pod) && (main?.restartCount ?? 0) > 0;
+}
