@@ -1,10 +1,15 @@
 /** A node's settings as a KubeletConfiguration, for clients of /configz. Pure. */
 
+import { runtimeReserveBytes } from '../../agents/node/pods/node-object/runtime-reserve.ts';
 import { parseTaint } from './node-settings.ts';
+import { KUBE_RESERVED_MIB } from './resource-settings.ts';
 import type { NodeConfig } from './settings.ts';
 
-/** Returns the effective settings; fields without a counterpart here are omitted. */
-export function kubeletConfiguration(config: NodeConfig): object {
+const MIB = 1024 * 1024;
+
+/** Returns the effective settings on a machine of that size; fields without a counterpart here are omitted. */
+export function kubeletConfiguration(config: NodeConfig, memoryBytes: number): object {
+  const derivedMib = KUBE_RESERVED_MIB + runtimeReserveBytes(memoryBytes, config.maxPods) / MIB;
   return {
     kind: 'KubeletConfiguration',
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
@@ -27,7 +32,7 @@ export function kubeletConfiguration(config: NodeConfig): object {
     cgroupRoot: config.cgroupRoot,
     cgroupsPerQOS: true,
     enforceNodeAllocatable: ['pods'],
-    kubeReserved: pairsOf(config.kubeReserved, '='),
+    kubeReserved: pairsOf(config.kubeReserved ?? [`memory=${derivedMib}Mi`], '='),
     systemReserved: pairsOf(config.systemReserved, '='),
     evictionHard: pairsOf(config.evictionHard, '<'),
     evictionSoft: pairsOf(config.evictionSoft, '<'),

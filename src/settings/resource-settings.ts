@@ -12,6 +12,9 @@ import {
 import { parseQuantity } from '../resources/common/quantity.ts';
 import { byDefault, duration, expected, list, path, text, whole } from './setting-readers.ts';
 
+/** The fixed part of the default of `kubeReserved`. */
+export const KUBE_RESERVED_MIB = 200;
+
 const RESERVABLE = ['cpu', 'memory', 'ephemeral-storage', 'pid'];
 const THRESHOLDS_MAX = SIGNALS.length;
 const PIDS_MAX = 4_194_304;
@@ -46,8 +49,10 @@ export const RESOURCE_SETTINGS = {
   kubeReserved: {
     describe:
       'resources reserved for Skein and Docker, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
-    ...byDefault(['memory=200Mi']),
-    read: items(RESERVABLE.length, reserved),
+    shownDefault: `${KUBE_RESERVED_MIB}Mi of memory, and 9Mi for each pod that the node can hold`,
+    fallback: () => undefined,
+    read: (value: unknown): readonly string[] | undefined =>
+      value === undefined ? undefined : items(RESERVABLE.length, reserved)(value),
   },
   systemReserved: {
     describe: 'resources reserved for the operating system, in the format of --kube-reserved',

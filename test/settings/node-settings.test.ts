@@ -74,7 +74,8 @@ cpuManagerPolicy: static`,
     cloudProvider: 'external',
     evictionHard: ['memory.available<1Gi'],
   });
-  t.hasStrict(kubeletConfiguration(config), {
+  t.hasStrict(kubeletConfiguration(config, 2 ** 33), {
+    kubeReserved: { memory: '470Mi' },
     maxPods: 30,
     providerID: 'cloud://7',
     allowedUnsafeSysctls: ['net.core.somaxconn'],
@@ -212,4 +213,13 @@ t.test('node settings: a label or taint that a later one replaces gets a warning
   ]);
   const flagged = await loadConfig({ config: `${folder}/config.yaml`, nodeLabel: 'a=1, a=2' });
   t.match(flagged.warnings, [/^--node-label: the entry "a=1" is skipped, because "a=2"/]);
+});
+
+t.test('node settings: a given reserve replaces the derived one, even an empty one', async (t) => {
+  const reserveOf = (flags: object) =>
+    (kubeletConfiguration(configOf(flags), 2 ** 33) as { kubeReserved: object }).kubeReserved;
+  t.strictSame(reserveOf({}), { memory: '1190Mi' });
+  t.strictSame(reserveOf({ kubeReserved: 'memory=200Mi' }), { memory: '200Mi' });
+  t.strictSame(reserveOf({ kubeReserved: 'cpu=1' }), { cpu: '1' });
+  t.strictSame(reserveOf({ kubeReserved: '' }), {});
 });

@@ -64,8 +64,6 @@ export type PodsAgentOptions = ResourceOptions &
     readonly version: string;
     /** Additional Node labels. Default none. */
     readonly nodeLabels?: Readonly<Record<string, string>>;
-    /** The kubelet's maxPods. Default 110. */
-    readonly podsMax?: number;
     /** The kubelet's allowedUnsafeSysctls. Default none. */
     readonly unsafeSysctls?: readonly string[];
     /** Default local: an image that is present is used when no registry answers. */
@@ -121,5 +119,6 @@ export function podSettings(
     appArmor: facts.appArmor,
     unsafeSysctls: options.unsafeSysctls,
     podsMax: options.podsMax,
+    runtimeReserveBytes: resources.reserved.runtimeBytes,
   };
 }

@@ -14,6 +14,7 @@ import { pairsOf } from '../../settings/kubelet-configuration.ts';
 import { parseLabel, parseTaint } from '../../settings/node-settings.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import { kubeletDirOf } from '../../settings/plugin-settings.ts';
+import { KUBE_RESERVED_MIB } from '../../settings/resource-settings.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { CommonCore } from '../context.ts';
 
@@ -97,7 +98,8 @@ function podsOptions(
     manifestPath: config.podManifestPath || paths.manifests,
     cgroupRoot: config.cgroupRoot,
     podPidsMax: config.podPidsLimit,
-    kubeReserved: pairsOf(config.kubeReserved, '='),
+    kubeReserved: pairsOf(config.kubeReserved ?? [`memory=${KUBE_RESERVED_MIB}Mi`], '='),
+    reservesForRuntime: config.kubeReserved === undefined,
     systemReserved: pairsOf(config.systemReserved, '='),
     evictionHard: config.evictionHard,
     evictionSoft: config.evictionSoft,

@@ -3,6 +3,7 @@
  * itself, over the mesh.
  */
 
+import { totalmem } from 'node:os';
 import type { LogPart, NodeDetails, NodeInternals } from '../../contracts/node-details.ts';
 import { LOG_DIRECTORY, readHostLog } from '../../host/host-logs.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -35,7 +36,7 @@ export function serveNodeInternals(
     [DETAILS]: details,
     [METRICS]: async () => [...(await metrics.page('kubelet'))].join(''),
     [PROBES]: async () => [...(await metrics.page('probes'))].join(''),
-    [CONFIGURATION]: async () => kubeletConfiguration(config),
+    [CONFIGURATION]: async () => kubeletConfiguration(config, totalmem()),
     [LOG]: (question) => {
       const { path, offset } = question as LogQuestion;
       return readHostLog(LOG_DIRECTORY, String(path), Number(offset));

@@ -11,6 +11,7 @@ import { sameResources, withResourcesOf } from '../../../../src/resources/core/p
 import type { Node, Pod } from '../../../common/kinds.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { graceSecondsOf, uidOf } from '../common/pod-spec.ts';
+import { isStatic } from '../common/static-pods.ts';
 import type { PodServices } from '../deps.ts';
 import { isCriticalPod } from '../eviction/rank.ts';
 import { checkPodSupported } from '../security/security-context.ts';
@@ -208,9 +209,22 @@ export class PodAdmitter {
   #failures(podInfo: PodInfo, nodeInfo: NodeInfo): PredicateFailure[] {
     const { pod } = podInfo;
     // A device plugin's resource has no allocatable after a restart, until the plugin registers.
-    return failedPredicates(podInfo, this.#otherPods(pod), nodeInfo).filter(
+    return failedPredicates(podInfo, this.#otherPods(pod), this.#offeredTo(pod, nodeInfo)).filter(
       ({ kind, name }) => kind !== 'resource' || !this.#ports.devices.holds(uidOf(pod), name),
     );
+  }
+
+  /**
+   * The runtime's reserve only keeps new pods away. It grows with `podsMax`, and release 0.4.0 had
+   * none: a pod that has run must not fail for it. A static pod does not tell whether it has.
+   */
+  #offeredTo(pod: Pod, nodeInfo: NodeInfo): NodeInfo {
+    const { runtimeReserveBytes = 0 } = this.#ports.settings;
+    const memory = nodeInfo.allocatable.get('memory');
+    const isNew = pod.status?.startTime === undefined && !isStatic(pod);
+    if (isNew || memory === undefined) return nodeInfo;
+    const allocatable = new Map(nodeInfo.allocatable).set('memory', memory + runtimeReserveBytes);
+    return { ...nodeInfo, allocatable };
   }
 
   #otherPods(pod: Pod): readonly PodInfo[] {

@@ -47,6 +47,8 @@ export type PodSettings = NodeSettings & {
   readonly unsafeSysctls?: readonly string[] | undefined;
   /** The kubelet's maxPods. Default: what the Node says. */
   readonly podsMax?: number | undefined;
+  /** The memory that `allocatable` lacks for the runtime's cost of pods. Default 0. */
+  readonly runtimeReserveBytes?: number | undefined;
 };
 
 /** The downward API context. A hostNetwork pod gets the node's IPs. */

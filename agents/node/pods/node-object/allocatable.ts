@@ -23,9 +23,12 @@ export type Reservations = {
   readonly systemReserved: ResourceTexts;
   /** The hard eviction thresholds. */
   readonly eviction: ResourceTexts;
+  /** See `runtime-reserve.ts`. Default 0. */
+  readonly runtimeBytes?: number;
 };
 
-const PODS_MAX = 110;
+/** The kubelet's default. */
+export const PODS_MAX = 110;
 const HUGE_PAGES = 'hugepages-';
 const HUGE_PAGE_SIZES = ['1Gi', '2Mi'];
 const MEMORY = 'memory';
@@ -50,13 +53,14 @@ export function capacityOf(facts: NodeFacts, podsMax = PODS_MAX): Amounts {
 
 /** status.allocatable: capacity minus reservations. Huge pages are subtracted from memory. */
 export function allocatableOf(capacity: Amounts, reserved: Reservations): Amounts {
-  const reservedAmounts = addAmounts(totalReserved(reserved), readAmounts(reserved.eviction));
-  return subtractReserved(capacity, reservedAmounts);
+  const runtime = new Map([[MEMORY, kibibytes(reserved.runtimeBytes ?? 0)]]);
+  const unenforced = addAmounts(readAmounts(reserved.eviction), runtime);
+  return subtractReserved(capacity, addAmounts(totalReserved(reserved), unenforced));
 }
 
 /**
  * The limits of the cgroup of all pods. Eviction thresholds are not subtracted, so that eviction
- * acts before the OOM killer.
+ * acts before the OOM killer. Nor is the runtime's reserve, which a few large pods leave unused.
  */
 export function nodeGroupLimits(facts: NodeFacts, reserved: Reservations): GroupLimits {
   const left = subtractReserved(capacityOf(facts), totalReserved(reserved));

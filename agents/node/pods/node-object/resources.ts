@@ -19,10 +19,12 @@ import {
   allocatableOf,
   capacityOf,
   nodeGroupLimits,
+  PODS_MAX,
   type Reservations,
   type ResourceTexts,
 } from './allocatable.ts';
 import type { NodeFacts } from './facts.ts';
+import { runtimeReserveBytes } from './runtime-reserve.ts';
 
 export type ResourceOptions = {
   /**
@@ -35,6 +37,10 @@ export type ResourceOptions = {
   /** Subtracted from allocatable. Default none. */
   readonly kubeReserved?: ResourceTexts;
   readonly systemReserved?: ResourceTexts;
+  /** Also subtracts what the runtime needs for `podsMax` pods. Default false. */
+  readonly reservesForRuntime?: boolean;
+  /** The kubelet's maxPods. Default 110. */
+  readonly podsMax?: number;
   /** Thresholds like `memory.available<100Mi`. Default a kubelet's. */
   readonly evictionHard?: readonly string[];
   /** Default none. Each needs its grace period: `memory.available=1m30s`. */
@@ -115,9 +121,15 @@ export function evictionOptions(options: ResourceOptions): EvictionOptions {
 }
 
 function reservations(
-  { kubeReserved = {}, systemReserved = {} }: ResourceOptions,
+  options: ResourceOptions,
   thresholds: readonly Threshold[],
   facts: NodeFacts,
 ): Reservations {
-  return { kubeReserved, systemReserved, eviction: hardReservation(thresholds, facts) };
+  const { kubeReserved = {}, systemReserved = {}, podsMax = PODS_MAX } = options;
+  return {
+    kubeReserved,
+    systemReserved,
+    eviction: hardReservation(thresholds, facts),
+    runtimeBytes: options.reservesForRuntime ? runtimeReserveBytes(facts.memoryBytes, podsMax) : 0,
+  };
 }

@@ -10,11 +10,13 @@ import {
   PodAdmitter,
 } from '../../../../../agents/node/pods/admission/pod-admitter.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
+import { until } from '../../../../support/until.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
-import { isReady, NODE, type TestNode } from '../support/cluster.ts';
+import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { pod as podOf } from '../support/records.ts';
 import { shell } from '../support/streams.ts';
-import { containersOf, isGone, remove, sleeper, world } from '../support/world.ts';
+import { memoryMounter } from '../support/volumes.ts';
+import { containersOf, isGone, remove, restarts, sleeper, world } from '../support/world.ts';
 
 t.jobs = 8;
 // Timers of the clock do not keep the process alive, and here nothing else does.
@@ -152,6 +154,34 @@ t.test('admission: older pods are readmitted first after a restart', async (t) =
   const newcomer = await node.podUntil('newcomer', 'fails', hasFailed);
   t.equal(newcomer?.status?.reason, 'NodePorts');
   t.ok(isReady(await node.pod('here')));
+});
+
+t.test('admission: a new reserve for the runtime fails no pod that has run', async (t) => {
+  const runtime = new MemoryRuntime(systemClock);
+  runtime.addImage('busybox:1');
+  const agent = { reservesForRuntime: false };
+  const node = await TestNode.start({ runtime, mounter: memoryMounter, agent });
+  t.teardown(() => node.stop());
+  const allocatable = async () =>
+    (await node.client.get('Node', { name: NODE })).status?.allocatable?.['memory'];
+  const needing = (memory = '') => ({
+    containers: [{ ...sleeper, resources: { requests: { memory } } }],
+  });
+  await until(() => allocatable().then(Boolean, () => false));
+  const all = await allocatable();
+  await node.run('whole', needing(all));
+  await node.podUntil('whole', 'is ready', isReady);
+  agent.reservesForRuntime = true;
+  await node.restartAgent();
+  await until(async () => (await allocatable()) !== all);
+  await node.restartAgent({}, () => runtime.crashAll());
+  const isDecided = (pod: Pod | undefined) => hasFailed(pod) || (isReady(pod) && restarts(pod) > 0);
+  t.ok(isReady(await node.podUntil('whole', 'is decided', isDecided)), 'it outlives a reboot');
+  await remove(node, 'whole');
+  await node.podUntil('whole', 'is gone', isGone);
+  await node.run('new', needing(all));
+  const refused = await node.podUntil('new', 'is decided', (pod) => hasFailed(pod) || isReady(pod));
+  t.equal(refused?.status?.reason, 'OutOfmemory');
 });
 
 t.test('admission: a static pod preempts other pods', async (t) => {

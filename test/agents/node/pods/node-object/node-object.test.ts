@@ -12,6 +12,7 @@ import {
   nodeStatus,
   nodeStatusPatch,
 } from '../../../../../agents/node/pods/node-object/node-object.ts';
+import { runtimeReserveBytes } from '../../../../../agents/node/pods/node-object/runtime-reserve.ts';
 import { writeAmounts } from '../../../../../src/resources/common/amounts.ts';
 
 const GIB = 2 ** 30;
@@ -59,6 +60,29 @@ t.test('node: allocatable is capacity minus reservations and huge pages', async 
     memoryBytes: 5.5 * GIB,
     pidsMax: 32_000,
   });
+});
+
+t.test('node: the reserve for the runtime follows the pods that a node can hold', async (t) => {
+  const MIB = GIB / 1024;
+  for (const [memoryMib, podsMax, expectedMib] of [
+    [256, 110, 0],
+    [480, 110, 45],
+    [1024, 110, 180],
+    [2048, 110, 432],
+    [2048, 10, 90],
+    [8192, 110, 990],
+    [65_536, 110, 990],
+    [65_536, 250, 2250],
+  ] as const) {
+    const mib = runtimeReserveBytes(memoryMib * MIB, podsMax) / MIB;
+    t.equal(mib, expectedMib, `${memoryMib} MiB, at most ${podsMax} pods`);
+  }
+});
+
+t.test('node: the reserve for the runtime lowers allocatable, not the limit of pods', async (t) => {
+  const reserved = { ...RESERVED, runtimeBytes: GIB };
+  t.equal(writeAmounts(allocatableOf(capacityOf(FACTS), reserved))['memory'], '4Gi');
+  t.strictSame(nodeGroupLimits(FACTS, reserved), nodeGroupLimits(FACTS, RESERVED));
 });
 
 t.test('node: extended resources are kept and become allocatable', async (t) => {
