@@ -5,13 +5,18 @@ import type { Row } from '../common/report.ts';
 import { DEADLINE_MS, HOST, type Workload } from './workload.ts';
 
 /** Seconds since the power came back. */
-type Return = { readonly docker: number; readonly first: number; readonly all: number };
+type Return = {
+  readonly docker: number;
+  readonly first: number;
+  readonly half: number;
+  readonly all: number;
+};
 
 type ContainerStatuses = { readonly containerStatuses?: readonly { restartCount: number }[] };
 
 /** The host must run `count` replicas that have never restarted; it is left without pods. */
 export async function benchPowerCut(workload: Workload, count: number): Promise<readonly Row[]> {
-  const { docker, first, all } = await podsReturn(workload, count);
+  const { docker, first, half, all } = await podsReturn(workload, count);
   await workload.undeploy();
   const raw = await containersReturn(workload, count);
   return [
@@ -22,8 +27,8 @@ export async function benchPowerCut(workload: Workload, count: number): Promise<
       goal: '1.5 times raw Docker',
     },
     {
-      what: 'of that, until Docker answers; until the first pod is Ready again',
-      measured: `${docker.toFixed(1)} s; ${first.toFixed(1)} s`,
+      what: 'of that, until Docker answers; until the first pod is Ready again; until half are',
+      measured: `${docker.toFixed(1)} s; ${first.toFixed(1)} s; ${half.toFixed(1)} s`,
       goal: 'none',
     },
   ];
@@ -39,7 +44,9 @@ async function podsReturn(workload: Workload, count: number): Promise<Return> {
     if (await workload.watch.untilAll(areBack, DEADLINE_MS)) return since();
     throw new Error(`fewer than ${wanted} of ${count} pods have returned after a power cut`);
   };
-  return { docker, first: await whenBack(1), all: await whenBack(count) };
+  const first = await whenBack(1);
+  const half = await whenBack(count / 2);
+  return { docker, first, half, all: await whenBack(count) };
 }
 
 /** Docker starts the containers that it has, where Skein, like a kubelet, creates new ones. */
