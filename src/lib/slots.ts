@@ -17,6 +17,7 @@ export class Slots {
   readonly #clock: Clock;
   readonly #heldMsMax: number;
   readonly #waiting = new Set<() => void>();
+  readonly #waitingAhead = new Set<() => void>();
   #free: number;
 
   constructor(clock: Clock, options: SlotsOptions = {}) {
@@ -26,8 +27,17 @@ export class Slots {
   }
 
   /** Runs `work` when a slot is free. Rejects with code aborted when the signal fires while waiting. */
-  async run<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    await this.#acquire(signal);
+  run<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#run(this.#waiting, work, signal);
+  }
+
+  /** As `run`, but ahead of all that wait in `run`: for work that finishes what is begun. */
+  runAhead<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#run(this.#waitingAhead, work, signal);
+  }
+
+  async #run<T>(queue: Set<() => void>, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    await this.#acquire(queue, signal);
     let released = false;
     const release = () => {
       if (released) return;
@@ -43,7 +53,7 @@ export class Slots {
     }
   }
 
-  #acquire(signal: AbortSignal): Promise<void> {
+  #acquire(queue: Set<() => void>, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return Promise.reject(abortError(signal));
     if (this.#free > 0) {
       this.#free--;
@@ -51,7 +61,7 @@ export class Slots {
     }
     return new Promise((resolve, reject) => {
       const onAbort = () => {
-        this.#waiting.delete(proceed);
+        queue.delete(proceed);
         reject(abortError(signal));
       };
       const proceed = () => {
@@ -59,18 +69,19 @@ export class Slots {
         resolve();
       };
       signal.addEventListener('abort', onAbort, { once: true });
-      this.#waiting.add(proceed);
+      queue.add(proceed);
     });
   }
 
   /** Hands the slot to the first waiter. */
   #release(): void {
-    const [next] = this.#waiting;
+    const queue = this.#waitingAhead.size > 0 ? this.#waitingAhead : this.#waiting;
+    const [next] = queue;
     if (next === undefined) {
       this.#free++;
       return;
     }
-    this.#waiting.delete(next);
+    queue.delete(next);
     next();
   }
 }

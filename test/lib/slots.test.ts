@@ -77,3 +77,21 @@ t.test('slots: an aborted waiter leaves the queue', async (t) => {
   third.end();
   await behind;
 });
+
+t.test('slots: work that runs ahead passes the waiters, but keeps its own order', async (t) => {
+  const slots = new Slots(new VirtualClock(), { slotsMax: 1 });
+  const holder = work();
+  const order: string[] = [];
+  const note = (name: string) => async () => order.push(name);
+  const all = [
+    slots.run(holder.run, signal),
+    slots.run(note('waiter'), signal),
+    slots.runAhead(note('first'), signal),
+    slots.runAhead(note('second'), signal),
+  ];
+  await nextTurn();
+  t.same(order, [], 'it needs a slot too');
+  holder.end();
+  await Promise.all(all);
+  t.same(order, ['first', 'second', 'waiter']);
+});

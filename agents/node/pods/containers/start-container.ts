@@ -205,7 +205,8 @@ async function run(
   const { body, image, recordEvent, signal } = how;
   const call = { clock, signal };
   const imageId = imageIdOf(image);
-  const started = await slots.run(async () => {
+  // When many pods start at once, the first would otherwise wait for the sandbox of the last.
+  const started = await slots.runAhead(async () => {
     const id = await withTimeout('create', call, (inner) => runtime.create(body, inner));
     recordEvent({ type: 'Normal', reason: 'Created', message: `Created container: ${spec.name}` });
     try {
