@@ -8,14 +8,18 @@ import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { forgetParsed } from '../store/stored-version.ts';
+import type { StoreUsage } from '../store/types.ts';
 import { residentMib } from './release-memory.ts';
 
 export type IdleMemoryComponents = {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Drops expired events. */
-  readonly history: { dropOld(): void };
-  /** Absent on a worker. */
+  /** Absent on a worker and a witness, like `consensus`. */
+  readonly store?: {
+    /** Drops expired events. */
+    dropOld(): void;
+    usage(): Pick<StoreUsage, 'bytes' | 'historyBytes'>;
+  };
   readonly consensus?: Pick<Consensus, 'status' | 'oldestStored' | 'discardOld'>;
   /** Collects the garbage of both threads. */
   readonly releaseHeaps: () => Promise<void>;
@@ -32,13 +36,15 @@ const IDLE_UTILIZATION = 0.1;
 const IDLE_SAMPLES = 22;
 /** Less growth since the last release is not worth another. */
 const GROWTH_MIB = 8;
+/** The store and its window must have shrunk by this share of the process to be worth a release. */
+const SHRINKAGE = 0.02;
 /** A shorter log is not worth a snapshot. */
 const LOG_ENTRIES_MIN = 5000;
 /** A release after the start waits until the event loop is used less than this for QUIET_MS. */
 const QUIET_UTILIZATION = 0.25;
 const QUIET_MS = 1000;
-/** V8 drops the bytecode of functions that have not run for 30 s, as those of the start. */
-const BYTECODE_AGE_MS = 32_000;
+/** V8 drops the code of functions that have not run for six collections, or two releases. */
+const SECOND_RELEASE_MS = 32_000;
 /** In a larger process the garbage of the start is not worth a collection. */
 const START_RELEASE_MIB_MAX = 300;
 /** A burst has ended when the event loop has been idle for this time. */
@@ -46,18 +52,36 @@ const BURST_END_MS = 15_000;
 /** A factor, since a collection costs more in a larger process. */
 const BURST_GROWTH = 1.25;
 
-/** Decides when to release memory: it has grown, and the event loop has been idle for long. */
+/**
+ * Decides when an idle node releases memory: it has grown and been idle for long, or its store has
+ * shrunk. Growth alone would miss this:
+ *
+ * 1. Pods come and go, too slowly to make the node busy. It grows and releases, with a full window.
+ * 2. The work ends. The window expires, and an hour later the pods' Events.
+ * 3. The node is no larger than after its release, and allocates too little for V8 to collect.
+ */
 export class IdleDetector {
   /** The least memory since the last release. Zero at first: a start replays the log. */
   #lowestMib = 0;
   #idleSamples = 0;
+  #storedMib = 0;
+  /** The most since the last release. */
+  #storedMibMax = 0;
 
-  isDue({ utilization, residentMib }: Usage): boolean {
+  /** @param storedMib the size of the store with its window. */
+  isDue({ utilization, residentMib }: Usage, storedMib = 0): boolean {
+    const isShrinking = storedMib < this.#storedMib;
+    this.#storedMib = storedMib;
+    this.#storedMibMax = Math.max(this.#storedMibMax, storedMib);
     this.#lowestMib = Math.min(this.#lowestMib, residentMib);
     this.#idleSamples = utilization < IDLE_UTILIZATION ? this.#idleSamples + 1 : 0;
-    if (this.#idleSamples < IDLE_SAMPLES || residentMib < this.#lowestMib + GROWTH_MIB)
-      return false;
+    const hasGrown = residentMib >= this.#lowestMib + GROWTH_MIB;
+    const hasShrunk = !isShrinking && this.#storedMibMax - storedMib >= residentMib * SHRINKAGE;
+    const isDue =
+      (hasGrown && this.#idleSamples >= IDLE_SAMPLES) || (hasShrunk && this.#idleSamples > 0);
+    if (!isDue) return false;
     this.#lowestMib = residentMib;
+    this.#storedMibMax = storedMib;
     this.#idleSamples = 0;
     return true;
   }
@@ -68,15 +92,16 @@ export function keepIdleMemoryLow(
   components: IdleMemoryComponents,
   createMeter = usageMeter,
 ): () => void {
-  const { clock, log, history } = components;
+  const { clock, log, store } = components;
   const idle = new IdleDetector();
   const measure = createMeter();
   let endBursts: (() => void) | undefined;
   const sample = () => {
     timer = clock.after(SAMPLE_MS, sample);
-    history.dropOld();
+    store?.dropOld();
     if (components.isHub()) endBursts ??= releaseAfterBursts(components, createMeter());
-    if (!idle.isDue(measure())) return;
+    const { bytes = 0, historyBytes = 0 } = store?.usage() ?? {};
+    if (!idle.isDue(measure(), (bytes + historyBytes) / 2 ** 20)) return;
     release(components).catch((error: unknown) => {
       log.debug({ error: messageOf(error) }, 'memory of an idle node could not be released');
     });
@@ -128,7 +153,7 @@ export function releaseAfterStart(
     if (residentMib >= START_RELEASE_MIB_MAX) return;
     if (utilization >= QUIET_UTILIZATION) return watch();
     void releaseHeaps();
-    if (isFirst) timer = clock.after(BYTECODE_AGE_MS, watch);
+    if (isFirst) timer = clock.after(SECOND_RELEASE_MS, watch);
     isFirst = false;
   };
   let timer = clock.after(QUIET_MS, sample);

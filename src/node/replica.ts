@@ -58,7 +58,7 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   const endIdleMemory = keepIdleMemoryLow({
     clock,
     log,
-    history: core.state,
+    store: core.state,
     consensus: core.consensus,
     releaseHeaps: thread.releaseHeaps,
     isHub: () => isHub(core.state),

@@ -49,11 +49,7 @@ export async function startWitnessProcess(
   const siteHooks = extensions.map((one) => one.start({ root, clock, sites: () => sites.list() }));
   const sites: Sites = new Sites({ clock, random: entropyRandom(), logger: log, siteHooks }, root);
   const memory = { clock, log, releaseHeaps: () => releaseMemory({ clock, log }) };
-  const endIdleMemory = keepIdleMemoryLow({
-    ...memory,
-    history: { dropOld() {} },
-    isHub: () => false,
-  });
+  const endIdleMemory = keepIdleMemoryLow({ ...memory, isHub: () => false });
   let endReleases = releaseAfterStart(memory);
   const onJoined = () => {
     endReleases();

@@ -30,12 +30,13 @@ t.test(
 /** An idle node whose log holds `entries`. */
 function idleNode(entries: number) {
   const clock = new VirtualClock();
-  const node = { drops: 0, oldest: 1, oldestAtCollection: 0 };
+  const usage = { bytes: 0, historyBytes: 0 };
+  const node = { drops: 0, releases: 0, oldest: 1, oldestAtCollection: 0, usage };
   const end = keepIdleMemoryLow(
     {
       clock,
       log: silentLogger,
-      history: { dropOld: () => void node.drops++ },
+      store: { dropOld: () => void node.drops++, usage: () => node.usage },
       consensus: {
         status: () => ({ applied: entries }) as ConsensusStatus,
         oldestStored: async () => ({ entry: node.oldest as LogIndex, snapshot: undefined }),
@@ -44,6 +45,7 @@ function idleNode(entries: number) {
         },
       },
       releaseHeaps: async () => {
+        node.releases++;
         node.oldestAtCollection = node.oldest;
       },
       isHub: () => false,
@@ -74,6 +76,31 @@ t.test('memory: a long log is compacted before the collection, a short one stays
   }
 });
 
+t.test('memory: a release with a full store is repeated when the store has shrunk', async (t) => {
+  const { clock, node } = idleNode(10);
+  const releasesAfter = async (minutes: number, objectsMib: number, windowMib: number) => {
+    node.usage = { bytes: objectsMib * 2 ** 20, historyBytes: windowMib * 2 ** 20 };
+    clock.advance(minutes * 60_000);
+    await new Promise(setImmediate);
+    return node.releases;
+  };
+  t.equal(await releasesAfter(11, 30, 64), 1, 'during work that never made the node busy');
+  t.equal(await releasesAfter(0.5, 30, 40), 1, 'not while the window expires');
+  t.equal(await releasesAfter(1, 30, 0), 2);
+  t.equal(await releasesAfter(10, 1, 29), 2, 'deleted objects are still in the window');
+  t.equal(await releasesAfter(1, 1, 0), 3);
+  t.equal(await releasesAfter(10, 1, 2), 3);
+  t.equal(await releasesAfter(60, 1, 0), 3, 'not for a little');
+});
+
+t.test('memory: a busy node whose store has shrunk releases once it is idle', async (t) => {
+  const idle = new IdleDetector();
+  const isDue = (utilization: number, storedMib: number) =>
+    idle.isDue({ utilization, residentMib: 300 }, storedMib);
+  t.strictSame([isDue(0.5, 64), isDue(0.5, 1), isDue(0.5, 1)], [false, false, false]);
+  t.equal(isDue(0, 1), true);
+});
+
 t.test('memory: the two releases after a start wait while the node is busy', async (t) => {
   const clock = new VirtualClock();
   let [releases, utilization] = [0, 0];
@@ -102,7 +129,7 @@ t.test('memory: a hub releases once after each burst that made it grow', async (
   };
   let isHub = false;
   const end = keepIdleMemoryLow(
-    { clock, log: silentLogger, history: { dropOld() {} }, releaseHeaps, isHub: () => isHub },
+    { clock, log: silentLogger, releaseHeaps, isHub: () => isHub },
     () => () => usage,
   );
   const releasesAfter = async (utilization: number, residentMib: number) => {

@@ -82,13 +82,7 @@ async function startWorker(
   );
   const context = { ...starting, core };
   const { mesh, store } = core;
-  const endIdleMemory = keepIdleMemoryLow({
-    clock,
-    log,
-    history: { dropOld() {} },
-    releaseHeaps,
-    isHub: () => false,
-  });
+  const endIdleMemory = keepIdleMemoryLow({ clock, log, releaseHeaps, isHub: () => false });
   stops.add('memory of an idle node', async () => endIdleMemory());
   await recordHostChanges(config, core.cluster);
   const kubeletPort = await openPorts(context);
