@@ -30,6 +30,9 @@ import { benchScale } from './scale/index.ts';
 /** Parts that need a browser, the package's builder or the tests' labs are loaded when they run. */
 export const PARTS: readonly Part[] = [
   part('idle', 'Idle node', benchIdle),
+  part('footprint', 'Memory of a whole node', async ({ quick }) =>
+    (await import('./node/footprint.ts')).benchFootprint(quick),
+  ),
   part('everyday', 'Everyday work', benchEveryday),
   part('scale', 'Scale', scale),
   part('api', 'API throughput', api),
@@ -53,6 +56,9 @@ export const PARTS: readonly Part[] = [
     ...(await onBenchLab('bench1', 1, benchWatches)),
     ...(await onBenchLab('bench1', 1, benchMemory)),
   ]),
+  part('churn', 'Memory after many pods', async ({ quick }) =>
+    (await import('./soak/churn.ts')).benchChurn(quick),
+  ),
   part('fairness', 'Fairness', ({ quick }) => benchFairness(quick)),
   part('pressure', 'The machine under pressure', ({ quick }) => benchPressure(quick)),
   part('stalls', 'Stalls of the event loop', stalls),

@@ -1,0 +1,59 @@
+/**
+ * The proportional set size (PSS) of some processes, as if the machine ran no others. The kernel's
+ * own figure also divides a page among others that map it, such as the benchmark's own runtime.
+ */
+
+import { open, readFile } from 'node:fs/promises';
+import { pageBytes } from '../../../src/lib/linux/page-size.ts';
+
+export type Pss = {
+  /** No file holds these pages, so the kernel cannot drop them. */
+  readonly anonymousMib: number;
+  readonly fileMib: number;
+};
+
+type Page = { readonly frame: number; readonly isAnonymous: boolean };
+
+/** The addresses and resident size of a mapping in /proc/PID/smaps. */
+const MAPPING = /^([0-9a-f]+)-([0-9a-f]+) .*?^Rss: +(\d+)/gms;
+/** An entry of /proc/PID/pagemap. */
+const ENTRY_BYTES = 8;
+const PRESENT = 1n << 63n;
+const OF_FILE = 1n << 61n;
+const FRAME = (1n << 55n) - 1n;
+
+/** Returns the PSS of each process, by pid. Throws unless it runs as root, who alone sees page frames. */
+export async function pssAmong(pids: readonly number[]): Promise<Map<number, Pss>> {
+  const pages = new Map<number, Page[]>();
+  for (const pid of pids) pages.set(pid, await residentPages(pid));
+  const users = Map.groupBy([...pages.values()].flat(), ({ frame }) => frame);
+  if (users.has(0)) throw new Error('the kernel shows page frames only to root');
+  const mibOf = (some: readonly Page[]) =>
+    some.reduce(
+      (sum, { frame }) => sum + pageBytes() / 2 ** 20 / (users.get(frame)?.length ?? 1),
+      0,
+    );
+  const pssOf = (own: readonly Page[]): Pss => ({
+    anonymousMib: mibOf(own.filter(({ isAnonymous }) => isAnonymous)),
+    fileMib: mibOf(own.filter(({ isAnonymous }) => !isAnonymous)),
+  });
+  return new Map([...pages].map(([pid, own]) => [pid, pssOf(own)]));
+}
+
+async function residentPages(pid: number): Promise<Page[]> {
+  const page = BigInt(pageBytes());
+  const smaps = await readFile(`/proc/${pid}/smaps`, 'utf8');
+  await using pagemap = await open(`/proc/${pid}/pagemap`);
+  const pages: Page[] = [];
+  for (const [, from, to, residentKib] of smaps.matchAll(MAPPING)) {
+    if (residentKib === '0') continue;
+    const [start, end] = [BigInt(`0x${from}`), BigInt(`0x${to}`)];
+    const entries = new BigUint64Array(Number((end - start) / page));
+    await pagemap.read(entries, 0, entries.byteLength, Number(start / page) * ENTRY_BYTES);
+    for (const entry of entries) {
+      if (entry & PRESENT)
+        pages.push({ frame: Number(entry & FRAME), isAnonymous: !(entry & OF_FILE) });
+    }
+  }
+  return pages;
+}
