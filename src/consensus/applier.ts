@@ -172,7 +172,7 @@ class LeanEntry implements Entry {
   readonly term: Term;
   readonly #data: LeanData;
 
-  constructor(entry: CommittedEntry, data: LeanData) {
+  constructor(entry: Pick<Entry, 'index' | 'term'>, data: LeanData) {
     this.index = entry.index;
     this.term = entry.term;
     this.#data = data;

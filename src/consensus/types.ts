@@ -25,7 +25,7 @@ export interface LeanData {
 /**
  * Called by a state machine with a replacement for the `data` of an entry that it has just applied.
  */
-export type OnLean = (entry: CommittedEntry, data: LeanData) => void;
+export type OnLean = (entry: Pick<CommittedEntry, 'index' | 'term'>, data: LeanData) => void;
 
 /**
  * The replicated state machine. `apply` is deterministic: no clock, no randomness, no I/O. Results

@@ -1,3 +1,6 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import t, { type Test } from 'tap';
 import { asIndex, asTerm } from '../../raft/types.ts';
 import { MachineRelay } from '../../src/consensus/relay/machine-relay.ts';
@@ -7,6 +10,9 @@ import { SkeinError } from '../../src/lib/errors.ts';
 import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { connectedPorts } from '../support/connected-ports.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
+
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
 
 /**
  * A state machine that is a list of texts. `refusal`: the error of a restore at its second chunk.
@@ -41,7 +47,7 @@ class Texts implements StateMachine {
   }
 }
 
-function connect(t: Test) {
+function connect(t: Test, stored?: ConstructorParameters<typeof MachineRelay>[2]) {
   const onError = (error: unknown) => {
     throw error;
   };
@@ -51,7 +57,7 @@ function connect(t: Test) {
   serveMachine(calls, state, () => {});
   t.teardown(() => calls.end());
   const clock = new VirtualClock();
-  return { state, clock, relay: new MachineRelay(new ThreadCalls(far, onError), clock) };
+  return { state, clock, relay: new MachineRelay(new ThreadCalls(far, onError), clock, stored) };
 }
 
 const entry = (index: number) => ({
@@ -77,6 +83,17 @@ t.test('machine relay: a snapshot contains exactly the entries applied before it
   await relay.apply([entry(3)]);
   t.strictSame(await read(source.chunks()), ['text 1', 'text 2']);
   source.release();
+});
+
+t.test('machine relay: the data of a recent entry is freed when the log drops it', async (t) => {
+  const { relay } = connect(t, { take: () => ({ length: 6, bytes: () => Buffer.alloc(6) }) });
+  const log = [entry(1)];
+  const [data] = log.map((one) => new WeakRef(one.data));
+  await relay.apply(log.splice(0), () => t.fail('a recent entry stays in the log with its data'));
+  await nextTurn();
+  collect();
+  t.equal(data?.deref(), undefined);
+  t.strictSame(await relay.apply([entry(2)]), [2], 'while the relay is in use');
 });
 
 t.test('machine relay: a restore replaces the state, chunk by chunk', async (t) => {

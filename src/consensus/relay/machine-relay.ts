@@ -20,10 +20,11 @@ export class MachineRelay implements StateMachine {
   readonly #clock: Clock;
   readonly #stored: Pick<StoredEntries, 'take'> | undefined;
   /**
-   * Applied entries that are still in memory, oldest first: lagging members are likely to need
-   * them.
+   * Applied entries whose data is still in the log, oldest first: lagging members are likely to
+   * need them. Only their positions, so that a compaction of the log frees the data.
    */
-  #recent: { readonly entry: CommittedEntry; readonly data: LeanData }[] = [];
+  #recent: { readonly entry: Pick<CommittedEntry, 'index' | 'term'>; readonly data: LeanData }[] =
+    [];
   #recentBytes = 0;
   #lastId = 0;
   /** When the oldest unanswered call was made. */
@@ -52,7 +53,7 @@ export class MachineRelay implements StateMachine {
     for (const entry of entries) {
       const data = this.#stored?.take(entry);
       if (data === undefined) continue;
-      this.#recent.push({ entry, data });
+      this.#recent.push({ entry: { index: entry.index, term: entry.term }, data });
       this.#recentBytes += data.length;
     }
     let released = 0;
