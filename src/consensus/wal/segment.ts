@@ -61,12 +61,13 @@ export function scanSegment(file: string, bytes: Buffer, expected: LogIdentity):
     end = found.end;
     sequence++;
   }
-  const survivor = survivorBehind(bytes, end, header.salt);
+  const torn = !isZero(bytes.subarray(end));
+  const survivor = torn ? survivorBehind(bytes, end, header.salt) : undefined;
   if (survivor !== undefined) {
     const why = `a record is missing or fails its checksum, and record ${survivor} behind it was written later`;
     throw new LogDamage(file, end, why);
   }
-  return { header, records, end, torn: !isZero(bytes, end), nextSequence: sequence };
+  return { header, records, end, torn, nextSequence: sequence };
 }
 
 /**
@@ -111,7 +112,7 @@ function refuseForeign(file: string, header: SegmentHeader, expected: LogIdentit
   }
 }
 
-function isZero(bytes: Buffer, from: number): boolean {
-  for (let at = from; at < bytes.length; at++) if (bytes[at] !== 0) return false;
-  return true;
+/** The first byte is zero, and each equals the next: one memcmp for the megabytes of an unused tail. */
+function isZero(bytes: Buffer): boolean {
+  return !bytes[0] && bytes.subarray(1).equals(bytes.subarray(0, -1));
 }
