@@ -153,7 +153,12 @@ export async function startServices(
   apiServer.resolve(api.server);
   pods.advertisePort(api.kubeletPort);
 
-  await startAgents(context, { agents, pods, images, client, features: featureParts });
+  // Both mostly wait: one for the disk, the other for the kernel and Docker.
+  const keys = keepKeys(context, { api, client, secrets });
+  const running = startAgents(context, { agents, pods, images, client, features: featureParts });
+  // Neither may go on after the other has failed the start.
+  await Promise.allSettled([keys, running]);
+  const [rotation] = await Promise.all([keys, running]);
 
   await begin('controllers');
   signal.throwIfAborted();
@@ -179,7 +184,6 @@ export async function startServices(
     customMetrics,
   });
   serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
-  const rotation = await keepKeys(context, { api, client, secrets });
   await startAfterRecovery(context, client);
   const featureRoutes = {
     ...(await startSnapshots(context, { actors, client })),
