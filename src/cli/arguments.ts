@@ -5,8 +5,20 @@
 
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
+import { VERSION } from '../lib/version.ts';
+
+/** Creates the program without its commands. */
+export function emptyProgram(): Command {
+  return new Command('skein')
+    .description(
+      'A container control plane without a dedicated master, compatible with Kubernetes.',
+    )
+    .version(VERSION)
+    .showHelpAfterError('(run with --help for the options)')
+    .enablePositionalOptions();
+}
 
 /** A whole number of at least 0, in digits. */
 export function wholeNumber(text: string): number {

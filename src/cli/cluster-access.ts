@@ -7,7 +7,6 @@ import { type Command, Option } from 'commander';
 import { SITE_NAME_PATTERN, sitePath } from '../contracts/site-access.ts';
 import { controlSocketPath } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { runCommand } from '../lib/linux/command.ts';
 import { escapeControls } from './describe-why.ts';
 
 export type KubeconfigFlags = { readonly kubeconfig?: string; readonly context?: string };
@@ -63,12 +62,17 @@ export function mayUseSocket(dataDir: string): boolean {
 }
 
 /** Runs kubectl, which knows every kind of credential, and how kubeconfigs are merged. */
-export function runKubectl(call: KubeconfigFlags & { readonly input?: string }, ...args: string[]) {
+export async function runKubectl(
+  call: KubeconfigFlags & { readonly input?: string },
+  ...args: string[]
+) {
   const { kubeconfig, context, input = '' } = call;
   const flags = [
     ...(kubeconfig ? [`--kubeconfig=${kubeconfig}`] : []),
     ...(context ? [`--context=${context}`] : []),
   ];
+  // It loads a native addon, which a command that asks the control socket does not need.
+  const { runCommand } = await import('../lib/linux/command.ts');
   return runCommand('kubectl', [...flags, ...args], { input, deadlineMs: KUBECTL_MS });
 }
 

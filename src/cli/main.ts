@@ -1,18 +1,29 @@
 /** The `skein` command; a failure is one line on standard error. */
 
-import { FEATURES } from '../features/index.ts';
+import type { Command } from 'commander';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { mapCrashes, withSourcePositions } from '../lib/source-positions.ts';
-import { createProgram } from './program.ts';
+import { emptyProgram } from './arguments.ts';
 
 mapCrashes();
 try {
-  await createProgram(FEATURES).parseAsync();
+  await (await programFor(process.argv[2])).parseAsync();
 } catch (error) {
   // Log lines are written asynchronously, and this one must be the last.
   process.once('exit', () => process.stderr.write(`skein: ${describeError(error)}\n`));
   // A command may have set another exit code.
   process.exitCode ||= 1;
+}
+
+/** Declaring all commands takes longer than the whole of `skein status`, which scripts poll. */
+async function programFor(command: string | undefined): Promise<Command> {
+  if (command === 'status') {
+    const program = emptyProgram();
+    (await import('./status-command.ts')).addStatusCommand(program);
+    return program;
+  }
+  const { FEATURES } = await import('../features/index.ts');
+  return (await import('./program.ts')).createProgram(FEATURES);
 }
 
 /** One line for an operational error, the stack for a bug. */

@@ -1,11 +1,8 @@
-/**
- * The command line. Each subcommand loads only the modules it needs: `skein status` must not load a
- * node.
- */
+/** The command line. Each subcommand loads the modules that it needs when it runs. */
 
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { Feature } from '../extension/feature.ts';
-import { VERSION } from '../lib/version.ts';
+import { emptyProgram } from './arguments.ts';
 import { addBackupCommands } from './backup-commands.ts';
 import { addImageCommands } from './image-commands.ts';
 import { addLabCommands } from './lab.ts';
@@ -23,13 +20,7 @@ import { addWitnessCommands } from './witness-commands.ts';
 
 /** Creates the program with all commands, flags and help. */
 export function createProgram(features: readonly Feature[]): Command {
-  const program = new Command('skein')
-    .description(
-      'A container control plane without a dedicated master, compatible with Kubernetes.',
-    )
-    .version(VERSION)
-    .showHelpAfterError('(run with --help for the options)')
-    .enablePositionalOptions();
+  const program = emptyProgram();
   addNodeCommands(program, features);
   addWitnessCommands(program);
   addMachineCommands(program);
