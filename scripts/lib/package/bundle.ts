@@ -1,60 +1,31 @@
 /** Builds the product as plain JavaScript. */
 
-import { cp, glob, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join, relative } from 'node:path';
-import { build, type Plugin } from 'esbuild';
+import { cp, glob, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Plugin } from 'esbuild';
 import manifest from '../../../package.json' with { type: 'json' };
-import { encodeTable, TABLE_SUFFIX } from '../../../src/lib/position-table.ts';
 import { sources } from '../layering.ts';
+import { buildChunks } from './chunks.ts';
 import { buildConsole } from './console.ts';
 import { entryName, type References, rewriteReferences } from './file-references.ts';
 import { licensesOf } from './licenses.ts';
-import { positionRows } from './position-rows.ts';
 import { writeFiles } from './stage.ts';
 
 const MAIN = 'src/cli/main.ts';
 /** Installed beside the bundle; every other library is part of it. */
 const EXTERNAL = Object.keys(manifest.dependencies);
-/** Bundled CommonJS libraries require Node's modules. */
-const BANNER = `const require = process.getBuiltinModule('module').createRequire(import.meta.url);`;
 
 /** Replaces the folder `out` with the product of the repository at `root`. */
 export async function bundle(root: string, out: string): Promise<void> {
   const modules = await findReferences(root);
   const files = new Set([MAIN, ...[...modules.values()].flatMap(({ files }) => files)]);
   const entries = [...files].filter((file) => file.endsWith('.ts')).sort();
-  const { outputFiles, metafile } = await build({
-    absWorkingDir: root,
-    entryPoints: entries.map((file) => ({ in: file, out: entryName(file) })),
-    // Nothing is written there: the maps name their sources from the root, wherever `out` is.
-    outdir: '.',
-    write: false,
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node24',
+  await rm(out, { recursive: true, force: true });
+  const inputs = await buildChunks(root, join(out, 'lib'), {
+    entries: new Map(entries.map((file) => [file, entryName(file)])),
     external: EXTERNAL,
-    banner: { js: BANNER },
-    sourcemap: 'external',
-    sourcesContent: false,
-    // V8 keeps the text in memory. Names stay for stacks; a crash prints its line.
-    minifyWhitespace: true,
-    lineLimit: 200,
-    legalComments: 'none',
-    // The output is the same if node_modules is a link.
-    preserveSymlinks: true,
-    metafile: true,
     plugins: [replaceModules(modules), nameExports(root)],
   });
-  await rm(out, { recursive: true, force: true });
-  await mkdir(join(out, 'lib'), { recursive: true });
-  for (const output of outputFiles) {
-    const file = join(out, 'lib', relative(root, output.path));
-    if (file.endsWith('.map')) {
-      await writeFile(file.replace(/\.map$/, TABLE_SUFFIX), encodeTable(positionRows(output.text)));
-    } else await writeFile(file, output.contents);
-  }
   for await (const file of glob([...files], { cwd: root })) {
     if (!file.endsWith('.ts')) await cp(join(root, file), join(out, file), { recursive: true });
   }
@@ -62,7 +33,7 @@ export async function bundle(root: string, out: string): Promise<void> {
   await writeFile(join(out, 'package.json'), `${JSON.stringify({ name, version, type })}\n`);
   const built = await buildConsole(root, 'smallest');
   await writeFiles(join(out, 'console'), built.files);
-  const licenses = await licensesOf(root, [...Object.keys(metafile.inputs), ...built.inputs]);
+  const licenses = await licensesOf(root, [...inputs, ...built.inputs]);
   await writeFile(join(out, 'THIRD-PARTY-LICENSES'), licenses);
 }
 

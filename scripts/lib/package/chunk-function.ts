@@ -1,0 +1,95 @@
+/**
+ * Turns a chunk of the bundle from an ES module into the function that `chunk-loader.ts` runs. All
+ * code keeps its line and column, so the source map still holds.
+ */
+
+import { type AnyNode, type Identifier, type Literal, parse } from 'acorn';
+import { ancestor } from 'acorn-walk';
+
+type Edit = { readonly start: number; readonly end: number; readonly text: string };
+
+/** The first line of every chunk, which the head of its function precedes. */
+export const RESERVED_LINE = '//';
+
+/**
+ * Returns the source of a `ChunkFunction`. Only the function of an entry may await. Throws if the
+ * chunk has an export that changes later: its importers would keep the first value.
+ */
+export function chunkFunction(source: string, isEntry: boolean): string {
+  const imports: string[] = [];
+  const exported: (readonly [name: string, local: string])[] = [];
+  const edits: Edit[] = [];
+  const replace = ({ start, end }: AnyNode, text: string) => edits.push({ start, end, text });
+  // By name alone: esbuild gives no inner variable the name of one at the top.
+  const late = new Set<string>();
+  const assign = (target: AnyNode, ancestors: readonly AnyNode[]) => {
+    if (!ancestors.some(({ type }) => type.includes('Function'))) return;
+    for (const name of boundBy(target)) late.add(name);
+  };
+  ancestor(parse(source, { ecmaVersion: 'latest', sourceType: 'module' }), {
+    ImportDeclaration(node) {
+      const module = `$need(${node.source.raw})`;
+      const named: string[] = [];
+      for (const one of node.specifiers) {
+        // Only Node's own modules are imported whole or by default, and those are the same object.
+        if (one.type !== 'ImportSpecifier') imports.push(`const ${one.local.name}=${module};`);
+        else named.push(property(nameOf(one.imported), one.local.name));
+      }
+      if (named.length > 0) imports.push(`const{${named}}=${module};`);
+      if (node.specifiers.length === 0) imports.push(`${module};`);
+      replace(node, ';');
+    },
+    ExportNamedDeclaration(node) {
+      for (const one of node.specifiers) exported.push([nameOf(one.exported), nameOf(one.local)]);
+      replace(node, ';');
+    },
+    ImportExpression: (node) => replace({ ...node, end: node.start + 'import'.length }, '$load'),
+    MetaProperty: (node) => node.meta.name === 'import' && replace(node, '$meta'),
+    AssignmentExpression: ({ left }, _, ancestors) => assign(left, ancestors),
+    UpdateExpression: ({ argument }, _, ancestors) => assign(argument, ancestors),
+    ForInStatement: ({ left }, _, ancestors) => assign(left, ancestors),
+    ForOfStatement: ({ left }, _, ancestors) => assign(left, ancestors),
+  });
+  const changing = exported.find(([, local]) => late.has(local));
+  if (changing) throw new Error(`the export ${changing[0]} changes after its module has run`);
+  const head = `(${isEntry ? 'async ' : ''}function(require,$need,$load,$meta){"use strict";`;
+  const result = exported.map(([name, local]) => property(name, local));
+  return `${head}${imports.join('')}${edited(source, edits)}\nreturn{${result}}})\n`;
+}
+
+const nameOf = (node: Identifier | Literal): string =>
+  node.type === 'Identifier' ? node.name : String(node.raw);
+
+const property = (name: string, local: string): string =>
+  name === local ? name : `${name}:${local}`;
+
+/** The variables that an assignment to `target` sets. */
+function boundBy(target: AnyNode | null): string[] {
+  switch (target?.type) {
+    case 'Identifier':
+      return [target.name];
+    case 'ArrayPattern':
+      return target.elements.flatMap(boundBy);
+    case 'ObjectPattern':
+      return target.properties.flatMap(boundBy);
+    case 'Property':
+      return boundBy(target.value);
+    case 'AssignmentPattern':
+      return boundBy(target.left);
+    case 'RestElement':
+      return boundBy(target.argument);
+    default:
+      return [];
+  }
+}
+
+/** Each new text is filled up to the lines of the old one, and to the width of its last line. */
+function edited(source: string, edits: readonly Edit[]): string {
+  let [result, at] = ['', 0];
+  for (const { start, end, text } of edits.toSorted((a, b) => a.start - b.start)) {
+    const rest = source.slice(start + text.length, end);
+    result += source.slice(at, start) + text + rest.replace(/.*\n/g, '\n').replace(/./g, ' ');
+    at = end;
+  }
+  return result + source.slice(at);
+}

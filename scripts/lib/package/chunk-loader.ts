@@ -1,0 +1,115 @@
+/**
+ * Runs the chunks of the built product, of which it is a part. Node's loader of ES modules resolves
+ * each of their thousands of imports anew, and saves a module's code before any of its functions is
+ * compiled. This one saves the code after it has run, with the functions that the program needed.
+ */
+
+import { readFileSync } from 'node:fs';
+import { createRequire, getCompileCacheDir } from 'node:module';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
+
+/** Returns the exports. The last three stand for `import … from`, `import()` and `import.meta`. */
+type ChunkFunction = (
+  require: NodeJS.Require,
+  need: (specifier: string) => unknown,
+  load: (specifier: string) => Promise<unknown>,
+  meta: { readonly url: string },
+) => unknown;
+
+type Unsaved = { readonly file: string; readonly script: Script; readonly sourceSum: number };
+
+/** Time without a new chunk after which a program that goes on has done its start. */
+const SAVE_AFTER_MS = 2000;
+const SUM_BYTES = 4;
+/** Node's exit code for a top-level `await` that never settles. */
+const EXIT_UNSETTLED = 13;
+
+/** Runs the chunk `entry` of the folder `lib` as this thread's program. */
+export async function runProgram(lib: string, entry: string): Promise<void> {
+  const require = createRequire(`${lib}/`);
+  const base = pathToFileURL(`${lib}/`).href;
+  const code = new CompiledCode(cacheOf(entry));
+  const exportsOf = new Map<string, unknown>();
+  const need = (specifier: string): unknown => {
+    if (exportsOf.has(specifier)) return exportsOf.get(specifier);
+    if (!specifier.startsWith('./')) return require(specifier);
+    const name = specifier.slice('./'.length);
+    const url = base + name;
+    const run = code.compile(name, readFileSync(`${lib}/${name}`), url).runInThisContext();
+    exportsOf.set(specifier, (run as ChunkFunction)(require, need, load, { url }));
+    return exportsOf.get(specifier);
+  };
+  // As with `import()`, the caller's own chunk has run to its end first.
+  const load = (specifier: string) => Promise.resolve(specifier).then(need);
+  const onUnsettled = () => {
+    process.exitCode ??= EXIT_UNSETTLED;
+  };
+  // A command that has failed has not run all that it usually does.
+  process.once('beforeExit', (exitCode) => exitCode === 0 && code.save());
+  process.once('beforeExit', onUnsettled);
+  await load(`./${entry}`).finally(() => process.off('beforeExit', onUnsettled));
+}
+
+/** Each command has its own folder, since `status` and `up` call other functions of one chunk. */
+function cacheOf(entry: string): string | undefined {
+  const root = getCompileCacheDir();
+  const [command = ''] = /^[a-z]+$/.exec(process.argv[2] ?? '') ?? [];
+  return root && join(root, basename(entry, '.js'), command);
+}
+
+/** A file has a checksum of the source and the code, then the code: V8 checks neither. */
+class CompiledCode {
+  readonly #folder: string | undefined;
+  readonly #unsaved: Unsaved[] = [];
+  #timer: NodeJS.Timeout | undefined;
+
+  /** Without a folder nothing is kept. */
+  constructor(folder: string | undefined) {
+    this.#folder = folder;
+  }
+
+  compile(name: string, source: Buffer, filename: string): Script {
+    if (this.#folder === undefined) return new Script(source.toString(), { filename });
+    const file = `${this.#folder}/${name}`;
+    const sourceSum = crc32(source);
+    const cachedData = readCode(file, sourceSum);
+    const script = new Script(source.toString(), { filename, cachedData });
+    if (cachedData !== undefined && !script.cachedDataRejected) return script;
+    this.#unsaved.push({ file, script, sourceSum });
+    this.#timer ??= setTimeout(() => this.save(), SAVE_AFTER_MS).unref();
+    this.#timer.refresh();
+    return script;
+  }
+
+  /** Saves one chunk in a turn of the event loop. Never rejects. */
+  async save(): Promise<void> {
+    const unsaved = this.#unsaved.splice(0);
+    if (this.#folder === undefined || unsaved.length === 0) return;
+    const { mkdir, writeFile } = process.getBuiltinModule('node:fs/promises');
+    try {
+      await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+      for (const { file, script, sourceSum } of unsaved) {
+        const code = script.createCachedData();
+        const sum = Buffer.alloc(SUM_BYTES);
+        sum.writeUInt32LE(crc32(code, sourceSum));
+        await writeFile(file, [sum, code], { mode: 0o600 });
+      }
+    } catch {
+      // With a full or read-only disk the next run compiles again.
+    }
+  }
+}
+
+/** Undefined for a file that is missing, of another source, torn, or being written. */
+function readCode(file: string, sourceSum: number): Buffer | undefined {
+  try {
+    const bytes = readFileSync(file);
+    const code = bytes.subarray(SUM_BYTES);
+    return bytes.readUInt32LE() === crc32(code, sourceSum) ? code : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,79 @@
+/** Builds programs into one folder: their chunks, the loader, and a file that starts each. */
+
+import { readFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { Script } from 'node:vm';
+import { build, type Plugin, transform } from 'esbuild';
+import { encodeTable, TABLE_SUFFIX } from '../../../src/lib/position-table.ts';
+import { chunkFunction, RESERVED_LINE } from './chunk-function.ts';
+import { positionRows } from './position-rows.ts';
+import { writeFiles } from './stage.ts';
+
+export type Programs = {
+  /** By its source file from the root: the name of the file that Node is given, without `.js`. */
+  readonly entries: ReadonlyMap<string, string>;
+  /** Packages that are not bundled. Default none. */
+  readonly external?: string[];
+  /** Default none. */
+  readonly plugins?: Plugin[];
+};
+
+const LOADER = 'chunk-loader';
+
+/** Writes the folder `lib`. Resolves with the files of `root` that went into it. */
+export async function buildChunks(
+  root: string,
+  lib: string,
+  { entries, ...options }: Programs,
+): Promise<string[]> {
+  const { outputFiles, metafile } = await build({
+    ...options,
+    absWorkingDir: root,
+    entryPoints: [...entries].map(([file, name]) => ({ in: file, out: name })),
+    entryNames: '[name]-[hash]',
+    // Nothing is written there: the maps name their sources from the root, wherever `lib` is.
+    outdir: '.',
+    write: false,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node24',
+    banner: { js: RESERVED_LINE },
+    sourcemap: 'external',
+    sourcesContent: false,
+    // V8 keeps the text in memory. Names stay for stacks; a crash prints its line.
+    minifyWhitespace: true,
+    lineLimit: 200,
+    legalComments: 'none',
+    // The output is the same if node_modules is a link.
+    preserveSymlinks: true,
+    metafile: true,
+  });
+  const files: Record<string, string | Buffer> = {
+    'package.json': '{"type":"commonjs"}\n',
+    [`${LOADER}.js`]: await buildLoader(),
+  };
+  for (const { path, text } of outputFiles) {
+    const name = basename(path);
+    if (name.endsWith('.map')) {
+      files[name.replace(/\.map$/, TABLE_SUFFIX)] = encodeTable(positionRows(text));
+      continue;
+    }
+    const { entryPoint } = metafile.outputs[name] ?? {};
+    const chunk = chunkFunction(text, entryPoint !== undefined);
+    // Throws for what a function cannot hold, such as an `await` in a module that others import.
+    new Script(chunk, { filename: name });
+    files[name] = chunk;
+    const program = entries.get(entryPoint ?? '');
+    if (program === undefined) continue;
+    files[`${program}.js`] = `require('./${LOADER}.js').runProgram(__dirname, '${name}');\n`;
+  }
+  await writeFiles(lib, files);
+  return Object.keys(metafile.inputs);
+}
+
+async function buildLoader(): Promise<string> {
+  const source = await readFile(join(import.meta.dirname, `${LOADER}.ts`), 'utf8');
+  return (await transform(source, { loader: 'ts', format: 'cjs', target: 'node24' })).code;
+}
