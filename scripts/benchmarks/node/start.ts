@@ -27,7 +27,7 @@ export type StartTimes = {
 };
 
 export type StartRun = {
-  /** Default 3, which take about 45 s. */
+  /** Default 3, which take about a minute. */
   readonly rounds?: number;
   /** The name of the lab. Default benchstart. */
   readonly lab?: string;
@@ -36,6 +36,8 @@ export type StartRun = {
 const ROOT = join(import.meta.dirname, '../../..');
 const HOST = 'node1';
 const STATUS_CALLS = 5;
+/** Both programs save compiled code some seconds after their start. */
+const SETTLE_MS = 5000;
 const POLL_MS = 10;
 const READY_DEADLINE_MS = 60_000;
 const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
@@ -99,7 +101,7 @@ function measureRound(cluster: LabCluster, program: string, times: StartTimes): 
     const up = ['env', variable, program, 'up', `--advertise-address=${cluster.address(HOST)}`];
     const dataDir = `${cluster.directory(HOST)}/root${DEFAULT_DATA_DIR}`;
     const status = () => runCommand('env', [variable, program, 'status', `--data-dir=${dataDir}`]);
-    times.firstMs.push(await timeStart(cluster, up));
+    times.firstMs.push(await timeStart(cluster, up, () => pause(SETTLE_MS)));
     const callStatus = async () => {
       // The first call compiles the command, and gives the node time to finish its start.
       await status();

@@ -31,7 +31,7 @@ export function chunkFunction(source: string, isEntry: boolean): string {
       const module = `$need(${node.source.raw})`;
       const named: string[] = [];
       for (const one of node.specifiers) {
-        // Only Node's own modules are imported whole or by default, and those are the same object.
+        // Not of chunks: only of Node's own modules and of CommonJS, where both are `exports`.
         if (one.type !== 'ImportSpecifier') imports.push(`const ${one.local.name}=${module};`);
         else named.push(property(nameOf(one.imported), one.local.name));
       }
