@@ -279,13 +279,20 @@ static void note_name(int kind, const char *path, uint64_t inode, uint64_t old, 
   note(record, path, more);
 }
 
-/* A file opened with O_DSYNC or O_SYNC is synced by every write. */
+/* Before a write: 0 when it may continue. */
 static int meet_write(int fd, off_t at, size_t length) {
   if (meet_fd(WRITE, fd, at + length) < 0) return -1;
   if (block && fd > 2) note_write(fd, at, length);
-  if (!armed(SYNC)) return 0;
+  return 0;
+}
+
+/* After a write. With O_DSYNC or O_SYNC it ends in a sync, whose faults leave the bytes in the page cache. */
+static ssize_t end_write(int fd, ssize_t written) {
+  if (!block || written <= 0) return written;
   int flags = fcntl(fd, F_GETFL);
-  return flags >= 0 && (flags & (O_DSYNC | O_SYNC)) ? meet_fd(SYNC, fd, 0) : 0;
+  if (flags < 0 || !(flags & O_DSYNC)) return written;
+  uint64_t began = now_ns();
+  return meet_fd(SYNC, fd, 0) < 0 || note_sync(0, fd, began) < 0 ? -1 : written;
 }
 
 static size_t bytes_in(const struct iovec *parts, int count) {
@@ -322,32 +329,32 @@ int sync_file_range(int fd, off64_t from, off64_t bytes, unsigned flags) {
 
 ssize_t write(int fd, const void *bytes, size_t count) {
   REAL(write);
-  return meet_write(fd, place_of(fd), count) < 0 ? -1 : real(fd, bytes, count);
+  return meet_write(fd, place_of(fd), count) < 0 ? -1 : end_write(fd, real(fd, bytes, count));
 }
 
 ssize_t writev(int fd, const struct iovec *parts, int count) {
   REAL(writev);
-  return meet_write(fd, place_of(fd), bytes_in(parts, count)) < 0 ? -1 : real(fd, parts, count);
+  return meet_write(fd, place_of(fd), bytes_in(parts, count)) < 0 ? -1 : end_write(fd, real(fd, parts, count));
 }
 
 ssize_t pwrite(int fd, const void *bytes, size_t count, off_t at) {
   REAL(pwrite);
-  return meet_write(fd, at, count) < 0 ? -1 : real(fd, bytes, count, at);
+  return meet_write(fd, at, count) < 0 ? -1 : end_write(fd, real(fd, bytes, count, at));
 }
 
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
   REAL(pwrite64);
-  return meet_write(fd, at, count) < 0 ? -1 : real(fd, bytes, count, at);
+  return meet_write(fd, at, count) < 0 ? -1 : end_write(fd, real(fd, bytes, count, at));
 }
 
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t at) {
   REAL(pwritev);
-  return meet_write(fd, at, bytes_in(parts, count)) < 0 ? -1 : real(fd, parts, count, at);
+  return meet_write(fd, at, bytes_in(parts, count)) < 0 ? -1 : end_write(fd, real(fd, parts, count, at));
 }
 
 ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t at) {
   REAL(pwritev64);
-  return meet_write(fd, at, bytes_in(parts, count)) < 0 ? -1 : real(fd, parts, count, at);
+  return meet_write(fd, at, bytes_in(parts, count)) < 0 ? -1 : end_write(fd, real(fd, parts, count, at));
 }
 
 int ftruncate(int fd, off_t length) {

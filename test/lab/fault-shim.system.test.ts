@@ -26,9 +26,11 @@ const WORKER = `
       below: await fs.open(below + '/file', 'w+'),
       beside: await fs.open(beside + '/file', 'w+'),
     };
+    const synced = await fs.open(below + '/file', fs.constants.O_RDWR | fs.constants.O_DSYNC);
     for (const file of Object.values(files)) await file.write(Buffer.alloc(64));
     const calls = {
       sync: (place) => files[place].datasync(),
+      'synced-write': () => synced.write(Buffer.alloc(8), 0, 8, 0),
       overwrite: (place) => files[place].write(Buffer.alloc(8), 0, 8, 0),
       grow: (place) => files[place].writev([Buffer.alloc(60), Buffer.alloc(60)], 0),
       create: async (place) => (await fs.open((place === 'below' ? below : beside) + '/new', 'w')).close(),
@@ -94,6 +96,7 @@ t.test('lab: the shim makes a disk fail at run time and heals it', async (t) => 
   await become('failing');
   t.strictSame(await outcomes('below'), ['EIO', undefined, undefined]);
   t.strictSame(await outcomes('beside'), well, 'a directory whose name begins alike is let be');
+  t.equal((await ask('synced-write')).outcome, 'EIO');
   await become('read-only');
   t.strictSame(await outcomes('below'), [undefined, 'EROFS', 'EROFS']);
   t.equal((await ask('rename below')).outcome, 'EROFS');
@@ -102,7 +105,7 @@ t.test('lab: the shim makes a disk fail at run time and heals it', async (t) => 
   t.equal((await ask('grow below')).outcome, 'ENOSPC', 'but nothing more');
   await become('healthy');
   t.equal((await ask('grow below')).outcome, undefined);
-  t.strictSame((await readFaults(host))?.met, { sync: 1, write: 2, change: 2 });
+  t.strictSame((await readFaults(host))?.met, { sync: 2, write: 2, change: 2 });
 });
 
 t.test('lab: the shim makes a disk slow, and releases hung calls', async (t) => {
@@ -135,6 +138,8 @@ const WRITER = `
     await former.sync();
     await log.write(Buffer.alloc(1024, 'b'), 0, 1024, 1024);
     await log.datasync();
+    const synced = await fs.open(root + '/log', fs.constants.O_RDWR | fs.constants.O_DSYNC);
+    await synced.write(Buffer.alloc(1024, 'd'), 0, 1024, 3072);
     await log.write(Buffer.alloc(1024, 'c'), 0, 1024, 2048);
     await fs.writeFile(root + '/named.new', 'later');
     const later = await fs.open(root + '/named.new', 'r+');
@@ -170,7 +175,7 @@ t.test('lab: a power cut loses some unsynced writes, and nothing else', async (t
     await loseFrom({ journal, data, outside: (path) => path }, seededRandom(seed));
     const log = await readFile(`${data}/log`, 'latin1');
     t.equal(log.length, 4096);
-    t.match(log, /^a{1024}b{1024}.{1024}a{1024}$/, 'what was synced is there');
+    t.match(log, /^a{1024}b{1024}.{1024}d{1024}$/, 'what was synced is there');
     seen.log.add(log.slice(2048, 3072));
     seen.named.add(await readFile(`${data}/named`, 'utf8'));
   }

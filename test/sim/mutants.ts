@@ -239,6 +239,7 @@ export const mutants: readonly Mutant[] = [
     '    this.#storage.append({ entries, hardState }).then(\n',
     '    this.#storage.append({ entries, hardState: undefined }).then(\n',
   ]),
+  driver('writes of the log are not synced', ['wal/segment-file.ts', ' | constants.O_DSYNC', '']),
   applyRetries,
   seenByClients(applyRetries),
   amidSnapshots(

@@ -14,6 +14,7 @@ import { tryMutant } from './mutation-run.ts';
 const QUICK: Readonly<Record<string, number>> = {
   'send acknowledgements before entries are durable': 1,
   'do not write votes and terms to disk': 1,
+  'writes of the log are not synced': 1,
   'a retried write takes effect twice': 3,
   'a read is not confirmed by a quorum': 1,
   'a read is not confirmed by a quorum, by what clients see': 1,

@@ -3,6 +3,7 @@
  * metadata.
  */
 
+import { constants } from 'node:fs';
 import { type FileHandle, open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sleep } from '../../lib/async.ts';
@@ -13,6 +14,11 @@ import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from '.
 /** Zeros written at a time while a spare segment is prepared, between pauses. */
 const ZEROS = Buffer.alloc(128 * 1024);
 const PIECE_PAUSE_MS = 4;
+/**
+ * A write returns when it is durable. That is one trip to libuv's pool, where a write and an
+ * fdatasync are two.
+ */
+const SYNCED_WRITES = constants.O_RDWR | constants.O_DSYNC;
 const SEGMENT_NAME = /^(\d{12})\.wal$/;
 
 /** File name of a prepared segment that has no number yet. */
@@ -56,24 +62,23 @@ export class SegmentFile {
     bytes: number,
     { clock, hurry }: { readonly clock: Clock; readonly hurry: AbortSignal },
   ): Promise<FileHandle> {
-    const handle = await open(join(directory, SPARE_NAME), 'w+', 0o600);
+    const flags = SYNCED_WRITES | constants.O_CREAT | constants.O_TRUNC;
+    const handle = await open(join(directory, SPARE_NAME), flags, 0o600);
     for (let done = 0; done < bytes; done += ZEROS.length) {
       await writeZeros(handle, done, Math.min(ZEROS.length, bytes - done));
-      await handle.datasync();
       if (!hurry.aborted) await sleep(PIECE_PAUSE_MS, clock, hurry).catch(() => {});
     }
     await handle.sync();
     return handle;
   }
 
-  /** Writes the header of a prepared file, syncs it, and renames the file to its segment name. */
+  /** Writes the header of a prepared file, and renames the file to its segment name. */
   static async activate(
     directory: string,
     prepared: FileHandle,
     header: SegmentHeader,
   ): Promise<SegmentFile> {
     await prepared.write(encodeSegmentHeader(header), 0, SEGMENT_HEADER_BYTES, 0);
-    await prepared.datasync();
     const path = join(directory, segmentName(header.segment));
     await rename(join(directory, SPARE_NAME), path);
     await syncDirectory(directory);
@@ -94,26 +99,29 @@ export class SegmentFile {
     readonly lastIndex: number;
   }): Promise<SegmentFile> {
     const { path, header, position, size, torn } = options;
-    const handle = await open(path, 'r+');
-    if (torn) await writeZeros(handle, position, size - position);
-    // 1. A process is killed before its sync; 2. the next one reads its writes from the page cache,
-    //    and acknowledges them; 3. the power fails. So sync everything that was read before
-    //    acknowledging it.
-    await handle.sync();
-    const segment = new SegmentFile(handle, header, position);
+    const repaired = await open(path, 'r+');
+    try {
+      if (torn) await writeZeros(repaired, position, size - position);
+      // 1. A process is killed before its sync; 2. the next one reads its writes from the page
+      //    cache, and acknowledges them; 3. the power fails. So sync everything that was read
+      //    before acknowledging it.
+      await repaired.sync();
+    } finally {
+      await repaired.close();
+    }
+    const segment = new SegmentFile(await open(path, SYNCED_WRITES), header, position);
     segment.firstIndex = options.firstIndex;
     segment.lastIndex = options.lastIndex;
     return segment;
   }
 
-  /** Appends bytes and syncs them. */
+  /** Appends bytes; resolves when they are durable. */
   async write(bytes: Buffer): Promise<void> {
     for (let done = 0; done < bytes.length; ) {
       const at = this.position + done;
       const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, at);
       done += bytesWritten;
     }
-    await this.#handle.datasync();
     this.position += bytes.length;
   }
 

@@ -1,7 +1,7 @@
 /**
- * The write-ahead log: append-only segments with group commit, one fdatasync for everything queued
- * while the last one ran. A failed write or sync is final: the content of the disk is unknown after
- * it, so there are no retries.
+ * The write-ahead log: append-only segments with group commit, one synced write for everything
+ * queued while the last one ran. A failed write or sync is final: the content of the disk is
+ * unknown after it, so there are no retries.
  */
 
 import { randomInt } from 'node:crypto';

@@ -3,6 +3,7 @@
  * selects the simulated disk. One run at a time per thread.
  */
 
+import { constants } from 'node:fs';
 import type { SimDisk } from './disk.ts';
 import type { Inode } from './files.ts';
 
@@ -26,20 +27,28 @@ export function randomInt(): number {
   return salt;
 }
 
-type Flag = 'r' | 'r+' | 'w+' | 'wx' | 'wx+';
+const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
+const FLAGS = {
+  r: O_RDONLY,
+  'r+': O_RDWR,
+  'w+': O_RDWR | O_CREAT | O_TRUNC,
+  wx: O_WRONLY | O_CREAT | O_EXCL,
+  'wx+': O_RDWR | O_CREAT | O_EXCL,
+} as const;
 
-export async function open(path: string, flag: Flag) {
+export async function open(path: string, mode: keyof typeof FLAGS | number) {
+  const flags = typeof mode === 'number' ? mode : FLAGS[mode];
   const disk = diskOf(path);
   await disk.look();
   let inode = disk.files.get(path);
-  if (flag.startsWith('wx') && inode !== undefined) throw failure('EEXIST', path);
-  if (flag === 'w+' && inode !== undefined) inode.truncate(0);
-  if (flag.startsWith('w')) {
+  if (flags & O_EXCL && inode !== undefined) throw failure('EEXIST', path);
+  if (flags & O_TRUNC) inode?.truncate(0);
+  if (flags & O_CREAT) {
     await disk.change();
     inode ??= disk.files.create(path);
   }
-  if (inode !== undefined) return fileHandle(disk, inode);
-  if (flag === 'r' && !path.includes('.')) return directoryHandle(disk, path);
+  if (inode !== undefined) return fileHandle(disk, inode, flags);
+  if (flags === O_RDONLY && !path.includes('.')) return directoryHandle(disk, path);
   throw failure('ENOENT', path);
 }
 
@@ -95,7 +104,7 @@ export async function rename(from: string, to: string): Promise<void> {
 export async function mkdir(): Promise<void> {}
 export async function chmod(): Promise<void> {}
 
-function fileHandle(disk: SimDisk, inode: Inode) {
+function fileHandle(disk: SimDisk, inode: Inode, flags: number) {
   const sync = () => disk.sync(() => inode.sync());
   return {
     async read(target: Uint8Array, offset: number, length: number, position: number) {
@@ -107,6 +116,7 @@ function fileHandle(disk: SimDisk, inode: Inode) {
     async write(data: Uint8Array, offset: number, length: number, position: number) {
       await disk.change();
       inode.write(data.subarray(offset, offset + length), position);
+      if (flags & O_DSYNC) await sync();
       return { bytesWritten: length };
     },
     async stat() {
