@@ -153,7 +153,9 @@ async function statusOf(host: HostPlan): Promise<KvStatus | undefined> {
 
 /** The runtime's flags and environment are the product's: read from its launcher. */
 async function launcherFlags(): Promise<string[]> {
-  return /^exec "\$node" (.*?) ?"\$root/m.exec(await launcher())?.[1]?.split(' ') ?? [];
+  const flags = /"\$node" (--.*) "\$main"/.exec(await launcher())?.[1];
+  if (flags === undefined) throw new Error('the flags of Node were not found in scripts/skein');
+  return flags.split(' ');
 }
 
 async function launcherEnvironment(): Promise<NodeJS.ProcessEnv> {
