@@ -19,6 +19,7 @@ import type {
 import { abortableWait, abortError } from '../lib/async.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { PeerEvent } from '../mesh/types.ts';
+import { AwaitedPeers } from './awaited-peers.ts';
 import { LeaseClock } from './clocks.ts';
 import { ConsensusMetrics } from './consensus-metrics.ts';
 import type { ConsensusComponents } from './consensus-options.ts';
@@ -87,6 +88,7 @@ export class Member implements ConsensusMember {
   readonly #raft: RaftNode;
   readonly #engine: Engine;
   readonly #transport: Transport;
+  readonly #awaited: AwaitedPeers;
   readonly #transfer: SnapshotTransfer;
   readonly #snapshotter: SnapshotKeeper;
   readonly #boundary: WitnessBoundary;
@@ -132,6 +134,7 @@ export class Member implements ConsensusMember {
     this.#metrics = new ConsensusMetrics(components.metrics);
     this.#leadership = new Leadership(logger);
     this.#causes = new ElectionCauses(clock);
+    this.#awaited = new AwaitedPeers(clock);
     const timing = timingOf(options);
     this.#silenceNotice = new SilenceNotice(mesh);
     this.#engine = this.#createEngine(snapshotIndex, timing);
@@ -140,6 +143,7 @@ export class Member implements ConsensusMember {
       {
         ...components,
         anonymous: () => stateMachine.level >= QUIET_LEVEL,
+        isAwaited: (peer) => this.#awaited.has(peer),
         lineage: () => (stateMachine.level >= INTEGRITY_LEVEL ? this.#forkGuard : undefined),
       },
       {
@@ -448,6 +452,7 @@ export class Member implements ConsensusMember {
       // The pauses between a learner's heartbeats are no lateness.
       if (!isVoter(confState, this.nodeId)) this.#duties.electionTimeout.forget(message.from);
     }
+    if (message.type === 'read-index') this.#awaited.serves(message.from);
     this.#whileRunning((core) => {
       if (message.type === 'heartbeat') {
         // The core would fail an invariant as well, but without a remedy.
@@ -515,6 +520,7 @@ export class Member implements ConsensusMember {
     this.#status = status;
     this.#boundary.follow(status.confState);
     if (was.role !== 'leader' && status.role === 'leader') this.#duties.becameLeader();
+    this.#awaited.observe(was, status);
     this.#causes.observe(was, status, this.#duties.stalled);
     const changed = this.#leadership.observe(status);
     if (changed.lost) {
@@ -572,6 +578,7 @@ export class Member implements ConsensusMember {
     if (this.#status.role !== 'leader') {
       throw new SkeinError('not-leader', 'this node does not lead', { retryable: true });
     }
+    this.#awaited.serves(from);
     const outcomes = await serveProposals(body, this.#proposals);
     // A client that writes through a follower also reads there: send it the commit index with the
     // answer.

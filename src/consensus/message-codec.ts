@@ -170,22 +170,33 @@ function decodeMessage(raw: readonly unknown[], peer: NodeId, self: NodeId): Mes
         // Members of an earlier version do not send their commit index.
         ...(body.length > 1 ? { commit: index(1), commitTerm: term(2) } : {}),
       };
+    // The next four are nearly all that a member decodes, and a spread would double their cost.
     case 'append': {
       const prevIndex = index(0);
       const prevTerm = term(1);
       const entries = decodeEntries(list(body[3]), { prevIndex, prevTerm, term: envelope.term });
-      return { type, ...envelope, prevIndex, prevTerm, entries, commit: index(2) };
+      return {
+        type,
+        from,
+        to,
+        term: envelope.term,
+        prevIndex,
+        prevTerm,
+        entries,
+        commit: index(2),
+      };
     }
     case 'append-response':
       return {
         type,
-        ...envelope,
+        from,
+        to,
+        term: envelope.term,
         index: index(0),
         reject: flag(body[1]),
         hintIndex: index(2),
         hintTerm: term(3),
       };
-    // Heartbeats are all that an idle member decodes, and a spread would double their cost.
     case 'heartbeat':
       return { type, from, to, term: envelope.term, commit: index(0), readContext: count(body[1]) };
     case 'heartbeat-response': {

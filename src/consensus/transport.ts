@@ -28,6 +28,8 @@ export type TransportComponents = {
   readonly logger: Logger;
   /** True if frames may omit the ids; see `encodeMessages`. Default: never. */
   readonly anonymous?: () => boolean;
+  /** False if nobody waits for the entries to `peer`; see awaited-peers.ts. Default: true. */
+  readonly isAwaited?: (peer: NodeId) => boolean;
   /** Returns the lineage to send ahead of messages; undefined sends none. Default: none. */
   readonly lineage?: () => Pick<ForkGuard, 'epochs' | 'report'> | undefined;
 };
@@ -43,7 +45,7 @@ export type TransportOptions = {
   readonly connectDeadlineMs?: number;
   /** Maximum backoff between attempts to connect. Default 1 s. */
   readonly reconnectMaxMs?: number;
-  /** How long a commit index alone waits for other messages. Default 5 ms. */
+  /** How long a message without urgency waits for others. Default 5 ms. */
   readonly lingerMs?: number;
 };
 
@@ -58,6 +60,9 @@ export type TransportEvents = {
 };
 
 type AppendResponse = Extract<Message, { type: 'append-response' }>;
+
+/** Entries of this many bytes are worth a packet, even if nobody waits for them. */
+const LINGERING_BYTES_MAX = 32 * 1024;
 
 /** Sends to and receives from all peers. */
 export class Transport {
@@ -189,6 +194,7 @@ class Channel {
   /** Lingering messages, the newest of each type. */
   readonly #lingering = new Map<Message['type'], Message>();
   #linger: Timer | undefined;
+  #sentMs = Number.NEGATIVE_INFINITY;
   /** The newest acknowledgement sent on this stream. */
   #acknowledged: AppendResponse | undefined;
   /** The lineage last sent on this stream. */
@@ -219,9 +225,7 @@ class Channel {
     if (this.#mayLinger(message)) {
       this.#lingering.set(message.type, message);
       // A repeated acknowledgement leaves with the answer to the next heartbeat at the latest.
-      if (message.type === 'append') {
-        this.#linger ??= this.#components.clock.after(this.#options.lingerMs, () => this.hurry());
-      }
+      if (message.type === 'append') this.#sendLater();
       return;
     }
     // A newer message of the same type replaces the lingering one.
@@ -229,7 +233,9 @@ class Channel {
     if (message.type === 'append-response' && !message.reject) this.#acknowledged = message;
     this.#queue.push(message);
     this.#queuedBytes += bytes;
-    if (!this.#sending) void this.#drain();
+    if (this.#sending) return;
+    if (message.type === 'append' && this.#mayEntriesWait()) this.#sendLater();
+    else void this.#drain();
   }
 
   /** True if there is no stream, no attempt to open one, and no backoff. */
@@ -251,7 +257,7 @@ class Channel {
   hurry(): void {
     this.#linger?.cancel();
     this.#linger = undefined;
-    if (this.#lingering.size > 0 && !this.#sending) void this.#drain();
+    if (this.#queue.length + this.#lingering.size > 0 && !this.#sending) void this.#drain();
   }
 
   retryNow(): void {
@@ -279,6 +285,17 @@ class Channel {
     if (message.type !== 'append-response' || message.reject) return false;
     const { term = 0, index = 0 } = this.#acknowledged ?? {};
     return message.term === term && message.index <= index;
+  }
+
+  /** True for a peer that nobody waits for, and that has had a packet a moment ago. */
+  #mayEntriesWait(): boolean {
+    const { clock, isAwaited } = this.#components;
+    if (isAwaited?.(this.#peer) !== false || this.#queuedBytes >= LINGERING_BYTES_MAX) return false;
+    return clock.monotonicMs() - this.#sentMs < this.#options.lingerMs;
+  }
+
+  #sendLater(): void {
+    this.#linger ??= this.#components.clock.after(this.#options.lingerMs, () => this.hurry());
   }
 
   async #drain(connectFirst = false): Promise<void> {
@@ -332,12 +349,9 @@ class Channel {
 
   #takeBatch(): Message[] {
     const batch: Message[] = [];
-    if (this.#lingering.size > 0) {
-      batch.push(...this.#lingering.values());
-      this.#lingering.clear();
-    }
     this.#linger?.cancel();
     this.#linger = undefined;
+    this.#sentMs = this.#components.clock.monotonicMs();
     let bytes = 0;
     while (bytes < this.#options.frameBytesMax) {
       const message = this.#queue.shift();
@@ -346,6 +360,13 @@ class Channel {
       bytes += messageBytes(message);
     }
     this.#queuedBytes -= bytes;
+    for (const [type, message] of this.#lingering) {
+      // A commit index that overtook the entries before it would be rejected.
+      if (type !== 'append') batch.unshift(message);
+      else if (this.#queue.length === 0) batch.push(message);
+      else continue;
+      this.#lingering.delete(type);
+    }
     return batch;
   }
 

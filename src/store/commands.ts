@@ -144,7 +144,9 @@ export function decodeCommand(data: Uint8Array): Command | string {
   if (kind !== KIND_TRANSACTION) return `command kind ${String(kind)} is not supported`;
   const transaction = decodeTransaction(body);
   if (typeof transaction === 'string') return transaction;
-  if (version === FORMAT_VERSION) return { ...origin, kind: 'transaction', transaction };
+  if (version === FORMAT_VERSION) {
+    return { client, sequence, acknowledged, born, kind: 'transaction', transaction };
+  }
   const [under, at] = body.slice(3);
   if (typeof under !== 'string' || !Array.isArray(at) || !at.every(isCount))
     return 'bad key id or positions of encrypted values';

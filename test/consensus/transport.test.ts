@@ -6,10 +6,12 @@ import { seededRandom } from '../../src/lib/random.ts';
 import { MemoryNetwork } from '../support/memory-mesh.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
+const LINGER_MS = 5;
+
 type Append = Extract<Message, { type: 'append' }>;
 
 /** Two transports, and the messages received by the second one. */
-function start() {
+function start({ isAwaited = true } = {}) {
   const network = new MemoryNetwork();
   const clock = new VirtualClock();
   const heard: Message[] = [];
@@ -20,20 +22,20 @@ function start() {
     logger: silentLogger,
   });
   const events = { onMessage: () => {}, onUnreachable: () => {} };
-  const sender = new Transport(components('a'), events);
+  const sender = new Transport({ ...components('a'), isAwaited: () => isAwaited }, events);
   new Transport(components('b'), { ...events, onMessage: (message) => heard.push(message) });
   return { sender, clock, heard };
 }
 
 const envelope = { from: 'a', to: 'b', term: asTerm(2) };
 
-function append(commit: number, entries = 0): Append {
+function append(commit: number, entries = 0, bytes = 1): Append {
   const [prevIndex, prevTerm] = [asIndex(9), asTerm(2)];
   const entry = (at: number): Entry => ({
     index: asIndex(10 + at),
     term: asTerm(2),
     kind: 'data',
-    data: Buffer.from('x'),
+    data: Buffer.alloc(bytes),
   });
   const list = Array.from({ length: entries }, (_, at) => entry(at));
   return {
@@ -69,7 +71,7 @@ t.test(
     sender.send(append(9));
     await settle();
     t.strictSame(commits(heard), [8]);
-    clock.advance(5);
+    clock.advance(LINGER_MS);
     await settle();
     t.strictSame(commits(heard), [8, 9]);
     sender.send(append(10));
@@ -118,4 +120,45 @@ t.test('transport: only repeated acknowledgements linger', async (t) => {
   sender.send(answer(11));
   await settle();
   t.strictSame(seen().at(-1), [11, false]);
+});
+
+t.test('transport: entries that nobody waits for share a packet in a busy group', async (t) => {
+  const { sender, clock, heard } = start({ isAwaited: false });
+  sender.send(append(1, 1));
+  await settle();
+  t.strictSame(commits(heard), [1], 'the first after a pause leaves at once');
+  sender.send(append(2, 1));
+  sender.send(append(3, 1));
+  sender.send(append(4));
+  await settle();
+  t.strictSame(commits(heard), [1]);
+  clock.advance(LINGER_MS);
+  await settle();
+  t.strictSame(commits(heard), [1, 2, 3, 4], 'the commit index follows its entries');
+});
+
+t.test('transport: lingering entries leave when there is a reason for a packet', async (t) => {
+  const reasons: Record<string, (sender: Transport) => void> = {
+    'a heartbeat': (sender) =>
+      sender.send({ type: 'heartbeat', ...envelope, commit: asIndex(1), readContext: 0 }),
+    'a large entry': (sender) => sender.send(append(3, 1, 32 * 1024)),
+    'a peer that waits': (sender) => sender.hurry('b'),
+  };
+  for (const [reason, give] of Object.entries(reasons)) {
+    const { sender, heard } = start({ isAwaited: false });
+    sender.send(append(1, 1));
+    await settle();
+    sender.send(append(2, 1));
+    give(sender);
+    await settle();
+    t.strictSame(commits(heard).slice(0, 2), [1, 2], reason);
+  }
+});
+
+t.test('transport: a commit index follows entries that fill several frames', async (t) => {
+  const { sender, heard } = start();
+  for (const commit of [1, 2, 3]) sender.send(append(commit, 1, 512 * 1024));
+  sender.send(append(4));
+  await settle();
+  t.strictSame(commits(heard), [1, 2, 3, 4]);
 });
