@@ -54,22 +54,28 @@ export class SegmentFile {
 
   /**
    * Prepares a zeroed file under the spare name. Written and synced in small pieces with pauses
-   * between, because the log's own syncs queue behind them at the disk; without pauses once `hurry`
-   * fires.
+   * between, because the log's own syncs queue behind them at the disk. Once `hurry` fires, the log
+   * waits for this file, and the rest has one sync.
    */
   static async prepare(
     directory: string,
     bytes: number,
     { clock, hurry }: { readonly clock: Clock; readonly hurry: AbortSignal },
   ): Promise<FileHandle> {
-    const flags = SYNCED_WRITES | constants.O_CREAT | constants.O_TRUNC;
-    const handle = await open(join(directory, SPARE_NAME), flags, 0o600);
-    for (let done = 0; done < bytes; done += ZEROS.length) {
-      await writeZeros(handle, done, Math.min(ZEROS.length, bytes - done));
-      if (!hurry.aborted) await sleep(PIECE_PAUSE_MS, clock, hurry).catch(() => {});
+    const path = join(directory, SPARE_NAME);
+    const handle = await open(path, 'w+', 0o600);
+    try {
+      for (let done = 0; done < bytes; done += ZEROS.length) {
+        await writeZeros(handle, done, Math.min(ZEROS.length, bytes - done));
+        if (hurry.aborted) continue;
+        await handle.datasync();
+        await sleep(PIECE_PAUSE_MS, clock, hurry).catch(() => {});
+      }
+      await handle.sync();
+    } finally {
+      await handle.close();
     }
-    await handle.sync();
-    return handle;
+    return open(path, SYNCED_WRITES);
   }
 
   /** Writes the header of a prepared file, and renames the file to its segment name. */
