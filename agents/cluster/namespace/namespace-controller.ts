@@ -129,15 +129,15 @@ async function empty(
   const failures: string[] = [];
   const pods = kinds.filter(({ kind }) => kind === 'Pod');
   const others = kinds.filter(({ kind }) => kind !== 'Pod');
-  for (const kind of pods) failures.push(...(await sweep(context, kind, namespace)));
-  const podsLeft = await countRemaining(context, pods, namespace);
-  if (podsLeft.some(({ objects }) => objects.length > 0)) {
-    return {
-      remaining: [...podsLeft, ...(await countRemaining(context, others, namespace))],
-      failures,
-    };
+  for (const kind of occupied(context, pods, namespace)) {
+    failures.push(...(await sweep(context, kind, namespace)));
   }
-  for (const kind of others) failures.push(...(await sweep(context, kind, namespace)));
+  if (occupied(context, pods, namespace).length > 0) {
+    return { remaining: await countRemaining(context, [...pods, ...others], namespace), failures };
+  }
+  for (const kind of occupied(context, others, namespace)) {
+    failures.push(...(await sweep(context, kind, namespace)));
+  }
   const { aggregator } = context;
   const remote = aggregator && (await emptyAggregated({ ...context, aggregator }, namespace));
   const remaining = await countRemaining(context, kinds, namespace);
@@ -146,6 +146,18 @@ async function empty(
     remaining: remaining.concat(remote?.remaining ?? []),
     failures: failures.concat(remote?.failures ?? []),
   };
+}
+
+/**
+ * The kinds that have objects in a terminating namespace. The replica that shows it as terminating
+ * has applied every create that will ever succeed in it, so it can only show too many.
+ */
+function occupied(
+  { client }: ControllerContext,
+  kinds: readonly SweptKind[],
+  namespace: string,
+): SweptKind[] {
+  return kinds.filter(({ kind }) => !metadataInformer(client, kind).keys(namespace).next().done);
 }
 
 /** Deletes every object of a kind; returns the errors. */
@@ -160,14 +172,16 @@ async function sweep(
   );
 }
 
-/** Counts through the API, not a cache: the namespace is removed on the result. */
+/** The namespace is removed on the result, so a read through the API makes the replica current. */
 async function countRemaining(
-  { client }: ControllerContext,
+  context: ControllerContext,
   kinds: readonly SweptKind[],
   namespace: string,
 ): Promise<Remaining[]> {
+  const { client } = context;
+  await ifFound(client.get('Namespace', { name: namespace }));
   return Promise.all(
-    kinds.map(async ({ kind, plural, group }) => {
+    occupied(context, kinds, namespace).map(async ({ kind, plural, group }) => {
       const { items } = await client.list(kind, { namespace });
       const name = group === '' ? `${plural}.` : `${plural}.${group}`;
       return { plural: name, objects: items as readonly KubeObject[] };

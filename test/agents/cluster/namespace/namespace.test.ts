@@ -143,3 +143,17 @@ t.test('namespaces: one that only a foreign finalizer holds is not emptied', asy
   await cluster.pass(1000);
   t.equal(cluster.list('Secret', 'shop').length, 1);
 });
+
+t.test(
+  'namespaces: kinds without objects in a deleted one cost no round of consensus',
+  async (t) => {
+    const { cluster } = await start(t);
+    await cluster.client.create('Namespace', { metadata: { name: 'shop' } });
+    await cluster.until('account', () => cluster.list('ServiceAccount', 'shop').length === 1);
+    const barriers = t.capture(cluster.store, 'readBarrier', cluster.store.readBarrier);
+    await cluster.client.delete('Namespace', { name: 'shop' });
+    await cluster.until('gone', () => !names(cluster).includes('shop'));
+    const { length } = barriers();
+    t.ok(length > 0 && length < 10, `${length} linearizable reads`);
+  },
+);
