@@ -184,7 +184,7 @@ function whenComplete(
   old: readonly ReplicaSet[],
   step: Step,
 ): Step {
-  const counts = countsOf(inputs, current);
+  const counts = countsOf(inputs, current, step.actions);
   if (!isComplete(inputs.deployment, counts)) return step;
   return { ...step, actions: [...step.actions, ...cleanUp(inputs.deployment, old)] };
 }
@@ -300,7 +300,7 @@ function report(
   step: Step,
 ): RolloutDecision {
   const { deployment, replicaSets, nowMs } = inputs;
-  const counts = countsOf(inputs, current);
+  const counts = countsOf(inputs, current, step.actions);
   const enough =
     (counts.availableReplicas ?? 0) >=
     wantedReplicas(deployment) - limitsOf(deployment).unavailable;
@@ -319,7 +319,16 @@ function report(
   return { actions, revision, status, againMs: againMs === 0 ? undefined : againMs };
 }
 
-function countsOf({ deployment, replicaSets }: RolloutInputs, current: ReplicaSet | undefined) {
+/** The status is written after `actions`: without their sizes, another write would follow it. */
+function countsOf(
+  { deployment, replicaSets }: RolloutInputs,
+  current: ReplicaSet | undefined,
+  actions: readonly Action[],
+) {
+  const size = actions.reduce(
+    (total, action) => total + growthOf(action),
+    sum(replicaSets, sizeOf),
+  );
   const available = sum(replicaSets, (rs) => rs.status?.availableReplicas ?? 0);
   const collisionCount = deployment.status?.collisionCount;
   return {
@@ -329,9 +338,20 @@ function countsOf({ deployment, replicaSets }: RolloutInputs, current: ReplicaSe
     readyReplicas: sum(replicaSets, (rs) => rs.status?.readyReplicas ?? 0),
     availableReplicas: available,
     terminatingReplicas: sum(replicaSets, (rs) => rs.status?.terminatingReplicas ?? 0),
-    unavailableReplicas: Math.max(0, sum(replicaSets, sizeOf) - available),
+    unavailableReplicas: Math.max(0, size - available),
     ...(collisionCount === undefined ? {} : { collisionCount }),
   };
+}
+
+function growthOf(action: Action): number {
+  switch (action.kind) {
+    case 'create':
+      return sizeOf(action.replicaSet);
+    case 'update':
+      return sizeOf(action.replicaSet) - sizeOf(action.before);
+    case 'delete':
+      return -sizeOf(action.replicaSet);
+  }
 }
 
 /** Omits zero counts, as upstream's encoding does. */

@@ -241,3 +241,14 @@ t.test('deployment: revision and status are one write', async (t) => {
   // The Deployment, its ReplicaSet, and what their controllers report of each.
   t.equal(cluster.store.revision() - revision, 4);
 });
+
+t.test('deployment: a status counts the pods that its step has asked for', async (t) => {
+  const { cluster } = await start(t);
+  const unavailable: (number | undefined)[] = [];
+  cluster.client.informer('Deployment').subscribe(({ object: { status } }) => {
+    if (status?.observedGeneration !== undefined) unavailable.push(status.unavailableReplicas);
+  });
+  await cluster.client.create('Deployment', deployment('web'));
+  await cluster.until('rolled out', () => isRolledOut(cluster));
+  t.equal(unavailable[0], 3);
+});
