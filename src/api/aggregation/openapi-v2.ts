@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { isRecord } from '../../lib/is-record.ts';
 import type { V2Part } from '../openapi/document-writer.ts';
 import { record } from '../openapi/gnostic-writer.ts';
+import { memberText } from '../openapi/members.ts';
 import { encodeV2 } from '../openapi/v2-protobuf.ts';
 
 const DEFINITIONS = '#/definitions/';
@@ -45,7 +46,7 @@ export function* extractPart(document: unknown, prefix: string): Generator<void,
     // Throws now what the protobuf form of the merged document would throw.
     encodeV2({ [section]: { [name]: JSON.parse(text) } });
     digest.update(name).update(text);
-    return Buffer.from(text);
+    return memberText(name, text);
   };
   const paths = new Map<string, Buffer>();
   for (const path of Object.keys(record(source['paths']))) {

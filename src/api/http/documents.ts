@@ -2,11 +2,13 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { systemClock } from '../../lib/clock.ts';
-import type { Document } from '../discovery/documents.ts';
 import { drained } from './drain.ts';
 import type { Exchange } from './exchange.ts';
 import { acceptsGzip, compressOnce, GZIP_BYTES_MIN } from './gzip.ts';
 import { flowHeaders, GZIP_HEADERS } from './respond.ts';
+
+/** A text in pieces. */
+export type Pieces = readonly Buffer[];
 
 export type DocumentOptions = {
   /** Default application/json. */
@@ -17,8 +19,8 @@ export type DocumentOptions = {
 
 /** kubectl's cache ignores `immutable` and goes by max-age. A year, as upstream. */
 const FOR_EVER = 'public, immutable, max-age=31536000';
-/** TLS encrypts a write in one go, and OpenAPI documents may have tens of megabytes. */
-const PIECE_BYTES = 4 * 1024 * 1024;
+/** TLS encrypts a write in one go, into new memory, and OpenAPI documents have megabytes. */
+const TURN_BYTES = 256 * 1024;
 
 /** True if the client has the document with that ETag. */
 export function holdsDocument({ headers }: Exchange['request'], etag: string): boolean {
@@ -29,7 +31,7 @@ export function holdsDocument({ headers }: Exchange['request'], etag: string): b
 /** Sends a document, or 304 if the client's copy is current. Rejects as `drained` does. */
 export async function sendDocument(
   exchange: Pick<Exchange, 'request' | 'response'>,
-  document: Document,
+  document: { readonly etag: string; readonly bytes: Buffer | Pieces },
   options: DocumentOptions = {},
 ): Promise<void> {
   const { request, response } = exchange;
@@ -43,19 +45,33 @@ export async function sendDocument(
     return;
   }
   headers.push('Content-Type', options.contentType ?? 'application/json');
-  const large = document.bytes.length > GZIP_BYTES_MIN && acceptsGzip(request);
+  const plain = [document.bytes].flat();
+  const large = lengthOf(plain) > GZIP_BYTES_MIN && acceptsGzip(request);
   const compressed = large ? await compressOnce(document.bytes) : undefined;
   // The deadline may have passed and been reported.
   if (response.headersSent || response.destroyed) return;
   if (compressed !== undefined) headers.push(...GZIP_HEADERS);
-  const body = compressed ?? document.bytes;
-  headers.push('Content-Length', String(body.length));
+  const body = compressed === undefined ? plain : [compressed];
+  headers.push('Content-Length', String(lengthOf(body)));
   response.writeHead(200, headers);
-  let at = 0;
-  for (; body.length - at > PIECE_BYTES; at += PIECE_BYTES) {
-    if (!response.write(body.subarray(at, at + PIECE_BYTES))) await drained(response, systemClock);
-    await nextTurn();
-    if (response.destroyed) return;
+  let bytesInTurn = 0;
+  let hasRoom = true;
+  for (const piece of body) {
+    for (let at = 0; at < piece.length; at += TURN_BYTES) {
+      if (bytesInTurn >= TURN_BYTES) {
+        if (!hasRoom) await drained(response, systemClock);
+        await nextTurn();
+        if (response.destroyed) return;
+        bytesInTurn = 0;
+      }
+      const slice = piece.subarray(at, at + TURN_BYTES);
+      hasRoom = response.write(slice);
+      bytesInTurn += slice.length;
+    }
   }
-  response.end(body.subarray(at));
+  response.end();
+}
+
+function lengthOf(pieces: Pieces): number {
+  return pieces.reduce((sum, { length }) => sum + length, 0);
 }

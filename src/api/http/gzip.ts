@@ -22,7 +22,7 @@ const LEVEL = 1;
 const CHUNK_BYTES = 64 * 1024;
 
 let running = 0;
-const documents = new WeakMap<Buffer, Buffer>();
+const documents = new WeakMap<Buffer | readonly Buffer[], Buffer>();
 
 /** True if the client accepts gzip. */
 export function acceptsGzip(request: Pick<IncomingMessage, 'headers'> | undefined): boolean {
@@ -42,10 +42,10 @@ export async function compress(parts: readonly Buffer[]): Promise<Buffer | undef
 /**
  * As `compress`, for bytes that are sent repeatedly: the result is cached as long as they exist.
  */
-export async function compressOnce(bytes: Buffer): Promise<Buffer | undefined> {
+export async function compressOnce(bytes: Buffer | readonly Buffer[]): Promise<Buffer | undefined> {
   const known = documents.get(bytes);
   if (known !== undefined) return known;
-  const made = await compress([bytes]);
+  const made = await compress([bytes].flat());
   if (made !== undefined) documents.set(bytes, made);
   return made;
 }

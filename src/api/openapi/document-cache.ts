@@ -47,6 +47,11 @@ export class DocumentCache<T> {
     return written;
   }
 
+  /** Drops the entries that have none of these names. */
+  retain(names: ReadonlySet<string>): void {
+    for (const name of this.#kept.keys()) if (!names.has(name)) this.#kept.delete(name);
+  }
+
   #sweepLater(): void {
     if (this.#sweeping || this.#kept.size === 0) return;
     this.#sweeping = true;

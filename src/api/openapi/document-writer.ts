@@ -5,14 +5,12 @@
 
 import type { Serving } from '../discovery/catalog.ts';
 import type { Dialect } from './custom-schemas.ts';
+import { type Members, memberText, objectPieces, type Pause, packMembers } from './members.ts';
 import { PathWriter } from './paths.ts';
 import { SchemaCollector } from './schemas.ts';
 
-/** A share of a document: JSON texts by name. */
-export type Part = {
-  readonly paths: ReadonlyMap<string, Buffer>;
-  readonly definitions: ReadonlyMap<string, Buffer>;
-};
+/** A share of a document. */
+export type Part = { readonly paths: Members; readonly definitions: Members };
 
 /** The share of an aggregated API in the version 2 document. */
 export type V2Part = Part & { readonly etag: string };
@@ -20,12 +18,9 @@ export type V2Part = Part & { readonly etag: string };
 export type WriterOptions = {
   readonly dialect: Dialect;
   readonly info: object;
-  /** Yields to the event loop when due. */
-  readonly pause: () => Promise<void>;
+  readonly pause: Pause;
 };
 
-/** Copied between two looks at the time budget. */
-const COPY_BYTES = 256 * 1024;
 const SECURITY = {
   BearerToken: { type: 'apiKey', in: 'header', name: 'authorization', description: 'Bearer token' },
 };
@@ -41,59 +36,50 @@ export async function writePart(
   const definitions = new Map<string, Buffer>();
   for (const serving of servings) {
     await pause();
-    for (const [path, item] of Object.entries(writer.paths(serving))) paths.set(path, json(item));
-    for (const [name, schema] of collector.takeCustom()) definitions.set(name, json(schema));
+    for (const [path, item] of Object.entries(writer.paths(serving))) add(paths, path, item);
+    for (const [name, schema] of collector.takeCustom()) add(definitions, name, schema);
   }
   for (const [name, schema] of collector.schemas()) {
     await pause();
-    definitions.set(name, json(schema));
+    add(definitions, name, schema);
   }
   return { paths, definitions };
 }
 
-/** The JSON text of a document. Of entries with the same name, that of the last part counts. */
-export async function writeDocument(
-  parts: readonly Part[],
-  { dialect, info, pause }: WriterOptions,
-): Promise<Buffer> {
+/** A part for many documents: `part` without the definitions that `later` replaces, packed. */
+export async function packPart(part: Part, pause: Pause, later?: Part): Promise<Part> {
+  const own = [...part.definitions].filter(([name]) => !later?.definitions.has(name));
+  return {
+    paths: await packMembers([...part.paths], pause),
+    definitions: await packMembers(own.sort(byName), pause),
+  };
+}
+
+/**
+ * The JSON text of a document, in pieces that share the memory of `parts`. Of entries with the same
+ * name, that of the last part counts.
+ */
+export function documentPieces(parts: readonly Part[], { dialect, info }: WriterOptions): Buffer[] {
   const paths = new Map(parts.flatMap((part) => [...part.paths]));
   const schemas = new Map(parts.flatMap((part) => [...part.definitions]));
-  const sorted = [...schemas].sort(([a], [b]) => (a < b ? -1 : 1));
   const isV2 = dialect === 'v2';
   const head = isV2 ? { swagger: '2.0', info } : { openapi: '3.0.0', info };
   const tail = isV2
     ? { securityDefinitions: SECURITY, security: [{ BearerToken: [] }] }
     : { securitySchemes: SECURITY };
-  const pieces = [
+  return [
     Buffer.from(`${JSON.stringify(head).slice(0, -1)},"paths":`),
-    ...members(paths),
+    ...objectPieces(paths),
     Buffer.from(isV2 ? ',"definitions":' : ',"components":{"schemas":'),
-    ...members(sorted),
+    ...objectPieces([...schemas].sort(byName)),
     Buffer.from(`,${JSON.stringify(tail).slice(1)}${isV2 ? '' : '}'}`),
   ];
-  const text = Buffer.allocUnsafeSlow(pieces.reduce((sum, { length }) => sum + length, 0));
-  let end = 0;
-  let pausedAt = 0;
-  for (const piece of pieces) {
-    end += piece.copy(text, end);
-    if (end - pausedAt < COPY_BYTES) continue;
-    pausedAt = end;
-    await pause();
-  }
-  return text;
 }
 
-function json(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value));
+function add(members: Map<string, Buffer>, name: string, value: unknown): void {
+  members.set(name, memberText(name, JSON.stringify(value)));
 }
 
-/** The text of a JSON object, from the texts of its members. */
-function* members(entries: Iterable<readonly [name: string, text: Buffer]>): Generator<Buffer> {
-  let before = '{';
-  for (const [name, text] of entries) {
-    yield Buffer.from(`${before}${JSON.stringify(name)}:`);
-    yield text;
-    before = ',';
-  }
-  yield Buffer.from(before === '{' ? '{}' : '}');
+function byName(a: readonly [string, Buffer], b: readonly [string, Buffer]): number {
+  return a[0] < b[0] ? -1 : 1;
 }

@@ -12,19 +12,21 @@ import { KUBERNETES_VERSION } from '../../lib/version.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { KindCatalog, Serving } from '../discovery/catalog.ts';
 import { type Document, documentOf } from '../discovery/documents.ts';
-import { holdsDocument, sendDocument } from '../http/documents.ts';
+import { holdsDocument, type Pieces, sendDocument } from '../http/documents.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { mediaRanges } from '../http/negotiate.ts';
 import { failure } from '../status.ts';
 import type { Dialect } from './custom-schemas.ts';
 import { DocumentCache, type Planned } from './document-cache.ts';
 import {
+  documentPieces,
   type Part,
+  packPart,
   type V2Part,
   type WriterOptions,
-  writeDocument,
   writePart,
 } from './document-writer.ts';
+import { joinPieces, type Pause } from './members.ts';
 import { encodeInWorker } from './protobuf.ts';
 import { unsupportedChaosParts } from './unsupported-chaos.ts';
 import { OPENAPI_PROTOBUF, OPENAPI_PROTOBUF_ASKED } from './v2-protobuf.ts';
@@ -46,21 +48,28 @@ type Form = 'json' | 'protobuf';
 /** The ETag of a group version's document, valid as long as its kinds are the same. */
 type Tagged = { readonly kinds: readonly ResourceKind[]; readonly etag: string };
 
+/** A group version with its ETag. */
+type Served = {
+  readonly name: string;
+  readonly etag: string;
+  readonly servings: readonly Serving[];
+};
+
 /** Serves /openapi/v2 and /openapi/v3. */
 export class OpenApiDocuments {
   readonly #catalog: KindCatalog;
   readonly #clock: Clock;
   readonly #info: object;
-  readonly #written: DocumentCache<Buffer>;
-  /** The built-in kinds' part of version 2, which a changed definition leaves as it is. */
-  readonly #builtIn: DocumentCache<Part>;
+  readonly #written: DocumentCache<Pieces>;
+  /** The parts of version 2: the built-in kinds, and the custom ones of each group version. */
+  readonly #parts: DocumentCache<Part>;
   readonly #tags = new Map<string, Tagged>();
 
   constructor(catalog: KindCatalog, skeinVersion: string, clock: Clock = systemClock) {
     this.#catalog = catalog;
     this.#clock = clock;
     this.#written = new DocumentCache(clock);
-    this.#builtIn = new DocumentCache(clock);
+    this.#parts = new DocumentCache(clock);
     const { major, minor, patch } = KUBERNETES_VERSION;
     this.#info = {
       title: 'Kubernetes',
@@ -91,10 +100,9 @@ export class OpenApiDocuments {
     const planned = form === 'json' ? json : this.#inProtobuf(json, isV2 ? 'v2' : 'v3');
     const inProtobuf = isV2 ? OPENAPI_PROTOBUF : OPENAPI_V3_PROTOBUF;
     const contentType = form === 'json' ? 'application/json' : inProtobuf;
-    const document = holdsDocument(exchange.request, planned.etag)
-      ? { etag: planned.etag, bytes: Buffer.alloc(0) }
-      : await this.#documentOf(planned);
-    await sendDocument(exchange, document, { immutable, contentType });
+    const { etag } = planned;
+    const bytes = holdsDocument(exchange.request, etag) ? [] : await this.#written.get(planned);
+    await sendDocument(exchange, { etag, bytes }, { immutable, contentType });
     return true;
   }
 
@@ -125,62 +133,66 @@ export class OpenApiDocuments {
     return planned && this.#documentOf(planned);
   }
 
-  async #documentOf(planned: Planned<Buffer>): Promise<Document> {
-    return { bytes: await this.#written.get(planned), etag: planned.etag };
+  async #documentOf(planned: Planned<Pieces>): Promise<Document> {
+    const bytes = await joinPieces(await this.#written.get(planned), this.#slices());
+    return { bytes, etag: planned.etag };
   }
 
-  async #planV2(remote: readonly RemoteOpenApi[]): Promise<Planned<Buffer>> {
+  async #planV2(remote: readonly RemoteOpenApi[]): Promise<Planned<Pieces>> {
     const parts = (await Promise.all(remote.map((one) => one.v2Part()))).flatMap(
       (one) => one ?? [],
     );
-    const all = this.#names(remote).map((name) => ({ name, servings: this.#servings(name) }));
-    const tags = parts.map(({ etag }) => etag);
-    for (const { name, servings } of all) tags.push(name, await this.#tagOf(name, servings));
-    const servings = all.flatMap((one) => one.servings);
-    return {
-      name: V2,
-      etag: hashOf([V2, ...tags]),
-      write: () => this.#writeV2(servings, parts),
-    };
+    const all: Served[] = [];
+    for (const name of this.#names(remote)) {
+      const servings = this.#servings(name);
+      all.push({ name, servings, etag: await this.#tagOf(name, servings) });
+    }
+    const tags = [
+      ...parts.map(({ etag }) => etag),
+      ...all.flatMap(({ name, etag }) => [name, etag]),
+    ];
+    return { name: V2, etag: hashOf([V2, ...tags]), write: () => this.#writeV2(all, parts) };
   }
 
-  async #planV3(name: string): Promise<Planned<Buffer> | undefined> {
+  async #planV3(name: string): Promise<Planned<Pieces> | undefined> {
     const servings = this.#servings(name);
     if (servings.length === 0) return undefined;
     const etag = await this.#tagOf(name, servings);
-    return { name, etag, write: () => this.#writeV3(servings) };
+    return { name, etag, write: async () => [await this.#writeV3(servings)] };
   }
 
-  #inProtobuf(json: Planned<Buffer>, dialect: Dialect): Planned<Buffer> {
-    const write = async () => encodeInWorker(await this.#written.get(json), dialect);
+  #inProtobuf(json: Planned<Pieces>, dialect: Dialect): Planned<Pieces> {
+    const write = async () => [await encodeInWorker((await this.#documentOf(json)).bytes, dialect)];
     return { name: `${json.name} protobuf`, etag: hashOf([json.etag, 'protobuf']), write };
   }
 
   /** Local types replace those of aggregated APIs, and built-in ones those of custom resources. */
-  async #writeV2(servings: readonly Serving[], remote: readonly Part[]): Promise<Buffer> {
+  async #writeV2(all: readonly Served[], remote: readonly Part[]): Promise<Pieces> {
     const options = this.#writerOptions('v2');
-    const builtIn = servings.filter(({ kind }) => kind.custom === undefined);
-    const custom = servings.filter(({ kind }) => kind.custom !== undefined);
-    const write = () => writePart(builtIn, options);
-    if (custom.length + remote.length === 0) return writeDocument([await write()], options);
+    const write = async (servings: readonly Serving[], later?: Part) =>
+      packPart(await writePart(servings, options), options.pause, later);
+    const fixed = all.flatMap(({ servings }) => servings).filter(({ kind }) => !kind.custom);
     // They are fixed, but an aggregated API may hide some.
-    const etag = builtIn
-      .map(({ kind, served = kind }) => `${served.group}/${served.version}`)
-      .join();
-    const parts = [
-      ...remote,
-      await writePart(custom, options),
-      await this.#builtIn.get({ name: V2, etag, write }),
-    ];
-    return writeDocument(parts, options);
+    const shown = hashOf(
+      fixed.map(({ kind, served = kind }) => `${served.group}/${served.version}`),
+    );
+    this.#parts.retain(new Set([V2, ...all.map(({ name }) => name)]));
+    const builtIn = await this.#parts.get({ name: V2, etag: shown, write: () => write(fixed) });
+    const parts = [...remote];
+    for (const { name, etag, servings } of all) {
+      const custom = servings.filter(({ kind }) => kind.custom);
+      if (custom.length === 0) continue;
+      parts.push(
+        await this.#parts.get({ name, etag: shown + etag, write: () => write(custom, builtIn) }),
+      );
+    }
+    return documentPieces([...parts, builtIn], options);
   }
 
   async #writeV3(servings: readonly Serving[]): Promise<Buffer> {
     const options = this.#writerOptions('v3');
-    return writeDocument(
-      [...unsupportedChaosParts(servings), await writePart(servings, options)],
-      options,
-    );
+    const parts = [...unsupportedChaosParts(servings), await writePart(servings, options)];
+    return joinPieces(documentPieces(parts, options), options.pause);
   }
 
   #writerOptions(dialect: Dialect): WriterOptions {
@@ -224,7 +236,7 @@ export class OpenApiDocuments {
   }
 
   /** In a shared budget: the index writes many documents, whose own slices would add up in one turn. */
-  #slices(): () => Promise<void> {
+  #slices(): Pause {
     const timeBudget = TimeBudget.shared(this.#clock, 'readers');
     let slicesUsed = 0;
     return async () => {

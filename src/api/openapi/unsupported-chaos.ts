@@ -11,6 +11,7 @@ import {
 } from '../../resources/foreign/chaos-mesh.ts';
 import type { Serving } from '../discovery/catalog.ts';
 import type { Part } from './document-writer.ts';
+import { memberText } from './members.ts';
 
 const parameter = (name: string, place: 'path' | 'query') => ({
   name,
@@ -32,7 +33,7 @@ export function unsupportedChaosParts(servings: readonly Serving[]): Part[] {
     };
     const item = { patch, parameters: [parameter('namespace', 'path'), parameter('name', 'path')] };
     const path = `/apis/${group}/${version}/namespaces/{namespace}/${plural}/{name}`;
-    return [path, Buffer.from(JSON.stringify(item))] as const;
+    return [path, memberText(path, JSON.stringify(item))] as const;
   });
   return [{ paths: new Map(paths), definitions: new Map() }];
 }

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { extractPart } from '../../../src/api/aggregation/openapi-v2.ts';
+import { objectPieces } from '../../../src/api/openapi/members.ts';
 import { atOnce } from '../../../src/lib/event-loop/time-budget.ts';
 
 const PREFIX = '/apis/example.com/v1';
@@ -17,7 +18,8 @@ function partOf(used: readonly object[], parameters: object) {
 t.test('aggregated OpenAPI: a shared parameter brings its definition', async (t) => {
   const body = { name: 'body', in: 'body', schema: { $ref: '#/definitions/Thing' } };
   const { paths, definitions } = partOf([shared('body')], { body });
-  t.strictSame(JSON.parse(String(paths.get(PATH))), { post: { parameters: [body] } });
+  const text = Buffer.concat(objectPieces(paths)).toString();
+  t.strictSame(JSON.parse(text), { [PATH]: { post: { parameters: [body] } } });
   t.strictSame([...definitions.keys()], ['Thing']);
 });
 

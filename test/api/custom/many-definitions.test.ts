@@ -165,3 +165,28 @@ t.test(
     t.has(definitions, without.definitions);
   },
 );
+
+t.test('many definitions: a change rewrites only its own group version in version 2', async (t) => {
+  const store = createLocalStore();
+  const [sample] = sampleDefinitions({ count: 1, bytesMax: 3_000 });
+  if (sample === undefined) throw new Error('there is a definition');
+  const inGroup = (group: string) => ({
+    ...sample,
+    metadata: { ...sample.metadata, name: `${sample.spec.names.plural}.${group}` },
+    spec: { ...sample.spec, group },
+  });
+  const live = new LiveKinds({ store, builtIn: allKinds, logger: silentLogger });
+  const server = () => new OpenApiDocuments(new KindCatalog(live), '0', new VirtualClock());
+  const documents = server();
+  await putDefinitions(store, [inGroup('kept.example'), inGroup('gone.example')]);
+  await documents.v2();
+  await putDefinitions(store, [inGroup('new.example')]);
+  const key = `${DEFINITIONS}/${inGroup('gone.example').metadata.name}`;
+  await store.transact({ checks: [], operations: [{ op: 'delete', key }] });
+  const calls = t.capture(JSON, 'stringify', JSON.stringify);
+  const { bytes } = await documents.v2();
+  const written = calls().map((call) => ('returned' in call ? String(call.returned) : ''));
+  const isWritten = (group: string) => written.some((text) => text.includes(group));
+  t.strictSame([isWritten('new.example'), isWritten('kept.example')], [true, false]);
+  t.ok(bytes.equals((await server().v2()).bytes), 'a server without a cache has the same text');
+});
