@@ -60,6 +60,7 @@ export function createFileStorage(options: FileStorageOptions): Storage {
       snapshot: (await snapshots.oldestIndex()) as LogIndex | undefined,
     }),
     writeSnapshot: (meta) => snapshots.write(meta),
+    snapshotBytes: () => snapshots.newestBytes,
     readSnapshot: () => snapshots.read(),
     incoming: snapshots.incoming,
     async close() {

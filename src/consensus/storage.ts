@@ -135,6 +135,8 @@ export interface Storage {
   writeSnapshot(meta: SnapshotMeta): Promise<SnapshotWriter>;
   /** Receives snapshots of other members. Without it transfers cannot be resumed. */
   readonly incoming?: IncomingSnapshots;
+  /** The payload bytes of the newest committed snapshot; 0 without one. */
+  snapshotBytes(): number;
   /** Opens the newest committed snapshot. */
   readSnapshot(): Promise<SnapshotReader | undefined>;
   /** Waits for pending appends, then closes the files. */

@@ -125,6 +125,7 @@ export function createMemoryStorage(disk: MemoryDisk, owner: LogIdentity): Stora
     async writeSnapshot(meta) {
       return snapshotWriter(disk, meta);
     },
+    snapshotBytes: () => disk.snapshot?.bytes.length ?? 0,
     async readSnapshot() {
       return disk.snapshot === undefined ? undefined : snapshotReader(disk.snapshot);
     },

@@ -321,6 +321,22 @@ for (const [name, make] of Object.entries(benches)) {
     await storage.close();
   });
 
+  test('the size of the newest snapshot is known, also after a restart', async (t, bench) => {
+    const first = bench.next();
+    await first.open();
+    t.equal(first.snapshotBytes(), 0);
+    await first.append({ entries: range(1, 9) });
+    await writeSnapshot(first, meta(5), 'a large state');
+    await writeSnapshot(first, meta(7), 'less');
+    const { length } = (await readText(first)) ?? '';
+    t.equal(first.snapshotBytes(), length);
+    await first.close();
+    const second = bench.next();
+    await second.open();
+    t.equal(second.snapshotBytes(), length);
+    await second.close();
+  });
+
   test('what has arrived of a snapshot is there for the next attempt', async (t, bench) => {
     const first = bench.next();
     await first.open();

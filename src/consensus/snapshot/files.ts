@@ -55,6 +55,11 @@ export class SnapshotFiles {
     );
   }
 
+  /** The payload bytes of the newest snapshot; 0 without one. */
+  get newestBytes(): number {
+    return this.#newest?.size ?? 0;
+  }
+
   /** Scans the directory and deletes unfinished files. Returns the newest snapshot's meta. */
   async open(): Promise<SnapshotMeta | undefined> {
     const names = await readdir(this.#directory);

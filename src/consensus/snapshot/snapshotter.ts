@@ -10,11 +10,12 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Storage } from '../storage.ts';
 import type { StateMachine } from '../types.ts';
+import { thresholdOf } from './threshold.ts';
 
 export type SnapshotterOptions = {
-  /** Entries applied since the last snapshot that make the next one due. Default 50 000. */
+  /** Entries applied since the last snapshot that make the next one due. Default: `thresholdOf`. */
   readonly snapshotEntries?: number;
-  /** Bytes of these entries. Default 64 MiB. */
+  /** Bytes of these entries. Default: `thresholdOf`. */
   readonly snapshotBytes?: number;
   /** Entries kept in the log before a snapshot's index. Default 10 000. */
   readonly trailingEntries?: number;
@@ -48,7 +49,7 @@ const MARK_BYTES = 1024 * 1024;
 /** The snapshots of one member's own state. */
 export class Snapshotter {
   readonly #components: SnapshotterComponents;
-  readonly #options: Required<SnapshotterOptions>;
+  readonly #options: SnapshotterOptions;
   #last: LogIndex;
   #previous = 0;
   #bytes = 0;
@@ -61,13 +62,7 @@ export class Snapshotter {
   constructor(components: SnapshotterComponents, last: LogIndex, options: SnapshotterOptions = {}) {
     this.#components = components;
     this.#last = last;
-    this.#options = {
-      snapshotEntries: 50_000,
-      snapshotBytes: 64 * 1024 * 1024,
-      trailingEntries: 10_000,
-      trailingBytes: 32 * 1024 * 1024,
-      ...options,
-    };
+    this.#options = options;
   }
 
   /** The index of the snapshot before the last one taken; 0 until one is taken. */
@@ -95,7 +90,8 @@ export class Snapshotter {
   /** Takes a snapshot if one is due. Called when everything up to `index` is applied. */
   consider(index: LogIndex): void {
     if (this.#running !== undefined || this.#stopped) return;
-    const { snapshotEntries, snapshotBytes } = this.#options;
+    const stateBytes = this.#components.storage.snapshotBytes();
+    const { snapshotEntries, snapshotBytes } = thresholdOf('replica', stateBytes, this.#options);
     const due =
       index - this.#last >= snapshotEntries || this.#bytes - this.#bytesAtLast >= snapshotBytes;
     if (due) this.#begin(index, (taken) => this.#keepFrom(taken));
@@ -197,7 +193,7 @@ export class Snapshotter {
   }
 
   #keepFrom(index: LogIndex): LogIndex {
-    const { trailingEntries, trailingBytes } = this.#options;
+    const { trailingEntries = 10_000, trailingBytes = 32 * 1024 * 1024 } = this.#options;
     this.#marks = this.#marks.filter(
       (mark) => mark.bytes > this.#bytes - trailingBytes - MARK_BYTES,
     );

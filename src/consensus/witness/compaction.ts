@@ -9,6 +9,7 @@ import { backoffMs } from '../../lib/backoff.ts';
 import type { Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { SnapshotterOptions } from '../snapshot/snapshotter.ts';
+import { thresholdOf } from '../snapshot/threshold.ts';
 import { type KeeperComponents, SNAPSHOT_METHOD, type SnapshotKeeper } from '../snapshot-parts.ts';
 import { type OldestStored, storedUpTo } from '../storage.ts';
 import { DISCARD_METHOD } from '../types.ts';
@@ -41,10 +42,10 @@ export class KeyChanges {
   }
 }
 
-/** The snapshots of a witness. Its limits are lower than a replica's: the log takes memory. */
+/** The snapshots of a witness. */
 export class WitnessCompaction implements SnapshotKeeper {
   readonly #components: KeeperComponents & { readonly keyChanges: KeyChanges };
-  readonly #options: Required<Omit<SnapshotterOptions, 'trailingBytes'>>;
+  readonly #options: Omit<SnapshotterOptions, 'trailingBytes'>;
   /** The index of the snapshot that the log was compacted with. */
   #last: LogIndex;
   /** A newer one on disk, whose entries are not applied yet. */
@@ -68,12 +69,7 @@ export class WitnessCompaction implements SnapshotKeeper {
   ) {
     this.#components = components;
     this.#last = last;
-    this.#options = {
-      snapshotEntries: 20_000,
-      snapshotBytes: 16 * 1024 * 1024,
-      trailingEntries: 2_000,
-      ...options,
-    };
+    this.#options = options;
     components.mesh.serve(DISCARD_METHOD, (index) => this.#serveDiscard(index));
   }
 
@@ -151,7 +147,8 @@ export class WitnessCompaction implements SnapshotKeeper {
   }
 
   #isDue(applied: LogIndex): boolean {
-    const { snapshotEntries, snapshotBytes } = this.#options;
+    const stateBytes = this.#components.storage.snapshotBytes();
+    const { snapshotEntries, snapshotBytes } = thresholdOf('witness', stateBytes, this.#options);
     return applied - this.#last >= snapshotEntries || this.#bytes >= snapshotBytes;
   }
 
@@ -173,7 +170,8 @@ export class WitnessCompaction implements SnapshotKeeper {
   /** Keeps the newest entries before the snapshot, so that a survivor rarely needs the snapshot. */
   #compact(meta: SnapshotMeta): void {
     const { use, logger } = this.#components;
-    const keepAfter = Math.max(this.#last, meta.index - this.#options.trailingEntries) as LogIndex;
+    const { trailingEntries = 2_000 } = this.#options;
+    const keepAfter = Math.max(this.#last, meta.index - trailingEntries) as LogIndex;
     this.#last = meta.index;
     this.#received = undefined;
     this.#bytes = 0;

@@ -1,23 +1,35 @@
 import t from 'tap';
 import { emptyConfState } from '../../../raft/config-change.ts';
 import { asIndex, asTerm, type LogIndex } from '../../../raft/types.ts';
-import { Snapshotter } from '../../../src/consensus/snapshot/snapshotter.ts';
+import {
+  Snapshotter,
+  type SnapshotterOptions,
+} from '../../../src/consensus/snapshot/snapshotter.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { createMemoryStorage, MemoryDisk } from '../memory-storage.ts';
 
-/** Takes one snapshot at `index`; returns the first index of the log afterwards. */
-async function keptAfter(
-  index: number,
-  world: { readonly sending?: number; readonly entryBytes?: number },
-): Promise<number> {
+const MIB = 1024 * 1024;
+const SMALL = { snapshotEntries: 1_000, trailingEntries: 100, trailingBytes: 4 * MIB };
+
+type World = {
+  readonly sending?: number;
+  readonly entryBytes?: number;
+  /** Of the snapshot on disk. */
+  readonly stateBytes?: number;
+  readonly options?: SnapshotterOptions;
+};
+
+/** Applies `index` entries; returns the first index of the log after a snapshot, or 0 without one. */
+async function keptAfter(index: number, world: World): Promise<number> {
   const { sending = Number.POSITIVE_INFINITY, entryBytes = 10 } = world;
+  const { stateBytes = 0, options = SMALL } = world;
   const storage = createMemoryStorage(new MemoryDisk(), { nodeId: 'a', clusterId: 'test' });
   await storage.open();
   const kept: LogIndex[] = [];
   const snapshotter = new Snapshotter(
     {
-      storage,
+      storage: { ...storage, snapshotBytes: () => stateBytes },
       machine: {
         apply: () => [],
         restore: async () => {},
@@ -41,7 +53,7 @@ async function keptAfter(
       },
     },
     asIndex(0),
-    { snapshotEntries: 1_000, trailingEntries: 100, trailingBytes: 4 * 1024 * 1024 },
+    options,
   );
   for (let at = 1; at <= index; at++) snapshotter.count(asIndex(at), entryBytes);
   snapshotter.consider(asIndex(index));
@@ -70,3 +82,21 @@ t.test(
     t.equal(await keptAfter(1_000, { sending: 950 }), 901);
   },
 );
+
+/** Each case has its world, and the number of entries that make a snapshot due. */
+const DUE: Record<string, readonly [World, number]> = {
+  'a small state, by bytes': [{ stateBytes: 128 * MIB, entryBytes: MIB }, 64],
+  'a small state, by entries': [{ stateBytes: MIB }, 50_000],
+  'a large state, by bytes': [{ stateBytes: 1024 * MIB, entryBytes: MIB }, 512],
+  'a large state, by entries': [{ stateBytes: 256 * MIB }, 100_000],
+  'given bytes': [{ stateBytes: 1024 * MIB, options: { snapshotBytes: 70 } }, 7],
+  'given entries': [{ stateBytes: 1024 * MIB, options: { snapshotEntries: 9 } }, 9],
+};
+
+t.test('snapshotter: the threshold grows with a large state, unless it is given', async (t) => {
+  for (const [what, [given, due]] of Object.entries(DUE)) {
+    const world = { options: {}, ...given };
+    t.equal(await keptAfter(due - 1, world), 0, `${what}: not before ${due}`);
+    t.not(await keptAfter(due, world), 0, `${what}: at ${due}`);
+  }
+});

@@ -31,6 +31,7 @@ async function deletedAfter(events: string): Promise<number> {
     use() {},
     storage: {
       async roll() {},
+      snapshotBytes: () => 0,
       oldest: async () => ({ entry: 5, snapshot: 10 }),
       async compact(index: number) {
         deleted = Math.max(deleted, index);
@@ -80,3 +81,25 @@ t.test(
       t.equal(await deletedAfter(events), index, name);
   },
 );
+
+t.test('witness: the larger the state, the later it asks for a snapshot', async (t) => {
+  const MIB = 1024 * 1024;
+  const logMibUntilAsked = async (stateMib: number) => {
+    let isAsked = false;
+    const components = {
+      ...{ keyChanges: new KeyChanges(), clock: new VirtualClock(), random: seededRandom(1) },
+      mesh: { serve() {}, request: async () => (isAsked = true) },
+      raft: { status: () => ({ leader: 'a' }) },
+      storage: { snapshotBytes: () => stateMib * MIB },
+    };
+    const keeper = new WitnessCompaction(components as never, asIndex(0));
+    let index = 0;
+    while (!isAsked) {
+      keeper.count(asIndex(++index), MIB);
+      keeper.consider(asIndex(index));
+    }
+    await keeper.stop();
+    return index;
+  };
+  t.same(await Promise.all([1, 128, 1024].map(logMibUntilAsked)), [16, 16, 128]);
+});
