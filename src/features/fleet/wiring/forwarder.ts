@@ -22,6 +22,8 @@ export type ForwarderComponents = {
 };
 
 type Target = { readonly host: string; readonly port: number };
+/** `destroySoon` first sends what the socket has buffered. */
+type Ending = 'destroy' | 'destroySoon';
 
 /** Returns a Target only while the node runs the hub, so no connection is forwarded in a circle. */
 const TARGET_METHOD = 'fleet.target';
@@ -30,11 +32,14 @@ const DEADLINE_MS = 5000;
 const SILENCE_MS = 90_000;
 /** Sites may have found another way, and then no success would end the problem. */
 const PROBLEM_MS = 600_000;
+/** A number, not a time budget: most of the cost comes later, in the sockets' callbacks. */
+const CLOSED_PER_TURN = 64;
 
 export class Forwarder {
   readonly #components: ForwarderComponents;
   readonly #meter: SocketMeter;
   readonly #sites = new Set<Socket>();
+  readonly #closing = new Map<Socket, Ending>();
   /** The leader that was asked last. */
   #leader: string | undefined;
   #asking: Promise<Target | null> | undefined;
@@ -66,9 +71,9 @@ export class Forwarder {
     this.#forward(site).catch(() => site.destroy());
   }
 
-  /** Closes all connections. */
+  /** Closes all connections, within some turns of the event loop. */
   reset(): void {
-    for (const site of this.#sites) site.destroy();
+    for (const site of this.#sites) this.#close(site, 'destroy');
     this.#asking = undefined;
     this.#failure = undefined;
   }
@@ -77,7 +82,7 @@ export class Forwarder {
     const { clock } = this.#components;
     const target = await this.#target();
     if (target === null || site.destroyed) return void site.destroy();
-    const hub = connect({ ...target, noDelay: true }).on('error', () => {});
+    const hub = connect({ ...target, noDelay: true, allowHalfOpen: true }).on('error', () => {});
     site.on('close', () => hub.destroy());
     try {
       const deadline = { deadlineMs: DEADLINE_MS, clock, what: 'the dial' };
@@ -88,9 +93,24 @@ export class Forwarder {
       throw error;
     }
     this.#failure = undefined;
-    // Not at once: the hub's last bytes say why it closed.
-    hub.on('close', () => site.destroySoon());
-    site.pipe(hub).pipe(site);
+    // The hub's last bytes say why it closed.
+    for (const event of ['end', 'close']) hub.on(event, () => this.#close(site, 'destroySoon'));
+    site.pipe(hub).pipe(site, { end: false });
+  }
+
+  /** Thousands of connections end together when the leader dies, so they wait for their turn. */
+  #close(site: Socket, ending: Ending): void {
+    if (site.destroyed || this.#closing.get(site) === 'destroy') return;
+    if (this.#closing.size === 0) this.#components.clock.soon(() => this.#closeSome());
+    this.#closing.set(site, ending);
+  }
+
+  #closeSome(): void {
+    for (const [site, ending] of this.#closing.entries().take(CLOSED_PER_TURN)) {
+      this.#closing.delete(site);
+      site[ending]();
+    }
+    if (this.#closing.size > 0) this.#components.clock.soon(() => this.#closeSome());
   }
 
   /** Connections that arrive together share one request. */
