@@ -8,6 +8,7 @@ import type { DevicePlans } from './devices/plan-devices.ts';
 import type { NodeInfo } from './node-info.ts';
 import type { PodInfo } from './requests.ts';
 import type { StorageView } from './storage.ts';
+import type { ZoneCounts } from './zone-counts.ts';
 
 /** Why a node is not feasible, with upstream's message, as users and tools know it. */
 export type Refusal = {
@@ -20,6 +21,8 @@ export type Refusal = {
 export interface ClusterView {
   readonly nodeCount: number;
   nodes(): readonly NodeInfo[];
+  /** Without the reservations of preemptors, which `nodes` may have. */
+  readonly zones: Pick<ZoneCounts, 'ofController' | 'passing'>;
   /** False if no pod on these nodes has required anti-affinity. Default: some may. */
   readonly hasAntiAffinity?: boolean;
   services(namespace: string): readonly Service[];

@@ -91,6 +91,7 @@ class Scheduler implements PodObserver {
     return {
       nodeCount: nodes.length,
       nodes: () => nodes,
+      zones: this.#snapshot.zones,
       hasAntiAffinity: this.#snapshot.hasAntiAffinity,
       services: (namespace) => client.informer('Service').list(namespace),
       namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},

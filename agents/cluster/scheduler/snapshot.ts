@@ -8,10 +8,12 @@ import { invariant } from '../../../src/lib/invariant.ts';
 import type { Node } from '../../common/kinds.ts';
 import { NodeInfo } from './node-info.ts';
 import type { PlacedInfo, PodInfo } from './requests.ts';
+import { ZoneCounts } from './zone-counts.ts';
 
 export type PlacedPod = { readonly info: PlacedInfo; readonly node: string };
 
 export class Snapshot {
+  readonly zones = new ZoneCounts(() => this.#nodes.values());
   readonly #nodes = new Map<string, NodeInfo>();
   readonly #placed = new Map<string, PlacedPod>();
   /** Uids of pods whose binding is not visible yet. */
@@ -47,15 +49,18 @@ export class Snapshot {
 
   setNode(node: Node): void {
     const name = node.metadata.name;
-    const pods = this.#nodes.get(name)?.pods ?? this.#stranded.get(name);
-    this.#nodes.set(name, new NodeInfo(node, pods?.values()));
+    const former = this.#nodes.get(name);
+    const info = new NodeInfo(node, (former?.pods ?? this.#stranded.get(name))?.values());
+    this.#move(info.pods.values(), former?.zone, info.zone);
+    this.#nodes.set(name, info);
     this.#stranded.delete(name);
     this.#ordered = undefined;
   }
 
   removeNode(name: string): void {
-    const pods = this.#nodes.get(name)?.pods;
+    const { pods, zone } = this.#nodes.get(name) ?? {};
     if (pods?.size) this.#stranded.set(name, new Map(pods));
+    this.#move(pods?.values() ?? [], zone, undefined);
     this.#nodes.delete(name);
     this.#ordered = undefined;
   }
@@ -129,11 +134,20 @@ export class Snapshot {
     return [...before].some(([name, amount]) => amount > (requests.get(name) ?? 0));
   }
 
+  #move(pods: Iterable<PlacedInfo>, from: string | undefined, to: string | undefined): void {
+    if (from === to) return;
+    for (const info of pods) {
+      this.zones.count(info, from, -1);
+      this.zones.count(info, to, 1);
+    }
+  }
+
   #put(placed: PlacedPod): void {
     const { info, node: name } = placed;
     this.#placed.set(info.uid, placed);
     if (info.podsWithRequiredAntiAffinity) this.#antiAffine++;
     const node = this.#nodes.get(name);
+    this.zones.count(info, node?.zone, 1);
     if (node) node.add(info);
     else this.#stranded.set(name, (this.#stranded.get(name) ?? new Map()).set(info.uid, info));
   }
@@ -145,7 +159,9 @@ export class Snapshot {
     this.#placed.delete(uid);
     if (placed.info.podsWithRequiredAntiAffinity) this.#antiAffine--;
     this.#assumed.delete(uid);
-    this.#nodes.get(placed.node)?.remove(uid);
+    const node = this.#nodes.get(placed.node);
+    this.zones.count(placed.info, node?.zone, -1);
+    node?.remove(uid);
     const stranded = this.#stranded.get(placed.node);
     if (stranded?.delete(uid) && stranded.size === 0) this.#stranded.delete(placed.node);
   }

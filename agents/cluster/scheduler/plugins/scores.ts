@@ -11,9 +11,12 @@ import { matchesLabels } from '../../common/selector-index.ts';
 import type { NodeInfo, PodTest } from '../node-info.ts';
 import type { ClusterView, ScorePlugin } from '../plugin.ts';
 import type { PodInfo } from '../requests.ts';
+import type { ByZone } from '../zone-counts.ts';
 import { interPodAffinityScore } from './pod-affinity.ts';
 import { topologySpreadScore } from './topology-spread.ts';
 import { volumeLink, volumePrimary, volumeSpace } from './volume-scores.ts';
+
+type Related = { readonly countOn: (node: NodeInfo) => number; readonly byZone: ByZone };
 
 const IMAGE_BYTES_MIN = 23 * 1024 * 1024;
 const IMAGE_BYTES_MAX = 1000 * 1024 * 1024;
@@ -45,14 +48,10 @@ const selectorSpread: ScorePlugin = {
   scale: 'lowest',
   begin(info, cluster) {
     if ((info.pod.spec.topologySpreadConstraints ?? []).length > 0) return undefined;
-    const countOn = relatedPods(info.pod, cluster);
-    if (!countOn) return undefined;
-    const byZone = new Map<string | undefined, number>();
-    for (const node of cluster.nodes()) {
-      const count = node.zone === undefined ? 0 : countOn(node);
-      if (count > 0) byZone.set(node.zone, (byZone.get(node.zone) ?? 0) + count);
-    }
-    return (node) => countOn(node) + (byZone.get(node.zone) ?? 0);
+    const related = relatedPods(info.pod, cluster);
+    if (!related) return undefined;
+    const { countOn, byZone } = related;
+    return (node) => countOn(node) + (node.zone === undefined ? 0 : (byZone.get(node.zone) ?? 0));
   },
 };
 
@@ -138,26 +137,29 @@ function share(used: number, total: number): number {
 }
 
 /**
- * Counts the pods of a node from which `pod` should be spread: those of its controller, else those
- * behind its Services.
+ * Counts the pods from which `pod` should be spread: those of its controller, else those behind its
+ * Services.
  */
-function relatedPods(pod: Pod, cluster: ClusterView): ((node: NodeInfo) => number) | undefined {
+function relatedPods(pod: Pod, cluster: ClusterView): Related | undefined {
   const owner = controllerOf(pod);
-  if (owner) return (node) => node.ofController.get(owner.uid) ?? 0;
+  if (owner) {
+    const countOn = (node: NodeInfo) => node.ofController.get(owner.uid) ?? 0;
+    return { countOn, byZone: cluster.zones.ofController(owner.uid) };
+  }
   const { namespace = '', labels = {} } = pod.metadata;
   const selectors = cluster
     .services(namespace)
     .map((service) => service.spec.selector ?? {})
     .filter((selector) => Object.keys(selector).length > 0 && matchesLabels(selector, labels));
   if (selectors.length === 0) return undefined;
-  const isRelated: PodTest = {
+  const isRelated = {
     key: JSON.stringify(['services', namespace, selectors]),
     holds: ({ pod: { metadata } }) =>
       metadata.namespace === namespace &&
       metadata.deletionTimestamp === undefined &&
       selectors.some((selector) => matchesLabels(selector, metadata.labels)),
-  };
-  return (node) => node.count(isRelated);
+  } satisfies PodTest;
+  return { countOn: (node) => node.count(isRelated), byZone: cluster.zones.passing(isRelated) };
 }
 
 /** By list of nodes, which the snapshot replaces when one changes: the replicas of a workload all ask. */

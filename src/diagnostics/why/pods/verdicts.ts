@@ -51,10 +51,12 @@ export function storageOf({ client }: World): StorageView {
 
 function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   const { client } = world;
-  const nodes = [...ReadySnapshot.of(client).snapshot.nodesFor(info)];
+  const { snapshot } = ReadySnapshot.of(client);
+  const nodes = [...snapshot.nodesFor(info)];
   const cluster: ClusterView = {
     nodeCount: nodes.length,
     nodes: () => nodes,
+    zones: snapshot.zones,
     services: (namespace) => client.informer('Service').list(namespace),
     namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
     storage: storageOf(world),

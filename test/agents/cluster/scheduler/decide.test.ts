@@ -28,6 +28,7 @@ function viewOf(world: World): ClusterView {
   return {
     nodeCount: snapshot.nodeCount,
     nodes: () => snapshot.nodes(),
+    zones: snapshot.zones,
     services: () => world.services ?? [],
     namespaceLabels: (name) => ({ 'kubernetes.io/metadata.name': name }),
     storage: storageOf({}),

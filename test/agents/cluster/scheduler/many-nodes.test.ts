@@ -1,13 +1,19 @@
 /** The scheduler's work among many nodes and pods, counted in what it reads. */
 
+import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
 import { decide } from '../../../../agents/cluster/scheduler/decide-placement.ts';
 import { Heap } from '../../../../agents/cluster/scheduler/heap.ts';
+import type { NodeInfo } from '../../../../agents/cluster/scheduler/node-info.ts';
 import { NodeSearch } from '../../../../agents/cluster/scheduler/node-search.ts';
 import type { ClusterView } from '../../../../agents/cluster/scheduler/plugin.ts';
 import { decidePreemption } from '../../../../agents/cluster/scheduler/preemption.ts';
 import { SchedulingQueue } from '../../../../agents/cluster/scheduler/queue.ts';
-import { placedInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
+import {
+  type PlacedInfo,
+  placedInfo,
+  podInfo,
+} from '../../../../agents/cluster/scheduler/requests.ts';
 import { Snapshot } from '../../../../agents/cluster/scheduler/snapshot.ts';
 import type { Pod, Service } from '../../../../agents/common/kinds.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -45,6 +51,7 @@ function world() {
   const view: ClusterView = {
     nodeCount: NODES,
     nodes: () => snapshot.nodes(),
+    zones: snapshot.zones,
     services: () => [SERVICE],
     namespaceLabels: () => ({}),
     storage: storageOf({}),
@@ -122,6 +129,65 @@ for (const [what, spec] of Object.entries(REPLICAS)) {
     t.equal(zoneOf(pod('again', spec, WEB)), others[1], 'the counts follow a deletion');
   });
 }
+
+function replicaOf(owner: string, name: string, labels = {}): Pod {
+  const { metadata, ...rest } = pod(name, {}, labels);
+  const reference = { apiVersion: 'apps/v1', kind: 'ReplicaSet', name: owner, uid: owner };
+  const ownerReferences = [{ ...reference, controller: true }];
+  return { ...rest, metadata: { ...metadata, ownerReferences } };
+}
+
+const SPREAD: Record<string, (name: string) => Pod> = {
+  'a controller': (name) => replicaOf('web', name),
+  'a Service': (name) => pod(name, {}, WEB),
+};
+
+for (const [what, replica] of Object.entries(SPREAD)) {
+  t.test(`many nodes: pods of ${what} spread evenly, and each looks at 100 nodes`, async (t) => {
+    const { snapshot, nodeOf } = world();
+    const chosen = [nodeOf(replica('first'))];
+    const reads = snapshot.nodes().map(() => ({ count: 0 }));
+    for (const [at, one] of snapshot.nodes().entries()) counted(one, 'zone', reads[at] as never);
+    chosen.push(nodeOf(replica('second')));
+    t.equal(reads.filter(({ count }) => count > 0).length, 100);
+    while (chosen.length < 400) chosen.push(nodeOf(replica(`web${chosen.length}`)));
+    const zones = Map.groupBy(chosen, (name) => snapshot.node(name)?.zone);
+    t.same([...zones.values().map(({ length }) => length)], [100, 100, 100, 100]);
+    t.equal(new Set(chosen).size, 400, 'no node has two');
+  });
+}
+
+t.test('many nodes: the counts by zone follow any changes of pods and nodes', async (t) => {
+  const random = seededRandom(1);
+  const snapshot = new Snapshot();
+  const isWeb = { key: 'web', holds: ({ pod }: PlacedInfo) => !!pod.metadata.labels?.['app'] };
+  const sumOf = (countOn: (one: NodeInfo) => number) => {
+    const sums: Record<string, number> = {};
+    for (const one of snapshot.nodes()) {
+      if (one.zone && countOn(one) > 0) sums[one.zone] = (sums[one.zone] ?? 0) + countOn(one);
+    }
+    return sums;
+  };
+  const wrong: number[] = [];
+  for (let step = 0; step < 3000; step++) {
+    const [name, uid] = [`n${random.int(0, 5)}`, `uid-p${random.int(0, 20)}`];
+    const one = replicaOf(random.pick(['a', 'b']), uid.slice(4), random.pick([WEB, {}]));
+    const dying = { ...one, metadata: { ...one.metadata, deletionTimestamp: 'now' } };
+    const labels = random.pick([{}, { [ZONE]: 'x' }, { [ZONE]: 'y' }]);
+    random.pick([
+      () => snapshot.setNode(node(name, { labels })),
+      () => snapshot.removeNode(name),
+      () => snapshot.setPod({ info: placedInfo(random.pick([one, dying])), node: name }),
+      () => snapshot.isPlaced(uid) || snapshot.assume(podInfo(one), name),
+      () => snapshot.removePod(uid),
+      () => snapshot.abandon(),
+    ])();
+    const kept = [snapshot.zones.ofController('a'), snapshot.zones.passing(isWeb)];
+    const added = [sumOf((n) => n.ofController.get('a') ?? 0), sumOf((n) => n.count(isWeb))];
+    if (!isDeepStrictEqual(kept.map(Object.fromEntries), added)) wrong.push(step);
+  }
+  t.same(wrong, []);
+});
 
 t.test('many nodes: preemption compares a hundred, each by itself', async (t) => {
   const { reads, view, options } = world();

@@ -40,6 +40,7 @@ function viewOf(storage: Storage, placed: readonly Pod[] = [], first = node('a')
   return {
     nodeCount: 3,
     nodes: () => snapshot.nodes(),
+    zones: snapshot.zones,
     services: () => [],
     namespaceLabels: () => ({}),
     storage: storageOf(storage),
