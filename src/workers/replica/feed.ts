@@ -19,6 +19,8 @@ export type FeedComponents = {
   readonly clock: Clock;
   /** The item of TOKEN_KEY_ID. */
   readonly tokenKey: () => Item;
+  /** Called when `feed` begins or ends to follow the pods of `namespace`, as peers of policies. */
+  readonly onPeers: (feed: Feed, namespace: string, follows: boolean) => void;
 };
 
 export type FeedOptions = {
@@ -65,11 +67,6 @@ export class Feed {
     return this.#view.keys.has(key);
   }
 
-  /** True if the worker holds the pods of `namespace` as peers of its policies. */
-  followsPodsOf(namespace: string): boolean {
-    return this.#view.peerNamespaces.has(namespace);
-  }
-
   /** True if the worker gets a serving view. */
   get isServing(): boolean {
     return this.#serving !== undefined;
@@ -101,6 +98,16 @@ export class Feed {
     this.#schedule(0);
   }
 
+  /** The worker's own view has `part` now, and has lost nothing. */
+  viewGrew(part: OwnView): void {
+    const { keys, peerNamespaces } = this.#view;
+    if (!part.peerNamespaces.isSubsetOf(peerNamespaces)) this.viewChanged();
+    for (const key of part.keys.difference(keys)) {
+      keys.add(key);
+      this.changed(key);
+    }
+  }
+
   /** Returns the number of the batch after which the worker has every change up to now. */
   flush(): number {
     this.#refreshView();
@@ -113,6 +120,7 @@ export class Feed {
     this.#isClosed = true;
     this.#serving?.unfollow();
     this.#next?.timer.cancel();
+    for (const one of this.#view.peerNamespaces) this.#components.onPeers(this, one, false);
   }
 
   #schedule(delayMs: number): void {
@@ -165,13 +173,14 @@ export class Feed {
   }
 
   #refreshView(): void {
-    if (!this.#isStale) return;
+    if (!this.#isStale || this.#isClosed) return;
     this.#isStale = false;
     const [before, now] = [this.#view, this.#components.views.of(this.#options.node)];
     this.#view = now;
     for (const key of now.keys.symmetricDifference(before.keys)) this.#dirty.add(key);
     for (const namespace of now.peerNamespaces.symmetricDifference(before.peerNamespaces)) {
       this.#markAll(`${PODS}${namespace}/`);
+      this.#components.onPeers(this, namespace, now.peerNamespaces.has(namespace));
     }
   }
 
@@ -183,7 +192,7 @@ export class Feed {
   #projectionOf(key: Key) {
     if (this.owns(key)) return WHOLE;
     if (!key.startsWith(PODS)) return sharedProjection(key);
-    return this.followsPodsOf(parseKey(key)?.namespace ?? '') ? PEER_POD : undefined;
+    return this.#view.peerNamespaces.has(parseKey(key)?.namespace ?? '') ? PEER_POD : undefined;
   }
 
   async #send(batch: readonly Pending[], timeBudget: TimeBudget): Promise<void> {

@@ -30,6 +30,8 @@ export class Feeds {
   readonly #byNode = new Map<string, Feed>();
   /** Of each feed's own pods. */
   readonly #podWatches = new Map<Feed, StoreWatch>();
+  /** By the namespace whose pods they hold as peers of policies. */
+  readonly #peerFeeds = new Map<string, Set<Feed>>();
   readonly #servingViews = new Map<ServingScope, ServingView>();
   #tokenKey: Item;
 
@@ -61,7 +63,8 @@ export class Feeds {
   /** Starts the feed of a worker, in place of its earlier one. */
   open(options: FeedOptions): Feed {
     const tokenKey = () => this.#tokenKey;
-    const feed = new Feed({ ...this.#components, views: this.#views, tokenKey }, options);
+    const onPeers = this.#followPeers.bind(this);
+    const feed = new Feed({ ...this.#components, views: this.#views, tokenKey, onPeers }, options);
     const { node } = options;
     const earlier = this.#byNode.get(node);
     if (earlier !== undefined) this.end(node, earlier);
@@ -69,7 +72,7 @@ export class Feeds {
     const pods = NodePods.in(this.#components.store);
     this.#podWatches.set(
       feed,
-      pods.watch(node, ({ object }) => this.#ownChanged(node, object.key)),
+      pods.watch(node, (event) => this.#ownPodChanged(node, feed, event)),
     );
     return feed;
   }
@@ -107,6 +110,19 @@ export class Feeds {
     feed?.viewChanged();
   }
 
+  #ownPodChanged(node: string, feed: Feed, event: StoreEvent): void {
+    if (feed.owns(event.object.key)) feed.changed(event.object.key);
+    const added = this.#views.addedBy(event, node);
+    if (added === undefined) feed.viewChanged();
+    else feed.viewGrew(added);
+  }
+
+  #followPeers(feed: Feed, namespace: string, follows: boolean): void {
+    const feeds = this.#peerFeeds.get(namespace) ?? new Set();
+    if (follows) this.#peerFeeds.set(namespace, feeds.add(feed));
+    else if (feeds.delete(feed) && feeds.size === 0) this.#peerFeeds.delete(namespace);
+  }
+
   #route(prefix: string, events: readonly StoreEvent[]): void {
     if (prefix === INTERNAL_PREFIX) this.checkTokenKey();
     if (this.#byNode.size === 0) return;
@@ -134,13 +150,9 @@ export class Feeds {
   /** A worker's own pods reach it through the index by node. */
   #routePeerPod(event: StoreEvent): void {
     const { key } = event.object;
-    const namespace = parseKey(key)?.namespace ?? '';
-    let isChanged: boolean | undefined;
-    for (const feed of this.#byNode.values()) {
-      if (!feed.followsPodsOf(namespace)) continue;
-      isChanged ??= differs(event, PEER_POD);
-      if (isChanged) feed.changed(key);
-    }
+    const feeds = this.#peerFeeds.get(parseKey(key)?.namespace ?? '');
+    if (feeds !== undefined && differs(event, PEER_POD))
+      for (const feed of feeds) feed.changed(key);
   }
 
   #nodeDelayMs(): number {

@@ -19,13 +19,13 @@ import {
   type ReplicatedVolume,
 } from '../../resources/storage/replicated/replicated-volume.ts';
 import { KeyIndex, nodesNamedIn, stringsAfter } from '../../store/key-index.ts';
-import type { Key, StoredObject, StoreReader } from '../../store/types.ts';
+import type { Key, StoredObject, StoreEvent, StoreReader } from '../../store/types.ts';
 import { type FollowedKind, keyOf, prefixOf } from '../followed.ts';
 import { DNS_CONFIG_KEYS } from './shared-view.ts';
 
 export type OwnView = {
   /** Held whole. Some may not exist yet. */
-  readonly keys: ReadonlySet<Key>;
+  readonly keys: Set<Key>;
   /** The namespaces whose pods the policies of its pods may select. */
   readonly peerNamespaces: ReadonlySet<string>;
 };
@@ -36,6 +36,7 @@ type PodFacts = {
   readonly keys: readonly Key[];
 };
 
+const CLAIMS = prefixOf('PersistentVolumeClaim');
 const REFERRED: Readonly<Record<string, FollowedKind>> = {
   secrets: 'Secret',
   configmaps: 'ConfigMap',
@@ -83,21 +84,32 @@ export class OwnViews {
   }
 
   of(node: string): OwnView {
-    const keys = new Set([keyOf('Node', node), keyOf('CSINode', node), ...DNS_CONFIG_KEYS]);
-    const namespaces = new Set<string>();
-    for (const stored of this.podsOf(node)) {
-      const facts = this.#factsOf(stored);
-      namespaces.add(facts.namespace);
-      for (const key of [stored.key, ...facts.keys]) keys.add(key);
-    }
-    const claims = [...keys].filter((key) => key.startsWith(prefixOf('PersistentVolumeClaim')));
-    for (const key of claims.flatMap((claim) => this.#behindClaim(claim))) keys.add(key);
+    const { keys: ofPods, peerNamespaces } = this.#neededBy(this.podsOf(node));
+    const keys = new Set([
+      keyOf('Node', node),
+      keyOf('CSINode', node),
+      ...DNS_CONFIG_KEYS,
+      ...ofPods,
+    ]);
     for (const [kind, { nodeOf }] of Object.entries(OF_NODE)) {
       for (const stored of this.#objectsOf(this.#indexes.get(kind as FollowedKind)?.keysOf(node))) {
         if (nodeOf(stored.object as never, node) === node) keys.add(stored.key);
       }
     }
-    return { keys, peerNamespaces: new Set([...namespaces].flatMap((one) => this.#peersOf(one))) };
+    return { keys, peerNamespaces };
+  }
+
+  /**
+   * What the change of a pod adds to the view of `node`, without a look at its other pods. Undefined
+   * if the view may lose something, which depends on them.
+   */
+  addedBy({ type, object, previous }: StoreEvent, node: string): OwnView | undefined {
+    if (type === 'delete') return undefined;
+    const now = this.#factsOf(object);
+    if (now.node !== node) return undefined;
+    const before = previous && this.#factsOf(previous);
+    const isKept = before?.node !== node || before.keys.every((key) => now.keys.includes(key));
+    return isKept ? this.#neededBy([object]) : undefined;
   }
 
   podsOf(node: string): StoredObject[] {
@@ -107,6 +119,19 @@ export class OwnViews {
 
   close(): void {
     for (const index of this.#indexes.values()) index.close();
+  }
+
+  #neededBy(pods: readonly StoredObject[]): OwnView {
+    const keys = new Set<Key>();
+    const namespaces = new Set<string>();
+    for (const stored of pods) {
+      const facts = this.#factsOf(stored);
+      namespaces.add(facts.namespace);
+      for (const key of [stored.key, ...facts.keys]) keys.add(key);
+    }
+    const claims = [...keys].filter((key) => key.startsWith(CLAIMS));
+    for (const key of claims.flatMap((claim) => this.#behindClaim(claim))) keys.add(key);
+    return { keys, peerNamespaces: new Set([...namespaces].flatMap((one) => this.#peersOf(one))) };
   }
 
   #objectsOf(keys: Iterable<Key> = []): StoredObject[] {
