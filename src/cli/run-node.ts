@@ -3,6 +3,7 @@
 import { dataPaths, readNodeFile } from '../data-directory/data-dir.ts';
 import { systemClock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import { keepTickShape } from '../lib/event-loop/tick-shape.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { startConsensusThread } from '../node/consensus-thread.ts';
 import type { RunningNode, StartOptions } from '../node/node.ts';
@@ -114,6 +115,7 @@ export async function runHere(
     ...options
   }: RunOptions & Pick<StartOptions, 'features'> & { readonly warnings: readonly string[] },
 ): Promise<never> {
+  keepTickShape();
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
   for (const warning of warnings) log.warn({ warning }, 'the configuration needs a correction');

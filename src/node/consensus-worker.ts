@@ -24,6 +24,7 @@ import { observeTurns } from '../lib/event-loop/loop-turns.ts';
 import { watchLoop } from '../lib/event-loop/loop-watch.ts';
 import { ThreadCalls } from '../lib/event-loop/thread-calls.ts';
 import { threadPort } from '../lib/event-loop/thread-port.ts';
+import { keepTickShape } from '../lib/event-loop/tick-shape.ts';
 import { raiseThreadPriority } from '../lib/linux/thread-priority.ts';
 import { createLogger, type LogLevel } from '../lib/logger.ts';
 import { Registry } from '../lib/metrics.ts';
@@ -76,6 +77,7 @@ const calls = new ThreadCalls(threadPort(port), (error, method) => {
 flushCompileCache();
 // A missing permission was logged by the main thread.
 raiseThreadPriority();
+keepTickShape();
 watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
 let linkReports: LinkReports | undefined;
