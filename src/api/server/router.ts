@@ -42,6 +42,7 @@ import {
   readsNodeLeases,
   resourceAttributes,
 } from './attributes.ts';
+import { Cohorts } from './cohorts.ts';
 import type { DiagnosticRoutes, ServerParts } from './diagnostic-routes.ts';
 import { type FlowGate, isLongRunning } from './flow-gate.ts';
 import { type ResourceEndpoints, verbOf } from './resources.ts';
@@ -72,6 +73,7 @@ type Asked = { readonly attributes: ResourceAttributes; readonly decision?: Deci
 export class Router {
   readonly #components: RouterComponents;
   readonly #discovery: DiscoveryDocuments;
+  readonly #cohorts = new Cohorts();
 
   constructor(components: RouterComponents) {
     this.#components = components;
@@ -165,7 +167,10 @@ export class Router {
       : undefined;
     // The body is read before seats are taken, so that slow senders do not block others.
     const body = bodies.arrival(exchange);
-    if (body !== undefined) await body;
+    if (body !== undefined) {
+      await body;
+      await this.#cohorts.join();
+    }
     const kind = catalog.find(path.group, path.version, path.plural)?.kind;
     const entered = flows.enterResource(exchange, attributes, kind);
     const pass = entered instanceof Promise ? await entered : entered;

@@ -22,6 +22,8 @@ import { tooManyRaces } from './create.ts';
 
 /** Maximum of lost races for a change without a precondition of its own. */
 const RACES_MAX = 64;
+/** A larger object is answered in a later turn than that in which the store applies it. */
+const LARGE_BYTES = 16 * 1024;
 
 /** The result of a planner. */
 export type Plan = {
@@ -147,7 +149,8 @@ async function write(request: VerbRequest, { key, stored, plan }: Attempt): Prom
   if (result.kind === 'conflict') return { kind: 'lost', found: result.found };
   const put = { key, encoded, revision: result.revision };
   const item = committedVersion(verbs, put, stored.createRevision);
-  if (timeBudget.isSpent) await timeBudget.yieldNow();
+  // The budget cannot tell: it has counted the wait for the log.
+  if (encoded.value.length > LARGE_BYTES) await timeBudget.yieldNow();
   return { kind: 'changed', item, removed: removes };
 }
 
