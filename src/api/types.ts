@@ -33,7 +33,7 @@ export type RequestContext = {
    * Adds an annotation to the request's audit event; the first of a name wins. Absent: the request
    * is not audited.
    */
-  readonly annotate?: (name: string, text: string) => void;
+  readonly annotate?: ((name: string, text: string) => void) | undefined;
   /** Does everything but the write. Default false. */
   readonly dryRun?: boolean;
   /** The field manager in managedFields, besides the user: a program's name. An apply needs one. */
@@ -42,7 +42,7 @@ export type RequestContext = {
    * Throws 403 unless the user may create the object; checked before a patch or an update creates
    * it. Absent: allowed.
    */
-  readonly requireCreate?: () => void | Promise<void>;
+  readonly requireCreate?: (() => void | Promise<void>) | undefined;
   /** Default Warn, as upstream's servers do. */
   readonly fieldValidation?: FieldValidation;
   /** Messages about duplicate fields, which are reported with unknown ones. Default none. */
@@ -51,7 +51,7 @@ export type RequestContext = {
    * For a JSON body that is the whole object: the messages about its duplicate fields and those at
    * the paths `unknown`, in the body's order.
    */
-  readonly inBodyOrder?: (unknown: readonly string[]) => readonly string[];
+  readonly inBodyOrder?: ((unknown: readonly string[]) => readonly string[]) | undefined;
   /** Set if the request is timed. */
   readonly waits?: WaitTracker | undefined;
 };

@@ -6,6 +6,7 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
+import type { ResourceKind } from '../../resources/types.ts';
 import { nowIso } from '../objects/context.ts';
 import {
   certificateApproval,
@@ -43,6 +44,7 @@ import type {
   AdmissionPlugin,
   AdmissionRequest,
   ConnectRequest,
+  EnabledPlugins,
   OwnKind,
   VerbRequest,
 } from './types.ts';
@@ -131,7 +133,7 @@ export function choosePlugins(
   enabled: readonly string[],
   disabled: readonly string[],
   ofFeatures: readonly AdmissionPlugin[] = [],
-): readonly AdmissionPlugin[] {
+): EnabledPlugins {
   for (const name of [...enabled, ...disabled]) {
     if (ADMISSION_PLUGINS.includes(name)) continue;
     const known = ADMISSION_PLUGINS.join(', ');
@@ -145,7 +147,30 @@ export function choosePlugins(
   const chosen = PLUGINS.filter(([{ name }, preset]) =>
     preset === 'on' ? !disabled.includes(name) : enabled.includes(name),
   );
-  return [...chosen.map(([plugin]) => plugin), ...ALWAYS, ...ofFeatures, ...LAST];
+  return indexByWrite([...chosen.map(([plugin]) => plugin), ...ALWAYS, ...ofFeatures, ...LAST]);
+}
+
+/** Of some fifty plugins, most writes pass a handful. */
+function indexByWrite(all: readonly AdmissionPlugin[]): EnabledPlugins {
+  const byKind = new WeakMap<ResourceKind, Map<string, readonly AdmissionPlugin[]>>();
+  return {
+    all,
+    handling(target, operation) {
+      const { kind, subresource } = target;
+      let byWrite = byKind.get(kind);
+      if (byWrite === undefined) {
+        byWrite = new Map();
+        byKind.set(kind, byWrite);
+      }
+      const write = subresource === undefined ? operation : `${operation} ${subresource}`;
+      let plugins = byWrite.get(write);
+      if (plugins === undefined) {
+        plugins = all.filter((plugin) => plugin.handles(target, operation));
+        byWrite.set(write, plugins);
+      }
+      return plugins;
+    },
+  };
 }
 
 /**
@@ -171,9 +196,8 @@ async function run(
   request: AdmissionRequest,
 ): Promise<boolean> {
   let hasWaited = false;
-  for (const plugin of request.verbs.plugins) {
-    if (plugin[step] === undefined || !plugin.handles(request.target, request.operation)) continue;
-    const done = plugin[step](request);
+  for (const plugin of request.verbs.plugins.handling(request.target, request.operation)) {
+    const done = plugin[step]?.(request);
     if (done === undefined) continue;
     hasWaited = true;
     await done;
@@ -198,5 +222,5 @@ export async function admitOwn(
 
 /** Admission of a connect request. Rejects with the first refusal. */
 export async function admitConnection(request: ConnectRequest): Promise<void> {
-  for (const plugin of request.verbs.plugins) await plugin.connect?.(request);
+  for (const plugin of request.verbs.plugins.all) await plugin.connect?.(request);
 }

@@ -21,9 +21,15 @@ export type OwnKind = {
   readonly schema: string;
 };
 
+/** The enabled admission plugins, in order. */
+export type EnabledPlugins = {
+  readonly all: readonly AdmissionPlugin[];
+  /** Those that handle a write. */
+  handling(target: Written, operation: AdmissionRequest['operation']): readonly AdmissionPlugin[];
+};
+
 export type AdmissionContext = ApiContext & {
-  /** The enabled admission plugins, in order. */
-  readonly plugins: readonly AdmissionPlugin[];
+  readonly plugins: EnabledPlugins;
 };
 
 /** One call of a verb, with the admission plugins that its writes pass. */
@@ -64,10 +70,13 @@ export type AdmissionRequest = VerbRequest & {
 /** A connect request (exec, attach, port-forward, proxy), which writes nothing. */
 export type ConnectRequest = VerbRequest & { readonly connection: Connection };
 
+/** What a write is to, as far as it decides which plugins run. */
+export type Written = Pick<Target, 'kind' | 'subresource'>;
+
 export type AdmissionPlugin = {
   readonly name: string;
-  /** True if the plugin handles writes of this kind and operation. */
-  handles(target: Target, operation: AdmissionRequest['operation']): boolean;
+  /** True if the plugin handles writes of this kind and operation. Pure: its answer is cached. */
+  handles(target: Written, operation: AdmissionRequest['operation']): boolean;
   /** Before validation: may modify the object. Throws ApiError to refuse. */
   mutate?(request: AdmissionRequest): void | Promise<void>;
   /** After validation, when the object is as it will be stored. Throws ApiError to refuse. */

@@ -49,15 +49,14 @@ export function sameManager(a: Manager, b: Manager): boolean {
 }
 
 /** A new entry. */
-export function entryOf(manager: Manager, time: string | undefined, fieldsV1: FieldSet): Entry {
-  const { subresource, ...named } = manager;
-  return {
-    ...named,
-    ...(time === undefined ? {} : { time }),
-    fieldsType: 'FieldsV1',
-    fieldsV1,
-    ...(subresource === undefined ? {} : { subresource }),
-  };
+export function entryOf(owner: Manager, time: string | undefined, fieldsV1: FieldSet): Entry {
+  const { manager, operation, apiVersion, subresource } = owner;
+  const fieldsType = 'FieldsV1';
+  const entry: Entry =
+    time === undefined
+      ? { manager, operation, apiVersion, fieldsType, fieldsV1 }
+      : { manager, operation, apiVersion, time, fieldsType, fieldsV1 };
+  return subresource === undefined ? entry : { ...entry, subresource };
 }
 
 /**

@@ -16,9 +16,9 @@ import { duplicateKeys } from './duplicate-keys.ts';
 import { duplicatesText } from './yaml.ts';
 import { parseYamlAside } from './yaml-thread.ts';
 
-export type PatchOptions = Required<
-  Pick<DecodeOptions, 'fieldValidation' | 'warnings' | 'duplicates'>
->;
+export type PatchOptions = Pick<DecodeOptions, 'fieldValidation' | 'warnings'> & {
+  readonly duplicates: string[];
+};
 
 /** The value of a patch. Rejects with ApiError 400. */
 export async function decodePatch(

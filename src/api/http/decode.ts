@@ -28,7 +28,7 @@ export type DecodeOptions = {
    * Receives duplicate fields under Strict and Warn, for a caller that reports them together with
    * unknown fields. Absent: they are reported here.
    */
-  readonly duplicates?: string[];
+  readonly duplicates?: string[] | undefined;
 };
 
 const SUMMARY_BYTES = 30;

@@ -22,9 +22,9 @@ export type Exchange = {
    * Set when the client asked for an upgrade (WebSocket, SPDY): the raw connection and the bytes
    * already read from it.
    */
-  readonly upgrade?: { readonly socket: Duplex; readonly head: Buffer };
+  readonly upgrade?: { readonly socket: Duplex; readonly head: Buffer } | undefined;
   /** Set if the request came by a port link: what its URL had before `path`. A secret. */
-  readonly link?: string;
+  readonly link?: string | undefined;
   /** Removes the deadline: for watches and streams. */
   readonly withoutDeadline: () => void;
   /**
@@ -34,8 +34,6 @@ export type Exchange = {
   readonly underFlowControl: () => void;
   /** Watches only: reports that the watch has started, which ends the work of starting it. */
   readonly begun?: () => void;
-  /** Patches and updates only: throws 403 unless the user may create the object as well. */
-  readonly requireCreate?: RequestContext['requireCreate'];
 };
 
 /** Observers of a response, decoupled from the code that writes it (for the audit log). */
@@ -50,20 +48,8 @@ const OBSERVER = Symbol('response observer');
 type Observed = Pick<ServerResponse, 'req'> & { [OBSERVER]?: AnswerObserver };
 
 /** The RequestContext of an exchange, for the verbs. */
-export function contextOf(
-  exchange: Exchange,
-  more: Omit<Partial<RequestContext>, 'user' | 'signal' | 'warnings'> = {},
-): RequestContext {
-  const { user, signal, warnings, waits, requireCreate, annotate } = exchange;
-  return {
-    user,
-    signal,
-    warnings,
-    waits,
-    ...(requireCreate === undefined ? {} : { requireCreate }),
-    ...(annotate === undefined ? {} : { annotate }),
-    ...more,
-  };
+export function contextOf({ user, signal, warnings, waits, annotate }: Exchange): RequestContext {
+  return { user, signal, warnings, waits, annotate };
 }
 
 /** Registers `observer` for the response. */

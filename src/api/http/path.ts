@@ -104,12 +104,12 @@ function resourcePath(
     kind: 'resource',
     group,
     version,
-    ...(namespace === undefined ? {} : { namespace }),
     plural,
+    watchPrefix,
+    ...(namespace === undefined ? {} : { namespace }),
     ...(name === undefined ? {} : { name }),
     ...(subresource === undefined ? {} : { subresource }),
     ...(rest.length === 0 ? {} : { rest: rest.join('/') }),
-    watchPrefix,
   };
 }
 

@@ -15,8 +15,8 @@ import type { Query } from './query.ts';
 
 export type WriteOptions = {
   readonly dryRun: boolean;
-  /** The client's fieldManager; absent if not given. */
-  readonly fieldManager?: string;
+  /** The client's fieldManager, if it gave one. */
+  readonly fieldManager: string | undefined;
   /** Default Warn. */
   readonly fieldValidation: FieldValidation;
   /** Whether an apply takes over fields that others own. */
@@ -46,7 +46,7 @@ export function writeOptions(query: Query, method: string, patch?: PatchType): W
   refuseOptions(OPTIONS[method] ?? 'CreateOptions', errors);
   return {
     dryRun: query.all('dryRun').length > 0,
-    ...(manager === undefined ? {} : { fieldManager: manager }),
+    fieldManager: manager,
     fieldValidation: validation === '' ? 'Warn' : (validation as FieldValidation),
     force: force ?? false,
   };

@@ -135,9 +135,9 @@ export class RequestHandler implements Handler {
         user,
         signal: controller.signal,
         warnings,
-        ...(upgrade === undefined ? {} : { upgrade }),
-        ...(link === undefined ? {} : { link }),
-        ...(trail === undefined ? {} : { annotate: trail.annotate }),
+        upgrade,
+        link,
+        annotate: trail?.annotate,
         waits: timer,
         withoutDeadline: () => {
           slot.lengthen();

@@ -20,15 +20,24 @@ import { messageOf } from '../http/protobuf-objects.ts';
 import { deleteOptions, getOptions, listOptions, watchOptions } from '../http/query.ts';
 import { SendBacklog } from '../http/send-backlog.ts';
 import { streamWatch } from '../http/watch-stream.ts';
-import { dryRunOfDelete, writeOptions } from '../http/write-options.ts';
+import { dryRunOfDelete, type WriteOptions, writeOptions } from '../http/write-options.ts';
 import { badRequest } from '../status.ts';
 import { includeObjectOf } from '../table/table.ts';
-import type { ApiVerbs, Patch, PatchType, Target } from '../types.ts';
+import type { ApiVerbs, Patch, RequestContext, Target } from '../types.ts';
 
 export type ResourceComponents = {
   readonly verbs: ApiVerbs;
   readonly store: Pick<StoreReader, 'changedAt' | 'count'>;
   readonly clock: Clock;
+};
+
+/** A request for a resource, as the router has authorized it. */
+export type Route = {
+  readonly path: ResourcePath;
+  readonly serving: Serving;
+  readonly verb: string;
+  /** Rejects with 403 unless the user may create the object, as a patch or an update may. */
+  readonly requireCreate: () => Promise<void>;
 };
 
 /** The verb for authorization. */
@@ -77,12 +86,8 @@ export class ResourceEndpoints {
   }
 
   /** Serves one authorized request. Rejects with ApiError. */
-  async serve(
-    exchange: Exchange,
-    path: ResourcePath,
-    serving: Serving,
-    verb: string,
-  ): Promise<void> {
+  async serve(exchange: Exchange, route: Route): Promise<void> {
+    const { path, serving, verb } = route;
     const target = targetOf(path, serving);
     const representation = negotiate(exchange.request.headers.accept, {
       protobuf: messageOf(target) !== undefined,
@@ -101,18 +106,17 @@ export class ResourceEndpoints {
         return this.#list(exchange, target, representation);
       case 'watch':
         return this.#watch(exchange, target, representation);
-      case 'create': {
-        const { body, context } = await this.#written(exchange, target);
-        const answer = await this.#verbs.create(context, target, body);
-        return this.#answers.sendObject(exchange, target, representation, answer);
-      }
+      case 'create':
       case 'update': {
-        const { body, context } = await this.#written(exchange, target);
-        const answer = await this.#verbs.update(context, target, body);
+        const { body, context } = await readObject(exchange, target, route);
+        const answer = await this.#verbs[verb](context, target, body);
         return this.#answers.sendObject(exchange, target, representation, answer);
       }
-      case 'patch':
-        return this.#patch(exchange, target, representation);
+      case 'patch': {
+        const { patch, context } = await readPatch(exchange, route);
+        const answer = await this.#verbs.patch(context, target, patch);
+        return this.#answers.sendObject(exchange, target, representation, answer);
+      }
       default:
         return this.#delete(exchange, target, representation, verb);
     }
@@ -150,21 +154,6 @@ export class ResourceEndpoints {
     await streamWatch(exchange.response, handle, view, exchange.warnings);
   }
 
-  async #patch(exchange: Exchange, target: Target, representation: Representation) {
-    const { request } = exchange;
-    const type = patchTypeOf(request.headers['content-type']);
-    const duplicates: string[] = [];
-    const { force, ...context } = this.#writing(exchange, { patch: type, duplicates });
-    const body = await decodePatch(await readBody(request), type, {
-      fieldValidation: context.fieldValidation,
-      warnings: exchange.warnings,
-      duplicates,
-    });
-    const patch: Patch = type === 'apply' ? { type, body, force } : { type, body };
-    const answer = await this.#verbs.patch(context, target, patch);
-    return this.#answers.sendObject(exchange, target, representation, answer);
-  }
-
   async #delete(
     exchange: Exchange,
     target: Target,
@@ -193,41 +182,72 @@ export class ResourceEndpoints {
     const answer = await this.#verbs.deleteCollection(context, target, options, selection);
     return this.#answers.sendList(exchange, target, representation, answer, false);
   }
-
-  /** The body of a create or an update, and its RequestContext. */
-  async #written(exchange: Exchange, target: Target) {
-    const { request, warnings } = exchange;
-    const format = bodyFormatOf(request.headers['content-type']);
-    const duplicates: string[] = [];
-    const { force: _none, ...context } = this.#writing(exchange, { duplicates });
-    const bytes = await readBody(request);
-    const body = await decodeBody(bytes, format, {
-      expected: target.kind.kind,
-      fieldValidation: context.fieldValidation,
-      warnings,
-      // Duplicate fields are only checked for main resources.
-      ...(target.subresource === undefined ? { duplicates } : {}),
-    });
-    if (format !== 'json') return { body, context };
-    const inBodyOrder = (unknown: readonly string[]) => badFieldsIn(bytes.toString(), unknown);
-    return { body, context: { ...context, inBodyOrder } };
-  }
-
-  /** An apply must name its manager; other writes default to the program's name. */
-  #writing(exchange: Exchange, { patch, duplicates }: Writing) {
-    const { query, request } = exchange;
-    const { force, ...options } = writeOptions(query, request.method ?? '', patch);
-    const program = patch === 'apply' ? '' : request.headers['user-agent'];
-    const fieldManager = options.fieldManager ?? managerOf(program);
-    return { ...contextOf(exchange), ...options, fieldManager, duplicates, force };
-  }
 }
 
-type Writing = {
-  readonly patch?: PatchType;
-  /** Filled in from the body. */
-  readonly duplicates: readonly string[];
+/** The body of a create or an update, and its RequestContext. */
+async function readObject(exchange: Exchange, target: Target, { requireCreate }: Route) {
+  const { request, query, warnings } = exchange;
+  const format = bodyFormatOf(request.headers['content-type']);
+  const options = writeOptions(query, request.method ?? '');
+  const bytes = await readBody(request);
+  const duplicates: string[] = [];
+  const body = await decodeBody(bytes, format, {
+    expected: target.kind.kind,
+    fieldValidation: options.fieldValidation,
+    warnings,
+    // Duplicate fields are only checked for main resources.
+    duplicates: target.subresource === undefined ? duplicates : undefined,
+  });
+  const inBodyOrder =
+    format === 'json'
+      ? (unknown: readonly string[]) => badFieldsIn(bytes.toString(), unknown)
+      : undefined;
+  const program = request.headers['user-agent'];
+  const writing = { program, duplicates, inBodyOrder, requireCreate };
+  return { body, context: writeContext(exchange, options, writing) };
+}
+
+/** The body of a patch, and its RequestContext. */
+async function readPatch(exchange: Exchange, { requireCreate }: Route) {
+  const { request, query, warnings } = exchange;
+  const type = patchTypeOf(request.headers['content-type']);
+  const options = writeOptions(query, request.method ?? '', type);
+  const { fieldValidation, force } = options;
+  const duplicates: string[] = [];
+  const bytes = await readBody(request);
+  const body = await decodePatch(bytes, type, { fieldValidation, warnings, duplicates });
+  const patch: Patch = type === 'apply' ? { type, body, force } : { type, body };
+  // An apply must name its manager.
+  const program = type === 'apply' ? '' : request.headers['user-agent'];
+  const writing = { program, duplicates, inBodyOrder: undefined, requireCreate };
+  return { patch, context: writeContext(exchange, options, writing) };
+}
+
+type Writing = Required<Pick<RequestContext, 'duplicates' | 'inBodyOrder' | 'requireCreate'>> & {
+  /** The User-Agent, which names the manager by default. */
+  readonly program: string | undefined;
 };
+
+/** One literal: V8 defines each field after a spread by a call into its runtime. */
+function writeContext(
+  { user, signal, warnings, waits, annotate }: Exchange,
+  { dryRun, fieldManager, fieldValidation }: WriteOptions,
+  { program, duplicates, inBodyOrder, requireCreate }: Writing,
+): RequestContext {
+  return {
+    user,
+    signal,
+    warnings,
+    waits,
+    annotate,
+    dryRun,
+    fieldManager: fieldManager ?? managerOf(program),
+    fieldValidation,
+    duplicates,
+    inBodyOrder,
+    requireCreate,
+  };
+}
 
 /** The values of `dryRun` in the body of a delete. */
 function dryRunIn(body: unknown): readonly unknown[] {

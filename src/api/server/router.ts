@@ -243,13 +243,12 @@ export class Router {
     checkShape(path, serving, verb);
     if (streams.serves(path)) return streams.serve(exchange, path);
     if (path.rest !== undefined) throw unknownPath();
+    const requireCreate = () => this.#authorize({ ...attributes, verb: 'create' }, exchange);
+    const route = { path, serving, verb, requireCreate };
     const { leaseReaders } = this.#components;
     if (leaseReaders !== undefined && readsNodeLeases(attributes))
-      return leaseReaders.serve(() => resources.serve(exchange, path, serving, verb));
-    if (verb !== 'patch' && verb !== 'update')
-      return resources.serve(exchange, path, serving, verb);
-    const requireCreate = () => this.#authorize({ ...attributes, verb: 'create' }, exchange);
-    return resources.serve({ ...exchange, requireCreate }, path, serving, verb);
+      return leaseReaders.serve(() => resources.serve(exchange, route));
+    return resources.serve(exchange, route);
   }
 
   async #review(exchange: Exchange, path: ResourcePath, verb: string): Promise<void> {

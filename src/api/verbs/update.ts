@@ -173,23 +173,23 @@ async function planMain(
   // The write that removes the last finalizer removes the object, and releases its allocations.
   const removes = old.metadata.deletionTimestamp !== undefined && isRemovable(kind, object);
   const operation = removes ? 'delete' : 'update';
-  const admitted = removes ? old : object;
-  const admission = {
+  const admission: AdmissionRequest = {
     verbs,
     context,
     target,
     operation,
+    object: removes ? old : object,
     old,
     checks,
     operations,
     webhooksCalled,
-  } as const;
-  await runMutatingPlugins({ ...admission, object: admitted });
+  };
+  await runMutatingPlugins(admission);
   carryGeneration(kind, object, old);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   await validateChange(request, { object, old });
   if (timeBudget.isSpent) await timeBudget.yieldNow();
-  await runValidatingPlugins({ ...admission, object: admitted });
+  await runValidatingPlugins(admission);
   return { object, checks, operations, removes };
 }
 

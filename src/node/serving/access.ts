@@ -256,7 +256,7 @@ export async function admissionOf(
   const plugins = choosePlugins(config.enableAdmissionPlugins, config.disableAdmissionPlugins);
   if (config[key] === '') return {};
   const { readAdmissionConfig } = await import('../../api/access/admission-config.ts');
-  const isEnabled = (plugin: string) => plugins.some(({ name }) => name === plugin);
+  const isEnabled = (plugin: string) => plugins.all.some(({ name }) => name === plugin);
   return named(sourceOf(config, key), () => readAdmissionConfig(config[key], isEnabled));
 }
 

@@ -109,7 +109,7 @@ async function callMutatingWebhooks(
 /** Fields that a webhook added get the defaults of the plugins before it. */
 async function reinvokeEarlierPlugins(request: AdmissionRequest): Promise<void> {
   const again = { ...request, reinvocation: true };
-  for (const plugin of request.verbs.plugins) {
+  for (const plugin of request.verbs.plugins.all) {
     if (plugin === mutatingWebhooks) return;
     if (plugin.handles(request.target, request.operation)) await plugin.mutate?.(again);
   }
