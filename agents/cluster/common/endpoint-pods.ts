@@ -82,8 +82,9 @@ export function targetRefOf(pod: Pod) {
   return { kind: 'Pod', namespace, name, uid };
 }
 
-/** The fields of a pod that endpoints depend on: other changes are ignored. */
-function endpointFacts(pod: Pod): string {
+/** The fields of a pod that endpoints depend on; undefined while it is in none. */
+function endpointFacts(pod: Pod): string | undefined {
+  if (!hasEndpoint(pod, true)) return undefined;
   return JSON.stringify([
     pod.metadata.uid,
     pod.metadata.labels,
@@ -91,7 +92,6 @@ function endpointFacts(pod: Pod): string {
     pod.status?.podIP,
     pod.status?.podIPs,
     isPodReady(pod),
-    isPodFinished(pod),
     pod.spec.nodeName,
   ]);
 }
@@ -105,7 +105,9 @@ export function podWatch(client: Client): WatchOf<'Pod'> {
     keys: (pod) => servicesOf(client, pod).map(keyOf),
     since: 'now',
     filter: (event) =>
-      event.type !== 'modified' || endpointFacts(event.object) !== endpointFacts(event.previous),
+      event.type === 'modified'
+        ? endpointFacts(event.object) !== endpointFacts(event.previous)
+        : hasEndpoint(event.object, true),
   };
 }
 
