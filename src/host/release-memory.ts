@@ -4,7 +4,9 @@
  * for ever. Each thread has a heap of its own; the allocator is shared.
  */
 
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { promisify } from 'node:util';
+import { sleep, withDeadline } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { koffi } from '../lib/linux/ffi.ts';
@@ -19,9 +21,10 @@ const NOTIFY =
 /** `kModerate` starts a compacting collection that marks in steps; `gc()` would stall the loop. */
 const MODERATE = 1;
 /** A collection compacts only the pages that the one before left sparse. */
-const COLLECTIONS = 3;
-/** Time for one collection. Under way, it ignores the next request. */
-const COLLECTION_MS = 700;
+const COLLECTIONS = 4;
+const COLLECTION_MS_MAX = 120_000;
+/** After a collection, other threads free its pages and buffers. */
+const SWEEP_MS = 300;
 
 /** Shrinks the heap of the calling thread and trims the allocator, beside the loop. Never rejects. */
 export async function releaseMemory({ clock, log }: ReleaseComponents): Promise<void> {
@@ -32,8 +35,8 @@ export async function releaseMemory({ clock, log }: ReleaseComponents): Promise<
     // From another thread V8 posts a task; from this one it would collect on koffi's own stack.
     const notify = promisify(self.func(NOTIFY).async);
     for (let done = 0; done < COLLECTIONS; done++) {
-      await notify(isolate, MODERATE);
-      await new Promise<void>((resolve) => void clock.after(COLLECTION_MS, resolve));
+      await collect(() => notify(isolate, MODERATE), clock);
+      await sleep(SWEEP_MS, clock);
     }
     await promisify(self.func('int malloc_trim(size_t pad)').async)(0);
     log.debug({ beforeMib, afterMib: residentMib() }, 'memory was released');
@@ -46,4 +49,23 @@ export async function releaseMemory({ clock, log }: ReleaseComponents): Promise<
 /** Resident memory of the process. */
 export function residentMib(): number {
   return Math.round(process.memoryUsage.rss() / 2 ** 20);
+}
+
+/**
+ * Resolves at the end of the next full collection. That takes seconds for a large heap on a slow
+ * machine; until then V8 ignores further requests, and the allocator has nothing to return.
+ */
+async function collect(request: () => Promise<unknown>, clock: Clock): Promise<void> {
+  const ended = Promise.withResolvers<void>();
+  const observer = new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      const { kind } = (entry as unknown as { detail: { kind: number } }).detail;
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) ended.resolve();
+    }
+  });
+  observer.observe({ entryTypes: ['gc'] });
+  const limit = { what: 'a collection', clock, deadlineMs: COLLECTION_MS_MAX };
+  await withDeadline(() => Promise.all([request(), ended.promise]), limit).finally(() =>
+    observer.disconnect(),
+  );
 }

@@ -7,21 +7,20 @@ import t from 'tap';
 const source = (path: string) => new URL(`../../src/${path}`, import.meta.url).href;
 
 t.test('memory: a thread shrinks a heap in which few objects have survived', async (t) => {
-  // On a busy machine one release may end before its collections have.
   const script = `
     import { parentPort } from 'node:worker_threads';
     import { getHeapStatistics } from 'node:v8';
-    import { systemClock as clock } from '${source('lib/clock.ts')}';
+    import { systemClock } from '${source('lib/clock.ts')}';
     import { releaseMemory } from '${source('host/release-memory.ts')}';
+    // As on a slow machine, a collection takes longer than any short pause.
+    const clock = { after: (ms, action) => systemClock.after(ms < 1000 ? 0 : ms, action) };
     const size = () => getHeapStatistics().total_physical_size;
     setInterval(() => {}, 1000);
     globalThis.objects = Array.from({ length: 800_000 }, (_, index) => ({ index }));
     const before = size();
     globalThis.objects = globalThis.objects.filter(({ index }) => index % 100 === 0);
     const logged = new Set();
-    for (let tries = 0; tries < 3 && size() > before / 2; tries++) {
-      await releaseMemory({ clock, log: { debug: (_, message) => logged.add(message) } });
-    }
+    await releaseMemory({ clock, log: { debug: (_, message) => logged.add(message) } });
     parentPort.postMessage({ before, after: size(), logged: [...logged] });
   `;
   const url = new URL(`data:text/javascript,${encodeURIComponent(script)}`);
