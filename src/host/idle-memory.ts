@@ -43,7 +43,7 @@ const LOG_ENTRIES_MIN = 5000;
 /** A release after the start waits until the event loop is used less than this for QUIET_MS. */
 const QUIET_UTILIZATION = 0.25;
 const QUIET_MS = 1000;
-/** V8 drops the code of functions that have not run for six collections, or two releases. */
+/** V8 drops the code of a function that has not run for six collections, so in a second release. */
 const SECOND_RELEASE_MS = 32_000;
 /** In a larger process the garbage of the start is not worth a collection. */
 const START_RELEASE_MIB_MAX = 300;
@@ -136,7 +136,7 @@ function releaseAfterBursts(
 }
 
 /**
- * Releases the garbage of the start, and later its bytecode, until the returned function is called.
+ * Releases the garbage of the start, and later its code, until the returned function is called.
  * A busy node is left alone: the collections would cost it its optimized code.
  */
 export function releaseAfterStart(
@@ -152,6 +152,7 @@ export function releaseAfterStart(
     const { utilization, residentMib } = measure();
     if (residentMib >= START_RELEASE_MIB_MAX) return;
     if (utilization >= QUIET_UTILIZATION) return watch();
+    forgetParsed();
     void releaseHeaps();
     if (isFirst) timer = clock.after(SECOND_RELEASE_MS, watch);
     isFirst = false;
@@ -167,6 +168,8 @@ async function release({ consensus, releaseHeaps }: IdleMemoryComponents): Promi
     const { entry = applied } = await consensus.oldestStored();
     if (applied - entry >= LOG_ENTRIES_MIN) await consensus.discardOld(applied);
   }
+  await releaseHeaps();
+  // For the code that only the busy time has run.
   await releaseHeaps();
 }
 
