@@ -15,7 +15,10 @@ try {
   process.exitCode ||= 1;
 }
 
-/** Declaring all commands takes longer than the whole of `skein status`, which scripts poll. */
+/**
+ * Declaring all commands takes longer than the whole of `skein status`, which scripts poll. A node
+ * would keep them in memory.
+ */
 async function programFor(command: string | undefined): Promise<Command> {
   if (command === 'status') {
     const program = emptyProgram();
@@ -23,6 +26,11 @@ async function programFor(command: string | undefined): Promise<Command> {
     return program;
   }
   const { FEATURES } = await import('../features/index.ts');
+  if (command === 'up' || command === 'join') {
+    const program = emptyProgram();
+    (await import('./node-commands.ts')).addRunCommands(program, FEATURES);
+    return program;
+  }
   return (await import('./program.ts')).createProgram(FEATURES);
 }
 

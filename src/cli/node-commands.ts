@@ -71,7 +71,8 @@ async function run(
   await runHere(config, { given, warnings, features, ...(token !== undefined && { token }) });
 }
 
-function addRunCommands(program: Command, features: readonly Feature[]): void {
+/** Adds `up` and `join` to `program`. */
+export function addRunCommands(program: Command, features: readonly Feature[]): void {
   withRunFlags(
     program
       .command('up')
