@@ -89,12 +89,12 @@ export function readerOf<T>(reading: Reading<T>, count: number): (item: StoredOb
  * depth: the caller checks their position.
  */
 export class TextPrefilter {
-  readonly #texts: readonly Uint8Array[] | undefined;
+  readonly #texts: readonly Buffer[] | undefined;
 
   /** @param texts as they stand between quotes. Default: every object matches. */
   constructor(texts?: readonly string[]) {
-    // Each Buffer would keep 64 KiB of Node's pool in memory.
-    this.#texts = texts?.map((text) => new TextEncoder().encode(`"${text}"`));
+    // Unpooled, or each would keep 64 KiB of Node's pool in memory.
+    this.#texts = texts?.map((text) => Buffer.from(new TextEncoder().encode(`"${text}"`).buffer));
   }
 
   /** False if `item` contains none of them. */
