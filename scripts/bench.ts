@@ -7,11 +7,15 @@ import { messageOf } from '../src/lib/errors.ts';
 import { type Asked, helpOf, parseArguments } from './benchmarks/common/arguments.ts';
 import { saveResults } from './benchmarks/common/page.ts';
 import { type Part, reportOf } from './benchmarks/common/part.ts';
-import { PARTS } from './benchmarks/parts.ts';
+import { PARTS, partAgainst } from './benchmarks/parts.ts';
 
 const asked = askedOrExit();
-if (asked.help) console.log(helpOf(PARTS));
-else for (const part of asked.parts) await run(part, asked);
+if (asked.help) {
+  console.log(helpOf(PARTS));
+} else {
+  if (asked.against !== undefined) await run(partAgainst(asked.against), asked);
+  for (const part of asked.parts) await run(part, asked);
+}
 
 function askedOrExit(): Asked {
   try {

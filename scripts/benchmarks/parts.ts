@@ -1,5 +1,6 @@
 /** The parts of `scripts/bench`, in the order in which they run. */
 
+import type { ReleaseName } from '../../test/e2e/support/releases.ts';
 import { benchFairness } from './api/fairness.ts';
 import { benchMemory } from './api/memory.ts';
 import { benchReaders } from './api/readers.ts';
@@ -77,6 +78,13 @@ export const PARTS: readonly Part[] = [
   // The last, since it takes over SIGINT and SIGTERM.
   part('kubernetes', 'The API beside kube-apiserver', kubernetes),
 ];
+
+/** The part that `--against` adds. */
+export function partAgainst(release: ReleaseName): Part {
+  return part(`--against ${release}`, 'Beside a release', async ({ quick }) =>
+    (await import('./against/index.ts')).benchAgainst(release, quick),
+  );
+}
 
 function part(command: string, heading: string, measure: Part['measure']): Part {
   return { command, heading, measure };

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { type LoadResult, type LoadTarget, runLoad } from '../common/http-load.ts';
 import { startBenchLab } from '../common/lab.ts';
-import type { Row } from '../common/report.ts';
+import { median, type Row } from '../common/report.ts';
 
 /** Of the flood, each with a request under way: more than its queues hold. */
 const CONNECTIONS = 500;
@@ -47,7 +47,7 @@ export async function benchFairness(quick: boolean): Promise<Row[]> {
   const client = cleanup.adopt(await ApiClient.fromKubeconfig(lab.kubeconfig), (one) =>
     one.close(),
   );
-  await client.call('node1', BINDINGS, { method: 'POST', body: READERS });
+  await client.json('node1', BINDINGS, { method: 'POST', body: READERS });
   // Cold code would raise the idle value, and flatter the ratio.
   await runLoad(lab.target(0), { connections: 4, count: 20_000 }, get('calm'));
   const rounds: Round[] = [];
@@ -101,15 +101,14 @@ async function countRequests(client: ApiClient) {
 }
 
 function rowsOf(rounds: readonly Round[]): Row[] {
-  const median = (of: (round: Round) => number) =>
-    rounds.map(of).sort((a, b) => a - b)[Math.floor(rounds.length / 2)] ?? 0;
-  const p99 = (state: 'idle' | 'flooded') => median((round) => round[state].p99Ms);
+  const medianOf = (of: (round: Round) => number) => median(rounds.map(of));
+  const p99 = (state: 'idle' | 'flooded') => medianOf((round) => round[state].p99Ms);
   const latency = (state: 'idle' | 'flooded') =>
-    `p50 ${median((round) => round[state].p50Ms).toFixed(2)} ms, p99 ${p99(state).toFixed(2)} ms`;
+    `p50 ${medianOf((round) => round[state].p50Ms).toFixed(2)} ms, p99 ${p99(state).toFixed(2)} ms`;
   const refused = rounds
     .flatMap(({ flooded }) => Object.values(flooded.refused))
     .reduce((a, b) => a + b, 0);
-  const rate = (name: 'served' | 'rejected') => median((round) => round[name]).toFixed(0);
+  const rate = (name: 'served' | 'rejected') => medianOf((round) => round[name]).toFixed(0);
   return [
     {
       what: `a user floods by ${CONNECTIONS} connections`,

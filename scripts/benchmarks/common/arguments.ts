@@ -1,12 +1,15 @@
 /** The command line of `scripts/bench`. Pure. */
 
 import { parseArgs } from 'node:util';
+import { RELEASE_NAMES, type ReleaseName } from '../../../test/e2e/support/releases.ts';
 import { PEER_PROGRAMS, type PeerProgram } from '../network/part.ts';
 import type { Part, PartOptions } from './part.ts';
 
 export type Asked = {
   /** In the order of the table. */
   readonly parts: readonly Part[];
+  /** The release to compare with. */
+  readonly against: ReleaseName | undefined;
   readonly options: PartOptions;
   readonly save: boolean;
   readonly help: boolean;
@@ -21,6 +24,7 @@ const OPTIONS = {
   save: FLAG,
   quick: FLAG,
   sizes: VALUE,
+  against: VALUE,
 };
 
 /** Selects from `all`. Throws on a word or an option that would have no effect. */
@@ -31,13 +35,15 @@ export function parseArguments(
 ): Asked {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
   const { help, save, quick, sizes } = values;
-  const parts = select(all, positionals);
+  const against = values.against === undefined ? undefined : releaseNamed(values.against);
+  const wantsAll = positionals.length === 0 && against === undefined;
+  const parts = wantsAll ? all : select(all, positionals);
   if (save && quick) throw new Error('the figures of --quick are never saved: leave out --save');
   if (sizes !== undefined && !positionals.includes('scale')) {
     throw new Error('--sizes needs the part scale');
   }
   const pathOf = (name: PeerProgram) => values[name] || env[PEER_PROGRAMS[name]];
-  return { parts, options: { quick, pathOf, sizes }, save, help };
+  return { parts, against, options: { quick, pathOf, sizes }, save, help };
 }
 
 /** The text of `--help`. */
@@ -50,6 +56,9 @@ The first word of a part selects all parts that begin with it.
 
 ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).join('\n')}
 
+  --against RELEASE
+           the headline figures beside those of a release (${RELEASE_NAMES.join(', ')}), in ten minutes; exits with 1 if
+           one is worse, is not measured or is too noisy to tell. No other part runs unless it is named
   --save   writes the tables, without goals and profiles, to docs/reference/benchmarks.md
   --quick  a short run that shows that a part works; api, memory, stalls and kubernetes have none
   --sizes=NODESxPODS,...
@@ -63,8 +72,13 @@ ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).jo
            ingress: the program to compare with, or TRAEFIK; else that of the search path`;
 }
 
+function releaseNamed(text: string): ReleaseName {
+  const name = RELEASE_NAMES.find((known) => known === text);
+  if (name !== undefined) return name;
+  throw new Error(`--against: unknown release "${text}"; give one of ${RELEASE_NAMES.join(', ')}`);
+}
+
 function select(all: readonly Part[], words: readonly string[]): readonly Part[] {
-  if (words.length === 0) return all;
   const wordsOf = ({ command }: Part) => command.split(' ');
   const named = all.filter((part) => wordsOf(part).every((word) => words.includes(word)));
   const isWholeGroup = (first = '') =>

@@ -14,7 +14,7 @@ import { buildDeb } from '../../lib/package/deb.ts';
 import { withStage } from '../../lib/package/stage.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { limitRow, timeOf } from '../common/limits.ts';
-import type { Row } from '../common/report.ts';
+import { median, type Row } from '../common/report.ts';
 
 /** The samples of one program. */
 export type StartTimes = {
@@ -78,12 +78,8 @@ export async function measureStarts(
   const report = () => {};
   const noTimes = (): StartTimes => ({ firstMs: [], restartMs: [], statusMs: [] });
   const times: [StartTimes, StartTimes] = [noTimes(), noTimes()];
-  await labDown(lab, report);
   try {
-    await labUp({ name: lab, nodes: 1, program: one, report });
-    const cluster = await LabCluster.open(lab);
-    await cluster.stopHost(HOST);
-    await cluster.onHost(HOST, [one, 'reset', '--yes']);
+    const cluster = await startEmptyHost(lab, one);
     for (let round = 0; round < rounds; round++) {
       await measureRound(cluster, one, times[0]);
       await measureRound(cluster, other, times[1]);
@@ -94,8 +90,23 @@ export async function measureStarts(
   }
 }
 
+/** Starts a fresh lab of one host that has Docker and no node. The caller takes it down. */
+export async function startEmptyHost(lab: string, program: string): Promise<LabCluster> {
+  const report = () => {};
+  await labDown(lab, report);
+  await labUp({ name: lab, nodes: 1, program, report });
+  const cluster = await LabCluster.open(lab);
+  await cluster.stopHost(HOST);
+  await cluster.onHost(HOST, [program, 'reset', '--yes']);
+  return cluster;
+}
+
 /** Adds to `times`, and leaves the host without a node. */
-function measureRound(cluster: LabCluster, program: string, times: StartTimes): Promise<void> {
+export function measureRound(
+  cluster: LabCluster,
+  program: string,
+  times: StartTimes,
+): Promise<void> {
   return withStage(async (cache) => {
     const variable = `NODE_COMPILE_CACHE=${cache}`;
     const up = ['env', variable, program, 'up', `--advertise-address=${cluster.address(HOST)}`];
@@ -146,9 +157,6 @@ function isReady(status: NodeStatusReport | undefined): boolean {
     status.health.every(({ ok }) => ok) && status.members.some(({ ready }) => ready === 'True')
   );
 }
-
-const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 
 async function installations(): Promise<Row[]> {
   await using cleanup = new AsyncDisposableStack();

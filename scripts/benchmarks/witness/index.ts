@@ -12,7 +12,7 @@ import { resident } from '../api/memory.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { linkBytes } from '../common/hosts.ts';
 import { atMost, limitRow, timeOf } from '../common/limits.ts';
-import type { Row } from '../common/report.ts';
+import { median, type Row } from '../common/report.ts';
 import { longestGap, mend, rolesOf, type Scene, writeProbe } from '../failover/scene.ts';
 
 const NAME = 'benchwitness';
@@ -131,6 +131,3 @@ async function measurePowerCuts(scene: Scene, delayMs: number, worstMs: number):
 async function setDistance(cluster: LabCluster, delayMs: number): Promise<void> {
   for (const host of cluster.hosts) await cluster.delay(host, WITNESS, delayMs);
 }
-
-const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;

@@ -15,6 +15,8 @@ export type Release = {
   readonly level: number;
 };
 
+export type ReleaseName = keyof typeof RELEASES;
+
 type Source = Omit<Release, 'program'> & {
   readonly commit: string;
   /** Whether it runs as its bundle, which starts faster, or from its source tree. */
@@ -41,12 +43,22 @@ const RELEASES = {
   '0.4.0': { commit: 'e2fafadb', version: '0.3.0', level: 4, isBuilt: true, patch: MINOR_NUMBERS },
 } as const satisfies Record<string, Source>;
 
+/** Oldest first. */
+export const RELEASE_NAMES = Object.keys(RELEASES) as readonly ReleaseName[];
+
 /** Resolves with the release of this name. A shallow clone lacks the commits. */
-export async function installRelease(name: keyof typeof RELEASES): Promise<Release> {
+export async function installRelease(
+  name: ReleaseName,
+): Promise<Release & Pick<Source, 'isBuilt'>> {
   const { version, level, isBuilt } = RELEASES[name];
   const prefix = prefixOf(RELEASES[name]);
   if (!existsSync(prefix)) await install(RELEASES[name], prefix);
-  return { version, level, program: join(prefix, isBuilt ? 'dist' : '.', 'scripts/skein') };
+  return {
+    version,
+    level,
+    isBuilt,
+    program: join(prefix, isBuilt ? 'dist' : '.', 'scripts/skein'),
+  };
 }
 
 /** Builds the Debian package of a release with its own scripts into `out`, and returns its path. */

@@ -14,6 +14,22 @@ t.test('bench: words select parts, which keep their order', async (t) => {
   t.strictSame(selected('network failover disks'), ['failover disks', 'network dns']);
 });
 
+t.test('bench: --against runs no part that is not named', async (t) => {
+  t.equal(parse('--against 0.4.0').against, '0.4.0');
+  t.strictSame(selected('--against 0.4.0'), []);
+  t.strictSame(selected('--against=0.4.0 scale'), ['scale']);
+});
+
+t.test('bench: an unknown release is refused with the known ones', async (t) => {
+  for (const name of ['0.4', 'v0.4.0', 'constructor', '']) {
+    t.throws(
+      () => parse(`--against=${name}`),
+      /unknown release .*; give one of 0\.2\.0, .*0\.4\.0/,
+    );
+  }
+  t.throws(() => parse('--against'), /--against/);
+});
+
 t.test('bench: an argument without effect is refused', async (t) => {
   t.throws(() => parse('scales'), /unknown part: scales/);
   t.throws(() => parse('network disks'), /unknown part: disks/);
