@@ -36,6 +36,9 @@ export const PARTS: readonly Part[] = [
   ),
   part('everyday', 'Everyday work', benchEveryday),
   part('scale', 'Scale', scale),
+  part('growth', 'Growth of the cost of a pod', async ({ quick }) =>
+    (await import('./growth/index.ts')).benchGrowth(quick),
+  ),
   part('api', 'API throughput', api),
   part('pods', 'Pods', pods),
   part('start', 'Start', async ({ quick }) => (await import('./node/start.ts')).benchStart(quick)),

@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { HOLLOW_KEY, PHASE_ANNOTATION } from '../../../src/lab/hollow/protocol.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
+import type { Deployment } from '../../../src/resources/generated/kinds.ts';
 import type { ApiClient } from '../common/api-client.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';
 import { type LoadTarget, runLoad } from '../common/http-load.ts';
@@ -14,9 +15,10 @@ export const DEADLINE_MS = 90 * 60_000;
 
 /** Scheduled beforehand, so that loading the code is not counted. */
 export const WARM_UP_PODS = 100;
+/** Of one Deployment. */
+export const REPLICAS_MAX = 250;
 
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
-const REPLICAS_MAX = 250;
 const CONNECTIONS = 16;
 const CALM_MS = 2000;
 const POD_SPEC = {
@@ -53,18 +55,23 @@ export async function schedule(
 
 /** Creates Deployments until they have `pods` in all; earlier ones have `had`. */
 export async function deploy(client: ApiClient, pods: number, had = 0): Promise<void> {
+  for (const one of deploymentsOf(pods, had)) await client.send('POST', DEPLOYMENTS, one);
+}
+
+/** The Deployments that bring the pods from `had` to `pods`. */
+export function* deploymentsOf(pods: number, had = 0): Generator<Deployment> {
   for (let made = had; made < pods; made += REPLICAS_MAX) {
     const labels = { app: `app-${made}` };
-    await client.send('POST', DEPLOYMENTS, {
+    yield {
       apiVersion: 'apps/v1',
       kind: 'Deployment',
-      metadata: { name: labels.app },
+      metadata: { name: labels.app, namespace: 'default' },
       spec: {
         replicas: Math.min(REPLICAS_MAX, pods - made),
         selector: { matchLabels: labels },
         template: { metadata: { labels }, spec: POD_SPEC },
       },
-    });
+    };
   }
 }
 

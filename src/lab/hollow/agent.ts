@@ -62,6 +62,22 @@ export function runAgent(components: AgentComponents, spec: AgentSpec): Promise<
   return reconciler.stopped;
 }
 
+/** The Node as the agent registers it. */
+export function hollowNode(spec: AgentSpec, nowMs: number): Node {
+  const { name, address, zone, version, isTainted } = spec;
+  const node = newNode(
+    {
+      ...{ nodeName: name, hostIPs: [address], version, podsMax: PODS_MAX },
+      nodeLabels: { [HOLLOW_KEY]: 'true', [ZONE_LABEL]: zone },
+      reserved: { kubeReserved: {}, systemReserved: {}, eviction: {} },
+    },
+    { facts: MACHINE, runtimeVersion: `hollow://${VERSION}`, images: [], pressures: [] },
+    nowMs,
+  );
+  const taints = isTainted ? [{ key: HOLLOW_KEY, value: 'true', effect: 'NoSchedule' }] : [];
+  return { ...node, spec: { taints } };
+}
+
 class Agent {
   readonly #components: AgentComponents;
   readonly #spec: AgentSpec;
@@ -75,19 +91,8 @@ class Agent {
 
   async register(): Promise<void> {
     const { client, clock } = this.#components;
-    const { name, address, zone, version, isTainted } = this.#spec;
-    if (client.informer('Node').get({ name }) !== undefined) return;
-    const node = newNode(
-      {
-        ...{ nodeName: name, hostIPs: [address], version, podsMax: PODS_MAX },
-        nodeLabels: { [HOLLOW_KEY]: 'true', [ZONE_LABEL]: zone },
-        reserved: { kubeReserved: {}, systemReserved: {}, eviction: {} },
-      },
-      { facts: MACHINE, runtimeVersion: `hollow://${VERSION}`, images: [], pressures: [] },
-      clock.nowMs(),
-    );
-    const taints = isTainted ? [{ key: HOLLOW_KEY, value: 'true', effect: 'NoSchedule' }] : [];
-    await client.create('Node', { ...node, spec: { taints } }).catch((error: unknown) => {
+    if (client.informer('Node').get({ name: this.#spec.name }) !== undefined) return;
+    await client.create('Node', hollowNode(this.#spec, clock.nowMs())).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
     });
   }
