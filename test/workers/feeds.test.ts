@@ -22,24 +22,28 @@ async function addPod({ workers, pods }: { readonly workers: number; readonly po
   store.mirror(Array.from({ length: pods }, (_, at) => podOn('w0', `old${at}`)));
   const feeds = new Feeds({ store, clock, log, tokenKeyId: () => 'key' });
   const sent: string[] = [];
-  for (let at = 0; at < workers; at++) {
+  const [first] = Array.from({ length: workers }, (_, at) =>
     feeds.open({
       ...{ node: `w${at}`, held: new Map(), onFailure: t.error },
       async send(frame) {
         if (frame.kind === 'changes') sent.push(...frame.changes.map(([key]) => `w${at} ${key}`));
       },
-    });
-  }
+    }),
+  );
   await world.pass(10);
   sent.length = 0;
-  const counter = countOperations();
+  let operations = 0;
   for (const phase of ['Pending', 'Running']) {
+    // Within one turn, or the work of the test runner would count too.
+    const counter = countOperations();
     store.mirror([podOn('w0', 'new', phase)]);
+    first?.flush();
+    counter.stop();
+    operations += counter.read();
     await world.pass(10);
   }
-  counter.stop();
   feeds.close();
-  return { sent, operations: counter.read() };
+  return { sent, operations };
 }
 
 t.test('feeds: a pod costs the same, however many workers and neighbours it has', async (t) => {
