@@ -361,10 +361,11 @@ class Channel {
     }
     this.#queuedBytes -= bytes;
     for (const [type, message] of this.#lingering) {
-      // A commit index that overtook the entries before it would be rejected.
-      if (type !== 'append') batch.unshift(message);
-      else if (this.#queue.length === 0) batch.push(message);
-      else continue;
+      // A commit index follows the entries, or it would be rejected. It precedes a TimeoutNow,
+      // whose receiver may learn from it that it votes.
+      if (type === 'append' && this.#queue.length > 0) continue;
+      const at = type === 'append' ? batch.findLastIndex((one) => one.type === type) + 1 : 0;
+      batch.splice(at, 0, message);
       this.#lingering.delete(type);
     }
     return batch;

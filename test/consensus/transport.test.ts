@@ -162,3 +162,16 @@ t.test('transport: a commit index follows entries that fill several frames', asy
   await settle();
   t.strictSame(commits(heard), [1, 2, 3, 4]);
 });
+
+t.test('transport: the target of a transfer learns the commit index first', async (t) => {
+  const { sender, heard } = start();
+  sender.send(append(1, 1));
+  sender.send(append(2));
+  sender.send({ type: 'timeout-now', ...envelope });
+  await settle();
+  t.strictSame(
+    heard.map(({ type }) => type),
+    ['append', 'append', 'timeout-now'],
+  );
+  t.strictSame(commits(heard).slice(0, 2), [1, 2]);
+});
