@@ -5,6 +5,7 @@
  * another one, which then takes its place.
  */
 
+import { isWitness } from '../../raft/quorum.ts';
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 
@@ -13,7 +14,7 @@ const SERVING_MS = 1000;
 
 export class AwaitedPeers {
   readonly #clock: Clock;
-  /** The voters that had the entries when they were committed; undefined before a term's first. */
+  /** The voters that had the entries when they were committed; undefined if all are awaited. */
   #quorum: readonly NodeId[] | undefined;
   readonly #servingUntilMs = new Map<NodeId, number>();
 
@@ -22,13 +23,15 @@ export class AwaitedPeers {
   }
 
   /** Must be called after each turn of the engine. */
-  observe(was: RaftStatus, { role, term, commit, progress }: RaftStatus): void {
+  observe(was: RaftStatus, { role, term, commit, progress, confState }: RaftStatus): void {
     if (role !== 'leader' || term !== was.term) {
       this.#quorum = undefined;
       this.#servingUntilMs.clear();
     } else if (commit > was.commit) {
       const holders = progress.filter(({ learner, match }) => !learner && match >= commit);
-      this.#quorum = holders.map(({ node }) => node);
+      const quorum = holders.map(({ node }) => node);
+      // A replica that survives the leader with a shorter log than a witness cannot be elected.
+      this.#quorum = quorum.some((node) => isWitness(confState, node)) ? undefined : quorum;
     }
   }
 

@@ -3,6 +3,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { timingOf } from '../../src/consensus/consensus-options.ts';
+import type { MemberKind } from '../../src/consensus/types.ts';
 import { internalKey } from '../../src/store/keys.ts';
 import { TestCluster } from '../support/consensus-cluster.ts';
 import { put } from '../support/store-values.ts';
@@ -12,9 +13,13 @@ const KEY = internalKey('test', 'key');
 const LINGER_MS = 5;
 
 /** The leader `a` commits with `b`, which answers before `c`. */
-async function startBusyGroup(t: Test) {
+async function startBusyGroup(t: Test, kindOfB: MemberKind = 'replica') {
   const clock = new VirtualClock();
-  const cluster = new TestCluster({ clock, consensus: { tickMs: timingOf({}).tickMs } });
+  const cluster = new TestCluster({
+    clock,
+    consensus: { tickMs: timingOf({}).tickMs },
+    witnessKeys: () => [Buffer.alloc(32, 1)],
+  });
   /** Runs what is due without the passing of time. */
   const settle = async () => {
     for (let turn = 0; turn < 50; turn++) {
@@ -33,8 +38,12 @@ async function startBusyGroup(t: Test) {
   t.teardown(() => within(1000, cluster.stop()));
   const leader = await within(1000, cluster.start('a', { bootstrap: true }));
   for (const name of ['b', 'c']) {
-    await within(1000, cluster.start(name));
-    await within(5000, leader.consensus.addMember(name));
+    const kind = name === 'b' ? kindOfB : 'replica';
+    await within<unknown>(
+      1000,
+      kind === 'witness' ? cluster.startWitness(name) : cluster.start(name),
+    );
+    await within(5000, leader.consensus.addMember(name, kind));
   }
   await pass(5000);
   t.equal(leader.consensus.status().confState.voters.length, 3);
@@ -90,4 +99,12 @@ t.test('awaited peers: a member with clients gets each write at once', async (t)
   t.ok(await write('a', 3));
   t.equal(matchOf('c'), matchOf('b'), 'after a read');
   for (const value of [4, 5]) t.ok(await write('c', value));
+});
+
+t.test('awaited peers: a replica does not fall behind a witness that answers sooner', async (t) => {
+  const { write, matchOf } = await startBusyGroup(t, 'witness');
+  for (const value of [2, 3, 4]) {
+    t.ok(await write('a', value));
+    t.ok(matchOf('c') >= matchOf('b'), `${matchOf('c')} and ${matchOf('b')}`);
+  }
 });
