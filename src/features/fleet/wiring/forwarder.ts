@@ -89,7 +89,8 @@ export class Forwarder {
       await withDeadline((signal) => once(hub, 'connect', { signal }), deadline);
     } catch (error) {
       const text = describeFailure(target, error);
-      if (!site.destroyed) this.#failure = { text, atMs: clock.monotonicMs() };
+      const isWanted = !site.destroyed && !this.#closing.has(site);
+      if (isWanted) this.#failure = { text, atMs: clock.monotonicMs() };
       throw error;
     }
     this.#failure = undefined;

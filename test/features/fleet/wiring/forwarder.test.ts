@@ -85,3 +85,31 @@ for (const [what, [end, lastBytes]] of Object.entries(ENDS)) {
     await until(() => [...scene.hub, ...scene.forwarded].every(({ destroyed }) => destroyed));
   });
 }
+
+t.test(
+  'forwarder: a dial that fails while its site waits to be closed is no problem',
+  async (t) => {
+    const gone = createServer();
+    await once(gone.listen(0, HOST), 'listening');
+    const { port } = gone.address() as AddressInfo;
+    const target = Promise.withResolvers<object>();
+    const forwarder = new Forwarder(
+      {
+        mesh: { serve() {}, onPeer: () => () => {}, request: () => target.promise as never },
+        clock: new VirtualClock(),
+        consensus: { status: () => ({ leader: 'leader' }) },
+        metrics: { own: new Instruments() },
+      },
+      new FleetPort({ host: HOST, port: 0 }),
+      HOST,
+    );
+    const follower = await listen(t, (socket) => forwarder.take(socket));
+    for (let left = SITES; left > 0; left--) connect(follower.port, HOST).resume();
+    await until(() => follower.sockets.length === SITES);
+    gone.close();
+    forwarder.reset();
+    target.resolve({ host: HOST, port });
+    await until(() => follower.sockets.every(({ destroyed }) => destroyed));
+    t.equal(forwarder.problem(), undefined);
+  },
+);
