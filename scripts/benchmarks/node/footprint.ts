@@ -19,7 +19,7 @@ const LAB_PROGRAMS = ['unshare', 'nsenter', 'sleep'];
 
 /** Builds dist/, and measures the only node of a cluster. */
 export async function benchFootprint(quick: boolean): Promise<Row[]> {
-  const lab = await startBenchLab('benchfootprint', 1, { program: await buildProgram() });
+  const lab = await startBenchLab('benchnode', 1, { program: await buildProgram() });
   try {
     await pause(quick ? QUICK_IDLE_MS : IDLE_MS);
     const programs = await programsOf(lab);
