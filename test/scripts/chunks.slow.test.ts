@@ -29,7 +29,7 @@ const PROGRAM = {
 const OUTPUT = 'shared main lazy lib\n';
 
 async function built(t: Test, sources: Readonly<Record<string, string>> = {}) {
-  const root = testdir(t, { ...PROGRAM, ...sources });
+  const root = testdir(t, { 'package.json': '{"type":"commonjs"}', ...PROGRAM, ...sources });
   await buildChunks(root, `${root}/lib`, { entries: new Map([['main.ts', 'main']]) });
   const run = (command: string, cache = `${root}/cache`) =>
     spawnSync(process.execPath, [`${root}/lib/main.js`, command], {
@@ -86,6 +86,17 @@ t.test('chunks: saved code that is damaged, or of another source, is not run', a
   replaceIn(globSync(`${root}/lib/chunk-*.js`), '"shared"', '"edited"');
   t.equal(run('go').stdout, OUTPUT.replace('shared', 'edited'));
 });
+
+t.test(
+  'chunks: the ES modules of 0.4.0 run among the files of a broken installation',
+  async (t) => {
+    const { root, run } = await built(t);
+    // After a power cut dpkg does not know the new files, so a rollback only overwrites some.
+    writeFileSync(`${root}/package.json`, '{"type":"module"}');
+    writeFileSync(`${root}/lib/main.js`, `import { EOL } from 'node:os'; console.log('old');`);
+    t.match(run('go'), { status: 0, stdout: 'old\n' });
+  },
+);
 
 for (const [what, shared, error] of [
   ['an export that changes', 'export let seen = []; setTimeout(() => ([seen] = [[]]));', /seen/],

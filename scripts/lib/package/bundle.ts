@@ -29,8 +29,9 @@ export async function bundle(root: string, out: string): Promise<void> {
   for await (const file of glob([...files], { cwd: root })) {
     if (!file.endsWith('.ts')) await cp(join(root, file), join(out, file), { recursive: true });
   }
-  const { name, version, type } = manifest;
-  await writeFile(join(out, 'package.json'), `${JSON.stringify({ name, version, type })}\n`);
+  // Not in lib/: left behind by a broken upgrade, a file there would keep 0.4.0 from starting.
+  const fields = { name: manifest.name, version: manifest.version, type: 'commonjs' };
+  await writeFile(join(out, 'package.json'), `${JSON.stringify(fields)}\n`);
   const built = await buildConsole(root, 'smallest');
   await writeFiles(join(out, 'console'), built.files);
   const licenses = await licensesOf(root, [...inputs, ...built.inputs]);

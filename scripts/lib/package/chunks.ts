@@ -20,7 +20,10 @@ export type Programs = {
 
 const LOADER = 'chunk-loader';
 
-/** Writes the folder `lib`. Resolves with the files of `root` that went into it. */
+/**
+ * Writes the folder `lib`, for a package of the type `commonjs`. Resolves with the files of `root`
+ * that went into it.
+ */
 export async function buildChunks(
   root: string,
   lib: string,
@@ -50,10 +53,7 @@ export async function buildChunks(
     preserveSymlinks: true,
     metafile: true,
   });
-  const files: Record<string, string | Buffer> = {
-    'package.json': '{"type":"commonjs"}\n',
-    [`${LOADER}.js`]: await buildLoader(),
-  };
+  const files: Record<string, string | Buffer> = { [`${LOADER}.js`]: await buildLoader() };
   for (const { path, text } of outputFiles) {
     const name = basename(path);
     if (name.endsWith('.map')) {
