@@ -37,6 +37,17 @@ export function receiveBody(request: RequestWithBody): Arrival {
   return request[ARRIVAL];
 }
 
+/**
+ * Fails present and later reads of a body that is not complete. The request's own events do not
+ * suffice: a later reader has missed them, and once the response is sent, Node emits none.
+ */
+export function abandonBody(request: RequestWithBody, error: Error): void {
+  const arrival = receiveBody(request);
+  // There may never be a reader.
+  arrival.bytes.catch(() => undefined);
+  arrival.refuse(error);
+}
+
 function receive(request: IncomingMessage, bytesMax: number): Arrival {
   const { promise: bytes, resolve, reject } = Promise.withResolvers<Buffer>();
   const chunks: Buffer[] = [];

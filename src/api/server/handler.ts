@@ -16,6 +16,7 @@ import { asksToImpersonate, impersonate } from '../auth/impersonation.ts';
 import { vouchedOf } from '../auth/vouched.ts';
 import type { ConsoleGate } from '../console/gate.ts';
 import { versionInfo } from '../discovery/version.ts';
+import { abandonBody } from '../http/body.ts';
 import { tooManyRequests, unauthorized, wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { type HealthCheck, healthPath, serveHealth } from '../http/health.ts';
@@ -115,7 +116,7 @@ export class RequestHandler implements Handler {
       return;
     }
     const controller = new AbortController();
-    const slot = this.#occupy(controller, response);
+    const slot = this.#occupy(controller, asked);
     let trail: AuditTrail | undefined;
     try {
       const sender = await this.#authenticate(asked, link);
@@ -229,7 +230,7 @@ export class RequestHandler implements Handler {
   }
 
   /** Counts the request among those in progress and starts its deadline. */
-  #occupy(controller: AbortController, response: ServerResponse) {
+  #occupy(controller: AbortController, { request, response }: IncomingRequest) {
     const { clock } = this.#components;
     const { requestTimeoutMs, longRequestsMax } = this.#options;
     const expire = () => {
@@ -241,7 +242,11 @@ export class RequestHandler implements Handler {
       // Work that ignores the signal must not leave the client without a response.
       sendStatus(response, toApiError(error).status);
     };
-    const onClose = () => controller.abort(new SkeinError('aborted', 'the client went away'));
+    const onClose = () => {
+      const error = new SkeinError('aborted', 'the client went away');
+      controller.abort(error);
+      abandonBody(request, error);
+    };
     const onClosing = () => controller.abort(shutdownError());
     const timer = clock.after(requestTimeoutMs, expire);
     response.once('close', onClose);
