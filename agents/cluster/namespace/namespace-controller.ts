@@ -133,7 +133,9 @@ async function empty(
     failures.push(...(await sweep(context, kind, namespace)));
   }
   if (occupied(context, pods, namespace).length > 0) {
-    return { remaining: await countRemaining(context, [...pods, ...others], namespace), failures };
+    const remaining = await countRemaining(context, [...pods, ...others], namespace);
+    // The last pod may have ended during the count, and aggregated APIs are not emptied yet.
+    if (!isEmpty({ remaining, failures })) return { remaining, failures };
   }
   for (const kind of occupied(context, others, namespace)) {
     failures.push(...(await sweep(context, kind, namespace)));

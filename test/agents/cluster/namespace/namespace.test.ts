@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap';
 import { isEmpty } from '../../../../agents/cluster/namespace/decide-namespace.ts';
+import type { Aggregator } from '../../../../src/client/aggregated-client.ts';
 import { deployment, service } from '../objects.ts';
 import { CA, FakeNodes, node, pod, TestCluster } from '../support.ts';
 
@@ -157,3 +158,31 @@ t.test(
     t.ok(length > 0 && length < 10, `${length} linearizable reads`);
   },
 );
+
+t.test('namespaces: aggregated APIs are emptied if the last pod ends during a count', async (t) => {
+  let isAsked = false;
+  const backends = () => {
+    isAsked = true;
+    return [];
+  };
+  const aggregator = { backends } as unknown as Aggregator;
+  const cluster = await TestCluster.start({ namespaces: ['shop'], agents: { aggregator } });
+  t.teardown(() => cluster.stop());
+  const { client, store } = cluster;
+  const key = { namespace: 'shop', name: 'web' };
+  await client.create('Pod', { ...pod('web'), metadata: { ...key, finalizers: ['a.example/b'] } });
+  await client.delete('ServiceAccount', { namespace: 'shop', name: 'default' });
+  await client.delete('Namespace', { name: 'shop' });
+  await cluster.warmUp();
+  const readBarrier = store.readBarrier.bind(store);
+  store.readBarrier = async (options) => {
+    if (client.informer('Pod').get(key)?.metadata.deletionTimestamp !== undefined) {
+      store.readBarrier = readBarrier;
+      await client.patch('Pod', key, { type: 'merge', body: { metadata: { finalizers: null } } });
+    }
+    return readBarrier(options);
+  };
+  await cluster.lead('namespace');
+  await cluster.until('gone', () => !names(cluster).includes('shop'));
+  t.ok(isAsked);
+});
