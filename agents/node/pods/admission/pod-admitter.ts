@@ -219,12 +219,13 @@ export class PodAdmitter {
    * none: a pod that has run must not fail for it. A static pod does not tell whether it has.
    */
   #offeredTo(pod: Pod, nodeInfo: NodeInfo): NodeInfo {
-    const { runtimeReserveBytes = 0 } = this.#ports.settings;
+    const { runtimeReserveBytes = 0, allocatable: own } = this.#ports.settings;
     const memory = nodeInfo.allocatable.get('memory');
     const isNew = pod.status?.startTime === undefined && !isStatic(pod);
     if (isNew || memory === undefined) return nodeInfo;
-    const allocatable = new Map(nodeInfo.allocatable).set('memory', memory + runtimeReserveBytes);
-    return { ...nodeInfo, allocatable };
+    // After a restart the Node may still show what a larger reserve left.
+    const offered = Math.max(memory, own.memoryBytes + runtimeReserveBytes);
+    return { ...nodeInfo, allocatable: new Map(nodeInfo.allocatable).set('memory', offered) };
   }
 
   #otherPods(pod: Pod): readonly PodInfo[] {

@@ -156,6 +156,27 @@ t.test('admission: older pods are readmitted first after a restart', async (t) =
   t.ok(isReady(await node.pod('here')));
 });
 
+t.test('admission: a smaller reserve fails no pod while the Node shows the former', async (t) => {
+  const node = { metadata: { name: NODE }, spec: {}, status: { allocatable: { memory: '600' } } };
+  const admitter = new PodAdmitter({
+    objects: { node: () => node },
+    devices: { holds: () => false },
+    settings: {
+      nodeName: NODE,
+      allocatable: { cpuMilli: 1, memoryBytes: 900, storageBytes: 1 },
+      runtimeReserveBytes: 100,
+    },
+  } as unknown as AdmitterPorts);
+  const admit = (uid: string, memory: string) =>
+    admitter.admit({
+      metadata: { name: uid, uid },
+      spec: { containers: [{ ...sleeper, resources: { requests: { memory } } }] },
+      status: { startTime: '2030-01-01T00:00:00Z' },
+    })(new AbortController().signal);
+  t.equal(await admit('whole', '1000'), undefined);
+  t.equal((await admit('further', '1'))?.reason, 'OutOfmemory');
+});
+
 t.test('admission: a new reserve for the runtime fails no pod that has run', async (t) => {
   const runtime = new MemoryRuntime(systemClock);
   runtime.addImage('busybox:1');
