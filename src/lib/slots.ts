@@ -13,12 +13,17 @@ export type SlotsOptions = {
   readonly heldMsMax?: number;
 };
 
+/** Work that runs ahead may never end, as with containers that crash at once. */
+const PASSES_MAX = 4;
+
 export class Slots {
   readonly #clock: Clock;
   readonly #heldMsMax: number;
   readonly #waiting = new Set<() => void>();
   readonly #waitingAhead = new Set<() => void>();
   #free: number;
+  /** How many slots in a row went ahead of a waiter. */
+  #passes = 0;
 
   constructor(clock: Clock, options: SlotsOptions = {}) {
     this.#clock = clock;
@@ -31,7 +36,7 @@ export class Slots {
     return this.#run(this.#waiting, work, signal);
   }
 
-  /** As `run`, but ahead of all that wait in `run`: for work that finishes what is begun. */
+  /** As `run`, for work that finishes what is begun: `run` gets only every fifth contended slot. */
   runAhead<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return this.#run(this.#waitingAhead, work, signal);
   }
@@ -75,7 +80,9 @@ export class Slots {
 
   /** Hands the slot to the first waiter. */
   #release(): void {
-    const queue = this.#waitingAhead.size > 0 ? this.#waitingAhead : this.#waiting;
+    const isAhead = this.#waitingAhead.size > 0 && this.#passes < PASSES_MAX;
+    this.#passes = isAhead && this.#waiting.size > 0 ? this.#passes + 1 : 0;
+    const queue = isAhead || this.#waiting.size === 0 ? this.#waitingAhead : this.#waiting;
     const [next] = queue;
     if (next === undefined) {
       this.#free++;

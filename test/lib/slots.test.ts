@@ -95,3 +95,12 @@ t.test('slots: work that runs ahead passes the waiters, but keeps its own order'
   await Promise.all(all);
   t.same(order, ['first', 'second', 'waiter']);
 });
+
+t.test('slots: endless work that runs ahead does not starve the other waiters', async (t) => {
+  const slots = new Slots(new VirtualClock(), { slotsMax: 1 });
+  const order: string[] = [];
+  const note = (name: string) => async () => order.push(name);
+  const ahead = Array.from({ length: 12 }, () => slots.runAhead(note('.'), signal));
+  await Promise.all([...ahead, slots.run(note('a'), signal), slots.run(note('b'), signal)]);
+  t.equal(order.join(''), '.....a....b...');
+});
