@@ -39,7 +39,16 @@ export type BindOptions = {
 };
 
 /** With the fields that dockerode's types lack. */
-type HostConfig = Docker.HostConfig & { readonly CgroupnsMode: 'private' | 'host' };
+type HostConfig = Docker.HostConfig & {
+  readonly CgroupnsMode: 'private' | 'host';
+  readonly Annotations?: Readonly<Record<string, string>>;
+};
+
+/**
+ * Names the container whose shim also serves this one, as containerd does for the kubelet. A shim
+ * takes about 4 MiB. Docker before 24 ignores annotations.
+ */
+const SHIM_GROUP = 'io.containerd.runc.v2.group';
 
 /**
  * Docker's default. StopTimeout is also how long Docker waits for the exit of a process that a signal
@@ -106,6 +115,7 @@ function hostConfig(request: ContainerRequest, settings: CreateSettings): HostCo
       ? { DeviceRequests: [{ Driver: 'cdi', DeviceIDs: [...request.cdiDevices] }] }
       : {}),
     ...(sysctls ? { Sysctls: { ...sysctls } } : {}),
+    ...(sandboxId && !request.runtime ? { Annotations: { [SHIM_GROUP]: sandboxId } } : {}),
     ...limitsConfig(resources),
     ...(settings.openFiles && { Ulimits: [settings.openFiles] }),
     ...(parentGroup === undefined ? {} : { CgroupParent: parentGroup }),
