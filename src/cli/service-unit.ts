@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
+import { PROTECTED_MIB } from '../host/memory-protection.ts';
 import { hasSystemd } from '../host/node-process.ts';
 import { GROUP_WEIGHT, OOM_SCORE_ADJUST } from '../host/own-priority.ts';
 import {
@@ -65,7 +66,7 @@ CPUWeight=${GROUP_WEIGHT}
 IOWeight=${GROUP_WEIGHT}
 # When memory runs out, pods go first; until then the node's own stays where it is, for a heartbeat cannot wait for a disk.
 OOMScoreAdjust=${OOM_SCORE_ADJUST}
-MemoryLow=512M
+MemoryLow=${PROTECTED_MIB}M
 MemorySwapMax=0
 
 [Install]

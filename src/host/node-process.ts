@@ -6,7 +6,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { runCommand } from '../lib/linux/command.ts';
 import { shareLock } from '../lib/linux/file-lock.ts';
 
-const UNIT = 'skein.service';
+/** The node's systemd unit. */
+export const UNIT = 'skein.service';
 /** The place for the output of `skein service`; a package's unit is elsewhere. */
 const OWN_UNIT_FILE = `/etc/systemd/system/${UNIT}`;
 /** A drop-in for the units of all Docker containers; the path is below a directory of units. */

@@ -15,6 +15,7 @@ import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
 import { findLeftovers } from '../host/leftovers.ts';
+import { fitMemoryProtection } from '../host/memory-protection.ts';
 import { hasSystemd } from '../host/node-process.ts';
 import { raiseOwnPriority } from '../host/own-priority.ts';
 import { checkPrerequisites } from '../host/prerequisites.ts';
@@ -81,6 +82,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   // Node saves compiled code at an orderly exit only; without it the next start loads TypeScript's
   // compiler, some 10 MiB for each thread.
   flushCompileCache();
+  await fitMemoryProtection(log);
   await checkPrerequisites(config);
   for (const { what, remedy } of await findLeftovers(config))
     log.warn({ what, remedy }, 'another program has left something on this host');

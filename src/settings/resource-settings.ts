@@ -2,8 +2,9 @@
  * Settings for the resources of pods on this machine. Names and meanings are those of a kubelet.
  */
 
+import { totalmem } from 'node:os';
 import {
-  HARD_DEFAULTS,
+  hardDefaults,
   readGracePeriod,
   readReclaim,
   readThreshold,
@@ -66,7 +67,8 @@ export const RESOURCE_SETTINGS = {
   },
   evictionHard: {
     describe: `thresholds at which pods are evicted at once, separated by commas; signals are ${SIGNALS.join(', ')}`,
-    ...byDefault(HARD_DEFAULTS),
+    shownDefault: `${hardDefaults()}; for memory at most 10%`,
+    fallback: () => hardDefaults(totalmem()),
     read: items(THRESHOLDS_MAX, readThreshold),
   },
   evictionSoft: {

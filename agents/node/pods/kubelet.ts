@@ -292,14 +292,14 @@ export class Kubelet {
     objects: Objects,
     events: EventRecorder,
     settings: PodSettings,
-    { eviction: { thresholds } }: NodeResources,
+    { eviction: { thresholds }, slotsMax }: NodeResources,
   ): Omit<
     PodServices,
     'collectImages' | 'devices' | 'groups' | 'isHeldDown' | 'refusal' | 'shutdown'
   > {
     const { client, runtime, network, tokens, vault, clock, log, metrics } = this.#deps;
     const { dialer = tcpDialer, mounter = systemMounter } = this.#deps;
-    const { root, startsMax, imagePullFallback, imagePullsMax } = this.#options;
+    const { root, imagePullFallback, imagePullsMax } = this.#options;
     const { peerImages: nodes, imageStore: store } = this.#deps;
     const { registriesPath: path, nodeName } = this.#options;
     const reservedBytes = (capacityBytes: number) => nodefsLevel(thresholds, capacityBytes);
@@ -348,9 +348,9 @@ export class Kubelet {
         },
       ),
       checkpoints: new Checkpoints({ root, vault, log }),
-      slots: new Slots(clock, startsMax ? { slotsMax: startsMax } : {}),
+      slots: new Slots(clock, { slotsMax }),
       metrics,
-      removalSlots: new Slots(clock),
+      removalSlots: new Slots(clock, { slotsMax }),
     };
   }
 }

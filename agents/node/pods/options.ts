@@ -80,8 +80,6 @@ export type PodsAgentOptions = ResourceOptions &
     readonly deadContainerMsMax?: number;
     /** CrashLoopBackOff delays. Default upstream's: 10 s doubling to 300 s. */
     readonly restartBackoff?: RestartBackoffOptions;
-    /** Maximum concurrent container starts. Default 8. */
-    readonly startsMax?: number;
     /** Default skein/pause:1. */
     readonly sandboxImage?: string;
     /** Default none: pods use the node's name servers. */

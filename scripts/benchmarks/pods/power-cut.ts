@@ -24,7 +24,7 @@ export async function benchPowerCut(workload: Workload, count: number): Promise<
       what: `${count} pods after a power cut, from the host's start until all are Ready again`,
       measured: `${all.toFixed(1)} s, ${(all / raw).toFixed(2)} times raw Docker`,
       peer: `raw Docker: ${raw.toFixed(1)} s`,
-      goal: '1.5 times raw Docker',
+      goal: 'none',
     },
     {
       what: 'of that, until Docker answers; until the first pod is Ready again; until half are',

@@ -47,14 +47,14 @@ export type ThresholdTexts = {
   readonly minimumReclaim: readonly string[];
 };
 
-/** The hard thresholds of a kubelet. */
-export const HARD_DEFAULTS: readonly string[] = [
-  'memory.available<100Mi',
+const DISK_DEFAULTS = [
   'nodefs.available<10%',
   'nodefs.inodesFree<5%',
   'imagefs.available<15%',
   'imagefs.inodesFree<5%',
 ];
+/** Below this, 100Mi are more than a tenth. */
+const SMALL_MEMORY_BYTES = 1000 * 1024 * 1024;
 
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,
@@ -62,6 +62,12 @@ const DURATION_UNITS: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
 };
+
+/** The hard thresholds of a kubelet, but that of memory is at most a tenth of it. */
+export function hardDefaults(memoryBytes = Number.POSITIVE_INFINITY): readonly string[] {
+  const level = memoryBytes < SMALL_MEMORY_BYTES ? '10%' : '100Mi';
+  return [`memory.available<${level}`, ...DISK_DEFAULTS];
+}
 
 /** Reads `memory.available<100Mi`. */
 export function readThreshold(text: string): { readonly signal: Signal; readonly level: Level } {

@@ -9,7 +9,7 @@ import type { FieldContext } from '../common/downward-api.ts';
 import type { OomSettings } from '../common/resources.ts';
 import type { EvictionOptions } from '../eviction/eviction.ts';
 import {
-  HARD_DEFAULTS,
+  hardDefaults,
   hardReservation,
   readThresholds,
   type Threshold,
@@ -58,10 +58,14 @@ export type NodeResources = {
   readonly reserved: Reservations;
   readonly groups: ControlGroups;
   readonly eviction: EvictionOptions;
+  /** How many containers may start at once, and how many sandboxes be removed. */
+  readonly slotsMax: number;
   readonly settings: OomSettings & { readonly allocatable: FieldContext['allocatable'] };
 };
 
 const TRANSITION_MS = 300_000;
+const SLOTS_MAX = 8;
+const MEMORY_BYTES_PER_SLOT = 256 * 1024 * 1024;
 
 /** `signal` aborts the lookup of the runtime's cgroup driver. */
 export function nodeResources(
@@ -90,6 +94,7 @@ export function nodeResources(
   return {
     reserved,
     eviction,
+    slotsMax: slotsFor(memoryBytes),
     groups:
       cgroupRoot === undefined
         ? NO_CONTROL_GROUPS
@@ -106,10 +111,18 @@ export function nodeResources(
   };
 }
 
+/**
+ * A start runs runc, which may copy its program into memory. Eight at once take so much of a small
+ * board's page cache that none of them ends.
+ */
+export function slotsFor(memoryBytes: number): number {
+  return Math.max(1, Math.min(SLOTS_MAX, Math.floor(memoryBytes / MEMORY_BYTES_PER_SLOT)));
+}
+
 /** The settings of eviction, with defaults applied. */
 export function evictionOptions(options: ResourceOptions): EvictionOptions {
   const {
-    evictionHard: hard = HARD_DEFAULTS,
+    evictionHard: hard = hardDefaults(),
     evictionSoft: soft = [],
     evictionSoftGracePeriod: softGracePeriod = [],
     evictionMinimumReclaim: minimumReclaim = [],

@@ -1,6 +1,7 @@
 /** The Node's capacity and allocatable. */
 
 import t from 'tap';
+import { hardDefaults } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import {
   allocatableOf,
   capacityOf,
@@ -12,6 +13,7 @@ import {
   nodeStatus,
   nodeStatusPatch,
 } from '../../../../../agents/node/pods/node-object/node-object.ts';
+import { slotsFor } from '../../../../../agents/node/pods/node-object/resources.ts';
 import { runtimeReserveBytes } from '../../../../../agents/node/pods/node-object/runtime-reserve.ts';
 import { writeAmounts } from '../../../../../src/resources/common/amounts.ts';
 
@@ -83,6 +85,13 @@ t.test('node: the reserve for the runtime lowers allocatable, not the limit of p
   const reserved = { ...RESERVED, runtimeBytes: GIB };
   t.equal(writeAmounts(allocatableOf(capacityOf(FACTS), reserved))['memory'], '4Gi');
   t.strictSame(nodeGroupLimits(FACTS, reserved), nodeGroupLimits(FACTS, RESERVED));
+});
+
+t.test('node: a small machine starts fewer containers at once, and evicts later', async (t) => {
+  const sizes = [200, 490, 950, 2048, 65_536].map((mib) => (mib * GIB) / 1024);
+  t.strictSame(sizes.map(slotsFor), [1, 1, 3, 8, 8]);
+  const levels = sizes.map((bytes) => hardDefaults(bytes)[0]?.replace('memory.available<', ''));
+  t.strictSame(levels, ['10%', '10%', '10%', '100Mi', '100Mi']);
 });
 
 t.test('node: extended resources are kept and become allocatable', async (t) => {
