@@ -16,6 +16,8 @@ type ServerOptions = {
   /** Names the lab. */
   readonly name: string;
   readonly kernel: Kernel;
+  /** Default: that of every guest. */
+  readonly memoryMib?: number;
 };
 
 /** Runs the command that follows as the administrator, who is not root. */
@@ -35,12 +37,12 @@ export class Server extends TestCluster {
   }
 
   /** Boots a guest in a new lab, installs the package and starts a node; all is removed with `t`. */
-  static async boot(t: Test, { name, kernel }: ServerOptions): Promise<Server> {
+  static async boot(t: Test, { name, kernel, memoryMib }: ServerOptions): Promise<Server> {
     t.setTimeout(0);
     const { plan } = await startEmptyLab(t, name, 1);
     const guest = await Guest.open(name, 'node1', kernel);
     const server = new Server(plan, guest);
-    await Promise.all([guest.powerOn(), builtPackage()]);
+    await Promise.all([guest.powerOn(memoryMib), builtPackage()]);
     // In a slow boot the wait for the network times out. Only later failures can be Skein's.
     await guest.run('systemctl reset-failed');
     await installSkein(guest);
