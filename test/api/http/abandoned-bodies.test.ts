@@ -43,7 +43,7 @@ async function start(t: Test, delay: (incoming: IncomingMessage) => Promise<unkn
     authenticator.authenticate = authenticate;
     const user = await authenticator.authenticate(incoming);
     arrived.resolve();
-    await delay(incoming as IncomingMessage);
+    await delay(incoming);
     return user;
   };
   const status = async () => (await api.ask(PATH)).code;
