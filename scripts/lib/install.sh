@@ -46,7 +46,7 @@ install_packages() {
       site) need pg_ctlcluster postgresql; need restic restic; need /usr/bin/sqlite3 sqlite3; need sshd openssh-server ;;
       test) need /usr/bin/chromium chromium; need named bind9; need nsupdate bind9-dnsutils; need conntrack conntrack; need debootstrap debootstrap; need eatmydata eatmydata; need fio fio; need git git; need luacheck lua-check; need ndisc6 ndisc6; need openssl openssl; need patchelf patchelf; need pgrep procps; need prometheus prometheus; need prometheus-alertmanager prometheus-alertmanager; need pebble pebble; need stress-ng stress-ng; need strace strace; need xz xz-utils; need rpmbuild rpm; need createrepo_c createrepo-c; need apt-ftparchive apt-utils; need gpg gpg; need gpg-agent gpg-agent; need tcpdump tcpdump; need /usr/bin/redis-check-rdb redis-tools ;;
       machine) need bc bc; need bison bison; need debootstrap debootstrap; need depmod kmod; need eatmydata eatmydata; need flex flex; need gcc gcc; need /usr/include/stdio.h libc6-dev; need make make; need mke2fs e2fsprogs; need qemu-img qemu-utils; need qemu-system-aarch64 qemu-system-arm; need qemu-system-x86_64 qemu-system-x86; need ssh openssh-client; need xz xz-utils ;;
-      bench) need /usr/bin/chromium chromium; need ndisc6 ndisc6; need dnsperf dnsperf; need fio fio; need h2load nghttp2-client; need iperf3 iperf3; need wrk wrk ;;
+      bench) need /usr/bin/chromium chromium; need ndisc6 ndisc6; need dnsperf dnsperf; need fio fio; need h2load nghttp2-client; need iperf3 iperf3; need pg_ctlcluster postgresql; need wrk wrk ;;
     esac
   done
   # The dynamically linked busybox of some installations cannot run alone in an image.

@@ -1,29 +1,27 @@
-/** A replicated volume: its speed beside the bare disk, its cost, and its pauses at a host's death. */
+/** A replicated volume: its speed, its cost, and its pauses at a host's death. */
 
 import { readFile } from 'node:fs/promises';
 import { pause } from '../../../src/lab/wait.ts';
-import { runCommand } from '../../../src/lib/linux/command.ts';
 import { VolumeLab } from '../../../test/e2e/replicated-volumes/volume-lab.ts';
-import {
-  COPIES_DIRECTORY,
-  Workload,
-  XFS_MIB,
-} from '../../../test/e2e/replicated-volumes/workload.ts';
+import { Workload, XFS_MIB } from '../../../test/e2e/replicated-volumes/workload.ts';
 import { Writer } from '../../../test/e2e/replicated-volumes/writer.ts';
+import { installRelease } from '../../../test/e2e/support/releases.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';
 import { limitRow } from '../common/limits.ts';
 import { type Row, rowsTable } from '../common/report.ts';
-import { type DiskFigures, measureDisk } from './fio.ts';
+import { fioRows, pgbenchRows } from './speed.ts';
+
+const FIO = { sizeMib: 512 };
 
 export async function benchVolumes(quick: boolean): Promise<Row[]> {
   const lab = await VolumeLab.start({ name: 'benchvolumes', program: await buildProgram() });
   const rows: Row[] = [];
   try {
-    const workload = await Workload.start(lab, 'fio', { sizeMib: 512 });
+    const workload = await Workload.start(lab, 'fio', FIO);
     await workload.healthy();
     rows.push(await memoryRow(workload, 'idle'));
-    rows.push(...(await speedRows(workload, quick ? 32 : 256)));
+    rows.push(...(await speedRows(workload, quick ? 1 : 3)));
     rows.push(await memoryRow(workload, 'after fio'));
     rows.push(...(await idleRows(workload, quick ? 2 : 20)));
     rows.push(...(await pauseRows(lab)));
@@ -36,49 +34,18 @@ export async function benchVolumes(quick: boolean): Promise<Row[]> {
   }
 }
 
-async function speedRows(workload: Workload, sizeMib: number): Promise<Row[]> {
-  const { cluster } = workload.lab;
-  const { primary: host, other } = await workload.healthy();
-  const { status } = await workload.object();
-  const onDisk = { host, sizeMib, directory: workload.lab.directory };
-  const bare = await measureDisk(cluster, onDisk);
-  const shared = await measureDisk(cluster, { ...onDisk, writers: 2 });
-  const dropCache = (node: string) =>
-    runCommand('dd', [`if=${workload.imageOn(node)}`, 'iflag=nocache', 'count=0']);
-  const volume = await measureDisk(cluster, {
-    ...onDisk,
-    directory: `${COPIES_DIRECTORY}/${workload.volume}/mount/data`,
-    dropCaches: () => Promise.all([host, other].map(dropCache)),
-  });
-  if ((await workload.object()).status?.epoch !== status?.epoch) {
-    throw new Error('a copy was dropped under fio, so the figures are not those of two copies');
+/** The release gets a lab of its own meanwhile. */
+async function speedRows(workload: Workload, rounds: number): Promise<Row[]> {
+  const { program } = await installRelease('0.4.0');
+  const released = await VolumeLab.start({ name: 'benchvol-old', nodes: 2, program });
+  try {
+    return [
+      ...(await fioRows([workload, await Workload.start(released, 'fio', FIO)], rounds)),
+      ...(await pgbenchRows([workload.lab, released], rounds)),
+    ];
+  } finally {
+    await released.end();
   }
-  const ping = await cluster.onHost(host, [
-    'busybox',
-    'ping',
-    '-c20',
-    '-i0.02',
-    cluster.address(other),
-  ]);
-  const roundTripMs = Number(/= [\d.]+\/([\d.]+)/.exec(ping)?.[1]);
-  const row = (what: string, key: keyof DiskFigures): Row => {
-    const isTime = key === 'fsyncMs';
-    const show = (value: number) =>
-      isTime ? `${value.toFixed(2)} ms` : `${value.toFixed(0)} MiB/s`;
-    return {
-      what,
-      measured: `${show(volume[key])} (${(volume[key] / bare[key]).toFixed(2)} x)`,
-      peer: `bare disk ${show(bare[key])}; each of two at once ${show(shared[key])}`,
-      goal: isTime
-        ? `${show(3 * bare[key] + roundTripMs)} (3 x and a round trip)`
-        : `${show(bare[key] / 2)} (0.5 x)`,
-    };
-  };
-  return [
-    row('sequential write', 'writeMibPerSecond'),
-    row('sequential read', 'readMibPerSecond'),
-    row('write of 4 KiB and fsync', 'fsyncMs'),
-  ];
 }
 
 async function memoryRow(workload: Workload, when: string): Promise<Row> {
