@@ -9,6 +9,8 @@ export type VolumeSpace = {
   readonly lacks?: string;
   /** It runs with `--link metered`, so copies avoid it. */
   readonly metered?: true;
+  /** Its copies can serve a primary that sends no flushes. Those of release 0.4.0 cannot. */
+  readonly writesThrough?: true;
 };
 
 /** Its value is a VolumeSpace in JSON. */
@@ -17,12 +19,14 @@ export const VOLUME_SPACE = 'skein.io/volume-space';
 /** Undefined if the node has not said, as one of release 0.3.0. */
 export function volumeSpaceOf({ metadata }: Pick<Node, 'metadata'>): VolumeSpace | undefined {
   try {
-    const { freeBytes, lacks, metered } = JSON.parse(metadata.annotations?.[VOLUME_SPACE] ?? '{}');
+    const text = metadata.annotations?.[VOLUME_SPACE] ?? '{}';
+    const { freeBytes, lacks, metered, writesThrough } = JSON.parse(text);
     if (!Number.isSafeInteger(freeBytes)) return undefined;
     return {
       freeBytes,
       ...(typeof lacks === 'string' && { lacks }),
       ...(metered === true && { metered }),
+      ...(writesThrough === true && { writesThrough }),
     };
   } catch {
     return undefined;

@@ -71,6 +71,7 @@ export class VolumeSpaceReporter implements VolumeDisk {
       freeBytes: this.#reportedBytes,
       ...(lacks && { lacks }),
       ...(this.#sources.isMetered && { metered: true }),
+      writesThrough: true,
     };
   }
 }

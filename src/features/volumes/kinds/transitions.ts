@@ -13,6 +13,7 @@ import {
   copyOn,
   DIVERGED,
   type Found,
+  type Generations,
   isInDoubt,
   type PlacedGeneration,
   type Receiver,
@@ -78,6 +79,9 @@ type CopyState = Pick<Copy, 'state' | 'since' | 'reason'>;
 
 const NOT_FAILED = { failedAt: undefined, failure: undefined };
 
+/** `status.generations` of a volume that has just begun to track them. */
+export const NO_GENERATIONS_YET: Generations = { fromEpoch: 0, branches: [] };
+
 /** The status of a new volume. */
 export function initialStatus(cluster: string): VolumeStatus {
   return { cluster, epoch: 0, copies: [], deviceBytes: 0, fileSystemBytes: 0 };
@@ -142,7 +146,7 @@ function byController(
   }
   if (change.kind === 'track-generations') {
     if (status.generations) return undefined;
-    return { ...status, generations: { fromEpoch: 0, branches: [] } };
+    return { ...status, generations: NO_GENERATIONS_YET };
   }
   const { kind, node } = change;
   const copy = copyOn(status, node);

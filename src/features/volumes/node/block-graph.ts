@@ -9,6 +9,10 @@ export type Connection = {
   readonly exportName: string;
 };
 
+/** A receiver's exports of its image. The last two answer a write only when it is durable. */
+export const EXPORT_USES = ['live', 'catch-up', 'write-through'] as const;
+export type ExportUse = (typeof EXPORT_USES)[number];
+
 /** The node under the FUSE export, whose child is replaced. */
 const TOP = 'top';
 export const DIGESTS_EXPORT = 'digests';
@@ -22,8 +26,7 @@ const RECONNECT_SECONDS = 2 ** 32 - 1;
 const ENOSYS = 38;
 
 /** An export's size is fixed, so a copy that has grown has new ones. */
-export const exportName = (use: 'live' | 'catch-up', sizeBytes: number): string =>
-  `${use}-${sizeBytes}`;
+export const exportName = (use: ExportUse, sizeBytes: number): string => `${use}-${sizeBytes}`;
 
 /** A file in the copy's directory. Two nodes have it open while a graph is replaced. */
 export function fileNode(file: string, isDirect: boolean): object {
@@ -55,13 +58,14 @@ export function fuseExport(mountpoint: string, qemuVersion: number): DaemonOptio
   ];
 }
 
-/** The first child of `top`, without data. It answers every form of fallocate(2) with ENOSYS. */
-export function emptyNode(name: string, size: number): object {
-  const errors = ['discard', 'write-zeroes'].map((iotype) => ({
-    event: 'none',
-    iotype,
-    errno: ENOSYS,
-  }));
+/**
+ * The first child of `top`, without data. It answers every form of fallocate(2) with ENOSYS, and
+ * with `refusesFlush` also the first flush. QEMU's own flush, when it replaces the node, succeeds.
+ */
+export function emptyNode(name: string, size: number, refusesFlush = false): object {
+  const refuse = (iotype: string, once = false) => ({ event: 'none', iotype, errno: ENOSYS, once });
+  const errors = [refuse('discard'), refuse('write-zeroes')];
+  if (refusesFlush) errors.push(refuse('flush', true));
   const image = { driver: 'null-co', size, 'read-zeroes': true };
   return { driver: 'blkdebug', 'node-name': name, discard: 'unmap', image, 'inject-error': errors };
 }

@@ -47,6 +47,10 @@ if fallocate --punch-hole -l 4096 "$1" 2> /dev/null; then
   exit 1
 fi`;
 
+/** After one ENOSYS the kernel sends no fsync again, and lets each succeed. QEMU flushes only after a write. */
+const END_FLUSHES_SCRIPT =
+  'dd if=/dev/zero of="$1" bs=4096 count=1 oflag=direct conv=notrunc,fsync';
+
 export class Device {
   /** Its path is unique to the session, and so identifies the loop device. */
   readonly file: string;
@@ -93,6 +97,14 @@ export class Device {
   /** Only while the daemon serves its `emptyNode`. */
   prepare(): Promise<void> {
     return runScript('set up FUSE', PREPARE_SCRIPT, [this.file]);
+  }
+
+  /**
+   * For good, and only while the daemon serves an `emptyNode` that refuses a flush. It comes before
+   * `prepare`: QEMU 7.2 flushes at the close after its fallocate, which would use up the refusal.
+   */
+  endFlushes(): Promise<void> {
+    return runScript('set up FUSE', END_FLUSHES_SCRIPT, [this.file]);
   }
 
   async mount(spec: VolumeSpec, mayBeSmaller: boolean): Promise<void> {

@@ -28,6 +28,8 @@ export type KeepersOptions = {
   /** The volumes that have files on this node. */
   readonly present: readonly string[];
   readonly disk: VolumeDisk;
+  /** See KeeperDeps. */
+  readonly flushMsMax?: number | undefined;
   readonly notify: (name: string, event: 'mounted' | 'lost') => void;
   readonly noteOrphan: NoteOrphan;
 };
@@ -92,6 +94,7 @@ export async function runKeepers(
         api,
         clock: agent.clock,
         disk: options.disk,
+        flushMsMax: options.flushMsMax,
         log,
         registration: new Registration({ client: agent.client, api, log }, name),
         noteOrphan: (isOrphan) => options.noteOrphan(name, isOrphan),

@@ -11,6 +11,7 @@ import type { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import {
   type Connection,
+  type ExportUse,
   exportName,
   nbdExport,
   nbdServer,
@@ -78,7 +79,7 @@ export class Links {
   }
 
   /** Starts a relay for the block node `owner`, whose name is new. */
-  open(peer: Peer, owner: string, use: 'live' | 'catch-up'): Promise<Connection> {
+  open(peer: Peer, owner: string, use: ExportUse): Promise<Connection> {
     const { address, port, sizeBytes } = peer.receiver;
     const name = `${owner}-${peer.link}`;
     const added = { ...peer, name, owner, exportName: exportName(use, sizeBytes) };

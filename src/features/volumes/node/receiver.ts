@@ -5,7 +5,15 @@ import { existsSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RECEIVER_PORTS } from '../../../resources/storage/replicated/limits.ts';
-import { exportName, fileNode, nbdExport, nbdServer, SCRUB_EXPORT } from './block-graph.ts';
+import {
+  EXPORT_USES,
+  exportName,
+  fileNode,
+  nbdExport,
+  nbdServer,
+  SCRUB_EXPORT,
+  sized,
+} from './block-graph.ts';
 import { IMAGE, inodeOf, prepareImage } from './copy-files.ts';
 import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts';
 import { newKeyPair, writeCredentials } from './keys.ts';
@@ -13,6 +21,7 @@ import { Saved, type VolumePaths } from './run-files.ts';
 import type { ReceiverState, Step } from './steps.ts';
 import { makeRunDirectory, StorageDaemon } from './storage-daemon.ts';
 import { trialEnded } from './trial-mount.ts';
+import { settleImage } from './write-through.ts';
 
 export type ReceiverOptions = Extract<Step, { kind: 'start-receiver' }> & {
   readonly address: string;
@@ -55,6 +64,7 @@ export class ReceiverDaemon {
     const image = join(this.#paths.copy, IMAGE);
     await trialEnded(image);
     const before = await stat(image);
+    await settleImage(image);
     await makeRunDirectory(this.#paths, directory);
     await writeCredentials(join(directory, `link-${link}`), keys, primaryKey);
     await this.#daemon.start(nbdServer(link, { type: 'inet', host: address, port: String(port) }));
@@ -117,13 +127,15 @@ export class ReceiverDaemon {
     const daemon = this.#daemon;
     const file = fileNode(IMAGE, await prepareImage(join(this.#paths.copy, IMAGE)));
     const present = await daemon.execute<{ id: string }[]>('query-block-exports');
-    for (const use of ['live', 'catch-up'] as const) {
+    for (const use of EXPORT_USES) {
       const name = exportName(use, sizeBytes);
       if (present.some(({ id }) => id === name)) continue;
       const node = `image-${randomInt(2 ** 40)}`;
-      await daemon.execute('blockdev-add', { ...file, 'node-name': node });
-      // The data of a catch-up was acknowledged long ago, and no flush will follow it.
-      const writethrough = use === 'catch-up';
+      // Directly on a file, QEMU 7.2 flushes before it has counted the write. So it takes the file
+      // for clean, and skips the flush, at the first write and at concurrent ones.
+      await daemon.execute('blockdev-add', sized(node, file, sizeBytes));
+      // The data of a catch-up was acknowledged long ago, and no flush will follow it either.
+      const writethrough = use !== 'live';
       await daemon.execute('block-export-add', nbdExport(name, node, { writethrough }));
     }
   }

@@ -19,7 +19,10 @@ import { reportOrphans } from './orphans.ts';
 import { VOLUME_NAME } from './run-files.ts';
 
 /** `runDirectory` defaults to RUN_DIRECTORY. */
-export type ReplicatedOptions = Pick<KeepersOptions, 'clusterId' | 'root' | 'daemons' | 'disk'> & {
+export type ReplicatedOptions = Pick<
+  KeepersOptions,
+  'clusterId' | 'root' | 'daemons' | 'disk' | 'flushMsMax'
+> & {
   readonly runDirectory?: string;
 };
 

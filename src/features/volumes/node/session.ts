@@ -41,6 +41,7 @@ import { Links } from './links.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import type { Advanced, Graph, Peer, SessionState, Step } from './steps.ts';
 import { FUSE_DESCRIPTOR, makeRunDirectory, qemuVersion, StorageDaemon } from './storage-daemon.ts';
+import { makeSynchronous, settleImage } from './write-through.ts';
 
 type NamedGraph = Graph & { readonly node: string };
 type JobOptions = Pick<Backup, 'bytesPerSecond' | 'onProgress' | 'signal'>;
@@ -53,6 +54,8 @@ type SessionRecord = KeyPair & {
   readonly serial: number;
   readonly failed?: FailedDisk;
   readonly inode?: string;
+  /** Its daemon gets no flush, so every graph must make each write durable. */
+  readonly writesThrough?: boolean;
 };
 
 /** The file in the copy's directory to which a clone is written. */
@@ -77,9 +80,13 @@ export class Session {
   #scrubRun: string | undefined;
 
   /** Starts a daemon that serves no data yet. So a node that could not serve the volume never opens it. */
-  static async create(paths: VolumePaths, sizeBytes: number): Promise<Session> {
+  static async create(
+    paths: VolumePaths,
+    sizeBytes: number,
+    writesThrough: boolean,
+  ): Promise<Session> {
     const session = new Session(paths);
-    await session.#start(sizeBytes).catch(async (error: unknown) => {
+    await session.#start(sizeBytes, writesThrough).catch(async (error: unknown) => {
       await session.stop();
       throw error;
     });
@@ -190,8 +197,12 @@ export class Session {
       await endJob(this.daemon);
       const node = this.#newName('graph');
       const own = { file: fileNode(IMAGE, await prepareImage(this.image)), sizeBytes };
+      const { writesThrough } = this.#saved.value;
+      // Each graph opens the image anew.
+      if (writesThrough) await makeSynchronous(this.image);
+      const use = writesThrough ? 'write-through' : 'live';
       for (const peer of peers) await this.#addCredentials(peer);
-      const opened = await Promise.all(peers.map((peer) => this.links.open(peer, node, 'live')));
+      const opened = await Promise.all(peers.map((peer) => this.links.open(peer, node, use)));
       await this.daemon.execute('blockdev-add', quorumNode(node, own, opened));
       this.links.established(node);
       this.#saved.update({ graph: undefined });
@@ -324,14 +335,15 @@ export class Session {
     this.daemon.handOver();
   }
 
-  async #start(size: number): Promise<void> {
+  async #start(size: number, writesThrough: boolean): Promise<void> {
     await makeRunDirectory(this.#paths, this.#directory);
     const file = fileNode(IMAGE, await prepareImage(this.image));
     const inode = inodeOf(await stat(this.image));
+    await settleImage(this.image);
     const empty = this.#newName('graph');
     await this.daemon.start(
       [
-        ['blockdev', emptyNode(empty, size)],
+        ['blockdev', emptyNode(empty, size, writesThrough)],
         ['blockdev', topNode(empty)],
         // Only to see that the image opens for writing.
         ['blockdev', sized(this.#newName('graph'), file, size)],
@@ -341,9 +353,10 @@ export class Session {
       ],
       this.device.file,
     );
+    if (writesThrough) await this.device.endFlushes();
     await this.device.prepare();
     await this.#errors.enable();
-    this.#saved.update({ phase: 'new', inode });
+    this.#saved.update({ phase: 'new', inode, writesThrough });
   }
 
   /** A link keeps the key of its first receiver, so it can never reach a second one. */

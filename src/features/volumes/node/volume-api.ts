@@ -1,6 +1,7 @@
 /** What the keeper of one volume needs of the cluster. */
 
 import { isHostUp } from '../../../../agents/common/host-state.ts';
+import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
 import { type ApiError, isConflict, isNotFound } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -73,6 +74,12 @@ export class VolumeApi {
   isHostUp(name: string): boolean {
     const node = this.#deps.client.informer('Node').get({ name });
     return node !== undefined && isHostUp(node);
+  }
+
+  /** False while a node of release 0.4 may get a copy. The feature level does not wait for workers. */
+  doAllReceiversWriteThrough(): boolean {
+    const spaces = this.#deps.client.informer('Node').scan().map(volumeSpaceOf);
+    return spaces.every((space) => space === undefined || space.writesThrough);
   }
 
   /** This node's address in the pod network, which passes NAT and outlasts a DHCP lease. */

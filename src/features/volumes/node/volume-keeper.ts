@@ -32,9 +32,12 @@ import { Session } from './session.ts';
 import { Setbacks } from './setbacks.ts';
 import type { Local, Peer, Step } from './steps.ts';
 import { tryMount } from './trial-mount.ts';
+import { FLUSH_MS_MAX, measureFlushMs } from './write-through.ts';
 
 export type KeeperDeps = MonitorDeps & {
   readonly disk: VolumeDisk;
+  /** Sessions write through on a disk that flushes faster. Default FLUSH_MS_MAX. */
+  readonly flushMsMax?: number | undefined;
   readonly registration: Registration;
   readonly noteOrphan: (isOrphan: boolean) => void;
   /** The keeper of another volume on this node. */
@@ -403,13 +406,28 @@ export class VolumeKeeper {
       await checkMountable(fsType);
       await this.#files.reserveMountPoint();
       if (isProvisioned) await tryMount(this.#files.image, { fsType, mayWrite: isDirty });
-      const session = await Session.create(this.#paths, volume.status?.deviceBytes ?? 0);
+      const sizeBytes = volume.status?.deviceBytes ?? 0;
+      const session = await Session.create(
+        this.#paths,
+        sizeBytes,
+        await this.#mayWriteThrough(volume),
+      );
       this.#monitor = new LinkMonitor(this.#deps, session);
     } catch (error) {
       // With the key of its former session the node would pass for a primary that works.
       if (volume.status?.primary?.key) await api.write(volume, { kind: 'abandon', node: api.node });
       throw error;
     }
+  }
+
+  async #mayWriteThrough({ status }: ReplicatedVolume): Promise<boolean> {
+    const { api, log, flushMsMax = FLUSH_MS_MAX } = this.#deps;
+    // Generations prove feature level 5, after which no release that needs flushes can adopt the session.
+    if (!status?.generations || !api.doAllReceiversWriteThrough()) return false;
+    const flushMs = await measureFlushMs(this.#paths.copy);
+    const writesThrough = flushMs < flushMsMax;
+    log.info({ flushMs: flushMs.toFixed(2), writesThrough }, 'timed the disk');
+    return writesThrough;
   }
 
   async #stopSession(): Promise<void> {

@@ -38,6 +38,8 @@ export class TestNode {
   readonly logged: Record<string, unknown>[] = [];
   readonly name: string;
   readonly directory: string;
+  /** For its next start. The default makes sessions write through, however slow this machine is. */
+  flushMsMax: number = Number.MAX_VALUE;
   readonly #cluster: TestCluster;
   #running: ReturnType<typeof createReplicatedAgent> | undefined;
 
@@ -61,6 +63,7 @@ export class TestNode {
       runDirectory: `${directory}/run`,
       daemons: `${directory}/daemons`,
       disk: { freeBytes: async () => Number.POSITIVE_INFINITY, changed: () => {} },
+      flushMsMax: this.flushMsMax,
     });
     this.#running.mounts.follow((_, event) => this.events.push(event));
     await this.#running.agent.start();

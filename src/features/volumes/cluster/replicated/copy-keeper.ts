@@ -18,7 +18,12 @@ import {
 } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { isFailed } from '../../../../resources/storage/replicated/summary.ts';
 import type { ScrubRequest } from '../../kinds/scrub.ts';
-import { type ControllerTransition, initialStatus, transition } from '../../kinds/transitions.ts';
+import {
+  type ControllerTransition,
+  initialStatus,
+  NO_GENERATIONS_YET,
+  transition,
+} from '../../kinds/transitions.ts';
 import { retryDelayMs } from './decide-copies.ts';
 import { decideVolume } from './decide-volume.ts';
 import {
@@ -84,7 +89,9 @@ export class CopyKeeper {
     const context = this.#context;
     const { metadata, status } = volume;
     if (status === undefined) {
-      await this.#writeStatus(volume, initialStatus(context.clusterId));
+      // A session writes through only if it starts with generations, so the first one gets them too.
+      const tracked = context.hasIntegrityLevel?.() && { generations: NO_GENERATIONS_YET };
+      await this.#writeStatus(volume, { ...initialStatus(context.clusterId), ...tracked });
       return { obstacles: [], againMs: Infinity };
     }
     const subject = { ...volume, status };

@@ -33,6 +33,9 @@ const CLUSTER = 'here';
 const CONTROLLERS = ['replicated-volumes', 'persistent-volumes', 'scheduler', 'storage-protection'];
 const STEP_MS = 250;
 
+/** Fields of the class, and whether volumes get generations. Default: they do not. */
+type SiteOptions = Partial<StorageClass> & { readonly hasIntegrityLevel?: () => boolean };
+
 export class Site {
   readonly cluster: TestCluster;
   readonly pods: FakeNodes;
@@ -49,10 +52,11 @@ export class Site {
   static async start(
     t: Test,
     free: Record<string, number> = { a: 30, b: 20, c: 10 },
-    storageClass: Partial<StorageClass> = {},
+    { hasIntegrityLevel, ...storageClass }: SiteOptions = {},
   ): Promise<Site> {
+    const options = { clusterId: CLUSTER, ...(hasIntegrityLevel && { hasIntegrityLevel }) };
     const cluster = await TestCluster.start({
-      features: (deps) => [createReplicatedVolumesController(deps, { clusterId: CLUSTER })],
+      features: (deps) => [createReplicatedVolumesController(deps, options)],
     });
     const site = new Site(cluster);
     t.teardown(() => cluster.stop());

@@ -1,0 +1,62 @@
+/**
+ * Tells whether a disk suits a session that writes through, and makes the primary's image
+ * synchronous for it. README.md says what such a session gains and costs.
+ */
+
+import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { runScript, scriptOutput } from '../../../../agents/node/volumes/file-system.ts';
+
+/** About the time of a request to the volume, so writes without an fsync keep half of their rate. */
+export const FLUSH_MS_MAX = 0.5;
+
+/** The magic numbers of ext4 and XFS. Other file systems may accept the attribute and ignore it. */
+const OBEY_SYNC_ATTRIBUTE = [0xef53, 0x58465342];
+const PROBE_WRITES = 12;
+/** A plain write that takes longer was held up, and would hide a slow flush. */
+const PLAIN_MS_MAX = 1;
+
+/** Prints dd's summaries of single plain writes, and then of synchronous ones. */
+const PROBE_SCRIPT = `
+set -e
+file=$1
+trap 'rm -f "$file"' EXIT
+overwrite() { dd if=/dev/zero of="$file" bs=4096 count=1 oflag=direct conv=notrunc$1 2>&1; }
+rm -f "$file"
+overwrite ,fsync > /dev/null
+for n in $(seq ${PROBE_WRITES}); do overwrite; done
+echo synchronous
+chattr +S "$file"
+for n in $(seq ${PROBE_WRITES}); do overwrite; done`;
+
+/**
+ * What the attribute adds to a write in `directory`, in ms. Infinity if it cannot be relied on
+ * there, or if the disk is too full to tell.
+ */
+export async function measureFlushMs(directory: string): Promise<number> {
+  if (!OBEY_SYNC_ATTRIBUTE.includes((await statfs(directory)).type)) return Infinity;
+  const probe = scriptOutput('time a flush', PROBE_SCRIPT, [join(directory, 'probe')]);
+  return flushMsOf(await probe.catch(() => ''));
+}
+
+/** Reads the probe's output. The fastest writes count, since a busy machine only adds time. */
+export function flushMsOf(output: string): number {
+  const [plainMs = Infinity, synchronousMs = Infinity] = output.split('synchronous').map((part) => {
+    const seconds = [...part.matchAll(/copied, (\S+) s/g)].map(([, value]) => Number(value));
+    return 1000 * Math.min(...seconds);
+  });
+  return synchronousMs - Math.min(plainMs, PLAIN_MS_MAX);
+}
+
+/** From now on the kernel completes a write to `image` only when it is durable. */
+export function makeSynchronous(image: string): Promise<void> {
+  return runScript('make the image synchronous', 'chattr +S "$1"', [image]);
+}
+
+/**
+ * Before a daemon opens `image`: removes the attribute that an earlier session has left, and flushes
+ * what a killed one has not. A synchronous write need not flush those before it.
+ */
+export function settleImage(image: string): Promise<void> {
+  return runScript('flush the image', 'chattr -S "$1" 2> /dev/null; file_call fsync "$1"', [image]);
+}
