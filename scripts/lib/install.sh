@@ -81,8 +81,7 @@ install_modules() {
     fi
   } 9<"$root"
   export NODE_COMPILE_CACHE="$root/node_modules/.cache/compile"
-  # Node keeps the code apart by V8's flags, so this one must be as in scripts/skein.
-  [[ -d $NODE_COMPILE_CACHE ]] || "$root/node_modules/.bin/node" --flush-baseline-code "$root/scripts/lib/warm.ts"
+  [[ -d $NODE_COMPILE_CACHE ]] || "$root/node_modules/.bin/node" "$root/scripts/lib/warm.ts"
 }
 
 # Packages of conda-forge with programs that tests run and Debian lacks. See test/support/stock-program.ts.

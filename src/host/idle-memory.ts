@@ -136,7 +136,7 @@ function releaseAfterBursts(
 }
 
 /**
- * Releases the garbage of the start, and later its code, until the returned function is called.
+ * Releases the garbage of the start, and later its bytecode, until the returned function is called.
  * A busy node is left alone: the collections would cost it its optimized code.
  */
 export function releaseAfterStart(
