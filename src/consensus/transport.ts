@@ -45,8 +45,10 @@ export type TransportOptions = {
   readonly connectDeadlineMs?: number;
   /** Maximum backoff between attempts to connect. Default 1 s. */
   readonly reconnectMaxMs?: number;
-  /** How long a message without urgency waits for others. Default 5 ms. */
+  /** How long a commit index alone waits for other messages. Default 5 ms. */
   readonly lingerMs?: number;
+  /** How long entries that nobody waits for do so, if others came within that time. Default 12 ms. */
+  readonly entriesLingerMs?: number;
 };
 
 /** Events for the driver. */
@@ -87,6 +89,7 @@ export class Transport {
       connectDeadlineMs: 2_000,
       reconnectMaxMs: 1_000,
       lingerMs: 5,
+      entriesLingerMs: 12,
       ...options,
     };
     components.mesh.handle(RAFT_PROTOCOL, (stream) => void this.#receive(stream));
@@ -194,7 +197,8 @@ class Channel {
   /** Lingering messages, the newest of each type. */
   readonly #lingering = new Map<Message['type'], Message>();
   #linger: Timer | undefined;
-  #sentMs = Number.NEGATIVE_INFINITY;
+  /** When the last entries were queued. */
+  #entriesMs = Number.NEGATIVE_INFINITY;
   /** The newest acknowledgement sent on this stream. */
   #acknowledged: AppendResponse | undefined;
   /** The lineage last sent on this stream. */
@@ -225,7 +229,7 @@ class Channel {
     if (this.#mayLinger(message)) {
       this.#lingering.set(message.type, message);
       // A repeated acknowledgement leaves with the answer to the next heartbeat at the latest.
-      if (message.type === 'append') this.#sendLater();
+      if (message.type === 'append') this.#linger ??= this.#sendAfter(this.#options.lingerMs);
       return;
     }
     // A newer message of the same type replaces the lingering one.
@@ -233,9 +237,11 @@ class Channel {
     if (message.type === 'append-response' && !message.reject) this.#acknowledged = message;
     this.#queue.push(message);
     this.#queuedBytes += bytes;
+    const mayWait = message.type === 'append' && this.#noteEntries();
     if (this.#sending) return;
-    if (message.type === 'append' && this.#mayEntriesWait()) this.#sendLater();
-    else void this.#drain();
+    if (!mayWait) void this.#drain();
+    else if (this.#queue.length === 1)
+      this.#linger = this.#sendAfter(this.#options.entriesLingerMs);
   }
 
   /** True if there is no stream, no attempt to open one, and no backoff. */
@@ -287,15 +293,18 @@ class Channel {
     return message.term === term && message.index <= index;
   }
 
-  /** True for a peer that nobody waits for, and that has had a packet a moment ago. */
-  #mayEntriesWait(): boolean {
+  /** Returns true if the entries may linger: nobody waits for them, and more are likely to come. */
+  #noteEntries(): boolean {
     const { clock, isAwaited } = this.#components;
+    const formerMs = this.#entriesMs;
+    this.#entriesMs = clock.monotonicMs();
     if (isAwaited?.(this.#peer) !== false || this.#queuedBytes >= LINGERING_BYTES_MAX) return false;
-    return clock.monotonicMs() - this.#sentMs < this.#options.lingerMs;
+    return this.#entriesMs - formerMs < this.#options.entriesLingerMs;
   }
 
-  #sendLater(): void {
-    this.#linger ??= this.#components.clock.after(this.#options.lingerMs, () => this.hurry());
+  #sendAfter(delayMs: number): Timer {
+    this.#linger?.cancel();
+    return this.#components.clock.after(delayMs, () => this.hurry());
   }
 
   async #drain(connectFirst = false): Promise<void> {
@@ -351,7 +360,6 @@ class Channel {
     const batch: Message[] = [];
     this.#linger?.cancel();
     this.#linger = undefined;
-    this.#sentMs = this.#components.clock.monotonicMs();
     let bytes = 0;
     while (bytes < this.#options.frameBytesMax) {
       const message = this.#queue.shift();

@@ -10,7 +10,7 @@ import { put } from '../support/store-values.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 const KEY = internalKey('test', 'key');
-const LINGER_MS = 5;
+const LINGER_MS = 12;
 
 /** The leader `a` commits with `b`, which answers before `c`. */
 async function startBusyGroup(t: Test, kindOfB: MemberKind = 'replica') {

@@ -7,6 +7,7 @@ import { MemoryNetwork } from '../support/memory-mesh.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 const LINGER_MS = 5;
+const ENTRIES_LINGER_MS = 12;
 
 type Append = Extract<Message, { type: 'append' }>;
 
@@ -132,9 +133,15 @@ t.test('transport: entries that nobody waits for share a packet in a busy group'
   sender.send(append(4));
   await settle();
   t.strictSame(commits(heard), [1]);
-  clock.advance(LINGER_MS);
+  clock.advance(ENTRIES_LINGER_MS);
   await settle();
   t.strictSame(commits(heard), [1, 2, 3, 4], 'the commit index follows its entries');
+  sender.send(append(5, 1));
+  await settle();
+  sender.send(append(6));
+  clock.advance(LINGER_MS);
+  await settle();
+  t.strictSame(commits(heard).slice(4), [5, 6], 'a single write takes no longer than elsewhere');
 });
 
 t.test('transport: lingering entries leave when there is a reason for a packet', async (t) => {
