@@ -46,8 +46,10 @@ import { makeSynchronous, settleImage } from './write-through.ts';
 type NamedGraph = Graph & { readonly node: string };
 type JobOptions = Pick<Backup, 'bytesPerSecond' | 'onProgress' | 'signal'>;
 
+type Phase = 'new' | 'started' | 'flushed' | 'dead';
+
 type SessionRecord = KeyPair & {
-  readonly phase: 'new' | 'started' | 'flushed' | 'dead';
+  readonly phase: Phase;
   /** Undefined while it is being replaced. */
   readonly graph?: NamedGraph | undefined;
   /** The number in the name of the newest block node. */
@@ -56,6 +58,11 @@ type SessionRecord = KeyPair & {
   readonly inode?: string;
   /** Its daemon gets no flush, so every graph must make each write durable. */
   readonly writesThrough?: boolean;
+  /**
+   * The phase of a session that writes through. Its `phase` stays `dead`, so that a worker that
+   * returns to release 0.4.0 ends it: that release's graphs rely on flushes.
+   */
+  readonly throughPhase?: Phase;
 };
 
 /** The file in the copy's directory to which a clone is written. */
@@ -121,8 +128,8 @@ export class Session {
     return this.#saved.value.failed ?? this.#errors.first();
   }
 
-  get phase(): SessionRecord['phase'] {
-    const { phase } = this.#saved.value;
+  get phase(): Phase {
+    const phase = this.#saved.value.throughPhase ?? this.#saved.value.phase;
     if (phase === 'flushed') return phase;
     return this.daemon.isAlive() && !this.daemon.hasExited() ? phase : 'dead';
   }
@@ -192,7 +199,7 @@ export class Session {
     this.#jobs = new AbortController();
     const end = await this.#mutex.take('', signal);
     try {
-      this.#saved.update({ phase: 'started' });
+      this.#setPhase('started');
       this.#scrubRun = undefined;
       await endJob(this.daemon);
       const node = this.#newName('graph');
@@ -316,7 +323,7 @@ export class Session {
       await this.checkFileSystem();
       await this.device.unmount(signal);
       this.#assertSound();
-      this.#saved.update({ phase: 'flushed' });
+      this.#setPhase('flushed');
     } catch (error) {
       if (!signal.aborted) await this.daemon.kill();
       throw error;
@@ -356,7 +363,12 @@ export class Session {
     if (writesThrough) await this.device.endFlushes();
     await this.device.prepare();
     await this.#errors.enable();
-    this.#saved.update({ phase: 'new', inode, writesThrough });
+    this.#saved.update({ inode, writesThrough });
+    this.#setPhase('new');
+  }
+
+  #setPhase(phase: Phase): void {
+    this.#saved.update(this.#saved.value.writesThrough ? { throughPhase: phase } : { phase });
   }
 
   /** A link keeps the key of its first receiver, so it can never reach a second one. */

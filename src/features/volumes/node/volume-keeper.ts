@@ -422,7 +422,7 @@ export class VolumeKeeper {
 
   async #mayWriteThrough({ status }: ReplicatedVolume): Promise<boolean> {
     const { api, log, flushMsMax = FLUSH_MS_MAX } = this.#deps;
-    // Generations prove feature level 5, after which no release that needs flushes can adopt the session.
+    // Generations prove feature level 5, after which only a worker can still return to release 0.4.0.
     if (!status?.generations || !api.doAllReceiversWriteThrough()) return false;
     const flushMs = await measureFlushMs(this.#paths.copy);
     const writesThrough = flushMs < flushMsMax;

@@ -1,0 +1,27 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { Session } from '../../../../src/features/volumes/node/session.ts';
+import { testdir } from '../../../support/testdir.ts';
+
+/** What release 0.4.0 reads as the phase after a `connect` has begun. The session has no daemon. */
+async function phaseForRelease(t: Test, record: object): Promise<string> {
+  const root = testdir(t, {
+    session: { 'session.json': JSON.stringify({ serial: 1, ...record }) },
+  });
+  const session = Session.adopt({ name: 'pvc-1', copy: root, run: root, daemons: root });
+  await t.rejects(
+    async () => session?.connect(4096, [], new AbortController().signal),
+    /session\.qmp/,
+  );
+  return JSON.parse(await readFile(join(root, 'session', 'session.json'), 'utf8')).phase;
+}
+
+t.test('volumes: release 0.4.0 can adopt a session that flushes', async (t) => {
+  t.equal(await phaseForRelease(t, { phase: 'new' }), 'started');
+});
+
+t.test('volumes: release 0.4.0 takes a session that writes through for dead', async (t) => {
+  const record = { phase: 'dead', writesThrough: true, throughPhase: 'new' };
+  t.equal(await phaseForRelease(t, record), 'dead');
+});
