@@ -31,6 +31,7 @@ const FIGURES = {
   restartMs: { what: 'restart, until the node is Ready', unit: 'ms' },
   statusMs: { what: 'one call of `skein status`', unit: 'ms' },
 } as const satisfies Record<string, Figure>;
+const ENTRIES = Object.entries(FIGURES) as [keyof Reading, Figure][];
 
 /** A row for every figure, and a failure for each that has not passed. */
 export function compareRounds(
@@ -38,7 +39,7 @@ export function compareRounds(
   release: string,
 ): Required<Omit<Report, 'flags'>> {
   const failures: string[] = [];
-  const rows = (Object.entries(FIGURES) as [keyof Reading, Figure][]).map(([name, figure]) => {
+  const rows = ENTRIES.map(([name, figure]) => {
     const pairs = pairsOf(rounds, name);
     const verdict = verdictOf(pairs, figure);
     const cost = 'cost' in verdict ? costText(verdict.cost) : '';
@@ -58,6 +59,13 @@ export function compareRounds(
   });
   const head = ['what', 'this checkout', release, 'pairs', 'cost', 'verdict'];
   return { text: tableOf(head, rows), failures };
+}
+
+/** True if more rounds could decide a figure that these have measured. */
+export function isTooNoisy(rounds: readonly Round[]): boolean {
+  return ENTRIES.some(
+    ([name, figure]) => verdictOf(pairsOf(rounds, name), figure).kind === 'too noisy to tell',
+  );
 }
 
 function pairsOf(rounds: readonly Round[], name: keyof Reading): Pair[] {

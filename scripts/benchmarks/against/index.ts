@@ -11,7 +11,7 @@ import { describeMachine } from '../common/hardware.ts';
 import { startBenchLab } from '../common/lab.ts';
 import type { Report } from '../common/part.ts';
 import { startEmptyHost } from '../node/start.ts';
-import { compareRounds, type Round } from './figures.ts';
+import { compareRounds, isTooNoisy, type Round } from './figures.ts';
 import { type Side, type Sides, STAGES, type Stage } from './stages.ts';
 
 const SOURCE_PROGRAM = join(import.meta.dirname, '../../skein');
@@ -21,7 +21,7 @@ const LABS = { checkout: 'against-new', release: 'against-old', emptyHost: 'agai
  * rather than a longer run. A node has released the memory of its start after `restMs`.
  */
 const PACES = {
-  full: { runMs: 570_000, restMs: 75_000, warmsUp: true },
+  full: { runMs: 550_000, restMs: 75_000, warmsUp: true },
   quick: { runMs: 0, restMs: 0, warmsUp: false },
 } as const;
 const ROUNDS_MIN = 2;
@@ -38,10 +38,10 @@ export async function benchAgainst(name: ReleaseName, quick: boolean): Promise<R
   });
   const rested = pause(pace.restMs);
   const rounds: Round[] = [];
-  for (const [at, stage] of STAGES.entries()) {
+  const msOfWeight = (endMs - performance.now()) / STAGES.reduce((sum, one) => sum + one.weight, 0);
+  for (const stage of STAGES) {
     if (stage.needsRest) await rested;
-    const weights = STAGES.slice(at).reduce((sum, { weight }) => sum + weight, 0);
-    const forMs = ((endMs - performance.now()) * stage.weight) / weights;
+    const forMs = stage.weight * msOfWeight;
     rounds.push(...(await runStage(pace.warmsUp ? stage : { ...stage, warmUps: 0 }, sides, forMs)));
   }
   const { text, failures } = compareRounds(rounds, name);
@@ -66,15 +66,23 @@ async function startSides(
   return { checkout: await startSide('checkout'), release: await startSide('release') };
 }
 
-/** A stage that fails has no rounds: its figures are not measured, and the others still are. */
+/**
+ * A stage that is too noisy to tell gets its time again, but only once: each further look at the
+ * verdict would be another chance for a loss to pass. A stage that fails has no rounds: its figures
+ * are not measured, and the others still are.
+ */
 async function runStage(stage: Stage, sides: Sides, forMs: number): Promise<Round[]> {
   const startMs = performance.now();
   const elapsedMs = () => performance.now() - startMs;
   const rounds: Round[] = [];
-  try {
-    while (rounds.length < stage.warmUps + ROUNDS_MIN || elapsedMs() < forMs) {
+  const measureUntil = async (untilMs: number) => {
+    while (rounds.length < stage.warmUps + ROUNDS_MIN || elapsedMs() < untilMs) {
       rounds.push(await stage.measure(sides, rounds.length));
     }
+  };
+  try {
+    await measureUntil(forMs);
+    if (isTooNoisy(rounds.slice(stage.warmUps))) await measureUntil(2 * forMs);
   } catch (error) {
     console.error(`${stage.name}: ${messageOf(error)}`);
     return [];

@@ -57,8 +57,9 @@ The first word of a part selects all parts that begin with it.
 ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).join('\n')}
 
   --against RELEASE
-           the headline figures beside those of a release (${RELEASE_NAMES.join(', ')}), in ten minutes; exits with 1 if
-           one is worse, is not measured or is too noisy to tell. No other part runs unless it is named
+           the headline figures beside those of a release (${RELEASE_NAMES.join(', ')}), in ten minutes, or
+           longer if they are noisy; exits with 1 if one is worse, is not measured or stays too noisy to tell.
+           No other part runs unless it is named
   --save   writes the tables, without goals and profiles, to docs/reference/benchmarks.md
   --quick  a short run that shows that a part works; api, memory, stalls and kubernetes have none
   --sizes=NODESxPODS,...

@@ -19,16 +19,22 @@ const RESULTS = /^Command: /m;
 const TABLE = /^\|.*(?:\n\|.*)*/m;
 /** The heads of the columns that only the terminal shows. */
 const UNSAVED = /^(goal|profile)/;
+const CONSENSUS = 'Consensus and store beside etcd';
 
-/** The rows of the summary: its words, a section, and the beginning of a row there. */
-const HEADLINES = [
-  ['Memory of an idle node', 'Idle node', 'resident memory'],
+/** A row of the summary. `row` is the beginning of one in `section`; `column` is 1 by default. */
+type Headline = readonly [words: string, section: string, row: string, column?: number];
+
+const HEADLINES: readonly Headline[] = [
+  ['An idle node with Docker and Unbound (PSS)', 'Memory of a whole node', 'PSS of an idle node'],
+  ["Skein's process on an idle voter (resident)", 'Idle node', 'resident memory'],
+  ['Rate of puts beside etcd, 1 client', CONSENSUS, 'put, 1 client', 3],
+  ['Rate of puts beside etcd, 128 clients', CONSENSUS, 'put, 128 clients', 3],
   ["Writes pause when the leader's process dies", 'Fail-over: hosts', 'pause of writes: SIGKILL'],
   ['Writes pause when the leader loses power', 'Fail-over: hosts', 'pause of writes: power cut'],
   ['Creates on one node', 'API throughput', 'create, one node'],
   ['From creating a pod until it is Ready', 'Pods', 'a pod, API call to Ready'],
   ['An address leaves a dead node', 'Network: address-move', 'an IPv4 pool address'],
-] as const;
+];
 
 /** Replaces the results of one section. */
 export async function saveResults(heading: string, results: Results): Promise<void> {
@@ -42,14 +48,16 @@ export function withResults(page: string, heading: string, { part, text }: Resul
   return withSection(page, heading, `${method}${command}\n${text.replace(TABLE, savedColumns)}`);
 }
 
-/** `page` with the headline figures of its sections. Throws if one has no row. Pure. */
+/** `page` with the headline figures. Throws if a section has figures, but not its headline. Pure. */
 export function withSummary(page: string): string {
-  const rows = HEADLINES.map(([words, heading, what]) => {
-    const [table = ''] = TABLE.exec(sectionOf(page, heading)) ?? [];
-    const [, measured] = rowsOf(table).find(([first]) => first?.startsWith(what)) ?? [];
+  const rows = HEADLINES.flatMap(([words, heading, what, column = 1]) => {
+    const section = sectionOf(page, heading);
+    const [table = ''] = TABLE.exec(section) ?? [];
+    if (section !== '' && table === '') return [];
+    const measured = rowsOf(table).find(([first]) => first?.startsWith(what))?.[column];
     if (measured === undefined) throw new Error(`the section "${heading}" has no row "${what}"`);
     const anchor = heading.toLowerCase().replace(':', '').replaceAll(' ', '-');
-    return [`[${words}](#${anchor})`, measured.split(/, | \(/)[0] ?? ''];
+    return [[`[${words}](#${anchor})`, measured.split(/, | \(/)[0] ?? '']];
   });
   return withSection(page, 'Summary', tableOf(['what', 'measured'], rows));
 }

@@ -1,9 +1,9 @@
 /** The two products as the benchmark runs them, behind one face: a group of members on hosts, killed and started at will. */
 
-import { readFile } from 'node:fs/promises';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { loadIdentity } from '../../../src/mesh/identity.ts';
 import type { BenchHosts, Running } from '../common/hosts.ts';
+import { launcherRuntime } from '../common/launcher.ts';
 import { type Endpoint, KvClient, type KvStatus } from './kv-client.ts';
 import type { MemberConfig } from './member.ts';
 
@@ -60,7 +60,7 @@ export class Group {
   async startMember(host: HostPlan): Promise<void> {
     const command =
       this.product === 'etcd' ? this.#etcdCommand(host) : await this.#skeinCommand(host);
-    const env = this.product === 'etcd' ? {} : await launcherEnvironment();
+    const env = this.product === 'etcd' ? {} : (await launcherRuntime()).env;
     this.#running.set(host, await this.#lab.start(host, this.product, command, env));
   }
 
@@ -134,7 +134,8 @@ export class Group {
       keepLog: this.#options.keepLog ?? false,
       reads: this.#options.reads ?? 'quorum',
     };
-    return [process.execPath, ...(await launcherFlags()), MEMBER, JSON.stringify(config)];
+    const { flags } = await launcherRuntime();
+    return [process.execPath, ...flags, MEMBER, JSON.stringify(config)];
   }
 }
 
@@ -149,20 +150,4 @@ async function statusOf(host: HostPlan): Promise<KvStatus | undefined> {
   const status = await client?.status().catch(() => undefined);
   client?.close();
   return status;
-}
-
-/** The runtime's flags and environment are the product's: read from its launcher. */
-async function launcherFlags(): Promise<string[]> {
-  const flags = /"\$node" (--.*) "\$main"/.exec(await launcher())?.[1];
-  if (flags === undefined) throw new Error('the flags of Node were not found in scripts/skein');
-  return flags.split(' ');
-}
-
-async function launcherEnvironment(): Promise<NodeJS.ProcessEnv> {
-  const settings = (await launcher()).matchAll(/^export (\w+)="\$\{\w+:-(\d+)\}"$/gm);
-  return Object.fromEntries([...settings].map(([, name = '', value = '']) => [name, value]));
-}
-
-function launcher(): Promise<string> {
-  return readFile(new URL('../../skein', import.meta.url), 'utf8');
 }

@@ -2,6 +2,7 @@
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { thresholdOf } from '../../../src/consensus/snapshot/threshold.ts';
+import { launcherRuntime, type Runtime } from '../common/launcher.ts';
 import type { Row } from '../common/report.ts';
 import type { Size } from '../scale/figures.ts';
 import type { Cost, Order } from './cluster.ts';
@@ -10,8 +11,6 @@ type Cluster = { readonly size: Size; readonly process: ChildProcess; readonly r
 type Figures = Record<'podMs' | 'snapshotShareMs' | 'snapshotShareKib', number>;
 
 const PROGRAM = new URL('./cluster.ts', import.meta.url);
-/** The nursery that scripts/skein gives a node. */
-const NODE_FLAGS = ['--max-semi-space-size=8'];
 const SMALL = { nodes: 10, pods: 1000 };
 const PLANS = {
   full: { large: { nodes: 1000, pods: 100_000 }, warmUps: 1, rounds: 6 },
@@ -23,7 +22,8 @@ const PODS_OF_ROUND = 1000;
 /** The two clusters take turns, so that a disturbance of the machine hits both. */
 export async function benchGrowth(quick: boolean): Promise<Row[]> {
   const { large, warmUps, rounds } = PLANS[quick ? 'quick' : 'full'];
-  const clusters = [start(SMALL), start(large)] as const;
+  const runtime = await launcherRuntime();
+  const clusters = [start(SMALL, runtime), start(large, runtime)] as const;
   try {
     for (const one of clusters) {
       await ask(one, { kind: 'fill', ...one.size, pods: one.size.pods - PODS_OF_ROUND / 2 });
@@ -40,8 +40,9 @@ export async function benchGrowth(quick: boolean): Promise<Row[]> {
   }
 }
 
-function start(size: Size): Cluster {
-  return { size, process: fork(PROGRAM, { execArgv: NODE_FLAGS }), runs: [] };
+function start(size: Size, { flags, env }: Runtime): Cluster {
+  const options = { execArgv: [...flags], env: { ...process.env, ...env } };
+  return { size, process: fork(PROGRAM, options), runs: [] };
 }
 
 /** Rejects if the process has ended, or does so first. */

@@ -26,14 +26,8 @@ export type StartTimes = {
   readonly statusMs: number[];
 };
 
-export type StartRun = {
-  /** Default 3, which take about a minute. */
-  readonly rounds?: number;
-  /** The name of the lab. Default benchstart. */
-  readonly lab?: string;
-};
-
 const ROOT = join(import.meta.dirname, '../../..');
+const LAB = 'benchstart';
 const HOST = 'node1';
 const STATUS_CALLS = 5;
 /** Both programs save compiled code some seconds after their start. */
@@ -47,9 +41,7 @@ const FLAGS = '--eviction-hard="memory.available<100Mi" --image-gc-high-threshol
 /** Needs the Debian roots of scripts/lib/debian-roots.sh. */
 export async function benchStart(quick: boolean): Promise<Row[]> {
   const release = await installRelease('0.4.0');
-  const [own, former] = await measureStarts(await buildProgram(), release.program, {
-    rounds: quick ? 1 : 3,
-  });
+  const [own, former] = await measureStarts(await buildProgram(), release.program, quick ? 1 : 3);
   const beside = (what: string, figure: keyof StartTimes): Row => {
     const [ownMs, formerMs] = [median(own[figure]), median(former[figure])];
     return {
@@ -70,23 +62,22 @@ export async function benchStart(quick: boolean): Promise<Row[]> {
 }
 
 /** Measures two programs, each the path of a `skein`, in turns on one host. */
-export async function measureStarts(
+async function measureStarts(
   one: string,
   other: string,
-  { rounds = 3, lab = 'benchstart' }: StartRun = {},
+  rounds: number,
 ): Promise<[StartTimes, StartTimes]> {
-  const report = () => {};
   const noTimes = (): StartTimes => ({ firstMs: [], restartMs: [], statusMs: [] });
   const times: [StartTimes, StartTimes] = [noTimes(), noTimes()];
   try {
-    const cluster = await startEmptyHost(lab, one);
+    const cluster = await startEmptyHost(LAB, one);
     for (let round = 0; round < rounds; round++) {
       await measureRound(cluster, one, times[0]);
       await measureRound(cluster, other, times[1]);
     }
     return times;
   } finally {
-    await labDown(lab, report);
+    await labDown(LAB, () => {});
   }
 }
 

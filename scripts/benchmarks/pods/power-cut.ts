@@ -1,8 +1,9 @@
 /** How soon the pods of a host are back after a power cut, beside plain Docker after the same cut. */
 
+import { waitUntil } from '../../../src/lab/wait.ts';
 import { isReady, type WatchedPod } from '../common/pod-watch.ts';
 import type { Row } from '../common/report.ts';
-import { DEADLINE_MS, HOST, type Workload } from './workload.ts';
+import { DEADLINE_MS, HOST, PODS, type Workload } from './workload.ts';
 
 /** Seconds since the power came back. */
 type Return = {
@@ -13,6 +14,8 @@ type Return = {
 };
 
 type ContainerStatuses = { readonly containerStatuses?: readonly { restartCount: number }[] };
+
+const WAIT = { deadlineMs: DEADLINE_MS };
 
 /** The host must run `count` replicas that have never restarted; it is left without pods. */
 export async function benchPowerCut(workload: Workload, count: number): Promise<readonly Row[]> {
@@ -39,6 +42,8 @@ async function podsReturn(workload: Workload, count: number): Promise<Return> {
   const since = await cutPower(workload);
   const docker = since();
   await workload.lab.startHost(HOST);
+  // The control socket may answer before the API, and a watch ends if its list fails.
+  await waitUntil('the API', () => workload.client.json(HOST, `${PODS}?limit=1`), WAIT);
   const whenBack = async (wanted: number) => {
     const areBack = (pods: readonly WatchedPod[]) => pods.filter(isBack).length >= wanted;
     if (await workload.watch.untilAll(areBack, DEADLINE_MS)) return since();
@@ -64,7 +69,8 @@ async function containersReturn(workload: Workload, count: number): Promise<numb
 async function cutPower({ lab }: Workload): Promise<() => number> {
   await lab.kill(HOST, true);
   const started = performance.now();
-  await lab.bootHost(HOST);
+  // With hundreds of dead containers Docker may need longer than one call waits for it.
+  await waitUntil('Docker', () => lab.bootHost(HOST).then(() => true), WAIT);
   return () => (performance.now() - started) / 1000;
 }
 

@@ -2,6 +2,7 @@
 
 import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import type { LabCluster } from '../../../src/lab/cluster.ts';
+import { waitUntil } from '../../../src/lab/wait.ts';
 import { isReady, PodWatch } from '../common/pod-watch.ts';
 import type { RawVerb } from './raw-containers.ts';
 
@@ -77,9 +78,8 @@ export class Workload {
     await this.client.json(HOST, path, { method: 'DELETE' });
     const gone = await this.watch.untilAll((pods) => pods.length === 0, DEADLINE_MS);
     if (!gone) throw new Error('pods outlive their deployment');
-    while ((await this.lab.onHost(HOST, ['docker', 'ps', '-aq'])) !== '') {
-      // Nothing of them is left on the host either.
-    }
+    const isEmpty = async () => (await this.lab.onHost(HOST, ['docker', 'ps', '-aq'])) === '';
+    await waitUntil('the last container to go', isEmpty, { deadlineMs: DEADLINE_MS });
     return (performance.now() - started) / 1000;
   }
 

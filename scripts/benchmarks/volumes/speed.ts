@@ -4,7 +4,7 @@ import { runCommand } from '../../../src/lib/linux/command.ts';
 import { pgbench, startPostgresql } from '../../../test/e2e/replicated-volumes/postgresql.ts';
 import type { VolumeLab } from '../../../test/e2e/replicated-volumes/volume-lab.ts';
 import { COPIES_DIRECTORY, type Workload } from '../../../test/e2e/replicated-volumes/workload.ts';
-import type { Row } from '../common/report.ts';
+import { median, type Row } from '../common/report.ts';
 import { type DiskFigures, measureDisk } from './fio.ts';
 
 /** The same thing of this version, and of release 0.4.0. */
@@ -22,7 +22,7 @@ const PGBENCH_SECONDS = 2;
 
 /** Each volume needs room for `rounds` files. */
 export async function fioRows(workloads: Pair<Workload>, rounds: number): Promise<Row[]> {
-  const { lab, volume } = workloads[0];
+  const { lab } = workloads[0];
   const { primary: host } = await workloads[0].healthy();
   const onDisk = { host, sizeMib: FILE_MIB, directory: lab.directory };
   const [own = [], released = [], bare = []] = await withTwoCopies(workloads, () =>
@@ -31,11 +31,6 @@ export async function fioRows(workloads: Pair<Workload>, rounds: number): Promis
       (round) => measureDisk(lab.cluster, { ...onDisk, name: `round${round}` }),
     ]),
   );
-  const attributes = await lab.cluster.onHost(host, [
-    'lsattr',
-    '-l',
-    `${COPIES_DIRECTORY}/${volume}/image`,
-  ]);
   const rows = Object.entries(FIGURES).map(([key, { what, unit, digits }]): Row => {
     const of = (all: DiskFigures[]) => median(all.map((one) => one[key as keyof DiskFigures]));
     const show = (all: DiskFigures[]) => `${of(all).toFixed(digits)} ${unit}`;
@@ -47,8 +42,7 @@ export async function fioRows(workloads: Pair<Workload>, rounds: number): Promis
       goal: key === 'fsyncMs' ? '0.4 x of 0.4.0' : 'near 0.4.0',
     };
   });
-  const measured = attributes.includes('Synchronous_Updates') ? 'yes' : 'no';
-  return [{ what: 'the volume writes through', measured, goal: 'on a fast disk' }, ...rows];
+  return [await writeThroughRow(workloads[0], 'fio'), ...rows];
 }
 
 /** Removes its servers afterwards. */
@@ -61,9 +55,13 @@ export async function pgbenchRows(labs: Pair<VolumeLab>, rounds: number): Promis
       host: lab.soundHost,
     });
   const local = await start(labs[0], 'local', '10.96.54.1');
-  const replicated = await Promise.all(labs.map((lab) => start(lab, 'replicated', '10.96.54.2')));
+  // One after the other: a volume times its disk when it is mounted.
+  const replicated = [
+    await start(labs[0], 'replicated', '10.96.54.2'),
+    await start(labs[1], 'replicated', '10.96.54.2'),
+  ] as const;
   const servers = [...replicated, local];
-  const rows: Row[] = [];
+  const rows = [await writeThroughRow(replicated[0], 'pgbench')];
   for (const clients of CLIENTS) {
     const runs = servers.map(
       (server) => () => pgbench(server, { clients, seconds: PGBENCH_SECONDS }),
@@ -80,6 +78,15 @@ export async function pgbenchRows(labs: Pair<VolumeLab>, rounds: number): Promis
   }
   await Promise.all(servers.map((server) => server.delete()));
   return rows;
+}
+
+/** Each volume decides that for itself. */
+async function writeThroughRow(workload: Workload, user: string): Promise<Row> {
+  const { primary } = await workload.healthy();
+  const image = `${COPIES_DIRECTORY}/${workload.volume}/image`;
+  const attributes = await workload.lab.cluster.onHost(primary, ['lsattr', '-l', image]);
+  const measured = attributes.includes('Synchronous_Updates') ? 'yes' : 'no';
+  return { what: `the volume of ${user} writes through`, measured, goal: 'on a fast disk' };
 }
 
 async function measureVolume(workload: Workload, name: string): Promise<DiskFigures> {
@@ -120,8 +127,4 @@ async function inTurns<T>(
     for (const [index, run] of runs.entries()) samples[index]?.push(await run(round));
   }
   return samples;
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }

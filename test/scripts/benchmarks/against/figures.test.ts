@@ -1,5 +1,5 @@
 import t from 'tap';
-import { compareRounds } from '../../../../scripts/benchmarks/against/figures.ts';
+import { compareRounds, isTooNoisy } from '../../../../scripts/benchmarks/against/figures.ts';
 
 t.test('bench: every figure that has not passed fails the comparison with a release', async (t) => {
   const rounds = [100, 400, 200].map((statusMs) => ({
@@ -36,4 +36,12 @@ t.test('bench: memory must be known more closely than a time to pass', async (t)
     compareRounds(rounds, '0.4.0').failures.filter((line) => !line.startsWith('NOT MEASURED')),
     ['TOO NOISY TO TELL: resident memory of an idle node: 1.11 x (0.99 to 1.15)'],
   );
+});
+
+t.test('bench: only a noisy figure asks for more rounds', async (t) => {
+  const roundsOf = (times: readonly number[]) =>
+    times.map((podMs) => ({ checkout: { podMs }, release: { podMs: 400 } }));
+  t.ok(isTooNoisy(roundsOf([200, 400, 800])));
+  t.notOk(isTooNoisy(roundsOf([400, 401, 399])), 'passed, and the others are not measured');
+  t.notOk(isTooNoisy(roundsOf([600, 601, 599])), 'worse');
 });

@@ -74,5 +74,18 @@ t.test('bench: the summary of the page follows its sections', async (t) => {
   t.equal(withSummary(PAGE), PAGE);
   const text = rowsTable([{ what: 'resident memory', measured: '7 MiB (at most)', goal: '' }]);
   const changed = withSummary(withResults(PAGE, 'Idle node', { part: 'idle', text }));
-  t.match(changed, /\[Memory of an idle node\]\(#idle-node\) +\| 7 MiB +\|/);
+  t.match(changed, /\]\(#idle-node\) +\| 7 MiB +\|/);
+});
+
+t.test('bench: the summary leaves out a section only while it has no figures', async (t) => {
+  const saved = (text: string) =>
+    withSummary(withResults(PAGE, 'Memory of a whole node', { part: 'footprint', text }));
+  const table = (what: string) => rowsTable([{ what, measured: '9.5 MiB (4 of files)', goal: '' }]);
+  t.match(saved(table('PSS of an idle node with all')), /whole-node\) +\| 9.5 MiB +\|/);
+  t.notMatch(saved('No figures are recorded.'), /\(#memory-of-a-whole-node\) +\|/);
+  t.throws(() => saved(table('another row')), /has no row "PSS of an idle node"/);
+});
+
+t.test("bench: the summary has the ratios to etcd's puts, not a rate", async (t) => {
+  t.equal(withSummary(PAGE).match(/beside-etcd\) +\| \d\.\d\d x +\|/g)?.length, 2);
 });

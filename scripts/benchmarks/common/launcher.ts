@@ -1,0 +1,23 @@
+/** How scripts/skein runs Node, for benchmarks that run parts of the product without it. */
+
+import { readFile } from 'node:fs/promises';
+
+export type Runtime = {
+  readonly flags: readonly string[];
+  /** To be added to the environment. */
+  readonly env: NodeJS.ProcessEnv;
+};
+
+const LAUNCHER = new URL('../../skein', import.meta.url);
+
+/** Throws if the launcher has changed so that its flags are not found. */
+export async function launcherRuntime(): Promise<Runtime> {
+  const text = await readFile(LAUNCHER, 'utf8');
+  const flags = /"\$node" (--.*) "\$main"/.exec(text)?.[1];
+  if (flags === undefined) throw new Error('the flags of Node were not found in scripts/skein');
+  const settings = text.matchAll(/^export (\w+)="\$\{\w+:-(\d+)\}"$/gm);
+  return {
+    flags: flags.split(' '),
+    env: Object.fromEntries([...settings].map(([, name = '', value = '']) => [name, value])),
+  };
+}
