@@ -20,11 +20,14 @@ t.test('restart: a follower that lagged when all others restarted needs no snaps
     }
   };
   await write('a', 60);
+  const { commit } = cluster.member('a').consensus.status();
+  await until(() => cluster.member('c').consensus.status().applied >= commit, 'c has applied all');
   cluster.kill('c');
-  const held = cluster.disks.get('c')?.snapshot?.meta.index ?? 0;
+  const snapshotOf = (name: string) => cluster.disks.get(name)?.snapshot?.meta.index ?? 0;
+  const held = snapshotOf('c');
   await write('a', 60);
   await until(
-    () => ['a', 'b'].every((name) => (cluster.disks.get(name)?.snapshot?.meta.index ?? 0) > 100),
+    () => ['a', 'b'].every((name) => snapshotOf(name) > commit),
     'snapshots beyond what c has',
   );
   for (const name of ['a', 'b']) cluster.kill(name);
@@ -34,7 +37,7 @@ t.test('restart: a follower that lagged when all others restarted needs no snaps
   await write('b', 1);
   const { store } = cluster.member('b');
   await until(() => late.store.revision() >= store.revision(), 'c has caught up');
-  t.equal(cluster.disks.get('c')?.snapshot?.meta.index, held, 'from the log alone');
+  t.equal(snapshotOf('c'), held, 'from the log alone');
   t.strictSame(late.fatal, []);
 });
 
