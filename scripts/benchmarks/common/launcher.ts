@@ -10,10 +10,10 @@ export type Runtime = {
 
 const LAUNCHER = new URL('../../skein', import.meta.url);
 
-/** Throws if the launcher has changed so that its flags are not found. */
+/** As on a machine of more than 1 GiB. Throws if the launcher has changed so that its flags are not found. */
 export async function launcherRuntime(): Promise<Runtime> {
   const text = await readFile(LAUNCHER, 'utf8');
-  const flags = /"\$node" (--.*) "\$main"/.exec(text)?.[1];
+  const flags = /^heap=(--.*)$/m.exec(text)?.[1];
   if (flags === undefined) throw new Error('the flags of Node were not found in scripts/skein');
   const settings = text.matchAll(/^export (\w+)="\$\{\w+:-(\d+)\}"$/gm);
   return {
