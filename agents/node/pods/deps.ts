@@ -23,6 +23,7 @@ import type {
   RuntimeClasses,
   TrustSource,
 } from './ports.ts';
+import type { MemoryGate } from './sandbox/memory-gate.ts';
 import type { EffectScope } from './state/step.ts';
 import type { VolumeManager } from './volumes/volume-manager.ts';
 
@@ -48,6 +49,7 @@ export type PodServices = {
   readonly client: Client;
   readonly events: EventRecorder;
   readonly checkpoints: Checkpoints;
+  readonly memoryGate: MemoryGate;
   readonly slots: Slots;
   /** Limits concurrent removals: a hundred at once would time out. */
   readonly removalSlots: Slots;

@@ -17,6 +17,7 @@ import type { PodServices } from './deps.ts';
 import { Devices } from './devices/devices.ts';
 import { removeDeadContainers } from './eviction/dead-containers.ts';
 import { EvictionManager } from './eviction/eviction-manager.ts';
+import { availableMemory } from './eviction/observe.ts';
 import { nodefsLevel } from './eviction/thresholds.ts';
 import { ImageCollector } from './images/collector.ts';
 import { ImageVolumes } from './images/image-volumes.ts';
@@ -30,6 +31,7 @@ import { type NodeMessage, nodeBehaviour } from './node-object/node-actor.ts';
 import { type NodeResources, nodeResources } from './node-object/resources.ts';
 import { type PodsAgentDeps, type PodsAgentOptions, podSettings } from './options.ts';
 import { watchPlugins } from './plugins/plugin-watcher.ts';
+import { MemoryGate } from './sandbox/memory-gate.ts';
 import { releaseOrphans } from './sandbox/orphans.ts';
 import { PodShutdown } from './shutdown/pod-shutdown.ts';
 import { runMirrorReconciler } from './static/mirrors.ts';
@@ -292,7 +294,7 @@ export class Kubelet {
     objects: Objects,
     events: EventRecorder,
     settings: PodSettings,
-    { eviction: { thresholds }, slotsMax }: NodeResources,
+    { eviction: { thresholds }, slots }: NodeResources,
   ): Omit<
     PodServices,
     'collectImages' | 'devices' | 'groups' | 'isHeldDown' | 'refusal' | 'shutdown'
@@ -348,9 +350,14 @@ export class Kubelet {
         },
       ),
       checkpoints: new Checkpoints({ root, vault, log }),
-      slots: new Slots(clock, { slotsMax }),
+      memoryGate: new MemoryGate({
+        clock,
+        events: recorderOn(events),
+        availableMemory: this.#deps.availableMemory ?? availableMemory,
+      }),
+      slots: new Slots(clock, slots),
       metrics,
-      removalSlots: new Slots(clock, { slotsMax }),
+      removalSlots: new Slots(clock, slots),
     };
   }
 }

@@ -37,6 +37,8 @@ export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly imagePins?: ImagePins;
   /** Resource usage of the node and its pods (usage/details.ts). */
   readonly details: () => Promise<NodeDetails>;
+  /** In bytes. Default: MemAvailable of /proc/meminfo. */
+  readonly availableMemory?: () => Promise<number | undefined>;
   /** Default: TCP from this process's network namespace. */
   readonly dialer?: Dialer;
   /** Default: mount(8). */

@@ -109,6 +109,7 @@ class PodWorker {
     this.#prober = new Prober(services, context);
     this.#timeSync = services.metrics.podWorker(record);
     this.#clockSteps = new ClockSteps(services.clock);
+    context.signal.addEventListener('abort', () => services.memoryGate.forget(this.#record.pod));
   }
 
   begin(rejection: Rejection | undefined): void {
@@ -195,6 +196,7 @@ class PodWorker {
     for (const action of actions) perform(action, this.#scope());
     this.#requeue(wakeAtMs);
     this.#prober.sync(record);
+    this.#services.memoryGate.observe(record);
     const { kind } = record.lifecycle;
     const hasTerminated = kind !== 'active' && kind !== 'stopping';
     if (hasTerminated) this.#start.onTerminated();

@@ -39,6 +39,12 @@ export async function observe(sources: ObservedSources): Promise<Observations> {
   );
 }
 
+/** The signal `memory.available` alone, in bytes; undefined if it is unreadable. */
+export async function availableMemory(): Promise<number | undefined> {
+  const { available, capacity } = memoryOf(await textOf('/proc/meminfo'));
+  return capacity > 0 ? available : undefined;
+}
+
 /** True if both directories are on one file system. */
 export async function onSameFileSystem(one: string, other: string): Promise<boolean> {
   const devices = await Promise.all([one, other].map(async (path) => (await stat(path)).dev));

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
+import type { SlotsOptions } from '../../../../src/lib/slots.ts';
 import { milliOf, unitsOf, ZERO } from '../../../../src/resources/common/quantity.ts';
 import { createControlGroups, NO_CONTROL_GROUPS } from '../cgroups/groups.ts';
 import { withPatience } from '../common/deadlines.ts';
@@ -59,12 +60,14 @@ export type NodeResources = {
   readonly groups: ControlGroups;
   readonly eviction: EvictionOptions;
   /** How many containers may start at once, and how many sandboxes be removed. */
-  readonly slotsMax: number;
+  readonly slots: SlotsOptions;
   readonly settings: OomSettings & { readonly allocatable: FieldContext['allocatable'] };
 };
 
 const TRANSITION_MS = 300_000;
 const SLOTS_MAX = 8;
+/** With all `SLOTS_MAX` slots. */
+const SLOT_HELD_MS = 10_000;
 const MEMORY_BYTES_PER_SLOT = 256 * 1024 * 1024;
 
 /** `signal` aborts the lookup of the runtime's cgroup driver. */
@@ -94,7 +97,7 @@ export function nodeResources(
   return {
     reserved,
     eviction,
-    slotsMax: slotsFor(memoryBytes),
+    slots: slotsFor(memoryBytes),
     groups:
       cgroupRoot === undefined
         ? NO_CONTROL_GROUPS
@@ -113,10 +116,13 @@ export function nodeResources(
 
 /**
  * A start runs runc, which may copy its program into memory. Eight at once take so much of a small
- * board's page cache that none of them ends.
+ * board's page cache that none of them ends. Fewer slots are held longer: if slow starts gave them
+ * up as early, more would run at once, and each be slower still.
  */
-export function slotsFor(memoryBytes: number): number {
-  return Math.max(1, Math.min(SLOTS_MAX, Math.floor(memoryBytes / MEMORY_BYTES_PER_SLOT)));
+export function slotsFor(memoryBytes: number): Required<SlotsOptions> {
+  const fitting = Math.floor(memoryBytes / MEMORY_BYTES_PER_SLOT);
+  const slotsMax = Math.max(1, Math.min(SLOTS_MAX, fitting));
+  return { slotsMax, heldMsMax: Math.round((SLOT_HELD_MS * SLOTS_MAX) / slotsMax) };
 }
 
 /** The settings of eviction, with defaults applied. */

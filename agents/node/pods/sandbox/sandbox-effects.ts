@@ -61,6 +61,7 @@ async function createSandbox(
   if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
   const call = { clock, signal };
   const handler = runtimeHandlerOf(pod, runtimeClasses);
+  if (attempt === 0) await services.memoryGate.pass(pod, signal);
   await services.devices.prepare(pod, signal);
   const parentGroup = await withTimeout('groups', call, () => groups.ensure(pod));
   const id = await slots.run(async () => {

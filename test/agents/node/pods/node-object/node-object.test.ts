@@ -1,5 +1,6 @@
 /** The Node's capacity and allocatable. */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import { hardDefaults } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import {
@@ -15,7 +16,9 @@ import {
 } from '../../../../../agents/node/pods/node-object/node-object.ts';
 import { slotsFor } from '../../../../../agents/node/pods/node-object/resources.ts';
 import { runtimeReserveBytes } from '../../../../../agents/node/pods/node-object/runtime-reserve.ts';
+import { Slots } from '../../../../../src/lib/slots.ts';
 import { writeAmounts } from '../../../../../src/resources/common/amounts.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 const GIB = 2 ** 30;
 const FACTS: NodeFacts = {
@@ -89,9 +92,32 @@ t.test('node: the reserve for the runtime lowers allocatable, not the limit of p
 
 t.test('node: a small machine starts fewer containers at once, and evicts later', async (t) => {
   const sizes = [200, 490, 950, 2048, 65_536].map((mib) => (mib * GIB) / 1024);
-  t.strictSame(sizes.map(slotsFor), [1, 1, 3, 8, 8]);
+  t.strictSame(
+    sizes.map((bytes) => slotsFor(bytes).slotsMax),
+    [1, 1, 3, 8, 8],
+  );
   const levels = sizes.map((bytes) => hardDefaults(bytes)[0]?.replace('memory.available<', ''));
   t.strictSame(levels, ['10%', '10%', '10%', '100Mi', '100Mi']);
+});
+
+t.test('node: slow starts on a small machine do not let more run at once', async (t) => {
+  const begunAfter = async (memoryBytes: number, elapsedMs: number) => {
+    const clock = new VirtualClock();
+    const slots = new Slots(clock, slotsFor(memoryBytes));
+    let begun = 0;
+    const hang = () => new Promise<never>(() => begun++);
+    for (let i = 0; i < 20; i++) void slots.run(hang, new AbortController().signal);
+    await nextTurn();
+    clock.advance(elapsedMs);
+    await nextTurn();
+    return begun;
+  };
+  t.equal(await begunAfter(GIB / 4, 79_999), 1);
+  t.equal(await begunAfter(GIB / 4, 80_000), 2, 'a hung start still gives way');
+  t.equal(await begunAfter(GIB, 19_999), 4);
+  t.equal(await begunAfter(GIB, 20_000), 8);
+  t.equal(await begunAfter(8 * GIB, 9_999), 8);
+  t.equal(await begunAfter(8 * GIB, 10_000), 16);
 });
 
 t.test('node: extended resources are kept and become allocatable', async (t) => {
