@@ -93,6 +93,8 @@ t.test('memory: ten thousand pods, held, listed and watched', async (t) => {
   await reading;
 
   collect();
+  // tap's hooks for the collected promises run in the next turn, and are no work of the snapshot.
+  await new Promise<void>((resolve) => setImmediate(resolve));
   const workload = { what: `a snapshot of ${PODS} pods`, operationsMax: PODS / 10, limitMs: 20 };
   await measureTurns(t, workload, () => readSnapshot(state));
 });
