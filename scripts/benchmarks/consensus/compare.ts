@@ -128,7 +128,7 @@ export async function measureConsensus(options: ConsensusBenchOptions): Promise<
 export function describeHardware({ cores, syncMs, roundTripMs }: Hardware): string {
   const both = ({ p50, p99 }: { p50: number; p99: number }) =>
     `${p50.toFixed(2)} ms (p99 ${p99.toFixed(2)} ms)`;
-  return `${cores}; one fdatasync ${both(syncMs)}; one round trip ${both(roundTripMs)}`;
+  return `${cores}.\nOne fdatasync takes ${both(syncMs)}, and one round trip ${both(roundTripMs)}`;
 }
 
 /** The better of all rounds stays. `cases`: a call each, `lease-get` for one to members that read by lease. */

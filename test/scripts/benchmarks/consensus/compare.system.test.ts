@@ -27,7 +27,7 @@ t.test(
       t.ok(restartSeconds > 0);
     }
     t.match(consensusSection(figures), /\| put, 16 clients +\| \d+\/s .* x \(p99 /);
-    t.match(lines.join('\n'), /fdatasync \d/);
+    t.match(lines.join('\n'), /fdatasync takes \d/);
     t.notOk((await listLabs()).includes('benchquick'));
     const namespaces = await readdir('/run/netns');
     t.strictSame(

@@ -51,7 +51,10 @@ t.test('bench: ratios stand beside both figures, the goal and the machine', asyn
   );
   t.match(row('KiB sent'), '| 1.0, 3.0 | 1.0, 1.0 | 0.33 x');
   t.match(row('restart with 1 GiB'), '| 4.0 s | 2.0 s | 0.50 x');
-  t.match(section, '2 cores (a machine); one fdatasync 0.10 ms (p99 0.40 ms); one round trip 0.05');
+  t.match(
+    section,
+    '2 cores (a machine).\nOne fdatasync takes 0.10 ms (p99 0.40 ms), and one round trip 0.05',
+  );
   const rows = section.split('\n').filter((line) => line.startsWith('| '));
   t.match(rows[2], /^\| put, 16/, 'few clients before many, puts before gets');
 });
