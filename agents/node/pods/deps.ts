@@ -23,7 +23,7 @@ import type {
   RuntimeClasses,
   TrustSource,
 } from './ports.ts';
-import type { MemoryGate } from './sandbox/memory-gate.ts';
+import type { PodRecord } from './state/record.ts';
 import type { EffectScope } from './state/step.ts';
 import type { VolumeManager } from './volumes/volume-manager.ts';
 
@@ -49,7 +49,12 @@ export type PodServices = {
   readonly client: Client;
   readonly events: EventRecorder;
   readonly checkpoints: Checkpoints;
-  readonly memoryGate: MemoryGate;
+  /** See `sandbox/memory-gate.ts`. */
+  readonly memoryGate: {
+    observe(record: PodRecord): void;
+    forget(pod: Pod): void;
+    pass(pod: Pod, signal: AbortSignal): Promise<void>;
+  };
   readonly slots: Slots;
   /** Limits concurrent removals: a hundred at once would time out. */
   readonly removalSlots: Slots;

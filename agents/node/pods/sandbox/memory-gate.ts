@@ -10,19 +10,13 @@ import type { Pod } from '../../../common/kinds.ts';
 import { type EventRecorder, type EventText, podSubject } from '../common/events.ts';
 import { uidOf } from '../common/pod-spec.ts';
 import { isCriticalPod } from '../eviction/rank.ts';
+import type { PodRecord } from '../state/record.ts';
 
 export type MemoryGateComponents = {
   readonly clock: Clock;
   readonly events: EventRecorder;
   /** The bytes that the machine has available now; undefined if unknown. */
   readonly availableMemory: () => Promise<number | undefined>;
-};
-
-/** The part of a pod's record that tells whether it is terminating. */
-type Observed = {
-  readonly pod: Pod;
-  readonly lifecycle: { readonly kind: string };
-  readonly sandbox: object;
 };
 
 type Situation = {
@@ -55,7 +49,7 @@ export class MemoryGate {
   }
 
   /** Takes each new record of each pod. */
-  observe({ pod, lifecycle, sandbox }: Observed): void {
+  observe({ pod, lifecycle, sandbox }: PodRecord): void {
     if (lifecycle.kind === 'stopping' && 'id' in sandbox) this.#terminating.add(uidOf(pod));
     else this.forget(pod);
   }
