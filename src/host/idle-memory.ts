@@ -40,10 +40,13 @@ const GROWTH_MIB = 8;
 const SHRINKAGE = 0.02;
 /** A shorter log is not worth a snapshot. */
 const LOG_ENTRIES_MIN = 5000;
-/** A release after the start waits until the event loop is used less than this for QUIET_MS. */
+/** The first release waits until the event loop is used less than this for QUIET_MS. */
 const QUIET_UTILIZATION = 0.25;
 const QUIET_MS = 1000;
-/** V8 drops the code of a function that has not run for six collections, so in a second release. */
+/**
+ * V8 drops the code of a function that has not run for six collections, so in a second release. That
+ * waits until the node has been idle for this time: a pause between two bursts is not enough.
+ */
 const SECOND_RELEASE_MS = 32_000;
 /** In a larger process the garbage of the start is not worth a collection. */
 const START_RELEASE_MIB_MAX = 300;
@@ -146,16 +149,17 @@ export function releaseAfterStart(
   let isFirst = true;
   const watch = () => {
     measure();
-    timer = clock.after(QUIET_MS, sample);
+    timer = clock.after(isFirst ? QUIET_MS : SECOND_RELEASE_MS, sample);
   };
   const sample = () => {
     const { utilization, residentMib } = measure();
     if (residentMib >= START_RELEASE_MIB_MAX) return;
-    if (utilization >= QUIET_UTILIZATION) return watch();
+    if (utilization >= (isFirst ? QUIET_UTILIZATION : IDLE_UTILIZATION)) return watch();
     forgetParsed();
     void releaseHeaps();
-    if (isFirst) timer = clock.after(SECOND_RELEASE_MS, watch);
+    if (!isFirst) return;
     isFirst = false;
+    watch();
   };
   let timer = clock.after(QUIET_MS, sample);
   return () => timer.cancel();

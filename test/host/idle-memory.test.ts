@@ -114,10 +114,11 @@ t.test('memory: the two releases after a start wait while the node is busy', asy
   };
   t.equal(releasesAfter(60, 0.5), 0);
   t.equal(releasesAfter(1, 0.1), 1);
-  t.equal(releasesAfter(30, 0.1), 1, 'bytecode has to age');
-  t.equal(releasesAfter(60, 0.5), 1);
-  t.equal(releasesAfter(1, 0.1), 2);
-  t.equal(releasesAfter(600, 0.1), 2);
+  t.equal(releasesAfter(64, 0.5), 1);
+  t.equal(releasesAfter(96, 0.2), 1, 'not between bursts of work');
+  t.equal(releasesAfter(31, 0), 1, 'not before it has been idle for a while');
+  t.equal(releasesAfter(1, 0), 2);
+  t.equal(releasesAfter(600, 0), 2);
 });
 
 t.test('memory: a hub releases once after each burst that made it grow', async (t) => {
