@@ -15,7 +15,7 @@ export type ServerOptions = {
   readonly serviceIp?: string;
   /** pgbench's scale factor. Default 1. */
   readonly scale?: number;
-  /** Default: any. */
+  /** The node that runs the database. Default: the scheduler's choice. */
   readonly host?: string;
 };
 
