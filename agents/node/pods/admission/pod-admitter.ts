@@ -5,6 +5,7 @@
  */
 
 import { abortableWait } from '../../../../src/lib/async.ts';
+import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import { quantityOf } from '../../../../src/resources/common/quantity.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { sameResources, withResourcesOf } from '../../../../src/resources/core/pod/resize.ts';
@@ -216,13 +217,15 @@ export class PodAdmitter {
 
   /**
    * The runtime's reserve only keeps new pods away. It grows with `podsMax`, and release 0.4.0 had
-   * none: a pod that has run must not fail for it. A static pod does not tell whether it has.
+   * none: a pod must not fail for it if it has run, or if a scheduler has bound it, perhaps by the
+   * former allocatable. A static pod does not tell whether it has run.
    */
   #offeredTo(pod: Pod, nodeInfo: NodeInfo): NodeInfo {
     const { runtimeReserveBytes = 0, allocatable: own } = this.#ports.settings;
     const memory = nodeInfo.allocatable.get('memory');
-    const isNew = pod.status?.startTime === undefined && !isStatic(pod);
-    if (isNew || memory === undefined) return nodeInfo;
+    const hasPlace =
+      pod.status?.startTime !== undefined || isConditionTrue(pod, 'PodScheduled') || isStatic(pod);
+    if (!hasPlace || memory === undefined) return nodeInfo;
     // After a restart the Node may still show what a larger reserve left.
     const offered = Math.max(memory, own.memoryBytes + runtimeReserveBytes);
     return { ...nodeInfo, allocatable: new Map(nodeInfo.allocatable).set('memory', offered) };

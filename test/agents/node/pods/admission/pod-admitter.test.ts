@@ -177,7 +177,7 @@ t.test('admission: a smaller reserve fails no pod while the Node shows the forme
   t.equal((await admit('further', '1'))?.reason, 'OutOfmemory');
 });
 
-t.test('admission: a new reserve for the runtime fails no pod that has run', async (t) => {
+t.test('admission: a new reserve for the runtime fails no pod that has its place', async (t) => {
   const runtime = new MemoryRuntime(systemClock);
   runtime.addImage('busybox:1');
   const agent = { reservesForRuntime: false };
@@ -203,6 +203,14 @@ t.test('admission: a new reserve for the runtime fails no pod that has run', asy
   await node.run('new', needing(all));
   const refused = await node.podUntil('new', 'is decided', (pod) => hasFailed(pod) || isReady(pod));
   t.equal(refused?.status?.reason, 'OutOfmemory');
+  await node.restartAgent({}, async () => {
+    const key = { namespace: 'default', name: 'bound' };
+    const unbound = { apiVersion: 'v1', kind: 'Pod', metadata: key, spec: needing(all) };
+    const { metadata } = await node.client.create('Pod', unbound);
+    await node.client.bind(key, NODE, metadata.uid);
+  });
+  const bound = await node.podUntil('bound', 'is decided', (pod) => hasFailed(pod) || isReady(pod));
+  t.ok(isReady(bound), 'a pod that was bound by the former allocatable starts');
 });
 
 t.test('admission: a static pod preempts other pods', async (t) => {
