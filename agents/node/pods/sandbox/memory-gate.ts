@@ -19,15 +19,11 @@ export type MemoryGateComponents = {
   readonly availableMemory: () => Promise<number | undefined>;
 };
 
-type Situation = {
-  readonly availableBytes: number | undefined;
-  /** How many terminating pods still have their sandbox. */
-  readonly terminating: number;
-  readonly waitedMs: number;
-};
-
 const SHORT_MIB = 128;
-/** A long grace period or a stuck removal must not block other pods for ever. */
+/**
+ * How long a pod waits at most, and how long a terminating one is waited for: a long grace period
+ * or a stuck removal must not delay every pod that comes later.
+ */
 const WAIT_MS_MAX = 180_000;
 const POLL_MS = 1_000;
 
@@ -41,8 +37,8 @@ const WAITING: EventText = {
 
 export class MemoryGate {
   readonly #components: MemoryGateComponents;
-  /** The uids of the terminating pods that still have their sandbox. */
-  readonly #terminating = new Set<string>();
+  /** The terminating pods that still have their sandbox, by uid: since when, in monotonic time. */
+  readonly #terminating = new Map<string, number>();
 
   constructor(components: MemoryGateComponents) {
     this.#components = components;
@@ -50,8 +46,11 @@ export class MemoryGate {
 
   /** Takes each new record of each pod. */
   observe({ pod, lifecycle, sandbox }: PodRecord): void {
-    if (lifecycle.kind === 'stopping' && 'id' in sandbox) this.#terminating.add(uidOf(pod));
-    else this.forget(pod);
+    const uid = uidOf(pod);
+    if (lifecycle.kind !== 'stopping' || !('id' in sandbox)) this.forget(pod);
+    else if (!this.#terminating.has(uid)) {
+      this.#terminating.set(uid, this.#components.clock.monotonicMs());
+    }
   }
 
   /** The pod's actor has ended. */
@@ -61,21 +60,16 @@ export class MemoryGate {
 
   /** Resolves when the pod may have its first sandbox. Rejects with code aborted. */
   async pass(pod: Pod, signal: AbortSignal): Promise<void> {
-    if (this.#terminating.size === 0 || isCriticalPod(pod)) return;
+    if (isCriticalPod(pod)) return;
     const { clock, events, availableMemory } = this.#components;
-    const sinceMs = clock.monotonicMs();
-    for (let polls = 0; ; polls++) {
+    const arrivedMs = clock.monotonicMs();
+    const isRecent = (sinceMs: number) => clock.monotonicMs() - sinceMs < WAIT_MS_MAX;
+    const mayWait = () => isRecent(arrivedMs) && this.#terminating.values().some(isRecent);
+    for (let polls = 0; mayWait(); polls++) {
       const availableBytes = await availableMemory();
-      const waitedMs = clock.monotonicMs() - sinceMs;
-      if (!mustWait({ availableBytes, terminating: this.#terminating.size, waitedMs })) return;
+      if (availableBytes === undefined || availableBytes >= SHORT_MIB * 2 ** 20) return;
       if (polls === 0) events.record(podSubject(pod), WAITING);
       await sleep(POLL_MS, clock, signal);
     }
   }
-}
-
-/** Pure. */
-function mustWait({ availableBytes, terminating, waitedMs }: Situation): boolean {
-  const isShort = availableBytes !== undefined && availableBytes < SHORT_MIB * 2 ** 20;
-  return isShort && terminating > 0 && waitedMs < WAIT_MS_MAX;
 }

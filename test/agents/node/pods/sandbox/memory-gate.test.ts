@@ -19,7 +19,13 @@ const TERMINATING: PodRecord = {
 };
 
 /** A pod arrives at a node with 66 MiB available and one terminating pod, unless changed. */
-async function arrive({ other = TERMINATING, newPod = pod(), bytes = 66 * MIB, isKnown = true }) {
+async function arrive({
+  other = TERMINATING,
+  newPod = pod(),
+  bytes = 66 * MIB,
+  isKnown = true,
+  terminatingMs = 0,
+}) {
   const clock = new VirtualClock();
   const seen = { bytes, reasons: [] as string[], hasPassed: false };
   const gate = new MemoryGate({
@@ -27,6 +33,8 @@ async function arrive({ other = TERMINATING, newPod = pod(), bytes = 66 * MIB, i
     events: { record: (_, { reason }) => seen.reasons.push(reason) },
     availableMemory: async () => (isKnown ? seen.bytes : undefined),
   });
+  gate.observe(other);
+  clock.advance(terminatingMs);
   gate.observe(other);
   void gate.pass(newPod, new AbortController().signal).then(() => {
     seen.hasPassed = true;
@@ -48,6 +56,7 @@ t.test('memory gate: a pod passes at once unless waiting can help', async (t) =>
     'memory cannot be read': { isKnown: false },
     'no pod is terminating': { other: RUNNING },
     'the sandbox is gone': { other: { ...TERMINATING, sandbox: { kind: 'removed', ips: [] } } },
+    'the other pod is stuck': { terminatingMs: 180_000 },
     'it is critical': { newPod: pod({ priority: 2_000_000_000 }) },
     'it is static': { newPod: pod({}, { uid: 'a'.repeat(32) }) },
   };
@@ -58,10 +67,17 @@ t.test('memory gate: a pod passes at once unless waiting can help', async (t) =>
 });
 
 t.test('memory gate: a pod waits three minutes at most, with one event', async (t) => {
-  const { seen, hasPassedAfter } = await arrive({});
+  const { gate, seen, hasPassedAfter } = await arrive({});
   t.equal(await hasPassedAfter(179), false);
+  gate.observe({ ...TERMINATING, pod: pod({}, { uid: 'next' }) });
   t.equal(await hasPassedAfter(1), true);
   t.strictSame(seen.reasons, ['WaitingForMemory']);
+});
+
+t.test('memory gate: a pod that never ends is waited for only at first', async (t) => {
+  const { hasPassedAfter } = await arrive({ terminatingMs: 170_000 });
+  t.equal(await hasPassedAfter(9), false);
+  t.equal(await hasPassedAfter(1), true);
 });
 
 t.test('memory gate: the wait ends when there is room again', async (t) => {
