@@ -3,9 +3,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
-import { PROTECTED_MIB } from '../host/memory-protection.ts';
 import { hasSystemd } from '../host/node-process.ts';
-import { GROUP_WEIGHT, OOM_SCORE_ADJUST } from '../host/own-priority.ts';
+import { GROUP_WEIGHT, OOM_SCORE_ADJUST, PROTECTED_MIB } from '../host/own-priority.ts';
 import {
   INSTALLER,
   INSTALLER_SOCKET,

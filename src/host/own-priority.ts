@@ -4,19 +4,25 @@
  * like a kubelet, sets its own priority at its start: it is the last to be killed, its threads have
  * a higher priority, and its cgroup a higher weight. All pods together weigh as much as one
  * ordinary thread on each processor (agents/node/pods/cgroups). Under systemd the unit sets the
- * same (`skein service`), and the cgroup is not changed.
+ * same (`skein service`), and only its memory protection may be changed.
  */
 
 import { readFile, writeFile } from 'node:fs/promises';
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
+import { messageOf } from '../lib/errors.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import { raiseProcessPriority, raiseSession } from '../lib/linux/thread-priority.ts';
 import type { Logger } from '../lib/logger.ts';
 import { exists } from '../lib/missing-files.ts';
+import { UNIT } from './node-process.ts';
 
 /** As a kubelet's: only processes that must never be killed come later. */
 export const OOM_SCORE_ADJUST = -999;
 /** Ten times the default weight of a cgroup, for CPU and I/O, in units of cgroup v2. */
 export const GROUP_WEIGHT = 1000;
+/** The unit's MemoryLow: how much of the node's memory the kernel does not reclaim. */
+export const PROTECTED_MIB = 512;
 
 export type MachineFiles = {
   /** Default /proc/self. */
@@ -26,6 +32,8 @@ export type MachineFiles = {
   /** Exists if systemd runs. Default /run/systemd/system. */
   readonly systemd?: string;
 };
+
+const MIB = 1024 * 1024;
 
 /** None advises writing a unit: the Debian package has one, which a file in /etc would hide. */
 const REMEDY = {
@@ -81,6 +89,22 @@ export async function raiseOwnPriority(
   const why = `Skein has no priority over its pods on this machine: ${lacks.join('; ')}; ${remedy}`;
   log.warn({}, why);
   return why;
+}
+
+/**
+ * On a small machine, lowers the unit's MemoryLow until the next boot, unless an administrator has
+ * set it. It includes the page cache, so it would keep every file that the node has read, while
+ * Docker and systemd read their code from disk again and again. A unit cannot say "at most a
+ * share". Never rejects.
+ */
+export async function fitMemoryProtection(log: Logger): Promise<void> {
+  if (totalmem() > 2 * PROTECTED_MIB * MIB) return;
+  const read = (path: string) => readFile(path, 'utf8').catch(() => '');
+  if (!(await read('/proc/self/cgroup')).includes(`0::/${UNIT}\n`)) return;
+  if (Number(await read(`/sys/fs/cgroup/${UNIT}/memory.low`)) !== PROTECTED_MIB * MIB) return;
+  await runCommand('systemctl', ['set-property', '--runtime', UNIT, 'MemoryLow=25%']).catch(
+    (error: unknown) => log.warn({ error: messageOf(error) }, 'failed to lower MemoryLow'),
+  );
 }
 
 /** Programs started by the node inherit it. False if it is not permitted. */

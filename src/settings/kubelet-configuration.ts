@@ -1,6 +1,6 @@
 /** A node's settings as a KubeletConfiguration, for clients of /configz. Pure. */
 
-import { runtimeReserveBytes } from '../../agents/node/pods/node-object/runtime-reserve.ts';
+import { runtimeReserveBytes } from '../../agents/node/pods/node-object/allocatable.ts';
 import { parseTaint } from './node-settings.ts';
 import { KUBE_RESERVED_MIB } from './resource-settings.ts';
 import type { NodeConfig } from './settings.ts';

@@ -23,17 +23,25 @@ export type Reservations = {
   readonly systemReserved: ResourceTexts;
   /** The hard eviction thresholds. */
   readonly eviction: ResourceTexts;
-  /** See `runtime-reserve.ts`. Default 0. */
+  /** See `runtimeReserveBytes`. Default 0. */
   readonly runtimeBytes?: number;
 };
 
 /** The kubelet's default. */
-export const PODS_MAX = 110;
+const PODS_MAX = 110;
 const HUGE_PAGES = 'hugepages-';
 const HUGE_PAGE_SIZES = ['1Gi', '2Mi'];
 const MEMORY = 'memory';
 /** Can be reserved, but is not part of the Node's capacity. */
 const PID = 'pid';
+
+const MIB = 1024 * 1024;
+/** The shims of a sandbox and one container, and their share of dockerd and containerd. */
+const RUNTIME_POD_MIB = 9;
+/** What the default reserves leave to Skein, Docker and the system on an empty node. */
+const EMPTY_NODE_MIB = 300;
+/** Even small pods use three times what Docker needs for them, so memory ends before `podsMax`. */
+const RUNTIME_SHARE_MAX = 1 / 4;
 
 /** status.capacity, without extended resources. */
 export function capacityOf(facts: NodeFacts, podsMax = PODS_MAX): Amounts {
@@ -70,6 +78,16 @@ export function nodeGroupLimits(facts: NodeFacts, reserved: Reservations): Group
     memoryBytes: unitsOf(left.get(MEMORY) ?? ZERO),
     pidsMax: pids === undefined ? 0 : Math.max(1, facts.pidsMax - unitsOf(pids)),
   };
+}
+
+/**
+ * The bytes that Docker spends outside the pods' cgroups, on as many pods as the node may run or as
+ * its memory has room for.
+ */
+export function runtimeReserveBytes(memoryBytes: number, podsMax = PODS_MAX): number {
+  const roomMib = Math.max(0, memoryBytes / MIB - EMPTY_NODE_MIB);
+  const pods = Math.min(podsMax, Math.floor((roomMib * RUNTIME_SHARE_MAX) / RUNTIME_POD_MIB));
+  return pods * RUNTIME_POD_MIB * MIB;
 }
 
 function totalReserved({ kubeReserved, systemReserved }: Reservations): Amounts {

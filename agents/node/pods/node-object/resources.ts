@@ -20,12 +20,11 @@ import {
   allocatableOf,
   capacityOf,
   nodeGroupLimits,
-  PODS_MAX,
   type Reservations,
   type ResourceTexts,
+  runtimeReserveBytes,
 } from './allocatable.ts';
 import type { NodeFacts } from './facts.ts';
-import { runtimeReserveBytes } from './runtime-reserve.ts';
 
 export type ResourceOptions = {
   /**
@@ -144,7 +143,7 @@ function reservations(
   thresholds: readonly Threshold[],
   facts: NodeFacts,
 ): Reservations {
-  const { kubeReserved = {}, systemReserved = {}, podsMax = PODS_MAX } = options;
+  const { kubeReserved = {}, systemReserved = {}, podsMax } = options;
   return {
     kubeReserved,
     systemReserved,

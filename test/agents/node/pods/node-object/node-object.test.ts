@@ -7,6 +7,7 @@ import {
   allocatableOf,
   capacityOf,
   nodeGroupLimits,
+  runtimeReserveBytes,
 } from '../../../../../agents/node/pods/node-object/allocatable.ts';
 import type { NodeFacts } from '../../../../../agents/node/pods/node-object/facts.ts';
 import {
@@ -15,7 +16,6 @@ import {
   nodeStatusPatch,
 } from '../../../../../agents/node/pods/node-object/node-object.ts';
 import { slotsFor } from '../../../../../agents/node/pods/node-object/resources.ts';
-import { runtimeReserveBytes } from '../../../../../agents/node/pods/node-object/runtime-reserve.ts';
 import { Slots } from '../../../../../src/lib/slots.ts';
 import { writeAmounts } from '../../../../../src/resources/common/amounts.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
