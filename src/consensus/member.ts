@@ -5,17 +5,9 @@
  */
 
 import { rememberingContext } from '../../raft/config-change.ts';
-import { isVoter, isWitness } from '../../raft/quorum.ts';
+import { isWitness } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
-import type {
-  Entry,
-  InitialState,
-  LogIndex,
-  Message,
-  NodeId,
-  RaftStatus,
-  Term,
-} from '../../raft/types.ts';
+import type { Entry, InitialState, LogIndex, NodeId, RaftStatus, Term } from '../../raft/types.ts';
 import { abortableWait, abortError } from '../lib/async.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { PeerEvent } from '../mesh/types.ts';
@@ -34,7 +26,7 @@ import { LeaderDuties } from './leader-duties.ts';
 import { Leadership } from './leadership.ts';
 import { LevelKeeper, type LevelReport } from './level-keeper.ts';
 import { ForkGuard } from './lineage/fork-guard.ts';
-import { lostDataError } from './open-state.ts';
+import { MessageFlow } from './message-flow.ts';
 import { Pace } from './pace.ts';
 import { ProposalRouter } from './proposal-router.ts';
 import { type LocalOutcome, Proposals } from './proposals.ts';
@@ -88,6 +80,7 @@ export class Member implements ConsensusMember {
   readonly #raft: RaftNode;
   readonly #engine: Engine;
   readonly #transport: Transport;
+  readonly #flow: MessageFlow;
   readonly #awaited: AwaitedPeers;
   readonly #transfer: SnapshotTransfer;
   readonly #snapshotter: SnapshotKeeper;
@@ -148,7 +141,7 @@ export class Member implements ConsensusMember {
       },
       {
         onLineage: (peer, report) => this.#forkGuard.reported(peer, report),
-        onMessage: (message) => this.#receive(message),
+        onMessage: (message) => this.#flow.receive(message),
         onUnreachable: (peer) => this.#whileRunning((core) => core.reportUnreachable(peer)),
       },
       options.transport,
@@ -162,7 +155,7 @@ export class Member implements ConsensusMember {
         protection: this.#boundary,
         forkGuard: this.#forkGuard,
         use,
-        step: (message) => this.#step(message),
+        step: (message) => this.#flow.step(message),
         onFatal: (error) => this.#onFatal(error),
       },
       snapshotIndex,
@@ -238,6 +231,19 @@ export class Member implements ConsensusMember {
       options.membership,
     );
     this.#levels = this.#createLevelKeeper();
+    this.#flow = new MessageFlow({
+      boundary: this.#boundary,
+      forkGuard: this.#forkGuard,
+      pace: this.#pace,
+      duties: this.#duties,
+      causes: this.#causes,
+      awaited: this.#awaited,
+      transport: this.#transport,
+      transfer,
+      lastStatus: () => this.#status,
+      coreStatus: this.#coreStatus,
+      use,
+    });
   }
 
   #createEngine(snapshotIndex: LogIndex, timing: Timing): Engine {
@@ -252,7 +258,7 @@ export class Member implements ConsensusMember {
       ...(leaseClock === undefined ? {} : { leaseNowMs: () => leaseClock.nowMs() }),
     };
     return new Engine(parts, snapshotIndex, {
-      send: (message) => this.#send(message),
+      send: (message) => this.#flow.send(message),
       onApplied: (entry, result) => this.#onApplied(entry, result),
       onProgress: (index, term) => this.#onProgress(index, term),
       onInstalled: (meta) => {
@@ -437,37 +443,6 @@ export class Member implements ConsensusMember {
     }
   }
 
-  #receive(message: Message): void {
-    const accepted = this.#boundary.incoming(message);
-    if (accepted !== undefined) this.#step(accepted);
-  }
-
-  #step(message: Message): void {
-    if (!this.#forkGuard.admits(message)) return;
-    if (this.#boundary.refuses(message, this.#coreStatus)) return;
-    const { role, term, confState } = this.#status;
-    if (role !== 'leader' || message.term > term) this.#pace.catchUp();
-    if ((message.type === 'heartbeat' || message.type === 'append') && message.term >= term) {
-      this.#pace.heardLeader();
-      // The pauses between a learner's heartbeats are no lateness.
-      if (!isVoter(confState, this.nodeId)) this.#duties.electionTimeout.forget(message.from);
-    }
-    if (message.type === 'read-index') this.#awaited.serves(message.from);
-    this.#whileRunning((core) => {
-      if (message.type === 'heartbeat') {
-        // The core would fail an invariant as well, but without a remedy.
-        const lost = lostDataError(message.from, message.commit, core.status().lastIndex);
-        if (lost !== undefined) throw lost;
-      }
-      // A witness' link sets no timeout, and its hand-over is not the cause of an election.
-      if (!this.#boundary.separates(message.from)) {
-        this.#duties.received(message);
-        this.#causes.received(message);
-      }
-      core.step(message);
-    });
-  }
-
   /** Events may arrive after the stop. An error of the core is a violated invariant. */
   #whileRunning(action: (core: RaftNode) => void): void {
     if (!this.#engine.running || this.#stopped) return;
@@ -476,13 +451,6 @@ export class Member implements ConsensusMember {
     } catch (error) {
       this.#onFatal(error);
     }
-  }
-
-  #send(message: Message): void {
-    if (!this.#boundary.separates(message.to)) this.#duties.sent(message);
-    const allowed = this.#boundary.outgoing(message);
-    if (allowed?.type === 'snapshot') this.#transfer.send(allowed);
-    else if (allowed !== undefined) this.#transport.send(allowed);
   }
 
   #append(data: readonly Uint8Array[]): ReturnType<RaftNode['propose']> {
@@ -559,13 +527,14 @@ export class Member implements ConsensusMember {
 
   #onPeer(event: PeerEvent): void {
     if (this.#status.role !== 'leader') this.#pace.catchUp();
-    if (event.kind === 'connected') this.#levels.connected(event.peer);
-    else {
-      this.#levels.disconnected(event.peer);
-      this.#duties.electionTimeout.forget(event.peer);
+    if (event.kind === 'connected') {
+      this.#levels.connected(event.peer);
+      this.#transport.connected(event.peer);
+      return;
     }
-    if (event.kind === 'connected') this.#transport.connected(event.peer);
-    else if (event.peer === this.#raft.status().leader) {
+    this.#levels.disconnected(event.peer);
+    this.#duties.electionTimeout.forget(event.peer);
+    if (event.peer === this.#raft.status().leader) {
       this.#components.logger.warn({ leader: event.peer }, 'the connection to the leader is lost');
       this.#causes.leaderDisconnected();
       this.#whileRunning((core) => core.forgetLeader());

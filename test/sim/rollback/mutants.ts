@@ -13,8 +13,8 @@ const mutant = (
 });
 
 export const rollbackMutants: readonly Mutant[] = [
-  mutant('the messages of another history reach the core', 'member.ts', [
-    'if (!this.#forkGuard.admits(message)) return;',
+  mutant('the messages of another history reach the core', 'message-flow.ts', [
+    'if (!forkGuard.admits(message)) return;',
     '',
   ]),
   mutant('two leaders of one term pass for one', 'lineage/lineage.ts', [
