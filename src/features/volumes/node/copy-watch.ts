@@ -10,6 +10,7 @@ import type { CopyFiles } from './copy-files.ts';
 import type { MonitorDeps } from './link-monitor.ts';
 import type { Session } from './session.ts';
 import type { Disk } from './steps.ts';
+import { maybeRestoreSynchronous } from './write-through.ts';
 
 type WatchDeps = MonitorDeps & { readonly wake: () => void };
 
@@ -57,7 +58,7 @@ export class CopyWatch {
   }
 
   async #inspect(session: Session | undefined): Promise<void> {
-    const { api, wake } = this.#deps;
+    const { api, log, wake } = this.#deps;
     const seen = this.#seen;
     if (seen && (await this.#read(api.cached())).verdict !== seen.verdict) {
       seen.hasChanged = true;
@@ -65,7 +66,16 @@ export class CopyWatch {
     }
     if (session?.phase !== 'started') return;
     await session.checkFileSystem();
-    if (++this.#checks % CHECKS_PER_GENERATION === 0 && session.maybeOutdateGeneration()) wake();
+    if (++this.#checks % CHECKS_PER_GENERATION !== 0 || !session.maybeOutdateGeneration()) return;
+    wake();
+    // Only after writes, so that an idle volume starts no program.
+    const { image, writesThrough } = session;
+    if (writesThrough && (await maybeRestoreSynchronous(image))) {
+      log.warn(
+        { image },
+        'the image had lost its attribute S, which makes writes durable; it is set again',
+      );
+    }
   }
 
   async #read(

@@ -128,6 +128,10 @@ export class Session {
     return this.#saved.value.failed ?? this.#errors.first();
   }
 
+  get writesThrough(): boolean {
+    return this.#saved.value.writesThrough ?? false;
+  }
+
   get phase(): Phase {
     const phase = this.#saved.value.throughPhase ?? this.#saved.value.phase;
     if (phase === 'flushed') return phase;
@@ -204,7 +208,7 @@ export class Session {
       await endJob(this.daemon);
       const node = this.#newName('graph');
       const own = { file: fileNode(IMAGE, await prepareImage(this.image)), sizeBytes };
-      const { writesThrough } = this.#saved.value;
+      const { writesThrough } = this;
       // Each graph opens the image anew.
       if (writesThrough) await makeSynchronous(this.image);
       const use = writesThrough ? 'write-through' : 'live';
@@ -368,7 +372,7 @@ export class Session {
   }
 
   #setPhase(phase: Phase): void {
-    this.#saved.update(this.#saved.value.writesThrough ? { throughPhase: phase } : { phase });
+    this.#saved.update(this.writesThrough ? { throughPhase: phase } : { phase });
   }
 
   /** A link keeps the key of its first receiver, so it can never reach a second one. */

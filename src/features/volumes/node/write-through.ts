@@ -29,6 +29,15 @@ echo synchronous
 chattr +S "$file"
 for n in $(seq ${PROBE_WRITES}); do overwrite; done`;
 
+/** The first word of lsattr has the attributes. The fsync covers the writes made without it. */
+const RESTORE_SCRIPT = `
+set -e
+attributes=$(lsattr -d "$1")
+case \${attributes%% *} in *S*) exit ;; esac
+chattr +S "$1"
+file_call fsync "$1"
+echo restored`;
+
 /**
  * What the attribute adds to a write in `directory`, in ms. Infinity if it cannot be relied on
  * there, or if the disk is too full to tell.
@@ -51,6 +60,11 @@ export function flushMsOf(output: string): number {
 /** From now on the kernel completes a write to `image` only when it is durable. */
 export function makeSynchronous(image: string): Promise<void> {
   return runScript('make the image synchronous', 'chattr +S "$1"', [image]);
+}
+
+/** If somebody has removed the attribute, sets it again and resolves with true. */
+export async function maybeRestoreSynchronous(image: string): Promise<boolean> {
+  return (await scriptOutput('keep the image synchronous', RESTORE_SCRIPT, [image])) !== '';
 }
 
 /**

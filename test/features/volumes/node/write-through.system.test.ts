@@ -44,6 +44,16 @@ t.test('volumes: a session that writes through gets no flush', LONG, async (t) =
   t.equal(outcome, 'ended');
 });
 
+t.test('volumes: an image that loses its attribute gets it back', LONG, async (t) => {
+  const { a, volume } = await setUp(t);
+  const path = await volume.create(SMALL);
+  await sh('chattr -S "$1"', volume.imageOn(a));
+  t.same(await synchronous(volume, a), [false]);
+  await sh('echo data > "$1/file"; sync "$1/file"', path);
+  await volume.until(() => JSON.stringify(a.logged).includes('lost its attribute'));
+  t.same(await synchronous(volume, a), [true]);
+});
+
 t.test('volumes: sessions of both kinds follow each other', LONG, async (t) => {
   const { a, b, volume } = await setUp(t);
   await b.stop();
