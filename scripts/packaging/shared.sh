@@ -2,13 +2,15 @@
 
 has_systemd() { [ -d /run/systemd/system ]; }
 reload_units() { if has_systemd; then systemctl --system daemon-reload || true; fi; }
+remove_compile_caches() { rm -rf /var/cache/skein /var/cache/skein-witness /var/cache/private/skein-witness; }
 
 set_up() {
   install -d /etc/skein
   [ -d /etc/skein/manifests ] || install -d -m 700 /etc/skein/manifests
   # No conffile: `skein up` writes to it, and dpkg would ask about that at every upgrade.
   [ -e /etc/skein/config.yaml ] || install -m 600 /usr/share/skein/config.yaml /etc/skein/config.yaml
-  rm -rf /var/cache/skein /usr/lib/skein-removed
+  remove_compile_caches
+  rm -rf /usr/lib/skein-removed
   install -d -m 700 /var/cache/skein
   # The group by which a witness reaches its installer.
   if command -v systemd-sysusers >/dev/null; then systemd-sysusers skein.conf; fi
@@ -46,6 +48,7 @@ clean_up() {
   guard=skein-upgrade-guard.service
   if has_systemd && [ -e /etc/systemd/system/$guard ]; then systemctl stop $guard || true; fi
   rm -rf /var/lib/skein-upgrade /var/lib/skein-witness-installer /etc/systemd/system/$guard /etc/systemd/system/multi-user.target.wants/$guard
-  rm -rf /var/cache/skein /var/cache/skein-witness /var/cache/private/skein-witness /run/skein-join-token /run/skein-brings-*
+  remove_compile_caches
+  rm -rf /run/skein-join-token /run/skein-brings-*
   reload_units
 }

@@ -56,8 +56,10 @@ await t.test(
   async (t) => {
     await witness.run('skein up --witness --service --link metered');
     const before = await witness.run(MAIN_PID);
+    await witness.run('touch /var/cache/skein-witness/former');
     await witness.run('dpkg --install /srv/package.deb');
     await connected();
+    t.notMatch(await witness.run('ls /var/cache/skein-witness/'), 'former', 'its cache is new');
     t.not(await witness.run(MAIN_PID), before, 'the upgrade has restarted it');
     await witness.reboot();
     t.match(await connected(), / metered /);
