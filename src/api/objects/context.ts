@@ -128,6 +128,8 @@ export type ApiContext = VerbsComponents & {
   readonly settings: VerbsSettings;
   /** Serializes writes that are charged to the quotas of one namespace. */
   readonly quotaMutex: KeyedMutex;
+  /** Serializes the changes of one object that have lost a race. */
+  readonly retryMutex: KeyedMutex;
   /** A built-in kind: `Pod`. */
   kindNamed(name: string): ResourceKind | undefined;
   /** A built-in or custom kind as objects refer to it, if that version of it is served. */

@@ -1,8 +1,9 @@
 /**
  * The optimistic loop of every change to a stored object: computes the new state from the current
  * one, writes it on condition that the object is unchanged, and retries with the winner's state
- * after a race. Callers compute the new state; changes without effect are detected here and write
- * nothing, except those of a storage migration.
+ * after a race. The losers on one replica retry in turn, or all but one would lose again. Callers
+ * compute the new state; changes without effect are detected here and write nothing, except those
+ * of a storage migration.
  */
 
 import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
@@ -52,34 +53,43 @@ export async function changeOrAbsent(
   request: VerbRequest,
   planner: Planner,
 ): Promise<Changed | 'absent'> {
-  const { verbs, target } = request;
+  const { verbs, context, target } = request;
   const name = requiredName(target);
   const key = keyFor(target, name);
   let current = new Current(request, key);
-  for (let race = 0; race < RACES_MAX; race++) {
-    const stored = await current.read();
-    if (stored === undefined) return 'absent';
-    const { kind } = target;
-    if (kind.custom !== undefined) await convertAhead(request, [stored]);
-    const timeBudget = new TimeBudget(verbs.clock);
-    let plan: Plan;
-    try {
-      const present = currentObject(kind, stored);
-      if (timeBudget.isSpent) await timeBudget.yieldNow();
-      plan = await planner(present, stored);
-    } catch (error) {
-      // This replica may be behind the state that the client has seen: an error that depends on the
-      // state only counts against the newest one.
-      if (!isAboutState(error) || !(await current.refresh())) throw error;
-      continue;
+  let endTurn: (() => void) | undefined;
+  try {
+    for (let race = 0; race < RACES_MAX; race++) {
+      const stored = await current.read();
+      if (stored === undefined) return 'absent';
+      const { kind } = target;
+      if (kind.custom !== undefined) await convertAhead(request, [stored]);
+      const timeBudget = new TimeBudget(verbs.clock);
+      let plan: Plan;
+      try {
+        const present = currentObject(kind, stored);
+        if (timeBudget.isSpent) await timeBudget.yieldNow();
+        plan = await planner(present, stored);
+      } catch (error) {
+        // Refusals need no turn, and would wait for each other's reads.
+        endTurn?.();
+        endTurn = undefined;
+        // This replica may be behind the state that the client has seen: an error that depends on
+        // the state only counts against the newest one.
+        if (!isAboutState(error) || !(await current.refresh())) throw error;
+        continue;
+      }
+      const done = await write(request, { key, stored, plan });
+      if (done.kind === 'changed') {
+        if (kind.custom !== undefined) await convertAhead(request, [done.item]);
+        return done;
+      }
+      await catchUp(request, done.found);
+      endTurn ??= await verbs.retryMutex.take(key, context.signal);
+      current = new Current(request, key);
     }
-    const done = await write(request, { key, stored, plan });
-    if (done.kind === 'changed') {
-      if (kind.custom !== undefined) await convertAhead(request, [done.item]);
-      return done;
-    }
-    await catchUp(request, done.found);
-    current = new Current(request, key);
+  } finally {
+    endTurn?.();
   }
   throw tooManyRaces(target, name);
 }

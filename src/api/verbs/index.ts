@@ -64,6 +64,7 @@ export function createVerbs(components: VerbsComponents, options: VerbsOptions =
       options.admission,
     ),
     quotaMutex: new KeyedMutex(),
+    retryMutex: new KeyedMutex(),
     ...kindLookups(components),
   };
   return {

@@ -40,16 +40,16 @@ t.test('patch: null changes nothing, as a JSON patch and as a strategic merge', 
   );
 });
 
-t.test('patch: concurrent ones all take effect', async (t) => {
+t.test('patch: concurrent ones all take effect, also more than one may lose races', async (t) => {
   const harness = await setUp();
   await harness.create('configmaps', 'default', configMap('a'));
   await Promise.all(
-    Array.from({ length: 30 }, (_, n) =>
+    Array.from({ length: 200 }, (_, n) =>
       patch(harness, 'configmaps', { type: 'merge', body: { data: { [`k${n}`]: 'v' } } }),
     ),
   );
   const { data } = await harness.get('configmaps', 'default', 'a');
-  t.equal(Object.keys(data).length, 30);
+  t.equal(Object.keys(data).length, 200);
 });
 
 t.test('patch: a resourceVersion is a precondition', async (t) => {
