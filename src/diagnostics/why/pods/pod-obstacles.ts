@@ -13,6 +13,8 @@ import { ADD_NODE, nodesThat, type Obstacle, type Refused } from './refused.ts';
 import { changeSpec, editCommand } from './remedies.ts';
 
 const MIB = 2 ** 20;
+/** Every machine has these. */
+const RESERVABLE = ['cpu', 'memory', 'ephemeral-storage'];
 
 /** Words a host port in use, and names its pod to a user who may get that. */
 export function hostPort(refused: Refused): Obstacle {
@@ -53,11 +55,13 @@ export function resources(refused: Refused): Obstacle {
     return { reason, text: `${asked}, more than any node has free`, remedies: [lower, ADD_NODE] };
   const total = best.allocatable.get(name) ?? 0;
   if (total === 0) {
-    const remedies = [{ text: `Install the device plugin for ${name}, or add a node that has it` }];
+    const remedy = RESERVABLE.includes(name)
+      ? `Lower --kube-reserved or --system-reserved, which leave no ${name} to pods`
+      : `Install the device plugin for ${name}, or add a node that has it`;
     return {
       reason,
       text: `${asked}, which ${isOne ? 'the node does not offer' : 'no node offers'}`,
-      remedies,
+      remedies: [{ text: remedy }],
     };
   }
   const free = formatAmount(name, Math.max(0, best.free(name)));

@@ -145,17 +145,19 @@ export function explainStarting(of: PodCase): Finding {
   return {
     severity: isLate ? 'warning' : 'ok',
     reason: isLate ? 'SlowStart' : 'Starting',
-    cause: `${title} ${isLate ? 'is slow to start' : 'is starting'} on node ${pod.spec.nodeName}: ${stageOf(pending)}`,
+    cause: `${title} ${isLate ? 'is slow to start' : 'is starting'} on node ${pod.spec.nodeName}: ${stageOf(of, pending)}`,
     evidence: [...of.events.slice(0, EVENTS_SHOWN_MAX).map(eventEvidence), ...placement.evidence],
     remedies: isLate ? [...logs, describe] : [],
   };
 }
 
-function stageOf(pending: ContainerCase | undefined): string {
+function stageOf(of: PodCase, pending: ContainerCase | undefined): string {
   if (!pending) return 'the node has not reported it as ready';
   const { noun, spec, status, list } = pending;
   if (status.state?.terminated) return `${noun} has ended, and waits to be started again`;
   if (!status.state?.running) {
+    if (pending.events.length === 0 && lastEvent(of, 'WaitingForMemory'))
+      return 'memory is short, so it waits for terminating pods to stop';
     const isPulling = lastEvent(pending, 'Pulling') && !lastEvent(pending, 'Pulled');
     return isPulling ? `image ${spec.image} is being pulled` : `${noun} is being created`;
   }

@@ -96,3 +96,17 @@ t.test('why: a start within the time of its startup probe is no outage', async (
   await report({}, { unreadyS: 940 });
   t.match(service(), { severity: 'error' });
 });
+
+t.test('why: a pod that waits for memory says so', async (t) => {
+  const { scene, pod, report } = await start(t);
+  const waiting = { restartCount: 0, state: { waiting: { reason: 'ContainerCreating' } } };
+  const cause = async () => (await report(waiting, { unreadyS: 20, phase: 'Pending' }))?.cause;
+  t.match(await cause(), /container main is being created/);
+  await create(scene, 'Event', 'waits', {
+    involvedObject: pod,
+    reason: 'WaitingForMemory',
+    message: 'Less than 128 MiB are available',
+  });
+  await scene.cluster.pass(10);
+  t.match(await cause(), /memory is short, so it waits for terminating pods/);
+});

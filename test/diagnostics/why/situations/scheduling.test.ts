@@ -258,3 +258,11 @@ t.test('why: each node has its reasons, for a user who may get nodes only', asyn
   t.match(scene.explain(SOLO)?.cause, /requests 6 of cpu, more than any node has free/);
   t.notMatch(JSON.stringify(scene.explain(SOLO)), /big|small/);
 });
+
+t.test('why: a node without allocatable memory needs no device plugin', async (t) => {
+  const scene = await Scene.start(t, { nodes: [] });
+  await scene.nodes.register(node('c', { memory: '0' }));
+  await solo(scene, asking({ memory: '8Mi' }));
+  await scene.settle(() => scene.explain(SOLO)?.reason === 'InsufficientResources');
+  t.match(scene.explain(SOLO)?.remedies[0]?.text, /^Lower --kube-reserved or --system-reserved/);
+});
