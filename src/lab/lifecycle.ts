@@ -301,7 +301,8 @@ async function changeNat(lab: LabSession, host: HostPlan, change: Partial<NatSit
 }
 
 /** Throws config-invalid unless a lab has the witness, routers and clusters that are asked for. */
-function checkSameLayout(had: LabState, { name, witness, nats, clusters }: LabUpOptions): void {
+function checkSameLayout(had: LabState, options: LabUpOptions): void {
+  const { name, witness, nats, clusters, dockerds = {}, containerdStores = [] } = options;
   if ((had.witness === true) !== (witness === true)) {
     throw existsOtherwise(name, `${had.witness ? 'with' : 'without'} --witness`);
   }
@@ -310,6 +311,14 @@ function checkSameLayout(had: LabState, { name, witness, nats, clusters }: LabUp
   }
   if (clusters && describeClusters(had.clusters) !== describeClusters(clusters)) {
     throw existsOtherwise(name, `with ${describeClusters(had.clusters) || 'one cluster'}`);
+  }
+  for (const [host, path] of Object.entries(dockerds)) {
+    if (had.dockerds?.[host] !== path)
+      throw existsOtherwise(name, `with another dockerd on ${host}`);
+  }
+  for (const host of containerdStores) {
+    if (!had.containerdStores?.includes(host))
+      throw existsOtherwise(name, `without --containerd-store ${host}`);
   }
 }
 

@@ -170,6 +170,13 @@ t.test('lab: errors name what is wrong and what to do', async (t) => {
   ]);
   await refused(t, /no lab "absent"/, ['kill', 'leader', '--name', 'absent']);
   await refused(t, /exists with 1 nodes; take it down first/, ['up', '--nodes', '3', ...named]);
+  const again = ['up', '--nodes', '1', ...named];
+  await refused(t, /with another dockerd on node1/, [
+    ...again,
+    '--dockerd',
+    'node1=/usr/sbin/dockerd',
+  ]);
+  await refused(t, /without --containerd-store node1/, [...again, '--containerd-store', 'node1']);
   for (const nodes of ['0', '-1', '51', 'x', '1.5', '']) {
     await refused(t, /nodes/, ['up', '--nodes', nodes, '--name', A]);
   }
