@@ -5,11 +5,15 @@ import { parseTaint } from './node-settings.ts';
 import { KUBE_RESERVED_MIB } from './resource-settings.ts';
 import type { NodeConfig } from './settings.ts';
 
+type ReserveKey = 'kubeReserved' | 'systemReserved';
+
 const MIB = 1024 * 1024;
 
 /** Returns the effective settings on a machine of that size; fields without a counterpart here are omitted. */
 export function kubeletConfiguration(config: NodeConfig, memoryBytes: number): object {
-  const derivedMib = KUBE_RESERVED_MIB + runtimeReserveBytes(memoryBytes, config.maxPods) / MIB;
+  const fixed = fixedReserves(config);
+  const derivedMib =
+    KUBE_RESERVED_MIB + runtimeReserveBytes(memoryBytes, fixed, config.maxPods) / MIB;
   return {
     kind: 'KubeletConfiguration',
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
@@ -32,8 +36,8 @@ export function kubeletConfiguration(config: NodeConfig, memoryBytes: number): o
     cgroupRoot: config.cgroupRoot,
     cgroupsPerQOS: true,
     enforceNodeAllocatable: ['pods'],
-    kubeReserved: pairsOf(config.kubeReserved ?? [`memory=${derivedMib}Mi`], '='),
-    systemReserved: pairsOf(config.systemReserved, '='),
+    kubeReserved: config.kubeReserved ? fixed.kubeReserved : { memory: `${derivedMib}Mi` },
+    systemReserved: fixed.systemReserved,
     evictionHard: pairsOf(config.evictionHard, '<'),
     evictionSoft: pairsOf(config.evictionSoft, '<'),
     evictionSoftGracePeriod: pairsOf(config.evictionSoftGracePeriod, '='),
@@ -48,6 +52,16 @@ export function kubeletConfiguration(config: NodeConfig, memoryBytes: number): o
     resolvConf: config.resolvConf,
     clusterDomain: config.clusterDomain,
     failSwapOn: false,
+  };
+}
+
+/** The two reserves by resource, without the part of the default that depends on the machine. */
+export function fixedReserves(
+  config: Pick<NodeConfig, ReserveKey>,
+): Record<ReserveKey, Record<string, string>> {
+  return {
+    kubeReserved: pairsOf(config.kubeReserved ?? [`memory=${KUBE_RESERVED_MIB}Mi`], '='),
+    systemReserved: pairsOf(config.systemReserved, '='),
   };
 }
 

@@ -1,6 +1,7 @@
 /** Valid settings that this node cannot obey, in the words with which its start warns of them. */
 
 import { podsWithoutAddress } from '../../settings/node-settings.ts';
+import { reserveProblems } from '../../settings/reserve-problems.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { dormantSettings, unusedSettings } from '../../settings/worker-settings.ts';
 import { type Finding, fromMessage } from './finding.ts';
@@ -20,6 +21,7 @@ export async function checkSettings(
 ): Promise<Finding[]> {
   const problems = [
     await podsWithoutAddress(config, clusterCidrs),
+    ...reserveProblems(config),
     isWorker ? await unusedSettings(config, given) : undefined,
   ];
   const findings = problems

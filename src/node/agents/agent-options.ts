@@ -10,11 +10,10 @@ import { LOG_DIRECTORY } from '../../host/host-logs.ts';
 import { VERSION } from '../../lib/version.ts';
 import { ZONE_LABEL } from '../../membership/members.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
-import { pairsOf } from '../../settings/kubelet-configuration.ts';
+import { fixedReserves } from '../../settings/kubelet-configuration.ts';
 import { parseLabel, parseTaint } from '../../settings/node-settings.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import { kubeletDirOf } from '../../settings/plugin-settings.ts';
-import { KUBE_RESERVED_MIB } from '../../settings/resource-settings.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { CommonCore } from '../context.ts';
 
@@ -98,9 +97,8 @@ function podsOptions(
     manifestPath: config.podManifestPath || paths.manifests,
     cgroupRoot: config.cgroupRoot,
     podPidsMax: config.podPidsLimit,
-    kubeReserved: pairsOf(config.kubeReserved ?? [`memory=${KUBE_RESERVED_MIB}Mi`], '='),
+    ...fixedReserves(config),
     reservesForRuntime: config.kubeReserved === undefined,
-    systemReserved: pairsOf(config.systemReserved, '='),
     evictionHard: config.evictionHard,
     evictionSoft: config.evictionSoft,
     evictionSoftGracePeriod: config.evictionSoftGracePeriod,

@@ -6,6 +6,7 @@ import type { NodeParts } from '../../extension/feature.ts';
 import { serveContainerStreams } from '../../mesh/container-server.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import { podsWithoutAddress } from '../../settings/node-settings.ts';
+import { reserveProblems } from '../../settings/reserve-problems.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import { announceStop } from './announce-stop.ts';
 import type { ClusterImages } from './cluster-images.ts';
@@ -28,6 +29,7 @@ export async function startAgents(
   await begin('network');
   const shortage = await podsWithoutAddress(config, cidrsOf(core.cluster).clusterCidrs);
   if (shortage !== undefined) shared.log.warn({}, shortage);
+  for (const problem of reserveProblems(config)) shared.log.warn({}, problem);
   const early = features.flatMap(({ agentsBeforePods = [] }) => agentsBeforePods);
   const all = [
     ...agents.toSpliced(agents.indexOf(pods), 0, ...early),

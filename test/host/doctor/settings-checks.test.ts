@@ -34,3 +34,9 @@ t.test("doctor: a replica's settings on a worker", async (t) => {
     { level: 'ok', detail: /after a promotion: --voters-max$/ },
   ]);
 });
+
+t.test('doctor: reserves that leave no memory to pods', async (t) => {
+  t.match(await check({ kubeReserved: 'memory=1Pi' }), [
+    { level: 'warning', detail: /no pod that requests memory fits/, remedy: 'lower them' },
+  ]);
+});

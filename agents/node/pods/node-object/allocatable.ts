@@ -27,6 +27,8 @@ export type Reservations = {
   readonly runtimeBytes?: number;
 };
 
+type FixedReserves = Pick<Reservations, 'kubeReserved' | 'systemReserved'>;
+
 /** The kubelet's default. */
 const PODS_MAX = 110;
 const HUGE_PAGES = 'hugepages-';
@@ -38,8 +40,6 @@ const PID = 'pid';
 const MIB = 1024 * 1024;
 /** The shims of a sandbox and one container, and their share of dockerd and containerd. */
 const RUNTIME_POD_MIB = 9;
-/** What the default reserves leave to Skein, Docker and the system on an empty node. */
-const EMPTY_NODE_MIB = 300;
 /** Even small pods use three times what Docker needs for them, so memory ends before `podsMax`. */
 const RUNTIME_SHARE_MAX = 1 / 4;
 
@@ -82,15 +82,20 @@ export function nodeGroupLimits(facts: NodeFacts, reserved: Reservations): Group
 
 /**
  * The bytes that Docker spends outside the pods' cgroups, on as many pods as the node may run or as
- * its memory has room for.
+ * its memory has room for, beside the other reserves.
  */
-export function runtimeReserveBytes(memoryBytes: number, podsMax = PODS_MAX): number {
-  const roomMib = Math.max(0, memoryBytes / MIB - EMPTY_NODE_MIB);
+export function runtimeReserveBytes(
+  memoryBytes: number,
+  reserved: FixedReserves,
+  podsMax = PODS_MAX,
+): number {
+  const reservedBytes = unitsOf(totalReserved(reserved).get(MEMORY) ?? ZERO);
+  const roomMib = Math.max(0, memoryBytes - reservedBytes) / MIB;
   const pods = Math.min(podsMax, Math.floor((roomMib * RUNTIME_SHARE_MAX) / RUNTIME_POD_MIB));
   return pods * RUNTIME_POD_MIB * MIB;
 }
 
-function totalReserved({ kubeReserved, systemReserved }: Reservations): Amounts {
+function totalReserved({ kubeReserved, systemReserved }: FixedReserves): Amounts {
   return addAmounts(readAmounts(kubeReserved), readAmounts(systemReserved));
 }
 

@@ -144,10 +144,12 @@ function reservations(
   facts: NodeFacts,
 ): Reservations {
   const { kubeReserved = {}, systemReserved = {}, podsMax } = options;
+  const fixed = { kubeReserved, systemReserved };
   return {
-    kubeReserved,
-    systemReserved,
+    ...fixed,
     eviction: hardReservation(thresholds, facts),
-    runtimeBytes: options.reservesForRuntime ? runtimeReserveBytes(facts.memoryBytes, podsMax) : 0,
+    runtimeBytes: options.reservesForRuntime
+      ? runtimeReserveBytes(facts.memoryBytes, fixed, podsMax)
+      : 0,
   };
 }

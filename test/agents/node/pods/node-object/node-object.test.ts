@@ -69,6 +69,11 @@ t.test('node: allocatable is capacity minus reservations and huge pages', async 
 
 t.test('node: the reserve for the runtime follows the pods that a node can hold', async (t) => {
   const MIB = GIB / 1024;
+  const beside = (memory: string) => ({
+    kubeReserved: { memory: '200Mi' },
+    systemReserved: { memory },
+  });
+  t.equal(runtimeReserveBytes(1024 * MIB, beside('500Mi')) / MIB, 81, 'a quarter of the rest');
   for (const [memoryMib, podsMax, expectedMib] of [
     [256, 110, 0],
     [480, 110, 45],
@@ -79,7 +84,7 @@ t.test('node: the reserve for the runtime follows the pods that a node can hold'
     [65_536, 110, 990],
     [65_536, 250, 2250],
   ] as const) {
-    const mib = runtimeReserveBytes(memoryMib * MIB, podsMax) / MIB;
+    const mib = runtimeReserveBytes(memoryMib * MIB, beside('100Mi'), podsMax) / MIB;
     t.equal(mib, expectedMib, `${memoryMib} MiB, at most ${podsMax} pods`);
   }
 });
