@@ -3,7 +3,6 @@
 import * as v from 'valibot';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { amount, type Infer } from '../../../../lib/schema.ts';
-import { Slots } from '../../../../lib/slots.ts';
 import { CONTENT_BYTES_MAX, canonicalText, digestOfText } from '../../kinds/bundle-content.ts';
 import { type BundleRevision, signedText } from '../../kinds/bundle-revision.ts';
 import { HUB, type HubContext, type SiteContext } from './context.ts';
@@ -22,8 +21,6 @@ const PIECE_BYTES = 64 * 1024;
 const PIECES_MAX = Math.ceil(CONTENT_BYTES_MAX / PIECE_BYTES);
 /** Enough for 5 kbit/s. */
 const PIECE_DEADLINE_MS = 120_000;
-/** A number, not a time budget: the cost of a piece comes after its handler, when it is encrypted. */
-const PIECES_PER_TURN = 32;
 
 const QUESTION = v.object({ bundle: v.string(), digest: v.string(), offset: amount });
 const PIECE = v.object({
@@ -36,11 +33,11 @@ const PIECE = v.object({
 
 /** `find` must return only a revision that is assigned to the site. */
 export function serveRevisions(
-  { channels, clock, renewSignature }: Pick<HubContext, 'channels' | 'clock' | 'renewSignature'>,
+  { channels, renewSignature }: Pick<HubContext, 'channels' | 'renewSignature'>,
   find: (site: string, bundle: string, digest: string) => BundleRevision | undefined,
 ): void {
   const encoded = new WeakMap<BundleRevision, Buffer>();
-  const pieceFor = async (body: unknown, site: string): Promise<Piece> => {
+  channels.serve(METHOD, async (body, site): Promise<Piece> => {
     if (!v.is(QUESTION, body)) throw new SkeinError('remote-failed', 'the request is malformed');
     const { bundle, digest, offset } = body;
     const revision = find(site, bundle, digest);
@@ -53,13 +50,6 @@ export function serveRevisions(
     const bytes = whole.subarray(offset, end);
     if (end < whole.length) return { bytes };
     return { bytes, signature: await renewSignature(signedText(bundle, digest), signature) };
-  };
-  // All sites of a wave ask at once.
-  const slots = new Slots(clock, { slotsMax: PIECES_PER_TURN });
-  channels.serve(METHOD, async (body, site, signal) => {
-    const piece = await pieceFor(body, site);
-    await slots.run(() => new Promise<void>((resolve) => clock.soon(resolve)), signal);
-    return piece;
   });
 }
 

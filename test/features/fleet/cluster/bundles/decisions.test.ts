@@ -1,5 +1,4 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import type { Channels, RequestHandler } from '../../../../../src/contracts/channels.ts';
 import { whyUnready } from '../../../../../src/extension/releases/health.ts';
@@ -16,9 +15,6 @@ import {
 } from '../../../../../src/features/fleet/kinds/bundle-revision.ts';
 import { BUNDLE_REPORTS } from '../../../../../src/features/fleet/kinds/bundle-sections.ts';
 import { fits } from '../../../../../src/features/fleet/kinds/messages.ts';
-import { systemClock } from '../../../../../src/lib/clock.ts';
-
-const HUB = { clock: systemClock, renewSignature: async (_: unknown, same: string) => same };
 
 t.test('bundles: placeholders keep text as text, and leave scripts alone', async (t) => {
   const odd = '"\n---\nkind: $& ${fleet.values.port}';
@@ -94,34 +90,12 @@ t.test('bundles: a fetch goes on where the link broke, and checks the digest', a
     request: (_peer, _method, body, _options) =>
       ++requests === 3 ? Promise.reject(new Error('cut')) : handler(body, 'north', signal),
   } as Channels;
-  serveRevisions({ ...HUB, channels }, () => revision);
+  serveRevisions({ channels, renewSignature: async (_, same) => same }, () => revision);
   const site = { channels, verify: async () => true };
   const download = { bundle: 'shop', digest: revision.spec.digest, pieces: [] };
   await t.rejects(fetchContent(site, download, signal), /cut/);
   t.same([JSON.parse(await fetchContent(site, download, signal)), requests], [content, 4]);
   await t.rejects(fetchContent(site, { ...download, digest: 'sha256:0' }, signal), /its digest/);
-});
-
-t.test('bundles: a hub answers the sites of a wave a few in each turn', async (t) => {
-  const draft = { bundle: 'shop', content: { files: [] }, settings: {} };
-  const revision = await makeRevision(draft, async () => 'signed');
-  const question = { bundle: 'shop', digest: revision.spec.digest, offset: 0 };
-  const handlers: RequestHandler[] = [];
-  const channels = { serve: (_method, handler) => void handlers.push(handler) } as Channels;
-  serveRevisions({ ...HUB, channels }, () => revision);
-  let answered = 0;
-  for (let site = 0; site < 320; site++) {
-    void handlers[0]?.(question, `site-${site}`, new AbortController().signal).then(
-      () => answered++,
-    );
-  }
-  const inTurns: number[] = [];
-  while (inTurns.length < 20) {
-    await nextTurn();
-    inTurns.push(answered);
-    answered = 0;
-  }
-  t.strictSame(inTurns.filter(Boolean), Array(10).fill(32));
 });
 
 t.test('bundles: the report of a site at which everything fails fits its section', async (t) => {
