@@ -53,7 +53,7 @@ export async function changeOrAbsent(
   request: VerbRequest,
   planner: Planner,
 ): Promise<Changed | 'absent'> {
-  const { verbs, context, target } = request;
+  const { verbs, target } = request;
   const name = requiredName(target);
   const key = keyFor(target, name);
   let current = new Current(request, key);
@@ -73,7 +73,6 @@ export async function changeOrAbsent(
       } catch (error) {
         // Refusals need no turn, and would wait for each other's reads.
         endTurn?.();
-        endTurn = undefined;
         // This replica may be behind the state that the client has seen: an error that depends on
         // the state only counts against the newest one.
         if (!isAboutState(error) || !(await current.refresh())) throw error;
@@ -84,14 +83,33 @@ export async function changeOrAbsent(
         if (kind.custom !== undefined) await convertAhead(request, [done.item]);
         return done;
       }
+      endTurn?.();
       await catchUp(request, done.found);
-      endTurn ??= await verbs.retryMutex.take(key, context.signal);
+      endTurn = await awaitTurn(request, key);
       current = new Current(request, key);
     }
   } finally {
     endTurn?.();
   }
   throw tooManyRaces(target, name);
+}
+
+/**
+ * Resolves with the function that ends the turn. Turns only save work, so a change goes on without
+ * one rather than wait longer than a write may take: those before it may hang in a webhook.
+ */
+async function awaitTurn(
+  { verbs, context }: VerbRequest,
+  key: Key,
+): Promise<(() => void) | undefined> {
+  const patience = new AbortController();
+  const giveUp = () => patience.abort();
+  const timer = verbs.clock.after(verbs.settings.writeDeadlineMs, giveUp);
+  context.signal?.addEventListener('abort', giveUp);
+  const endTurn = await verbs.retryMutex.take(key, patience.signal).catch(() => undefined);
+  timer.cancel();
+  context.signal?.removeEventListener('abort', giveUp);
+  return endTurn;
 }
 
 /** Changes the target's object; 404 if there is none. */

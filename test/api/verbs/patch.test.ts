@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { Patch } from '../../../src/api/types.ts';
+import { until } from '../../support/until.ts';
 import { configMap, failing, type Harness, parse, pod, setUp } from './harness.ts';
 
 function patch(harness: Harness, resource: string, document: Patch, subresource?: string) {
@@ -50,6 +51,23 @@ t.test('patch: concurrent ones all take effect, also more than one may lose race
   );
   const { data } = await harness.get('configmaps', 'default', 'a');
   t.equal(Object.keys(data).length, 200);
+});
+
+t.test('patch: a retry that hangs holds up the others for 10 s at most', async (t) => {
+  const harness = await setUp();
+  const { store, clock } = harness;
+  await harness.create('configmaps', 'default', configMap('a'));
+  const transact = store.transact.bind(store);
+  let writes = 0;
+  store.transact = (...args) => (++writes === 4 ? new Promise(() => {}) : transact(...args));
+  const [, , third] = ['x', 'y', 'z'].map((name) =>
+    patch(harness, 'configmaps', { type: 'merge', body: { data: { [name]: 'v' } } }),
+  );
+  await until(() => writes === 4);
+  await new Promise(setImmediate);
+  clock.advance(10_000);
+  await third;
+  t.strictSame((await harness.get('configmaps', 'default', 'a')).data, { x: 'v', z: 'v' });
 });
 
 t.test('patch: a resourceVersion is a precondition', async (t) => {
