@@ -56,7 +56,7 @@ export function resources(refused: Refused): Obstacle {
   const total = best.allocatable.get(name) ?? 0;
   if (total === 0) {
     const remedy = RESERVABLE.includes(name)
-      ? `Lower --kube-reserved or --system-reserved, which leave no ${name} to pods`
+      ? `Lower --kube-reserved, --system-reserved${name === 'cpu' ? '' : ', --eviction-hard'}: together they leave no ${name} to pods`
       : `Install the device plugin for ${name}, or add a node that has it`;
     return {
       reason,

@@ -264,5 +264,5 @@ t.test('why: a node without allocatable memory needs no device plugin', async (t
   await scene.nodes.register(node('c', { memory: '0' }));
   await solo(scene, asking({ memory: '8Mi' }));
   await scene.settle(() => scene.explain(SOLO)?.reason === 'InsufficientResources');
-  t.match(scene.explain(SOLO)?.remedies[0]?.text, /^Lower --kube-reserved or --system-reserved/);
+  t.match(scene.explain(SOLO)?.remedies[0]?.text, /^Lower --kube-reserved, .* leave no memory/);
 });
