@@ -66,6 +66,6 @@ export function fixedReserves(
 }
 
 /** Parses items like `memory=200Mi` to a map. */
-export function pairsOf(items: readonly string[], separator: string): Record<string, string> {
+function pairsOf(items: readonly string[], separator: string): Record<string, string> {
   return Object.fromEntries(items.map((item) => item.split(separator)));
 }
