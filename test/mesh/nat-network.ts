@@ -64,10 +64,11 @@ export class NatNetwork {
   async host(router?: Router, { isMultiHomed, ...options }: HostOptions = {}): Promise<Host> {
     const address = this.#newAddress();
     const dialFrom = isMultiHomed ? this.#newAddress() : address;
-    const port = await freePort(address);
     const front = createServer({ noDelay: true }, (socket) => this.#pass(socket, address, port));
     await once(front.listen(0, address), 'listening');
     this.#t.teardown(() => void front.close());
+    // Only now, or the front could get the same port.
+    const port = await freePort(address);
     const metrics = new Registry();
     const node = await startNode(this.#t, {
       listen: [`/ip4/${address}/tcp/${port}`],
