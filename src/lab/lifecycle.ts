@@ -300,7 +300,7 @@ async function changeNat(lab: LabSession, host: HostPlan, change: Partial<NatSit
   await changeRouter(lab.plan, nat.router);
 }
 
-/** Throws config-invalid unless a lab has the witness, routers and clusters that are asked for. */
+/** Throws config-invalid unless a lab has the witness, routers, clusters and Dockers asked for. */
 function checkSameLayout(had: LabState, options: LabUpOptions): void {
   const { name, witness, nats, clusters, dockerds = {}, containerdStores = [] } = options;
   if ((had.witness === true) !== (witness === true)) {
