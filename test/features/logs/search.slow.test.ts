@@ -35,6 +35,20 @@ async function packed(node: LogNode, run: { namespace: string; id: string }) {
 const children = async () =>
   (await readFile(`/proc/self/task/${process.pid}/children`, 'utf8')).trim();
 
+t.test('logs: a time with fewer digits than a line has includes that line', async (t) => {
+  const cluster = await LogCluster.start(t);
+  const node = await cluster.addNode('a');
+  const secondMs = Math.ceil(START_MS / 1000) * 1000;
+  const lines = [-1, 0, 250, 259, 260, 999, 1000].map((ms): Written => [secondMs + ms, `${ms}`]);
+  await node.run({ pod: 'p', files: [lines] });
+  const within = async (fraction: string) => {
+    const time = new Date(secondMs).toISOString().replace('.000', fraction);
+    return (await cluster.search({ sinceTime: time, untilTime: time })).lines;
+  };
+  t.same(await within('.25'), ['p 250', 'p 259']);
+  t.same(await within(''), ['p 0', 'p 250', 'p 259', 'p 260', 'p 999']);
+});
+
 t.test('logs: living and removed containers of all nodes are merged by time', async (t) => {
   const cluster = await LogCluster.start(t);
   const [a, b] = [await cluster.addNode('a'), await cluster.addNode('b')];

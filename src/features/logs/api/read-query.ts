@@ -1,6 +1,5 @@
 /** Checks the query of `GET /skein/v1/logs`. Pure. */
 
-import { fixedTime } from '../../../../agents/node/pods/runtime/log-entries.ts';
 import { badRequest } from '../../../api/status.ts';
 import { parseLabelSelector } from '../../../resources/common/labels.ts';
 import { type Search, TAIL_LINES_MAX, timeOf } from '../protocol/node-search.ts';
@@ -73,7 +72,9 @@ function boundOf(name: string, time: string | undefined, ago: string | undefined
   const [, local, fraction = '', zone] = RFC_3339.exec(time) ?? [];
   const ms = local === undefined ? Number.NaN : Date.parse(`${local}${zone}`);
   if (!(ms >= 0)) throw badRequest(`${name}Time: expected a time such as 2027-01-31T03:00:00Z`);
-  return fixedTime(`${new Date(ms).toISOString().slice(0, -5)}.${fraction}`);
+  // Lines are printed with fewer digits than they have, and either bound includes such a time.
+  const digits = fraction.padEnd(9, name === 'until' ? '9' : '0');
+  return `${new Date(ms).toISOString().slice(0, -5)}.${digits}Z`;
 }
 
 function whole(name: string, text: string | undefined): number | undefined {
