@@ -7,6 +7,10 @@ import type { Client } from '../../../../client/types.ts';
 import { GIT_ANNOTATION } from '../../../../contracts/manifests.ts';
 import { GIT_REPOSITORIES } from '../../kinds/git-repository.ts';
 
+/** Files and Bundles prune without regard to a GitRepository, whose status its users can write. */
+const HOW_TO_MOVE =
+  'to move it to git without its deletion, annotate it there with helm.sh/resource-policy: keep before you drop it';
+
 /**
  * Files and Bundles win, since they are the administrator's. Of two GitRepositories the first keeps
  * it. `name` is `namespace/name`. `hasHeir` is true if another one wants the object and may write it.
@@ -34,7 +38,8 @@ export function gitOwner(name: string, client: Client, hasHeir: (key: string) =>
     annotation: GIT_ANNOTATION,
     name,
     conflict(key, holder = name) {
-      const other = superiorWith(key) ?? rivalWith(key, holder);
+      const superior = superiorWith(key);
+      const other = superior ? `${superior} (${HOW_TO_MOVE})` : rivalWith(key, holder);
       return other && `it is also in ${other}`;
     },
     isClaimedByOther: (key) => superiorWith(key) !== undefined || hasHeir(key),
