@@ -6,6 +6,7 @@ import type { ApiObject, ObjectApi, Writer } from '../../agents/common/manifests
 import { type Authorizer, decide, isAllowed, refusal } from '../api/auth/authorizer.ts';
 import { KindCatalog, type KindSource } from '../api/discovery/catalog.ts';
 import { decodePatch } from '../api/http/decode-patch.ts';
+import { cloneJson } from '../api/objects/json.ts';
 import type { ApiVerbs, RequestContext, Target } from '../api/types.ts';
 import { sameJson } from '../resources/common/equality.ts';
 import type { KubeObject } from '../resources/types.ts';
@@ -123,6 +124,12 @@ function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: 
       const before = store.get(key);
       const { item } = await applyOrReplace({ verbs, context, target }, body);
       return { isChanged: before === undefined || !sameJson(contentOf(before), contentOf(item)) };
+    },
+    async put(body, { dryRun }, signal) {
+      const { name: _name, ...collection } = target;
+      const verb = body.metadata.resourceVersion ? 'update' : 'create';
+      const context = { ...(await contextOf(verb, signal)), dryRun };
+      await verbs[verb](context, verb === 'create' ? collection : target, cloneJson(body));
     },
     async annotate(name, value, signal) {
       const context = { ...(await contextOf('patch', signal)), fieldManager: 'skein-pruner' };

@@ -10,7 +10,7 @@ import type { KubeObject } from '../../../src/resources/types.ts';
 import { ContestedFields } from './contested-fields.ts';
 import type { ManifestObject } from './documents.ts';
 import { objectAt } from './kept.ts';
-import type { ApiObject, ObjectApi, Unready } from './object-api.ts';
+import type { ApiObject, ObjectApi, ObjectName, Unready } from './object-api.ts';
 import { type Exemptions, Sequence } from './sequence.ts';
 
 export type ApplierComponents = {
@@ -266,7 +266,8 @@ export class Applier {
   }
 }
 
-function targetOf(api: ObjectApi, object: ManifestObject): ApiObject {
+/** Throws with advice if the API does not serve the kind. */
+export function targetOf(api: ObjectApi, object: ObjectName): ApiObject {
   const target = api.find(object);
   if (target !== undefined) return target;
   const { apiVersion, kind } = object;

@@ -35,6 +35,8 @@ export interface ApiObject {
   apply(body: object, signal: AbortSignal): Promise<Applied>;
   /** The same without the write. */
   dryRun(body: object, signal: AbortSignal): Promise<Pick<Applied, 'isChanged'>>;
+  /** Updates it if the body has a resourceVersion, and creates it otherwise. */
+  put(body: KubeObject, options: { readonly dryRun: boolean }, signal: AbortSignal): Promise<void>;
   /** Sets one annotation, which later applies leave alone. */
   annotate(name: string, value: string, signal: AbortSignal): Promise<void>;
   allows(verb: string): Promise<boolean>;

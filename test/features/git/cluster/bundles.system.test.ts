@@ -72,3 +72,31 @@ await t.test('git at a hub: each folder is a Bundle that follows its own changes
   await world.until(() => bundle()?.spec.content.images);
   t.same(bundle()?.spec.content.images, [{ name: 'shop:2', id }]);
 });
+
+await t.test(
+  'git at a hub: one refused Bundle keeps the whole commit from being written',
+  async (t) => {
+    const { fleet, client, bundle, images } = await startRollouts(t, ['north']);
+    await client.create('Namespace', { metadata: { name: 'shop' } });
+    const world = await follow(t, fleet.hub, (ms) => fleet.pass(ms));
+    const allow = (...verbs: string[]) =>
+      world.patch('ClusterRole', 'git', { rules: [{ apiGroups: ['*'], resources: ['*'], verbs }] });
+    await world.grantAll();
+    const first = await world.push({ 'a/fleet.yaml': SETTINGS, 'a/web.yaml': workload('v1') });
+    await world.create({ bundles: { selector: {} } });
+    await world.reaches('Ready', first);
+
+    await allow('list', 'update');
+    const second = await world.push({
+      'a/web.yaml': workload('v2'),
+      'b/fleet.yaml': SETTINGS.replace('shop', 'sign'),
+      'b/sign.yaml': map('sign'),
+    });
+    t.match(await world.reaches('ApplyFailed', second), /Bundle sign: .*cannot create/);
+    t.same([bundle()?.metadata.generation, world.get()?.status?.applied?.commit], [1, first]);
+
+    await allow('list', 'update', 'create');
+    await world.reaches('Ready', second);
+    t.equal(images(), 'v2');
+  },
+);

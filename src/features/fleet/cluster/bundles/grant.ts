@@ -17,7 +17,6 @@ export type BundlePorts = { accessAs(writer: Writer): Access };
 export type Grant = Access & {
   /** As `namespace/name`. */
   readonly account: string;
-  readonly user: Writer['user'];
   /** Bindings outlast their account, but whoever deletes it means to end the grant. */
   readonly exists: boolean;
   readonly isAdministrator: boolean;
@@ -36,7 +35,6 @@ export async function grantOf(
   return {
     ...access,
     account,
-    user,
     exists: access.objectApi.stored(`/core/serviceaccounts/${account}`) !== undefined,
     isAdministrator: await access.allows({ verb: '*', group: '*', resource: '*' }),
   };

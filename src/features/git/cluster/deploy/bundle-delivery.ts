@@ -1,5 +1,6 @@
 /** Writes the folders of a commit as Bundles, after the checks of `skein fleet apply`. */
 
+import { targetOf } from '../../../../../agents/common/manifests/applier.ts';
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
 import { isConflict, isTransient } from '../../../../client/errors.ts';
 import type { Trouble } from '../../../../extension/releases/health.ts';
@@ -87,6 +88,7 @@ export class BundleDelivery implements Delivery {
   async rehearse(signal: AbortSignal): Promise<Rehearsal> {
     const losses: string[] = [];
     const trouble = await this.#forEachWrite(signal, async (write) => {
+      await this.#write(write, { dryRun: true }, signal);
       losses.push(...write.losses.map((text) => `Bundle ${write.folder.name}: ${text}`));
     });
     return { trouble, losses };
@@ -97,7 +99,7 @@ export class BundleDelivery implements Delivery {
     for (const key of keys) this.#components.watch(key);
     const changed: string[] = [];
     const trouble = await this.#forEachWrite(signal, async (write) => {
-      await this.#write(write);
+      await this.#write(write, { dryRun: false }, signal);
       changed.push(`Bundle ${write.folder.name}`);
     });
     return { keys, changed, trouble, isRefused: trouble !== undefined };
@@ -190,10 +192,13 @@ export class BundleDelivery implements Delivery {
     return { carried, doubts: isSure ? [] : new Set(choices.flatMap(({ lines }) => lines)) };
   }
 
-  /** The commit has begun, so its losses are confirmed. */
-  async #write({ folder: { name, digest }, old, spec, plan, losses }: Write): Promise<void> {
-    const { client, grant, owner } = this.#components;
-    const writer = client.as(grant.user.name, grant.user.groups);
+  /** It confirms the losses, since a commit begins only once they are confirmed. */
+  async #write(
+    { folder: { name, digest }, old, spec, plan, losses }: Write,
+    options: { readonly dryRun: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { grant, owner } = this.#components;
     // The status has often changed since the plan began, which is no reason for a conflict.
     const fresh = this.#find(name);
     const base = fresh?.metadata.generation === old?.metadata.generation ? fresh : old;
@@ -207,7 +212,8 @@ export class BundleDelivery implements Delivery {
     );
     const { apiVersion, kind } = BUNDLES;
     const bundle = { ...base, apiVersion, kind, metadata, spec };
-    await writer[base ? 'update' : 'create'](BUNDLES.name, bundle);
+    const target = targetOf(grant.objectApi, { apiVersion, kind, namespace: '', name });
+    await target.put(bundle, options, signal);
   }
 
   /** Undefined without the right to see them, since warnings name them. */
