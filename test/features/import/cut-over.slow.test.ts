@@ -94,3 +94,13 @@ await t.test('import: a copy that cannot be changed says how it is replaced', as
   await target.send({ method: 'DELETE', path: `${path}/fixed` });
   t.match(await fixed(), { outcome: 'created' });
 });
+
+await t.test('import: a copy is not to be deleted if its successor would be refused', async (t) => {
+  const laxer: Cluster = {
+    ...old,
+    list: async (...args) =>
+      JSON.parse(JSON.stringify(await old.list(...args)).replace('"value":"2"', '"a b":"2"')),
+  };
+  const fixed = (await apply(laxer)).objects.find(({ name }) => name === 'fixed');
+  t.match(fixed, { outcome: 'refused', problem: /^(?!.*delete it).*a b/ });
+});

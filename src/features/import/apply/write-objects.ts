@@ -38,9 +38,9 @@ const ATTEMPTS_MAX = 6;
 const POLL_MS = 250;
 const ESTABLISHED_MS = 60_000;
 const BACKEND_WAIT_MS = 60_000;
-/** They have fields that cannot be changed, and their deletion takes no volume with it. */
+/** They have fields that cannot be changed, and can be deleted without their volumes. */
 const REPLACEABLE =
-  /^(configmaps|secrets|services|(deployments|daemonsets)\.apps|(cluster)?rolebindings\.rbac\.authorization\.k8s\.io)$/;
+  /^(configmaps|secrets|services|(deployments|daemonsets|statefulsets)\.apps|(cluster)?rolebindings\.rbac\.authorization\.k8s\.io)$/;
 
 /** Rejects only if Skein does not answer, or at the signal. */
 export async function writeObjects(task: WriteTask, plan: Plan): Promise<Written[]> {
@@ -94,7 +94,8 @@ async function writeOrRefuse(task: WriteTask, one: Written, uids: ReadonlyMap<st
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       const mayPass = isConflict(error) || isAlreadyExists(error) || isTransient(error);
-      if (!mayPass || attempt === ATTEMPTS_MAX) return refuse(one, reasonOf(one, error));
+      if (!mayPass || attempt === ATTEMPTS_MAX)
+        return refuse(one, await reasonOf(task.target, one, error));
       await sleep(backoffMs(attempt, { initialMs: 25 }), systemClock, task.signal);
     }
   }
@@ -132,13 +133,26 @@ async function writeOnce(target: Cluster, one: Written, uids: ReadonlyMap<string
 }
 
 /** An original that was deleted and made again may differ in what no update can change. */
-function reasonOf({ step, live }: Written, { message, status }: ApiError): string {
-  if (live === undefined || status.code !== 422) return message;
+async function reasonOf(
+  target: Cluster,
+  { step, live }: Written,
+  error: ApiError,
+): Promise<string> {
+  const { message, status } = error;
   const { resource } = step.copy.original;
-  const remedy = `${message}; to have the next run copy it anew, delete it in Skein`;
-  if (resource === 'statefulsets.apps')
-    return `${remedy} with --cascade=orphan, which keeps its claims`;
-  return REPLACEABLE.test(resource) ? remedy : message;
+  const mayHelp = live !== undefined && status.code === 422 && REPLACEABLE.test(resource);
+  if (!mayHelp || !(await isCreatable(target, step))) return message;
+  const how =
+    resource === 'statefulsets.apps' ? ' with --cascade=orphan, which keeps its claims' : '';
+  return `${message}; to have the next run copy it anew, delete it in Skein${how}`;
+}
+
+/** True if only its name is in the way, which the API looks at last. */
+function isCreatable(target: Cluster, { copy }: Step): Promise<boolean> {
+  const [path, body] = [collectionOf(copy.original), creationOf(copy)];
+  return target
+    .send({ method: 'POST', path, body, query: { dryRun: 'All' } })
+    .then(() => true, isAlreadyExists);
 }
 
 function refuse(one: Written, reason: string): void {
