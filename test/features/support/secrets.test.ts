@@ -75,6 +75,9 @@ t.test('support: keys, tokens and passwords are known by their form', async (t) 
     ['me:PLANTED@registry:5000/shop', 'me:[redacted]@registry:5000/shop'],
     ['Uid=shop;Pwd=PLANTED DB_PW=PLANTED', 'Uid=shop;Pwd=[redacted] DB_PW=[redacted]'],
     ['--db-password PLANTED --port 1', '--db-password [redacted] --port 1'],
+    ['password: "PLANTED" port: "1"', 'password: "[redacted]" port: "1"'],
+    [`--password '-PLAN TED' -v`, `--password '[redacted]' -v`],
+    [String.raw`password=\"PLAN&TED too\" a`, String.raw`password=\"[redacted]\" a`],
     ['apiKey: PLANTED', 'apiKey: [redacted]'],
     ['Authorization: token PLANTED', 'Authorization: token [redacted]'],
     [
@@ -82,6 +85,7 @@ t.test('support: keys, tokens and passwords are known by their form', async (t) 
       String.raw`{\\\"password\\\":\\\"[redacted]\\\"}`,
     ],
     ['https://registry:443/a@sha256:0 shop:1@sha256:0 oidc:ada@example.com bypass=true'],
+    ['{"a":"Enter password: ","b":"token="}'],
     ['secret "db" not found in https://shop:6443/api'],
   ];
   for (const [text = '', expected = text] of rows) t.equal(new Redactor().redact(text), expected);

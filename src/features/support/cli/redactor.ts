@@ -11,7 +11,10 @@ const PLAIN_NAME = /^[a-z]{1,16}(?:-[a-z]{1,16}){0,3}$/;
 
 const PASSWORD = 'password|passwd|passphrase|(?<![a-z])(?:pass|pwd?)';
 const KEY = 'token|(?:api|access|secret)[_-]?key';
-const WORD = String.raw`[^\s"'&\\]+`;
+/** Not one that ends a string of JSON. */
+const QUOTE = String.raw`(?:\\*["'](?![,}\]]+(?:["\s]|$)))?`;
+/** It has spaces only between two quotes. */
+const VALUE = String.raw`(?:(?<=["'])[^\n"'\\]{1,256}(?=\\*["'])|[^\s"'&\\]+)`;
 
 /** What the first group matches stays. */
 const FORMS: readonly RegExp[] = [
@@ -26,11 +29,11 @@ const FORMS: readonly RegExp[] = [
   /(\w:)[^\s/":@]{1,256}(?=@[\w.:-]{1,256}[/(])/g,
   /(\b(?:Bearer|Basic) )[\w.~+/=-]{12,}/g,
   /(\bAuthorization: (?:Bearer|Basic|token) )[\w.~+/=-]+/gi,
-  new RegExp(String.raw`((?:${PASSWORD}|${KEY}|secret|signature|\bsig)=(?:\\*["'])?)${WORD}`, 'gi'),
+  new RegExp(String.raw`((?:${PASSWORD}|${KEY}|secret|signature|\bsig)=${QUOTE})${VALUE}`, 'gi'),
   new RegExp(String.raw`((?:${PASSWORD}|${KEY})\\*": ?\\*")[^"\\]+`, 'gi'),
   // Not `token: `, which errors follow with their cause.
   new RegExp(
-    String.raw`((?:--(?:\w+-){0,3}password|(?:password|api[_-]?key):) )(?!-)${WORD}`,
+    String.raw`((?:--(?:\w+-){0,3}password|(?:password|api[_-]?key):) (?!-)${QUOTE})${VALUE}`,
     'gi',
   ),
 ];
