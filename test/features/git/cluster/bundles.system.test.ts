@@ -95,7 +95,20 @@ await t.test(
     t.match(await world.reaches('ApplyFailed', second), /Bundle sign: .*cannot create/);
     t.same([bundle()?.metadata.generation, world.get()?.status?.applied?.commit], [1, first]);
 
+    const kind = 'ValidatingWebhookConfiguration';
+    const webhook = {
+      ...{ name: 'down.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] },
+      clientConfig: { service: { namespace: 'shop', name: 'missing' } },
+      rules: [
+        { apiGroups: ['*'], apiVersions: ['*'], resources: ['bundles'], operations: ['CREATE'] },
+      ],
+    };
+    await client.create(kind, { metadata: { name: 'down' }, webhooks: [webhook] } as never);
     await allow('list', 'update', 'create');
+    await world.until(() => JSON.stringify(world.get()?.status).includes(webhook.name));
+    t.equal(bundle()?.metadata.generation, 1, 'a webhook that is down is reported likewise');
+
+    await client.delete(kind, { name: 'down' });
     await world.reaches('Ready', second);
     t.equal(images(), 'v2');
   },

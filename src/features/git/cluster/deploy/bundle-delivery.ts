@@ -146,8 +146,11 @@ export class BundleDelivery implements Delivery {
       try {
         await act(await this.#plan(folder, old, sites));
       } catch (error) {
-        if (!(error instanceof SkeinError) || isTransient(error) || isConflict(error)) throw error;
-        return failed('ApplyFailed', messageOf(error), 'push a corrected commit');
+        if (!(error instanceof SkeinError) || isConflict(error)) throw error;
+        const remedy = isTransient(error)
+          ? 'if this lasts, run skein status'
+          : 'push a corrected commit';
+        return failed('ApplyFailed', messageOf(error), remedy);
       }
     }
     return undefined;
