@@ -9,7 +9,7 @@ import { GIT_REPOSITORIES } from '../../kinds/git-repository.ts';
 
 /** Files and Bundles prune without regard to a GitRepository, whose status its users can write. */
 const HOW_TO_MOVE =
-  'to move it to git without its deletion, annotate it there with helm.sh/resource-policy: keep before you drop it';
+  'to move it to git without its deletion, annotate it there with helm.sh/resource-policy: keep, and drop it once this cluster shows that';
 
 /**
  * Files and Bundles win, since they are the administrator's. Of two GitRepositories the first keeps
