@@ -49,6 +49,15 @@ t.test('logs: a time with fewer digits than a line has includes that line', asyn
   t.same(await within(''), ['p 0', 'p 250', 'p 259', 'p 260', 'p 999']);
 });
 
+t.test("logs: lines that Docker has written after their container's end are found", async (t) => {
+  const cluster = await LogCluster.start(t);
+  const node = await cluster.addNode('a');
+  await node.ran({ pod: 'burst', files: [said(1, 14)], ended: { atMs: at(2), exitCode: 0 } });
+  await node.ran({ pod: 'quiet', files: [said(12)] });
+  t.same((await cluster.search({ sinceTime: iso(13) })).lines, ['burst line 14']);
+  t.same((await cluster.search({ tailLines: '1' })).lines, ['burst line 14']);
+});
+
 t.test('logs: living and removed containers of all nodes are merged by time', async (t) => {
   const cluster = await LogCluster.start(t);
   const [a, b] = [await cluster.addNode('a'), await cluster.addNode('b')];

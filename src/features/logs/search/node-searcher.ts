@@ -32,8 +32,8 @@ type Run = Omit<RunRecord, 'labels'> & { readonly logPath?: string };
 /** Each may hold three processes and their pipes. */
 const OPEN_RUNS_MAX = 128;
 const SOURCES_PER_RECORD = 200;
-/** Docker may write a container's last lines just after it has noted its end. */
-const END_SLACK_MS = 2_000;
+/** Docker stamps a line when it stores it, and drains an ended container's output for over 10 s. */
+const END_SLACK_MS = 15_000;
 
 /** One search. */
 export class NodeSearcher {
