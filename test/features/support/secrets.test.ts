@@ -26,14 +26,15 @@ t.test('support: a known value is removed in each spelling', async (t) => {
 
 t.test('support: a password is known also if it is a part of a value', async (t) => {
   const redactor = new Redactor();
+  redactor.learn('password="PLANTED5&ssl=1"');
   redactor.learn('DB_USER=clerks\r\nDB_PASSWORD=PLANTED1\r\n');
   redactor.learn('{"db":{"password":"PLANTED2"}}');
   redactor.learn('postgres://shop:PLANTED3@db/shop');
   const variable = { name: 'MYSQL_PWD', value: 'PLANTED4' };
   for (const secret of secretsIn('/core/pods/a/shop', variable)) redactor.learn(secret);
   t.equal(
-    redactor.redact('clerks PLANTED1 PLANTED2 PLANTED3 PLANTED4'),
-    `clerks${' [redacted]'.repeat(4)}`,
+    redactor.redact('clerks PLANTED1 PLANTED2 PLANTED3 PLANTED4 PLANTED5'),
+    `clerks${' [redacted]'.repeat(5)}`,
   );
 });
 
@@ -78,6 +79,7 @@ t.test('support: keys, tokens and passwords are known by their form', async (t) 
     ['password: "PLANTED" port: "1"', 'password: "[redacted]" port: "1"'],
     [`--password '-PLAN TED' -v`, `--password '[redacted]' -v`],
     [String.raw`password=\"PLAN&TED too\" a`, String.raw`password=\"[redacted]\" a`],
+    ['msg="no token=" password="PLANTED"', 'msg="no token="[redacted]"[redacted]"'],
     ['apiKey: PLANTED', 'apiKey: [redacted]'],
     ['Authorization: token PLANTED', 'Authorization: token [redacted]'],
     [

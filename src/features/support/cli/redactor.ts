@@ -13,8 +13,12 @@ const PASSWORD = 'password|passwd|passphrase|(?<![a-z])(?:pass|pwd?)';
 const KEY = 'token|(?:api|access|secret)[_-]?key';
 /** Not one that ends a string of JSON. */
 const QUOTE = String.raw`(?:\\*["'](?![,}\]]+(?:["\s]|$)))?`;
-/** It has spaces only between two quotes. */
-const VALUE = String.raw`(?:(?<=["'])[^\n"'\\]{1,256}(?=\\*["'])|[^\s"'&\\]+)`;
+const WORD = String.raw`[^\s"'&\\]+`;
+const BETWEEN_QUOTES = String.raw`(?<=["'])[^\n"'\\]{1,256}(?=\\*["'])`;
+
+/** Two forms, since after a stray quote the longer one runs over the name of the next value. */
+const valueAfter = (name: string): RegExp[] =>
+  [WORD, BETWEEN_QUOTES].map((value) => new RegExp(`(${name}${QUOTE})${value}`, 'gi'));
 
 /** What the first group matches stays. */
 const FORMS: readonly RegExp[] = [
@@ -29,13 +33,10 @@ const FORMS: readonly RegExp[] = [
   /(\w:)[^\s/":@]{1,256}(?=@[\w.:-]{1,256}[/(])/g,
   /(\b(?:Bearer|Basic) )[\w.~+/=-]{12,}/g,
   /(\bAuthorization: (?:Bearer|Basic|token) )[\w.~+/=-]+/gi,
-  new RegExp(String.raw`((?:${PASSWORD}|${KEY}|secret|signature|\bsig)=${QUOTE})${VALUE}`, 'gi'),
+  ...valueAfter(String.raw`(?:${PASSWORD}|${KEY}|secret|signature|\bsig)=`),
   new RegExp(String.raw`((?:${PASSWORD}|${KEY})\\*": ?\\*")[^"\\]+`, 'gi'),
   // Not `token: `, which errors follow with their cause.
-  new RegExp(
-    String.raw`((?:--(?:\w+-){0,3}password|(?:password|api[_-]?key):) (?!-)${QUOTE})${VALUE}`,
-    'gi',
-  ),
+  ...valueAfter(String.raw`(?:--(?:\w+-){0,3}password|(?:password|api[_-]?key):) (?!-)`),
 ];
 
 /**
