@@ -30,8 +30,9 @@ export const MOUNT_PATH = '/volume';
 /** A helper exits after so long without a heartbeat, which is SIGUSR1. */
 export const IDLE_SECONDS = 300;
 
+/** A child that was just forked still has the trap, and would outlive SIGTERM. */
 const AWAIT_SILENCE = `trap : USR1; trap 'exit 0' TERM
-while :; do busybox sleep "$1" & wait $! && exit; kill $!; done`;
+while :; do busybox sleep "$1" & wait $! && exit; kill -KILL $!; done`;
 /** A quota may demand both. The page cache counts towards the limit, but gives way. */
 const REQUESTS = readAmounts({ cpu: '50m', memory: '32Mi' });
 const LIMITS = readAmounts({ cpu: '1', memory: '256Mi' });

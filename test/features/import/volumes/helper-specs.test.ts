@@ -142,9 +142,12 @@ t.test('helpers: a heartbeat starts the wait anew, and SIGTERM ends it', async (
   const pid = shell.pid as number;
   t.teardown(() => void process.kill(-pid, 'SIGKILL'));
   const sleeper = () => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-  const isWaiting = () => /\) S /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
-  await until(() => sleeper() !== '' && isWaiting());
+  const stateOf = (id: number) => readFileSync(`/proc/${id}/stat`, 'utf8').split(' ')[2];
+  await until(() => sleeper() !== '' && stateOf(pid) === 'S');
   const first = sleeper();
+  // A stopped child outlives SIGTERM, as does one that still has the shell's trap.
+  process.kill(Number(first), 'SIGSTOP');
+  await until(() => stateOf(Number(first)) === 'T');
   shell.kill('SIGUSR1');
   await until(() => /^\d+$/.test(sleeper()) && sleeper() !== first);
   shell.kill('SIGTERM');
