@@ -41,8 +41,12 @@ export async function busyboxTar(applets: readonly string[] = APPLETS): Promise<
 /** The sandbox's command. */
 export const PAUSE_COMMAND = ['/bin/sleep', '2147483647'] as const;
 
-/** Waits until process 1 is the only one in its namespace. `$!` is its own idle child. */
-const OUTLIVE = 'kill $!; while set -- /proc/[0-9]*; [ $# -gt 1 ]; do sleep 0.2; done; exit 0';
+/**
+ * Waits until process 1 is the only one in its namespace. `$!` is its own idle child, which just
+ * after the fork still has the trap, and would outlive SIGTERM.
+ */
+const OUTLIVE =
+  'kill -KILL $!; while set -- /proc/[0-9]*; [ $# -gt 1 ]; do sleep 0.2; done; exit 0';
 
 /**
  * With shareProcessNamespace the sandbox is process 1 and must reap orphans, which a waiting shell

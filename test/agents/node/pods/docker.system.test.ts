@@ -505,6 +505,24 @@ t.test('while the daemon runs', async (t) => {
     },
   );
 
+  t.test('pods: a reaping sandbox exits although its idle child outlives SIGTERM', async (t) => {
+    const create = (Cmd: string[], PidMode = '') =>
+      dockerd.docker.createContainer({
+        Image: 'busybox:1',
+        Cmd,
+        HostConfig: { NetworkMode: 'none', PidMode },
+      });
+    const sandbox = await create([...PAUSE_REAPING_COMMAND]);
+    await sandbox.start();
+    const stopChild = 'until kill -STOP $(cat /proc/1/task/1/children); do sleep 0.1; done';
+    const stopper = await create(['sh', '-c', stopChild], `container:${sandbox.id}`);
+    await stopper.start();
+    t.equal((await stopper.wait()).StatusCode, 0);
+    await sandbox.stop({ t: 20 });
+    t.equal((await sandbox.wait()).StatusCode, 0);
+    await Promise.all([stopper.remove(), sandbox.remove()]);
+  });
+
   t.test('pods: a force deletion removes the containers', async () => {
     await node.run('forced', { containers: [sleeper], terminationGracePeriodSeconds });
     await node.podUntil('forced', 'is ready', isReady);
