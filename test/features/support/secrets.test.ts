@@ -80,6 +80,9 @@ t.test('support: keys, tokens and passwords are known by their form', async (t) 
     [`--password '-PLAN TED' -v`, `--password '[redacted]' -v`],
     [String.raw`password=\"PLAN&TED too\" a`, String.raw`password=\"[redacted]\" a`],
     ['msg="no token=" password="PLANTED"', 'msg="no token="[redacted]"[redacted]"'],
+    ['msg="no token=",password="PLANTED"', 'msg="no token="[redacted]"[redacted]"'],
+    ['msg="no token=" password="PLAN TED"', 'msg="no token="[redacted]"[redacted]"'],
+    ['msg="no apiKey: " password: "PLAN&TED"', 'msg="no apiKey: "[redacted]"[redacted]"'],
     ['apiKey: PLANTED', 'apiKey: [redacted]'],
     ['Authorization: token PLANTED', 'Authorization: token [redacted]'],
     [

@@ -14,13 +14,13 @@ const KEY = 'token|(?:api|access|secret)[_-]?key';
 /** Not one that ends a string of JSON. */
 const QUOTE = String.raw`(?:\\*["'](?![,}\]]+(?:["\s]|$)))?`;
 const WORD = String.raw`[^\s"'&\\]+`;
-const BETWEEN_QUOTES = String.raw`(?<=["'])[^\n"'\\]{1,256}(?=\\*["'])`;
+/** It only looks ahead, since after a stray quote it runs over the name of the next value. */
+const BETWEEN_QUOTES = String.raw`(?<=["'])(?=(?<ahead>[^\n"'\\]{1,256})\\*["'])`;
 
-/** Two forms, since after a stray quote the longer one runs over the name of the next value. */
 const valueAfter = (name: string): RegExp[] =>
   [WORD, BETWEEN_QUOTES].map((value) => new RegExp(`(${name}${QUOTE})${value}`, 'gi'));
 
-/** What the first group matches stays. */
+/** What the first group matches stays. The group `ahead` is removed with the match. */
 const FORMS: readonly RegExp[] = [
   /()-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----(?:[\w+/=:,\s]|\\+[nr]|-(?!----))*(?:-----END [A-Z ]+-----)?/g,
   /()\b(?:skein1\.|skein-key1\.|skein-fleet-1\.|AGE-SECRET-KEY-)[\w-]+/g,
@@ -121,6 +121,6 @@ function* partsOf(secret: string): Iterable<string> {
 
 function* spansOfForms(text: string, forms: readonly RegExp[]): Iterable<[number, number]> {
   for (const form of forms)
-    for (const { 0: match, 1: kept = '', index } of text.matchAll(form))
-      yield [index + kept.length, index + match.length];
+    for (const { 0: match, 1: kept = '', index, groups } of text.matchAll(form))
+      yield [index + kept.length, index + match.length + (groups?.['ahead']?.length ?? 0)];
 }
