@@ -103,11 +103,13 @@ export class CopyFiles {
     if ((await this.#text()) === '{}') await this.remove();
   }
 
+  /** Durable, since a copy that came back after the end of its registration would be an orphan. */
   async remove(): Promise<void> {
     await runScript('delete the copy', 'rm -f "$1" && rm -rf --one-file-system "$2"', [
       this.image,
       this.#directory,
     ]);
+    await syncDirectory(dirname(this.#directory)).catch(ifMissing(undefined));
     this.#disk.changed();
   }
 
