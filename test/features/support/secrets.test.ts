@@ -96,6 +96,14 @@ t.test('support: keys, tokens and passwords are known by their form', async (t) 
   for (const [text = '', expected = text] of rows) t.equal(new Redactor().redact(text), expected);
 });
 
+t.test('support: a word with many beginnings of a JWT is read once', async (t) => {
+  const word = 'eyJ-'.repeat(25_000);
+  const before = process.cpuUsage();
+  const text = new Redactor().redact(`${word} a-eyJhbGciOiJSUzI1.eyJhdWQiOlsi.PLANTED`);
+  t.ok(process.cpuUsage(before).user < 2e6, 'within 2 s of processor time');
+  t.equal(text.slice(word.length), ' a-[redacted]');
+});
+
 t.test('support: errors do not quote a command, a variable or a request', async (t) => {
   const rows = [
     [

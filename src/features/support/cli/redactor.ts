@@ -14,7 +14,7 @@ const KEY = 'token|(?:api|access|secret)[_-]?key';
 /** Not one that ends a string of JSON. */
 const QUOTE = String.raw`(?:\\*["'](?![,}\]]+(?:["\s]|$)))?`;
 const WORD = String.raw`[^\s"'&\\]+`;
-/** It only looks ahead, since after a stray quote it runs over the name of the next value. */
+/** It only looks ahead, since after a stray quote it would run over the name of the next value. */
 const BETWEEN_QUOTES = String.raw`(?<=["'])(?=(?<ahead>[^\n"'\\]{1,256})\\*["'])`;
 
 const valueAfter = (name: string): RegExp[] =>
@@ -25,7 +25,7 @@ const FORMS: readonly RegExp[] = [
   /()-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----(?:[\w+/=:,\s]|\\+[nr]|-(?!----))*(?:-----END [A-Z ]+-----)?/g,
   /()\b(?:skein1\.|skein-key1\.|skein-fleet-1\.|AGE-SECRET-KEY-)[\w-]+/g,
   // A signed JWT has three parts, and an encrypted one, such as a session of the console, has five.
-  /()\beyJ[\w-]{8,}(?:\.[\w-]*){2,4}/g,
+  /()\beyJ(?:(?!-eyJ)[\w-]){8,}(?:\.[\w-]*){2,4}/g,
   /(:\/\/)[^\s/"]{1,1000}(?=@)/g,
   // A slash in its password makes a URL invalid, and so has it quoted. Digits there are a port.
   /(:\/\/)[^\s/":@[]{0,256}:(?!\d+\/)(?:(?!:\/\/)[^\s"@]){1,1000}(?=@)/g,
