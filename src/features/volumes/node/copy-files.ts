@@ -109,8 +109,8 @@ export class CopyFiles {
       this.image,
       this.#directory,
     ]);
-    await syncDirectory(dirname(this.#directory)).catch(ifMissing(undefined));
     this.#disk.changed();
+    await syncDirectory(dirname(this.#directory)).catch(ifMissing(undefined));
   }
 
   async #generation(
