@@ -38,6 +38,19 @@ t.test('support: a password is known also if it is a part of a value', async (t)
   );
 });
 
+t.test('support: a password with escapes is known as a program prints it', async (t) => {
+  const redactor = new Redactor();
+  redactor.learn(String.raw`{"password":"PLAN\u0026TED\n"}`);
+  redactor.learn(String.raw`password='PLAN TED\' user=shop`);
+  t.equal(redactor.redact('PLAN&TED, PLAN TED'), '[redacted], [redacted]');
+});
+
+t.test('support: what follows a prompt in a script is not taken for a password', async (t) => {
+  const redactor = new Redactor();
+  redactor.learn('read -p "password: " answer\npassword=" PLANTED"\n');
+  t.equal(redactor.redact('no answer to PLANTED'), 'no answer to[redacted]');
+});
+
 t.test('support: a word that is a name or a label stays, also if a Secret has it', async (t) => {
   const redactor = new Redactor();
   const metadata = { name: 'default', labels: { app: 'postgres', wrong: 'PLANTED1' } };
@@ -94,6 +107,30 @@ t.test('support: keys, tokens and passwords are known by their form', async (t) 
     ['secret "db" not found in https://shop:6443/api'],
   ];
   for (const [text = '', expected = text] of rows) t.equal(new Redactor().redact(text), expected);
+});
+
+t.test('support: a quoted password ends at its own quote, or where it was cut', async (t) => {
+  const rows = [
+    [`password="PLAN'TED" a`, 'password="[redacted]" a'],
+    [`--password 'PLAN"TED' a`, `--password '[redacted]' a`],
+    [String.raw`password="PLAN\TED" a`, 'password="[redacted]" a'],
+    [String.raw`password="PLAN\" TED" a`, 'password="[redacted]" a'],
+    [String.raw`{"password":"PLAN\"\u0026TED","a":1}`, '{"password":"[redacted]","a":1}'],
+    [`password="${'PLANTED '.repeat(100)}" a`, 'password="[redacted]" a'],
+    ['token=a,password="PLAN TED', 'token=[redacted]"[redacted]'],
+    [`password='PLAN TED`, `password='[redacted]`],
+    [`password: 'PLAN''TED' a`, `password: '[redacted]' a`],
+    ['password="PLAN\r\u2028TED" a', 'password="[redacted]" a'],
+    [`{"token":"${'a'.repeat(9000)}"}`, '{"token":"[redacted]"}'],
+    ['{"password":"","a":"b"}'],
+  ];
+  const asIs = (text: string) => `${text}\nnext`;
+  const logged = (msg: string) => JSON.stringify({ msg, level: 'warn' });
+  const listed = (cause: string) => JSON.stringify([{ cause }, { cause: 'next' }]);
+  const indented = (message: string) => JSON.stringify({ message }, null, 2);
+  for (const [text = '', expected = text] of rows)
+    for (const spell of [asIs, logged, listed, indented])
+      t.equal(new Redactor().redact(spell(text)), spell(expected));
 });
 
 t.test('support: a word with many beginnings of a JWT is read once', async (t) => {

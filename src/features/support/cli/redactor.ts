@@ -1,5 +1,7 @@
 /** Removes from a text the secrets that it was told of, and whatever has the form of one. Pure. */
 
+import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
+
 const REDACTED = '[redacted]';
 /** Shorter values are words and numbers that any log has. */
 const VALUE_LENGTH_MIN = 6;
@@ -11,14 +13,25 @@ const PLAIN_NAME = /^[a-z]{1,16}(?:-[a-z]{1,16}){0,3}$/;
 
 const PASSWORD = 'password|passwd|passphrase|(?<![a-z])(?:pass|pwd?)';
 const KEY = 'token|(?:api|access|secret)[_-]?key';
+const JSON_KEY = String.raw`(?:${PASSWORD}|${KEY})\\*": ?`;
+const AFTER_JSON_STRING = String.raw`(?:[,}\]]+["\s]|[}\]]+,[{[]|[,}\]]*(?:\r?\n|$))`;
 /** Not one that ends a string of JSON. */
-const QUOTE = String.raw`(?:\\*["'](?![,}\]]+(?:["\s]|$)))?`;
-const WORD = String.raw`[^\s"'&\\]+`;
+const OPENING_QUOTE = String.raw`(?<quote>\\*["'])(?!${AFTER_JSON_STRING})`;
+/** The opening quote again, or the end of the JSON string around a line that was cut. */
+const CLOSING_QUOTE = String.raw`(?<!\\)\k<quote>|"${AFTER_JSON_STRING}`;
+/** YAML and SQL escape a single quote with another. */
+const QUOTED_CHARACTER = String.raw`(?:''|(?!${CLOSING_QUOTE})\\?[^\n])`;
 /** It only looks ahead, since after a stray quote it would run over the name of the next value. */
-const BETWEEN_QUOTES = String.raw`(?<=["'])(?=(?<ahead>[^\n"'\\]{1,256})\\*["'])`;
+const QUOTED = `(?=(?<ahead>${QUOTED_CHARACTER}{1,8192}))`;
+const WORD = String.raw`[^\s"'&\\]+`;
 
-const valueAfter = (name: string): RegExp[] =>
-  [WORD, BETWEEN_QUOTES].map((value) => new RegExp(`(${name}${QUOTE})${value}`, 'gi'));
+const quotedAfter = (name: string): RegExp =>
+  new RegExp(`(${name}${OPENING_QUOTE})${QUOTED}`, 'gi');
+
+const valueAfter = (name: string): RegExp[] => [
+  new RegExp(`(${name}(?:${OPENING_QUOTE})?)${WORD}`, 'gi'),
+  quotedAfter(name),
+];
 
 /** What the first group matches stays. The group `ahead` is removed with the match. */
 const FORMS: readonly RegExp[] = [
@@ -34,7 +47,8 @@ const FORMS: readonly RegExp[] = [
   /(\b(?:Bearer|Basic) )[\w.~+/=-]{12,}/g,
   /(\bAuthorization: (?:Bearer|Basic|token) )[\w.~+/=-]+/gi,
   ...valueAfter(String.raw`(?:${PASSWORD}|${KEY}|secret|signature|\bsig)=`),
-  new RegExp(String.raw`((?:${PASSWORD}|${KEY})\\*": ?\\*")[^"\\]+`, 'gi'),
+  new RegExp(String.raw`(${JSON_KEY}\\*")[^"\\]+`, 'gi'),
+  quotedAfter(JSON_KEY),
   // Not `token: `, which errors follow with their cause.
   ...valueAfter(String.raw`(?:--(?:\w+-){0,3}password|(?:password|api[_-]?key):) (?!-)`),
 ];
@@ -115,7 +129,11 @@ function* partsOf(secret: string): Iterable<string> {
   yield* secret.split('\n').map((line) => line.trim());
   for (const [start, end] of spansOfForms(secret, FORMS)) {
     const part = secret.slice(start, end);
-    yield* [part, part.slice(part.indexOf(':') + 1)];
+    // Such a quote has closed a prompt, as in `read -p "password: " answer`.
+    if (/^\s/.test(part) && !/["'\\]/.test(secret.charAt(end))) continue;
+    yield* [part, part.slice(part.indexOf(':') + 1), part.replace(/["'\\].*/s, '')];
+    const unescaped = jsonOrUndefined(`"${part}"`);
+    if (typeof unescaped === 'string') yield unescaped.trim();
   }
 }
 
