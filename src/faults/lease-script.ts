@@ -142,9 +142,9 @@ const WATCHDOG = `
 # Of two watchdogs that were started at once, the one that is not on record leaves.
 is_in_charge() {
   [ -p timer ] && [ ! -e settled ] || return 1
-  leader=
-  read -r pid leader since < watchdog
-  [ "\${leader:-$$}" = $$ ]
+  # The shell reads byte by byte, so a writer or a signal can cut the line short.
+  read -r pid leader since < watchdog || return 0
+  [ "$leader" = $$ ]
 }
 
 mark_end() {
@@ -196,12 +196,14 @@ watch() {
   trap '' HUP INT TERM
   open_timer timer 0.25 || exit
   echo -1000 2> /dev/null > /proc/self/oom_score_adj
-  record $$ watchdog
-  exec < /dev/null > /dev/null 2>&1
-  while is_in_charge; do
-    (guard) || read -t $period none <&3
-  done &
-  record $! watchdog
+  (
+    # The caller waits for the end of the output, and so for this record.
+    record_self watchdog
+    exec < /dev/null > /dev/null 2>&1
+    while is_in_charge; do
+      (guard) || read -t $period none <&3
+    done
+  ) &
 }
 `;
 

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -233,6 +233,17 @@ for (const victims of [['guard'], ['watchdog'], ['watchdog', 'guard']]) {
     t.same(log.lines(), ['+a', '-a']);
   });
 }
+
+t.test('lease: a watchdog that reads only a part of its record stays in charge', async (t) => {
+  const [log, lease] = [await journal(t), await testLease(t)];
+  await lease.change(log.change('a'));
+  const record = join(rootOf(lease), 'watchdog');
+  // After the first digit of its group.
+  truncateSync(record, readText(record).indexOf(' ') + 2);
+  lease.requestEnd('Requested');
+  await ended(lease);
+  t.same(log.lines(), ['+a', '-a']);
+});
 
 t.test('lease: SIGTERM, as at a shutdown, makes the watchdog undo and exit', async (t) => {
   const [log, lease] = [await journal(t), await testLease(t)];
