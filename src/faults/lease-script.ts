@@ -47,7 +47,7 @@ read_clock() {
 
 # Opens a FIFO as descriptor 3 and sets period, so that "read -t" can wait without a process.
 open_timer() {
-  [ -p $1 ] || busybox mkfifo $1 || return
+  [ -p $1 ] || busybox mkfifo $1 || [ -p $1 ] || return
   exec 3<> $1
   # Not every build of busybox takes fractions of a second.
   period=$2
@@ -142,7 +142,7 @@ const WATCHDOG = `
 # Of two watchdogs that were started at once, the one that is not on record leaves.
 is_in_charge() {
   [ -p timer ] && [ ! -e settled ] || return 1
-  # The shell reads byte by byte, so a writer or a signal can cut the line short.
+  # The shell reads byte by byte, so a writer can cut the line short.
   read -r pid leader since < watchdog || return 0
   [ "$leader" = $$ ]
 }
@@ -192,18 +192,23 @@ guard() {
 record_self() { read -r self rest < /proc/self/stat && record $self $1; }
 
 # The guard has a parent that replaces it, and goes on without that parent.
+keep_guard() {
+  # Whoever started it may be gone.
+  trap '' PIPE
+  record_self watchdog && echo recorded
+  exec < /dev/null > /dev/null 2>&1
+  trap - PIPE
+  while is_in_charge; do
+    (guard) || read -t $period none <&3
+  done
+}
+
 watch() {
   trap '' HUP INT TERM
   open_timer timer 0.25 || exit
   echo -1000 2> /dev/null > /proc/self/oom_score_adj
-  (
-    # The caller waits for the end of the output, and so for this record.
-    record_self watchdog
-    exec < /dev/null > /dev/null 2>&1
-    while is_in_charge; do
-      (guard) || read -t $period none <&3
-    done
-  ) &
+  # This waits only until keep_guard has closed its output.
+  [ "$(keep_guard &)" = recorded ] || refuse 'it cannot be recorded in /run'
 }
 `;
 

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -240,6 +241,22 @@ t.test('lease: a watchdog that reads only a part of its record stays in charge',
   const record = join(rootOf(lease), 'watchdog');
   // After the first digit of its group.
   truncateSync(record, readText(record).indexOf(' ') + 2);
+  lease.requestEnd('Requested');
+  await ended(lease);
+  t.same(log.lines(), ['+a', '-a']);
+});
+
+t.test('lease: a watchdog that cannot be recorded says so, and still undoes', async (t) => {
+  const [log, lease] = [await journal(t), await testLease(t)];
+  await lease.change(log.change('a'));
+  const [record, guard] = [join(rootOf(lease), 'watchdog'), join(rootOf(lease), 'guard')];
+  await until(() => pidIn(guard) > 0);
+  const pids = [record, guard].map(pidIn);
+  for (const pid of pids) process.kill(pid, 'SIGKILL');
+  await until(() => !pids.some(runs));
+  await rm(record);
+  await mkdir(record);
+  await t.rejects(lease.guard(), /cannot be recorded/);
   lease.requestEnd('Requested');
   await ended(lease);
   t.same(log.lines(), ['+a', '-a']);
