@@ -29,7 +29,7 @@ export type CommandHelp = {
   readonly group?: string;
   /** Lines for a shell, by their purpose. Default: one each of the first subcommands. */
   readonly examples?: Readonly<Record<string, string>>;
-  /** For each argument in order. Default: the shell completes file names. */
+  /** For each argument in order. Default: file names, if the argument's name stands for a file. */
   readonly argumentNames?: readonly NameSource[];
   /** The same for the values of flags, by the long flag. */
   readonly flagNames?: Readonly<Record<string, NameSource>>;

@@ -22,6 +22,12 @@ t.test('completion: offers commands, flags, their choices, or files', async (t) 
     'skein image load ': ':files',
     'skein why --kubeconfig ': ':files',
     'skein token list ': '',
+    'skein lab up --program ': ':files',
+    'skein up --manifests-dir ': ':files',
+    'skein verify ': ':files',
+    'skein lab up --name ': '',
+    'skein lab stop ': '',
+    'skein token create --ttl ': '',
   };
   for (const [line, words] of Object.entries(cases)) {
     const answers = await complete(program, line);

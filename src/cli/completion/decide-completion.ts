@@ -27,6 +27,12 @@ const FLAG_NAMES: Readonly<Record<string, NameSource>> = {
   '--site': 'sites.skein.io',
 };
 
+/**
+ * The placeholders of flags and arguments that stand for a file. `<value>` is that of every setting
+ * of a node, and some settings are paths.
+ */
+const FILE_PLACEHOLDER = /^(archive|command|data-dir|directory|file|folder|package|path|value)\b/;
+
 /** `before` has the whole words after `skein`, and `current` the word at the cursor. */
 export function decideCompletion(
   program: Command,
@@ -59,12 +65,12 @@ function offerFor(command: Command, { operands, flags }: ScannedWords, current: 
   };
 }
 
-function offerValues(command: Command, { long = '', parseArg }: Option): Offer {
+function offerValues(command: Command, { long = '', flags, parseArg }: Option): Offer {
   // A parser of `oneOf` has its choices.
   const { choices } = (parseArg ?? {}) as { readonly choices?: readonly string[] };
   if (choices) return { known: choices.map((word) => ({ word })) };
   const source = helpOf(command)?.flagNames?.[long] ?? FLAG_NAMES[long];
-  return { source, mayBeFile: source === undefined };
+  return { source, mayBeFile: FILE_PLACEHOLDER.test(flags.replace(/^[^<[]*./, '')) };
 }
 
 function offerArguments(command: Command, operands: readonly string[], current: string): Offer {
@@ -83,6 +89,6 @@ function offerArguments(command: Command, operands: readonly string[], current: 
   return {
     known: inner.map((one) => ({ word: one.name(), about: one.summary() })),
     source: sources[at],
-    mayBeFile: at < declared.length && sources.length === 0,
+    mayBeFile: FILE_PLACEHOLDER.test(declared[at]?.name() ?? ''),
   };
 }

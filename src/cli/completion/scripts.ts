@@ -8,15 +8,18 @@ export const COMPLETE_COMMAND = '__complete';
 export const FILES_ANSWER = ':files';
 
 export const COMPLETION_SCRIPTS = {
-  // Bash ends a word at = and :, so it also passes the part that it is going to replace.
+  // Bash ends a word at = and :, so it also passes the part that it is going to replace. It keeps the
+  // quotes of a path such as '/my tools/skein', both in $1 and when it looks up the program's name.
+  // xargs removes the quotes without evaluating anything.
   bash: `_skein() {
-  local word about
+  local word about program
+  program=$(xargs printf %s <<< "\${1/#\\~/$HOME}" 2>/dev/null)
   COMPREPLY=()
   while IFS=$'\\t' read -r word about; do
     if [[ $word == ${FILES_ANSWER} ]]; then compopt -o default 2>/dev/null; else COMPREPLY+=("$word"); fi
-  done < <("\${1/#\\~/$HOME}" ${COMPLETE_COMMAND} -- "\${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
+  done < <("$program" ${COMPLETE_COMMAND} -- "\${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
 }
-complete -F _skein skein
+complete -F _skein skein "skein'" 'skein"'
 `,
   zsh: `#compdef skein
 _skein() {
