@@ -83,7 +83,7 @@ function addLifeCommands(lab: Command): void {
       async (host: string, { name, flag, program }: Pick<UpFlags, 'name' | 'flag' | 'program'>) => {
         for (const warning of ignoredVariables(process.env)) sayAside(warning);
         const { labStart } = await load();
-        await labStart({ name, host, program, ...(flag ? { flags: flag } : {}) });
+        await labStart({ name, host, program, report: sayAside, ...(flag ? { flags: flag } : {}) });
       },
     );
   sub(lab, 'stop <host>', "stop a host's Skein process gracefully (SIGTERM)").action(

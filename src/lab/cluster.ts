@@ -22,8 +22,8 @@ import {
   labResume,
 } from './faults.ts';
 import { enterHost } from './host.ts';
+import { labBoot, labNatKind, labReaddress, labStart, labStop } from './host-commands.ts';
 import { readFaults } from './host-faults.ts';
-import { labBoot, labNatKind, labReaddress, labStart, labStop } from './lifecycle.ts';
 import { labCut, labDelay, labIsolate } from './link-faults.ts';
 import { type HostPlan, hostOf, type LabPlan, nodesOf, spareAddress } from './plan.ts';
 import { controlSocketOf } from './session.ts';

@@ -9,18 +9,29 @@ import { attemptCommand } from '../lib/linux/command.ts';
 import { isProxyVariable } from './environment.ts';
 import { enterHost } from './host.ts';
 
+export type HostProxies = {
+  /** NAME=value, for the host's Skein. */
+  readonly variables: readonly string[];
+  /** The names of the other variables. Their values are left out, as a URL may hold a password. */
+  readonly unreachable: readonly string[];
+};
+
 /** The lab's switch silently drops packets for other networks. */
 const CONNECT_SECONDS = '2';
 
-/** Returns this process's proxy variables as NAME=value, without proxies that the host cannot reach. */
-export async function proxiesInLab(init: ProcessId): Promise<string[]> {
-  const variables = Object.entries(process.env).filter(([name]) => isProxyVariable(name));
-  const kept = await Promise.all(
-    variables.map(async ([name, value = '']) =>
-      /^no_/i.test(name) || (await accepts(init, value)) ? `${name}=${value}` : [],
-    ),
+/** Sorts this process's proxy variables by whether the host reaches their proxy. */
+export async function proxiesInLab(init: ProcessId): Promise<HostProxies> {
+  const given = Object.entries(process.env).filter(([name, url]) => isProxyVariable(name) && url);
+  const tried = await Promise.all(
+    given.map(async ([name, value = '']) => {
+      const isKept = /^no_/i.test(name) || (await accepts(init, value));
+      return { name, value, isKept };
+    }),
   );
-  return kept.flat();
+  return {
+    variables: tried.filter(({ isKept }) => isKept).map(({ name, value }) => `${name}=${value}`),
+    unreachable: tried.filter(({ isKept }) => !isKept).map(({ name }) => name),
+  };
 }
 
 async function accepts(init: ProcessId, proxy: string): Promise<boolean> {

@@ -3,12 +3,9 @@
  * state and does the rest, so that an interrupted command can be run again.
  */
 
-import { awaitProgress } from '../control/await-progress.ts';
-import { DEFAULT_DATA_DIR } from '../control/client.ts';
-import { observeStart } from '../control/start-progress.ts';
-import { isAlive, signalProcess, waitGone } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { exists } from '../lib/missing-files.ts';
+import { waitNodesReady } from './await-nodes.ts';
+import { bootHost, ensureSkein, setProgram } from './boot.ts';
 import {
   clustersOf,
   type FurtherCluster,
@@ -16,52 +13,33 @@ import {
   MAIN_CLUSTER,
   onlyCluster,
 } from './cluster-plan.ts';
-import { ensureDataDisk, releaseDataDisk } from './data-disk.ts';
-import { cgroupOf, killHost, removeCgroups, startInit, waitForInit } from './host.ts';
-import { buildShim, shimEnvironment } from './host-faults.ts';
+import { releaseDataDisk } from './data-disk.ts';
+import { killHost, removeCgroups } from './host.ts';
+import { buildShim } from './host-faults.ts';
 import { endAllIn } from './host-processes.ts';
-import { proxiesInLab } from './host-proxy.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
-import { endOf } from './launch.ts';
 import { endFaults, restoreFaults } from './link-faults.ts';
-import { advertisedAddresses, type NatSite } from './nat-plan.ts';
+import type { NatSite } from './nat-plan.ts';
 import {
-  changeAddress,
-  changeRouter,
   ensureHostLink,
   ensureSwitch,
   machineNetworks,
   removeHostLink,
   removeSwitch,
 } from './network.ts';
-import {
-  checkNewAddress,
-  type HostPlan,
-  hostOf,
-  type LabFamilies,
-  type LabPlan,
-  lastByte,
-  type NatKind,
-  nodesOf,
-} from './plan.ts';
-import { connectPowerSwitch } from './power-switch.ts';
+import { type HostPlan, type LabFamilies, nodesOf } from './plan.ts';
 import { checkRights, refuseLabElsewhere, vacateContainerCgroup } from './prerequisites.ts';
-import { startDockerd, startSkein, waitForDockerd } from './programs.ts';
-import { LabSession, nameFlag, onLab, type Report } from './session.ts';
+import { LabSession, nameFlag, type Report } from './session.ts';
 import {
   createState,
   type DockerSetup,
   type LabDaemons,
   type LabState,
-  planOf,
   readState,
   removeLab,
   removeRemains,
   withLabLock,
 } from './state.ts';
-import { statusOf } from './status.ts';
-import { newToken } from './tokens.ts';
-import { pause } from './wait.ts';
 import { ensureWitness } from './witness.ts';
 
 export type LabUpOptions = LabDaemons & {
@@ -92,11 +70,6 @@ export type LabUpOptions = LabDaemons & {
   readonly report: Report;
 };
 
-/** For the next node to become Ready or a voter; all of them answer by then. */
-const READY_DEADLINE_MS = 180_000;
-/** A node gives up its own stop after 30 s. */
-const STOP_DEADLINE_MS = 35_000;
-const POLL_MS = 100;
 /**
  * Flags for labs: hosts are killed on purpose, so controllers react sooner than after five minutes.
  * The disk is shared with the machine: its usage must not evict pods or delete images.
@@ -152,7 +125,6 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     };
     const state = existing ?? (await createState(name, wanted, await machineNetworks()));
     const lab = new LabSession(name, state);
-    await setProgram(lab, lab.plan.hosts, options.program);
     await vacateContainerCgroup();
     if (state.faults) await buildShim(lab.plan);
     await ensureSwitch(lab.plan);
@@ -160,6 +132,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     await restoreFaults(lab);
     report(nodes === 1 ? 'starting Docker' : `${nodes} hosts: starting Docker on each`);
     await Promise.all(lab.plan.hosts.map((host) => bootHost(lab, host)));
+    await setProgram(lab, lab.plan.hosts, options.program);
     report('starting Skein');
     const starts = clustersOf(lab.plan).map((cluster) => startCluster(lab, cluster, options));
     // No start may outlive the lock.
@@ -179,7 +152,7 @@ async function startCluster(
   await ensureSkein(lab, first);
   await Promise.all(others.map((host) => ensureSkein(lab, host)));
   const witness = plan.hosts.find(({ isWitness }) => isWitness);
-  if (witness) await ensureWitness(lab, witness, witnessFlags);
+  if (witness) await ensureWitness(lab, witness, { flags: witnessFlags });
   const isMain = cluster === MAIN_CLUSTER;
   await waitNodesReady(plan, isMain ? report : (line) => report(`${cluster}: ${line}`));
   const { path } = await writeKubeconfig(lab, cluster);
@@ -216,95 +189,13 @@ export async function labDown(name: string, report: Report): Promise<void> {
   });
 }
 
-export type LabStartOptions = {
-  readonly name: string;
-  readonly host: string;
-  /** Further flags for this start of `skein up`. */
-  readonly flags?: readonly string[];
-  /** Absolute path of the host's `skein` program from now on. Default: as before. */
-  readonly program?: string | undefined;
-};
-
-/** Starts the parts of a host that do not run. */
-export async function labStart(options: LabStartOptions): Promise<void> {
-  const { name, host: hostName, flags = [], program } = options;
-  await onLab(name, async (lab) => {
-    const host = hostOf(lab.plan, hostName);
-    await setProgram(lab, [host], program);
-    await connectAndBoot(lab, host);
-    if (host.isWitness) return ensureWitness(lab, host, flags);
-    await ensureSkein(lab, host, { flags, variables: await proxiesInLab(await lab.initOf(host)) });
-  });
-}
-
-/** As `labStart`, but leaves out Skein. */
-export function labBoot(name: string, hostName: string): Promise<void> {
-  return onLab(name, (lab) => connectAndBoot(lab, hostOf(lab.plan, hostName)));
-}
-
-async function connectAndBoot(lab: LabSession, host: HostPlan): Promise<void> {
-  await ensureSwitch(lab.plan);
-  await ensureHostLink(lab.plan, host);
-  await restoreFaults(lab);
-  await bootHost(lab, host);
-}
-
-/**
- * Stops the Skein process of a host with SIGTERM: it transfers leadership and leaves containers
- * running.
- */
-export async function labStop(name: string, hostName: string): Promise<void> {
-  await onLab(name, async (lab) => {
-    const host = hostOf(lab.plan, hostName);
-    const { skein } = lab.processesOf(host);
-    await signalProcess(skein, 'SIGTERM');
-    if (await waitGone(skein, STOP_DEADLINE_MS)) return;
-    throw new SkeinError(
-      'deadline-exceeded',
-      `skein on ${hostName} did not end within ${STOP_DEADLINE_MS / 1000} s of SIGTERM${await endOf(`${host.dir}/skein.log`)}`,
-    );
-  });
-}
-
-/**
- * Changes a host's address, like a new DHCP lease. Its Skein process must be restarted to use it.
- * Behind NAT the router's outer address changes, which the host is not told.
- */
-export async function labReaddress(name: string, hostName: string, address: string): Promise<void> {
-  await onLab(name, async (lab) => {
-    const host = hostOf(lab.plan, hostName);
-    checkNewAddress(lab.plan, host, address);
-    if (host.nat?.router.kind === 'one-to-one') {
-      throw new SkeinError(
-        'config-invalid',
-        `${host.name} is behind 1:1 NAT, whose address is fixed`,
-      );
-    }
-    if (host.nat) return changeNat(lab, host, { outerByte: lastByte(address) });
-    const addresses = { ...lab.state.addresses, [host.name]: address };
-    const moved = hostOf(planOf(name, { ...lab.state, addresses }), hostName);
-    if (moved.address !== host.address) await changeAddress(lab.plan, moved);
-    await lab.save({ addresses });
-  });
-}
-
-/** Replaces a host's NAT router by one of another kind, without the mappings of the old one. */
-export async function labNatKind(
-  name: string,
-  hostName: string,
-  kind: Exclude<NatKind, 'one-to-one'>,
-): Promise<void> {
-  await onLab(name, (lab) => changeNat(lab, hostOf(lab.plan, hostName), { kind }));
-}
-
-async function changeNat(lab: LabSession, host: HostPlan, change: Partial<NatSite>): Promise<void> {
-  const nats = (lab.state.nats ?? []).map((site) =>
-    site.hosts.includes(host.name) ? { ...site, ...change } : site,
-  );
-  await lab.save({ nats });
-  const { nat } = hostOf(lab.plan, host.name);
-  if (!nat) throw new SkeinError('config-invalid', `${host.name} is not behind NAT`);
-  await changeRouter(lab.plan, nat.router);
+/** Throws config-invalid if the options name a host that the lab will not have. */
+function daemonsOf({ nodes, dockerds = {}, containerdStores = [] }: LabUpOptions): LabDaemons {
+  for (const host of [...Object.keys(dockerds), ...containerdStores]) {
+    if (Number(/^node([1-9]\d*)$/.exec(host)?.[1]) <= nodes) continue;
+    throw new SkeinError('config-invalid', `the hosts are node1 to node${nodes}, not "${host}"`);
+  }
+  return { dockerds, containerdStores };
 }
 
 /** Throws config-invalid unless a lab has the witness, routers, clusters and Dockers asked for. */
@@ -341,135 +232,4 @@ const describeClusters = (clusters: readonly FurtherCluster[] = []): string =>
 function existsOtherwise(name: string, how: string): SkeinError {
   const remedy = `take it down first: skein lab down${nameFlag(name)}`;
   return new SkeinError('config-invalid', `lab "${name}" exists ${how}; ${remedy}`);
-}
-
-async function setProgram(
-  lab: LabSession,
-  hosts: readonly HostPlan[],
-  program: string | undefined,
-): Promise<void> {
-  if (program === undefined) return;
-  const given = Object.fromEntries(hosts.map(({ name }) => [name, program]));
-  await lab.save({ programs: { ...lab.state.programs, ...given } });
-}
-
-/** Throws config-invalid if the options name a host that the lab will not have. */
-function daemonsOf({ nodes, dockerds = {}, containerdStores = [] }: LabUpOptions): LabDaemons {
-  for (const host of [...Object.keys(dockerds), ...containerdStores]) {
-    if (Number(/^node([1-9]\d*)$/.exec(host)?.[1]) <= nodes) continue;
-    throw new SkeinError('config-invalid', `the hosts are node1 to node${nodes}, not "${host}"`);
-  }
-  return { dockerds, containerdStores };
-}
-
-/** Starts the host and its dockerd unless they run. */
-async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
-  await lab.look(host);
-  const isOff = !(await isAlive(lab.processesOf(host).init));
-  if (isOff && lab.state.diskMib) await ensureDataDisk(host, lab.state.diskMib);
-  if (isOff) await lab.saveHost(host, { init: await startInit(host) });
-  const init = await lab.initOf(host);
-  await waitForInit(host, init);
-  if (host.isWitness) return;
-  if (isOff) await connectPowerSwitch(lab.plan, host, init);
-  if (!(await isAlive(lab.processesOf(host).dockerd))) {
-    await lab.saveHost(host, {
-      dockerd: await startDockerd(lab.plan, host, { ...lab.state, init }),
-    });
-  }
-  const { dockerd } = lab.processesOf(host);
-  if (dockerd) await waitForDockerd(host, { init, dockerd });
-}
-
-/** True once the host has been part of a cluster: then `skein up` suffices to start it. */
-async function hasJoined(host: HostPlan): Promise<boolean> {
-  return exists(`${host.dir}/root${DEFAULT_DATA_DIR}/cluster.json`);
-}
-
-/** Starts the host's Skein process unless it runs, and waits until it answers. */
-async function ensureSkein(
-  lab: LabSession,
-  host: HostPlan,
-  { flags = [], variables = [] }: { flags?: readonly string[]; variables?: readonly string[] } = {},
-): Promise<void> {
-  if (await isAlive(lab.processesOf(host).skein)) return;
-  const init = await lab.initOf(host);
-  const args = [...(await skeinArguments(lab, host)), ...flags];
-  const shim = lab.state.faults ? await shimEnvironment(lab.plan, host) : [];
-  const program = lab.state.programs?.[host.name];
-  const skein = await startSkein(host, init, {
-    program,
-    args,
-    environment: [...variables, ...shim],
-  });
-  await lab.saveHost(host, { skein });
-  const observeNode = observeStart(`${host.dir}/root${DEFAULT_DATA_DIR}`, skein.pid);
-  const outcome = await awaitProgress({
-    observe: async () => ((await statusOf(host)) ? 'done' : ((await observeNode()) ?? 'ended')),
-  });
-  if (outcome.kind === 'done') return;
-  const verb = outcome.kind === 'late' ? `ran out of time: ${outcome.why}` : 'ended';
-  const log = await endOf(`${host.dir}/skein.log`);
-  throw new SkeinError('command-failed', `skein on ${host.name} ${verb}${log}`);
-}
-
-async function skeinArguments(lab: LabSession, host: HostPlan): Promise<string[]> {
-  // Hosts share the machine's cgroups: each has its pods below its own.
-  const own = [
-    `--advertise-address=${advertisedAddresses(host).join(',')}`,
-    `--cgroup-root=${cgroupOf(lab.plan, host)}`,
-  ];
-  const flags = [...own, ...lab.state.flags];
-  if ((await hasJoined(host)) || (await createsCluster(lab, host))) return ['up', ...flags];
-  return ['join', await newToken(lab, host), ...flags];
-}
-
-/**
- * True if the host must create its cluster: only the first one, unless there is a cluster already;
- * then it was reset, and joins like any other.
- */
-async function createsCluster(lab: LabSession, host: HostPlan): Promise<boolean> {
-  const { hosts } = onlyCluster(lab.plan, host.cluster);
-  if (host.name !== hosts[0]?.name) return false;
-  const joined = await Promise.all(hosts.map(hasJoined));
-  return !joined.includes(true);
-}
-
-async function waitNodesReady(plan: LabPlan, report: Report): Promise<void> {
-  let deadline = 0;
-  let furthest = -1;
-  let shown = '';
-  for (;;) {
-    const statuses = await Promise.all(plan.hosts.map(statusOf));
-    // The host with the highest applied revision is the most up to date.
-    const [status] = statuses
-      .filter((candidate) => candidate?.quorum && candidate.role !== 'worker')
-      .sort((one, other) => (other?.revision ?? 0) - (one?.revision ?? 0));
-    const members = status?.members ?? [];
-    const ready = members.filter((member) => member.ready === 'True').map((member) => member.node);
-    const voters =
-      members.filter((member) => member.role === 'voter').length +
-      (status?.witnesses ?? []).filter(({ voter }) => voter).length;
-    const line = `nodes ready: ${ready.length === 0 ? 'none yet' : ready.sort().join(', ')}`;
-    if (line !== shown) report(line);
-    shown = line;
-    const missing = nodesOf(plan).filter((host) => !ready.includes(host.name));
-    // Until the other hosts vote, losing the first one would lose the cluster.
-    const safe = status !== undefined && voters >= status.votersWanted;
-    if (missing.length === 0 && safe) return;
-    if (ready.length + voters > furthest) {
-      furthest = ready.length + voters;
-      deadline = performance.now() + READY_DEADLINE_MS;
-    }
-    if (performance.now() > deadline) {
-      const late = missing.length === 0 ? plan.hosts : missing;
-      const what = missing.length === 0 ? `only ${voters} voters` : 'not ready';
-      const logs = late.map((host) => `${host.dir}/skein.log`).join(', ');
-      throw new SkeinError(
-        'deadline-exceeded',
-        `${what} after ${READY_DEADLINE_MS / 1000} s without progress: ${late.map((host) => host.name).join(', ')}; see ${logs}`,
-      );
-    }
-    await pause(POLL_MS);
-  }
 }

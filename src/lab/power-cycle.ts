@@ -1,7 +1,7 @@
 /** The program behind a host's power switch. Arguments: lab, host, and `reboot` or `power-cut`. */
 
 import { labKill } from './faults.ts';
-import { labStart, labStop } from './lifecycle.ts';
+import { labStart, labStop } from './host-commands.ts';
 
 const [name = '', host = '', how] = process.argv.slice(2);
 const isReboot = how === 'reboot';

@@ -6,7 +6,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { exists } from '../lib/missing-files.ts';
 import { processesIn } from './host-processes.ts';
-import { hostOf, planLab } from './plan.ts';
+import { LAB_NODES_MAX, planLab } from './plan.ts';
 import { labRoot } from './state.ts';
 
 /** A shell script, because `scripts/up` needs the same answer before it has installed Node.js. */
@@ -26,8 +26,9 @@ export async function checkRights(): Promise<void> {
  * state is then below another SKEIN_LAB_DIR, a variable that sudo drops.
  */
 export async function refuseLabElsewhere(name: string): Promise<void> {
-  const { netns } = hostOf(planLab({ root: labRoot(), name, index: 0, nodes: 1 }), 'node1');
-  if ((await processesIn(netns)).length === 0) return;
+  const largest = planLab({ root: labRoot(), name, index: 0, nodes: LAB_NODES_MAX, witness: true });
+  const processes = await Promise.all(largest.hosts.map(({ netns }) => processesIn(netns)));
+  if (processes.flat().length === 0) return;
   const remedy =
     'set SKEIN_LAB_DIR as at its start; with sudo, put the variable after the word sudo';
   throw new SkeinError(

@@ -72,6 +72,14 @@ export async function waitForDockerd(
   ).finally(() => agent.destroy());
 }
 
+/** What a user adds to one start of a node or a witness. */
+export type StartExtras = {
+  /** Default: none. */
+  readonly flags?: readonly string[] | undefined;
+  /** NAME=value. Default: none. */
+  readonly variables?: readonly string[];
+};
+
 export type SkeinStart = {
   /** Default: the `skein` that runs the lab. */
   readonly program?: string | undefined;
@@ -100,7 +108,7 @@ export async function startSkein(
 }
 
 /** Throws config-invalid if the machine's `path` is in a directory that the host has for itself. */
-async function checkVisible(init: ProcessId, flag: string, path: string): Promise<void> {
+export async function checkVisible(init: ProcessId, flag: string, path: string): Promise<void> {
   if (await exists(pathInHost(init, path))) return;
   const remedy = 'keep the program below /home, /root, /tmp or /usr';
   throw new SkeinError('config-invalid', `${flag}: the host cannot see ${path}; ${remedy}`);

@@ -12,7 +12,7 @@ import { shimEnvironment } from './host-faults.ts';
 import { waitFor } from './launch.ts';
 import { advertisedAddresses } from './nat-plan.ts';
 import { type HostPlan, nodesOf } from './plan.ts';
-import { startSkein } from './programs.ts';
+import { type StartExtras, startSkein } from './programs.ts';
 import { controlSocketOf, type LabSession } from './session.ts';
 import { siteOf } from './status.ts';
 import { newToken } from './tokens.ts';
@@ -35,7 +35,7 @@ const START_DEADLINE_MS = 120_000;
 export async function ensureWitness(
   lab: LabSession,
   host: HostPlan,
-  flags: readonly string[] = [],
+  { flags = [], variables = [] }: StartExtras,
 ): Promise<void> {
   if (await isAlive(lab.processesOf(host).skein)) return;
   const shim = lab.state.faults ? await shimEnvironment(lab.plan, host) : [];
@@ -51,7 +51,7 @@ export async function ensureWitness(
   const skein = await startSkein(host, await lab.initOf(host), {
     program: lab.state.programs?.[host.name],
     args,
-    environment: [...shim, `NODE_COMPILE_CACHE=${CACHE}`, 'SKEIN_WRITE_KUBECONFIG='],
+    environment: [...variables, ...shim, `NODE_COMPILE_CACHE=${CACHE}`, 'SKEIN_WRITE_KUBECONFIG='],
     through: AS_NOBODY,
   });
   await lab.saveHost(host, { skein });

@@ -3,12 +3,12 @@
  * there, and its hosts behave like real machines.
  */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { V1NodeList, V1Pod } from '@kubernetes/client-node';
 import t from 'tap';
 import { labDown } from '../../src/lab/lifecycle.ts';
-import { runCommand } from '../../src/lib/linux/command.ts';
+import { attemptCommand, runCommand } from '../../src/lib/linux/command.ts';
 import { testdir } from '../support/testdir.ts';
 import { claimLab } from './support/claim.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
@@ -170,6 +170,9 @@ t.test('status: a proxy that hides the lab is named', async (t) => {
 t.test(
   'lab: under another SKEIN_LAB_DIR a running lab is neither "gone" nor started again',
   async (t) => {
+    // The lab is recognized by any host, not only by its first.
+    await cluster.kill('node1', true);
+    t.teardown(() => cluster.startHost('node1'));
     for (const verb of ['down', 'up']) {
       const options = { env: { ...env, SKEIN_LAB_DIR: `${desk}/labs` } };
       await t.rejects(
@@ -180,12 +183,30 @@ t.test(
   },
 );
 
+t.test('lab start: a --program that the host cannot see is refused, and not kept', async (t) => {
+  const hidden = mkdtempSync(`/run/${LAB}-`);
+  t.teardown(() => rmSync(hidden, { recursive: true }));
+  symlinkSync(SKEIN, `${hidden}/skein`);
+  await cluster.stopHost('node2');
+  const start = (...flags: string[]) =>
+    runCommand(SKEIN, ['lab', 'start', `--name=${LAB}`, ...flags, 'node2'], {
+      deadlineMs: DEADLINE_MS,
+    });
+  await t.rejects(start(`--program=${hidden}/skein`), /--program: the host cannot see/);
+  await t.resolves(start());
+});
+
 t.test('lab start: the node gets a proxy only if the proxy is in the lab', async (t) => {
   const HTTPS_PROXY = `http://${cluster.address('node1')}:6443`;
   await cluster.stopHost('node2');
   const options = { env: { ...env, HTTPS_PROXY }, deadlineMs: DEADLINE_MS };
-  await runCommand(SKEIN, ['lab', 'start', `--name=${LAB}`, 'node2'], options);
+  const { stderr } = await attemptCommand(
+    SKEIN,
+    ['lab', 'start', `--name=${LAB}`, 'node2'],
+    options,
+  );
   t.strictSame((await variablesOf('node2')).match(/https?_proxy=[^\0]*/gi), [
     `HTTPS_PROXY=${HTTPS_PROXY}`,
   ]);
+  t.strictSame(stderr.match(/node2 does not get \w+/g), ['node2 does not get http_proxy']);
 });

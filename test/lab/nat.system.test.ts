@@ -3,8 +3,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import t from 'tap';
+import { labNatKind, labReaddress } from '../../src/lab/host-commands.ts';
 import { leftoversOf } from '../../src/lab/leftovers.ts';
-import { labDown, labNatKind, labReaddress } from '../../src/lab/lifecycle.ts';
+import { labDown } from '../../src/lab/lifecycle.ts';
 import { healLinks, labCut, labDelay } from '../../src/lab/link-faults.ts';
 import { ensureHostLink, ensureSwitch } from '../../src/lab/network.ts';
 import { onLab } from '../../src/lab/session.ts';
