@@ -1,7 +1,6 @@
 /** Runs the tests that the command line asks for, fast tiers first (test/README.md). */
 
 import { dirname } from 'node:path';
-import { isProxyVariable } from '../src/lab/environment.ts';
 import { messageOf } from '../src/lib/errors.ts';
 import { bundle } from './lib/package/bundle.ts';
 import { HELP, parseRequest } from './lib/test-runner/arguments.ts';
@@ -82,8 +81,6 @@ async function runPlain(): Promise<void> {
   const chosen = plainFiles(files, place);
   // The gate needs no package, so it does not wait for the downloads.
   const installation = place === 'sandbox' || installOrFail('install_packages');
-  // apt has started with the user's proxy. These tests download nothing, and no proxy reaches a lab.
-  for (const name of Object.keys(process.env).filter(isProxyVariable)) delete process.env[name];
   const [isInstalled] = await Promise.all([installation, runGate(run, ofTiers(chosen, 'unit'))]);
   const where = place === 'lab' ? 'in a lab' : 'on the sandbox, with simulated pods';
   if (isInstalled)

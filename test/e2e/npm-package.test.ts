@@ -5,6 +5,7 @@ import t from 'tap';
 import { runTool } from '../../scripts/lib/package/stage.ts';
 import { parseDiskCondition } from '../../src/lab/disk-condition.ts';
 import { LabCluster, labDown } from '../../src/lab/index.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { deadLinks } from '../support/markdown.ts';
 import { claimLab } from './support/claim.ts';
@@ -71,7 +72,7 @@ await t.test('git URL: it gives the same code, which runs a lab', { timeout: 0 }
   );
   const kubectl = [`--kubeconfig=${lab.kubeconfig}`, `--cache-dir=${prefix}/kubectl`];
   t.match(
-    await runTool('kubectl', [...kubectl, 'explain', 'pod.spec.hostname']),
+    await runCommand('kubectl', [...kubectl, 'explain', 'pod.spec.hostname']),
     'hostname of the Pod',
   );
   await lab.disk('node1', parseDiskCondition('failing'));

@@ -8,10 +8,10 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { buildImages } from '../../scripts/lib/images.ts';
-import { runCommand } from '../../src/lib/linux/command.ts';
+import { runTool } from '../../scripts/lib/package/stage.ts';
 import { startEmptyLab } from '../e2e/support/empty-lab.ts';
 import { testdir } from '../support/testdir.ts';
-import { GUEST_DEADLINE_MS, Guest } from './support/guest.ts';
+import { Guest } from './support/guest.ts';
 
 const LAB = 't-stock';
 const ROOT = join(import.meta.dirname, '../..');
@@ -43,9 +43,7 @@ const asUser = (script: string) =>
 // The guest reaches no mirror. Its apt has all packages in its cache, except this one.
 const downloads = testdir(t);
 const download = [downloads, 'amd64', 'wireguard-go'];
-await runCommand(`${ROOT}/scripts/lib/download-debian.sh`, download, {
-  deadlineMs: GUEST_DEADLINE_MS,
-});
+await runTool(`${ROOT}/scripts/lib/download-debian.sh`, download);
 await guest.put(join(downloads, ...(await readdir(downloads))), '/srv/wireguard-go.deb');
 await guest.run(`dpkg -i /srv/wireguard-go.deb
   echo 'Acquire::http::Proxy "http://127.0.0.1:1"; Acquire::Retries 0;' > /etc/apt/apt.conf.d/offline

@@ -62,6 +62,25 @@ t.test('test run: unit files get a base system, and killed files leave nothing',
   t.strictSame([unit.left, system.left].filter(existsSync), []);
 });
 
+t.test(
+  "test run: a file has none of the user's proxies, but its downloads have them",
+  async (t) => {
+    const probe = `
+    import { execFileSync } from 'node:child_process';
+    import { writeFileSync } from 'node:fs';
+    import { runTool } from '${ROOT}/scripts/lib/package/stage.ts';
+    const show = ['-c', 'echo "$HTTPS_PROXY,$no_proxy"'];
+    writeFileSync(import.meta.filename + '.txt', execFileSync('sh', show) + await runTool('sh', show));`;
+    const root = testdir(t, { 'a.system.test.ts': probe });
+    Object.assign(process.env, { HTTPS_PROXY: 'http://127.0.0.1:1', no_proxy: 'mirror' });
+    t.teardown(() => {
+      for (const name of ['HTTPS_PROXY', 'no_proxy']) delete process.env[name];
+    });
+    await new TestRun(root, { print() {} }).files('one', ['a.system.test.ts'], { jobs: 1 });
+    t.equal(readFileSync(`${root}/a.system.test.ts.txt`, 'utf8'), ',\nhttp://127.0.0.1:1,mirror\n');
+  },
+);
+
 t.test('install: the PATH is taken over, and a failed step fails the installation', async (t) => {
   const functions = 'good() { PATH=$PATH:/added; }; bad() { false; true; }';
   const root = testdir(t, { scripts: { lib: { 'install.sh': functions } } });

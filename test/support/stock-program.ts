@@ -7,6 +7,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { withProxies } from '../../scripts/lib/download-proxies.ts';
 
 const INSTALLED = join(import.meta.dirname, '../../node_modules/.cache/stock-programs/bin');
 const UNPACK = join(import.meta.dirname, '../../scripts/lib/unpack-debian.sh');
@@ -26,6 +27,6 @@ export async function debianPackages(
   what: 'newest-kubectl' | 'oldest-kubectl' | 'patroni' | 'syslog-ng',
 ): Promise<string> {
   const folder = `/var/cache/skein-test/${what}`;
-  await promisify(execFile)(UNPACK, [folder, what]);
+  await promisify(execFile)(UNPACK, [folder, what], { env: withProxies(process.env) });
   return folder;
 }

@@ -4,6 +4,7 @@ import { chmod, lstat, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { runCommand } from '../../../src/lib/linux/command.ts';
+import { withProxies } from '../download-proxies.ts';
 
 /** Enough to download a Node runtime over a slow link. */
 const TOOL_DEADLINE_MS = 900_000;
@@ -43,7 +44,7 @@ export async function normalizeModes(stage: string): Promise<string[]> {
   return files;
 }
 
-/** Runs a tool with further environment variables; resolves with its output. */
+/** Runs a tool, which may download, with further environment variables; resolves with its output. */
 export function runTool(
   program: string,
   args: readonly string[],
@@ -51,6 +52,6 @@ export function runTool(
 ): Promise<string> {
   return runCommand(program, args, {
     deadlineMs: TOOL_DEADLINE_MS,
-    env: { ...process.env, ...env },
+    env: { ...withProxies(process.env), ...env },
   });
 }

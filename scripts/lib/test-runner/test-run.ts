@@ -1,6 +1,7 @@
 /** One run of the gate or of `scripts/test`: its parts with their headings, and its closing lines. */
 
 import { messageOf } from '../../../src/lib/errors.ts';
+import { hideProxies } from '../download-proxies.ts';
 import { linkBasePrograms, withoutCapabilities } from './base-system.ts';
 import { type FileResult, runTests, type TestRunOptions, type TestTally } from './run-tests.ts';
 import { withScratch } from './scratch.ts';
@@ -107,6 +108,7 @@ export class TestRun {
       // A lab that fails saves its logs in TMPDIR, where they must outlast the run.
       const isLab = tier === 'e2e' || tier === 'machine';
       const env = {
+        ...hideProxies(process.env),
         KUBECACHEDIR: `${scratch}/kubectl`,
         ...(!isLab && { TMPDIR: scratch }),
         ...this.#hooks.envOf?.(file),

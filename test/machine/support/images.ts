@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { withProxies } from '../../../scripts/lib/download-proxies.ts';
 import { endOf } from '../../../src/lab/launch.ts';
 import { withLock } from '../../../src/lab/state.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
@@ -57,7 +58,10 @@ async function build(script: string, folder: string, bases: readonly string[]): 
   const confined = ['--pdeathsig=KILL', 'unshare', '--pid', '--mount-proc', '--kill-child'];
   const logged = ['sh', '-c', '"$@" >"$0" 2>&1', log, script, partial, ...bases];
   try {
-    await runCommand('setpriv', [...confined, ...logged], { deadlineMs: BUILD_DEADLINE_MS });
+    await runCommand('setpriv', [...confined, ...logged], {
+      deadlineMs: BUILD_DEADLINE_MS,
+      env: withProxies(process.env),
+    });
   } catch (cause) {
     throw new Error(`${script} failed${await endOf(log)}`, { cause });
   }

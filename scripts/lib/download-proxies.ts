@@ -1,0 +1,27 @@
+/**
+ * Keeps a user's proxy for downloads alone. No proxy reaches a lab or a test's own namespaces, so a
+ * test file gets each proxy variable under another name. The helpers that download from npm or Debian
+ * give the variables their usual names back. Pure.
+ */
+
+import { isProxyVariable } from '../../src/lab/environment.ts';
+
+const PREFIX = 'TEST_DOWNLOAD_';
+
+/** Returns the changes to `environment` that rename its proxy variables. */
+export function hideProxies(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const proxies = Object.entries(environment).filter(([name]) => isProxyVariable(name));
+  return Object.fromEntries(
+    proxies.flatMap(([name, value]) => [
+      [name, undefined],
+      [PREFIX + name, value],
+    ]),
+  );
+}
+
+/** Returns the whole environment for a program that may download. */
+export function withProxies(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const hidden = Object.entries(environment).filter(([name]) => name.startsWith(PREFIX));
+  const restored = hidden.map(([name, value]) => [name.slice(PREFIX.length), value]);
+  return { ...environment, ...Object.fromEntries(restored) };
+}
