@@ -9,6 +9,7 @@ import { controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { ApiClient, Query } from './api/client.ts';
 import type { KubeconfigFlags } from './api/kubectl.ts';
+import { pasteableKubectl } from './output.ts';
 
 export type { KubeconfigFlags };
 export type AccessFlags = KubeconfigFlags & { readonly dataDir: string };
@@ -84,7 +85,10 @@ export async function askKubectl(
 export function siteName(text: string): string {
   if (new RegExp(SITE_NAME_PATTERN).test(text)) return text;
   const problem = `${JSON.stringify(text)} is not the name of a site`;
-  throw new SkeinError('config-invalid', `${problem}; kubectl get sites lists them`);
+  throw new SkeinError(
+    'config-invalid',
+    `${problem}; ${pasteableKubectl('at the hub, kubectl get sites lists them')}`,
+  );
 }
 
 /**

@@ -8,7 +8,7 @@ import type {
   Remedy,
   Unobserved,
 } from '../contracts/diagnostics.ts';
-import { pasteable } from './output.ts';
+import { pasteable, pasteableKubectl } from './output.ts';
 
 /** Control characters, line separators, and the marks that reorder text. */
 const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
@@ -80,7 +80,7 @@ function unobservedLines({ count, objects }: Unobserved): string[] {
 function remedyLines({ text, command }: Remedy): string[] {
   const lines = command ? [`  ${text}:`, `    ${command}`] : [`  ${text}`];
   // Rewritten together, since the text may say that the command is for another machine.
-  return pasteable(print(lines)).split('\n');
+  return pasteable(pasteableKubectl(print(lines))).split('\n');
 }
 
 function section(heading: string, lines: readonly string[]): string[] {

@@ -9,7 +9,7 @@ import { localCommand, outputOption } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { warnIfNotCurrent } from './last-known.ts';
 import { clusterCommand, nodeOf } from './node-access.ts';
-import { formatTable, printSecret, say, sayAside, sayVerbatim } from './output.ts';
+import { formatTable, pasteableKubectl, printSecret, say, sayAside } from './output.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
 type KubeconfigFlags = {
@@ -120,13 +120,20 @@ async function runDoctor({ output, ...settings }: SettingFlags & OutputFlags): P
 }
 
 async function runManifests({ output }: OutputFlags, command: Command): Promise<void> {
+  const { REMOVAL_HELD } = await import('../resources/common/removal.ts');
   const access = nodeOf(command);
   const manifests = await access.ask<ManifestStatus[]>({ method: 'GET', path: '/manifests' });
   const rows = manifests
     .sort((one, other) => (one.file < other.file ? -1 : 1))
-    .map(({ file, state, objects, node, message }) => [file, state, objects.length, node, message]);
+    .map(({ file, state, objects, node, message }) => [
+      file,
+      state,
+      objects.length,
+      node,
+      message?.startsWith(`${REMOVAL_HELD}: `) ? pasteableKubectl(message) : message,
+    ]);
   if (output === 'json') say(JSON.stringify({ manifests }, null, 2));
-  else sayVerbatim(formatTable(['FILE', 'STATE', 'OBJECTS', 'NODE', 'MESSAGE'], rows));
+  else say(formatTable(['FILE', 'STATE', 'OBJECTS', 'NODE', 'MESSAGE'], rows));
   const isUnconfirmed = (await warnIfNotCurrent(access)) && manifests.length > 0;
   if (isUnconfirmed || manifests.some(({ state }) => state === 'Failed')) process.exitCode = 1;
 }

@@ -64,12 +64,18 @@ function loadWholeProgram(): Promise<Command> {
   wholeProgram ??= (async () => {
     const { FEATURES } = await import('../features/index.ts');
     const program = await (await import('./program.ts')).createProgram(FEATURES);
-    const { makePasteable } = await import('./pasteable.ts');
-    const caller = { program, programName: programName(), isUnderSudo: isUnderSudo() };
-    setPasteable((text) => {
+    const { rewriteKubectl, rewriteSkein } = await import('./pasteable.ts');
+    const caller = {
+      program,
+      programName: programName(),
+      isUnderSudo: isUnderSudo(),
+      labDirectory: process.env['SKEIN_LAB_DIR'],
+    };
+    const unlessData = (rewrite: typeof rewriteSkein) => (text: string) => {
       const isData = (running?.opts()['output'] ?? 'text') !== 'text';
-      return isData ? text : makePasteable(text, { ...caller, running: running ?? program });
-    });
+      return isData ? text : rewrite(text, { ...caller, running: running ?? program });
+    };
+    setPasteable({ skein: unlessData(rewriteSkein), kubectl: unlessData(rewriteKubectl) });
     return program;
   })();
   return wholeProgram;
@@ -79,7 +85,7 @@ function loadWholeProgram(): Promise<Command> {
 async function prepareToPrint(text: string): Promise<void> {
   const hasTarget = typed.some((word) => /^--(data-dir|config|kubeconfig|context)/.test(word));
   const isPlainCall = programName() === 'skein' && !isUnderSudo() && !hasTarget;
-  if (wholeProgram || isPlainCall || !/\b(skein|kubectl) [a-z-]/.test(text)) return;
+  if (wholeProgram || isPlainCall || !/\bskein [a-z]/.test(text)) return;
   // An upgrade may have replaced the files of a node that ends. Its error must still be printed.
   await loadWholeProgram().catch(() => {});
 }

@@ -17,7 +17,7 @@ import {
   withKubeconfig,
 } from './cluster-access.ts';
 import { findOption } from './command-tree.ts';
-import { sayAside } from './output.ts';
+import { pasteableKubectl, sayAside } from './output.ts';
 
 type NodeFlags = AccessFlags & { readonly config?: string };
 
@@ -97,6 +97,7 @@ async function announceContext(): Promise<string> {
 }
 
 async function askThroughApi<T>(flags: KubeconfigFlags, request: ControlRequest): Promise<T> {
+  const { badRequest } = await import('../api/status.ts');
   const { isRefusal } = await import('./api/client.ts');
   const { KUBECTL_MS, UnknownPathError } = await import('./api/kubectl.ts');
   const { method, body = {} } = request;
@@ -109,6 +110,8 @@ async function askThroughApi<T>(flags: KubeconfigFlags, request: ControlRequest)
     return (await api.send<T>({ method, path, deadlineMs, ...fields })).body;
   } catch (error) {
     // Release 0.5.0 refuses the method before it looks at the path.
-    throw isRefusal(error, 'MethodNotAllowed') ? new UnknownPathError() : error;
+    if (isRefusal(error, 'MethodNotAllowed')) throw new UnknownPathError();
+    // With this reason the node passes on the route's own refusal, which may advise kubectl.
+    throw isRefusal(error, 'BadRequest') ? badRequest(pasteableKubectl(error.message)) : error;
   }
 }

@@ -6,10 +6,13 @@
 import { fchmodSync, fstatSync } from 'node:fs';
 import { messageOf } from '../lib/errors.ts';
 
+/** How the commands of each program are rewritten in a message. */
+export type Rewriters = Readonly<Record<'skein' | 'kubectl', (text: string) => string>>;
+
 const STANDARD_OUTPUT = 1;
 const FOR_OTHERS = 0o077;
 
-let rewriteCommands = (text: string): string => text;
+let rewriters: Rewriters | undefined;
 
 /** Returns the lines of a table; undefined cells show as `-`. */
 export function formatTable(
@@ -62,14 +65,25 @@ export function sayAside(line: string): void {
   process.stderr.write(`${pasteable(line)}\n`);
 }
 
-/** Returns a message with its commands as this user has to type them: see pasteable.ts. */
+/**
+ * Returns a message with its `skein` commands as this user has to type them: see pasteable.ts.
+ * `say`, `sayAside` and errors do this by themselves.
+ */
 export function pasteable(text: string): string {
-  return rewriteCommands(text);
+  return rewriters?.skein(text) ?? text;
+}
+
+/**
+ * Adds the user's choice of the cluster to the kubectl commands in `advice`. Pass only Skein's own
+ * words: a text that quotes a user's manifest or program would be misquoted.
+ */
+export function pasteableKubectl(advice: string): string {
+  return rewriters?.kubectl(advice) ?? advice;
 }
 
 /** Until `main.ts` calls this, messages are printed as they are written. */
-export function setPasteable(rewrite: (text: string) => string): void {
-  rewriteCommands = rewrite;
+export function setPasteable(given: Rewriters | undefined): void {
+  rewriters = given;
 }
 
 /** What calls this program in the user's shell: `skein`, or a quoted path. The launcher sets it. */

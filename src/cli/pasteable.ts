@@ -4,6 +4,10 @@
  * Messages say plain `skein why` or `kubectl get`, since many of them come from a server, which does
  * not know how its user calls Skein. This module puts in the program's path, `sudo`, and the flags
  * by which the running command has selected its cluster.
+ *
+ * The two programs are rewritten separately. A command of Skein is recognized by the declared
+ * commands, so any message can be searched for one. But users' scripts, manifests and logs are full
+ * of kubectl commands, so only a caller that knows the author of a text may have those rewritten.
  */
 
 import type { Command } from 'commander';
@@ -18,6 +22,19 @@ export type Invocation = {
   /** What calls this program in the user's shell, already quoted. */
   readonly programName: string;
   readonly isUnderSudo: boolean;
+  /** The value of SKEIN_LAB_DIR. A lab's commands repeat the variable, because sudo drops it. */
+  readonly labDirectory: string | undefined;
+};
+
+/** A program's name in a message, with the text around the name. */
+type Mention = {
+  /** `sudo ` if the message has that word before the name, else empty. */
+  readonly sudo: string;
+  /** The lower-case words that follow the name, each after a space. */
+  readonly words: string;
+  /** The rest of the clause after the name, which starts with `words`. */
+  readonly after: string;
+  readonly clause: string;
 };
 
 const KUBECONFIG_FLAGS = ['--kubeconfig', '--context'];
@@ -41,46 +58,72 @@ const OTHER_MACHINE = /\bon (?!this )\w/i;
 /** The data directory of these commands is a witness's, not a node's. */
 const OF_WITNESS = /^witness (list|leave)|^(up|join) --witness/;
 
-/** Returns `text` with each command in it as this user has to type it. */
-export function makePasteable(text: string, invocation: Invocation): string {
-  // The captured separators are at the odd positions.
-  const parts = text.split(CLAUSE_END);
-  return parts.map((part, at) => (at % 2 === 0 ? rewriteClause(part, invocation) : part)).join('');
-}
-
-function rewriteClause(clause: string, invocation: Invocation): string {
-  const { program, running, programName, isUnderSudo } = invocation;
-  // With --site, the user's other flags select the hub.
-  const isForOwnHub = running.opts()['site'] !== undefined && AT_HUB.test(clause);
-  const rewrite = (found: string, sudo = '', name: string, words: string, at: number): string => {
-    const after = words + clause.slice(at + found.length);
-    const carry = (flags: readonly string[]): string => {
-      if (OTHER_CLUSTER.test(clause) && !isForOwnHub) return '';
-      const [own = ''] = after.split(/["`\n]| skein | kubectl /);
-      const missing = flags.filter((flag) => !own.includes(` ${flag}`));
-      return missing.map((flag) => givenFlag(running, flag)).join('');
-    };
-    if (name === 'kubectl') {
-      if (!KUBECTL_ARGUMENTS.test(after) || !(isForOwnHub || selectsOwnCluster(running)))
-        return found;
-      return `${sudo}kubectl${carry(KUBECONFIG_FLAGS)}${words}`;
-    }
+/** Returns `text` with each `skein` command in it as this user has to type the command. */
+export function rewriteSkein(text: string, invocation: Invocation): string {
+  const { program, running, programName, isUnderSudo, labDirectory } = invocation;
+  return replaceMentions(text, 'skein', (mention) => {
+    const { sudo, words, after, clause } = mention;
     const { command, rest } = findCommand(program, words.split(' ').slice(1));
     // As in "skein on node1 has ended", or "skein lab needs root".
     const isProse = command.commands.length > 0 && command.options.length === 0 && rest.length > 0;
-    if (command === program || isProse) return found;
+    if (command === program || isProse) return undefined;
+    const path = pathOf(command);
     // A command for the whole cluster works from here too. `status` reports on the node that it asks.
-    const isOfMachine = !findOption(command, '--kubeconfig') || pathOf(command)[0] === 'status';
+    const isOfMachine = !findOption(command, '--kubeconfig') || path[0] === 'status';
     const isElsewhere = isOfMachine && OTHER_MACHINE.test(clause);
-    const shared = isForOwnHub
+    const shared = isForOwnHub(running, clause)
       ? [...KUBECONFIG_FLAGS, ...NODE_FLAGS].filter((flag) => findOption(command, flag))
       : sharedFlags(running, command, after.trim());
-    const flags = isElsewhere ? [] : shared;
+    const variable =
+      path[0] === 'lab' && labDirectory ? `SKEIN_LAB_DIR=${shellQuote(labDirectory)} ` : '';
     // Flags follow the command's name directly, because in a sentence its end is not marked.
-    const call = pathOf(command).join(' ') + carry(flags);
-    return [`${isUnderSudo ? 'sudo ' : sudo}${programName}`, call, ...rest].join(' ');
-  };
-  return clause.replace(MENTION, rewrite);
+    const call = path.join(' ') + missingFlags(running, mention, isElsewhere ? [] : shared);
+    return [`${isUnderSudo ? 'sudo ' : sudo}${variable}${programName}`, call, ...rest].join(' ');
+  });
+}
+
+/** Returns `text` with the running command's `--kubeconfig` and `--context` in each kubectl command. */
+export function rewriteKubectl(text: string, { running }: Invocation): string {
+  return replaceMentions(text, 'kubectl', (mention) => {
+    const { sudo, words, after, clause } = mention;
+    if (!KUBECTL_ARGUMENTS.test(after)) return undefined;
+    if (!isForOwnHub(running, clause) && !selectsOwnCluster(running)) return undefined;
+    return `${sudo}kubectl${missingFlags(running, mention, KUBECONFIG_FLAGS)}${words}`;
+  });
+}
+
+/** `replace` returns the new text for a mention's `sudo`, name and words, or undefined to keep them. */
+function replaceMentions(
+  text: string,
+  program: 'skein' | 'kubectl',
+  replace: (mention: Mention) => string | undefined,
+): string {
+  const inClause = (clause: string): string =>
+    clause.replace(MENTION, (found, sudo = '', name: string, words: string, at: number) => {
+      if (name !== program) return found;
+      const after = words + clause.slice(at + found.length);
+      return replace({ sudo, words, after, clause }) ?? found;
+    });
+  // The captured separators are at the odd positions.
+  const parts = text.split(CLAUSE_END);
+  return parts.map((part, at) => (at % 2 === 0 ? inClause(part) : part)).join('');
+}
+
+/** With `--site`, the user's other flags select the hub, so they fit a command "at the hub". */
+function isForOwnHub(running: Command, clause: string): boolean {
+  return running.opts()['site'] !== undefined && AT_HUB.test(clause);
+}
+
+/** The `flags` that the user has typed and the mentioned command lacks, each after a space. */
+function missingFlags(
+  running: Command,
+  { after, clause }: Mention,
+  flags: readonly string[],
+): string {
+  if (OTHER_CLUSTER.test(clause) && !isForOwnHub(running, clause)) return '';
+  const [own = ''] = after.split(/["`\n]| skein | kubectl /);
+  const missing = flags.filter((flag) => !own.includes(` ${flag}`));
+  return missing.map((flag) => givenFlag(running, flag)).join('');
 }
 
 /** The flags that select a cluster, a node or a lab, and mean the same to both commands. */

@@ -1,7 +1,7 @@
 /** The launcher of a checkout in a real shell, with nothing but the kubeconfig of a sandbox. */
 
 import { spawn } from 'node:child_process';
-import { readFile, realpath, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { parse } from 'yaml';
 import { type Output, outputOf } from '../../src/lab/cluster.ts';
@@ -72,6 +72,22 @@ await t.test("laptop: the command in a server's remedy can be pasted", async (t)
 });
 
 await t.test(
+  "laptop: Skein's kubectl command gets the kubeconfig, and a user's does not",
+  async (t) => {
+    t.match(
+      (await skein('why --site "no site"')).stderr,
+      "kubectl --kubeconfig 'my config' get sites",
+    );
+    await mkdir(`${user.root}/shop`);
+    await writeFile(`${user.root}/shop/fleet.yaml`, 'kubectl get pods: 1\n');
+    t.match(await skein('fleet apply shop'), {
+      code: 1,
+      stderr: /yaml: kubectl get pods: unknown/,
+    });
+  },
+);
+
+await t.test(
   'laptop: of two meanings a script gets the released one, and a person chooses',
   async (t) => {
     const line = `${SKEIN} backup list --passphrase-file absent`;
@@ -108,4 +124,13 @@ await t.test('laptop: bash completes the names of nodes and objects', async (t) 
   t.equal(await complete('why -n default ', 'svc/k'), 'svc/kubernetes');
   t.equal(await complete('logs --namespace=', 'kube-s'), 'kube-system');
   t.equal(await complete('logs ', '', 'guest'), '', 'a refusal is silent');
+});
+
+await t.test('laptop: Tab works after a program path that needs quotes', async (t) => {
+  await bash(`mkdir 'my tools'; ln -s ${SKEIN} 'my tools/skein'; ${SKEIN} completion bash >rc`);
+  for (const path of ["'my tools/skein'", '"my tools/skein"', 'my\\ tools/skein']) {
+    await writeFile(`${user.root}/keys`, `${path} complet\t fish\nexit\n`);
+    const { stdout } = await bash(`script -qec 'bash --rcfile rc -i' /dev/null <keys`);
+    t.match(stdout, 'function __skein_complete', path);
+  }
 });

@@ -3,9 +3,13 @@ import { findCommand } from '../../src/cli/command-tree.ts';
 import { splitLine } from '../../src/cli/completion/split-line.ts';
 import { describeExplanation } from '../../src/cli/describe-why.ts';
 import { setPasteable } from '../../src/cli/output.ts';
-import { type Invocation, makePasteable } from '../../src/cli/pasteable.ts';
+import { type Invocation, rewriteKubectl, rewriteSkein } from '../../src/cli/pasteable.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import type { Explanation } from '../../src/contracts/diagnostics.ts';
+import {
+  type BundleOutline,
+  describeBundle,
+} from '../../src/features/fleet/cli/describe-status.ts';
 import { readmissionFault } from '../../src/features/fleet/cluster/sites/hub/decide-readmission.ts';
 import type { Site } from '../../src/features/fleet/kinds/site.ts';
 import { FEATURES } from '../../src/features/index.ts';
@@ -18,9 +22,29 @@ async function check(t: Test, cases: readonly Case[], caller: Partial<Invocation
     const program = await createProgram(FEATURES);
     const { command: running, rest } = findCommand(program, splitLine(typed, {}));
     running.parseOptions([...rest]);
-    const invocation = { program, running, programName: 'skein', isUnderSudo: false, ...caller };
-    t.equal(makePasteable(message, invocation), printed, `${typed}: ${message}`);
+    const invocation = {
+      program,
+      running,
+      programName: 'skein',
+      isUnderSudo: false,
+      labDirectory: undefined,
+      ...caller,
+    };
+    t.equal(
+      rewriteSkein(rewriteKubectl(message, invocation), invocation),
+      printed,
+      `${typed}: ${message}`,
+    );
   }
+}
+
+/** Prints messages as if the user had typed `--context a`. */
+function giveContext(t: Test): void {
+  setPasteable({
+    skein: (text) => text,
+    kubectl: (text) => text.replaceAll('kubectl', 'kubectl --context a'),
+  });
+  t.teardown(() => setPasteable(undefined));
 }
 
 t.test("pasteable: a command gets the checkout's path, and other uses of the word do not", (t) =>
@@ -41,6 +65,20 @@ t.test('pasteable: under sudo a command gets sudo, once', (t) =>
   check(t, [['why', 'skein doctor, sudo skein up', 'sudo skein doctor, sudo skein up']], {
     isUnderSudo: true,
   }),
+);
+
+t.test("pasteable: a lab's commands repeat SKEIN_LAB_DIR after sudo", (t) =>
+  check(
+    t,
+    [
+      [
+        'lab up',
+        'skein lab down; skein doctor',
+        "sudo SKEIN_LAB_DIR='/my labs' skein lab down; sudo skein doctor",
+      ],
+    ],
+    { isUnderSudo: true, labDirectory: '/my labs' },
+  ),
 );
 
 t.test('pasteable: the flags that select the cluster go to the commands that take them', (t) =>
@@ -106,8 +144,7 @@ t.test("pasteable: a webhook's or a policy's refusal stays as it is", (t) =>
 );
 
 t.test('pasteable: of an explanation, only the remedies are rewritten', async (t) => {
-  setPasteable((text) => text.replaceAll('kubectl', 'kubectl --context a'));
-  t.teardown(() => setPasteable((text) => text));
+  giveContext(t);
   const explanation: Partial<Explanation> = {
     cause: 'The container ended: kubectl apply failed',
     evidence: [],
@@ -118,6 +155,27 @@ t.test('pasteable: of an explanation, only the remedies are rewritten', async (t
     /kubectl apply.*kubectl --context a logs/s,
   );
 });
+
+t.test(
+  "pasteable: of a Bundle's conditions, one that quotes a site keeps its kubectl",
+  async (t) => {
+    giveContext(t);
+    const conditions = [
+      {
+        type: 'Healthy',
+        status: 'False',
+        reason: 'SitesFailed',
+        message: 'At s: kubectl apply failed',
+      },
+      { type: 'RemovalHeld', status: 'True', reason: 'RemovalHeld', message: 'kubectl annotate x' },
+    ].map((condition) => ({ ...condition, lastTransitionTime: '2026-01-01T00:00:00Z' }));
+    const bundle = { metadata: { name: 'b' }, status: { conditions } } as BundleOutline;
+    t.match(
+      describeBundle(bundle, []),
+      /At s: kubectl apply failed\n.*kubectl --context a annotate/,
+    );
+  },
+);
 
 t.test("pasteable: a restored hub's advice gets the flags at the hub, and not at the site", (t) => {
   const site = { metadata: { name: 's' }, status: { readmission: 'Pending' } } as Site;

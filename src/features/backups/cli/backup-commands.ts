@@ -8,7 +8,7 @@ import { humanBytes } from '../../../cli/describe-recovery.ts';
 import { escapeControls, toJson } from '../../../cli/describe-why.ts';
 import { warnIfNotCurrent } from '../../../cli/last-known.ts';
 import { clusterCommand, type NodeAccess, nodeOf, nodeToChange } from '../../../cli/node-access.ts';
-import { formatTable, say, sayVerbatim } from '../../../cli/output.ts';
+import { formatTable, pasteableKubectl, say } from '../../../cli/output.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import type { BackupRun } from '../kinds/backup-run.ts';
@@ -48,7 +48,11 @@ async function list({ output }: ListFlags, command: Command): Promise<void> {
   await warnIfNotCurrent(node);
   if (output === 'json') return say(toJson(listing));
   if (listing.schedules.length === 0) {
-    return say('there is no BackupSchedule; "kubectl explain backupschedule.spec" describes one');
+    return say(
+      pasteableKubectl(
+        'there is no BackupSchedule; "kubectl explain backupschedule.spec" describes one',
+      ),
+    );
   }
   const schedules = listing.schedules.map(({ metadata, spec, status }) => [
     metadata.name,
@@ -59,10 +63,8 @@ async function list({ output }: ListFlags, command: Command): Promise<void> {
   ]);
   const timeOf = ({ metadata }: BackupRun) => Date.parse(metadata.creationTimestamp ?? '');
   const runs = listing.runs.toSorted((a, b) => timeOf(a) - timeOf(b)).map(rowOf);
-  sayVerbatim(
-    formatTable(['SCHEDULE', 'STATE', 'LAST SUCCESS', 'VERIFIED', 'REPOSITORY'], schedules),
-  );
-  sayVerbatim(`\n${formatTable(['RUN', 'STARTED', 'PHASE', 'SIZE', 'MESSAGE'], runs)}`);
+  say(formatTable(['SCHEDULE', 'STATE', 'LAST SUCCESS', 'VERIFIED', 'REPOSITORY'], schedules));
+  say(`\n${formatTable(['RUN', 'STARTED', 'PHASE', 'SIZE', 'MESSAGE'], runs)}`);
 }
 
 function rowOf(run: BackupRun): string[] {
@@ -105,7 +107,7 @@ async function checkSelection(run: BackupRun, node: NodeAccess): Promise<void> {
     const { status } = schedules.find(({ metadata }) => metadata.name === run.spec.schedule) ?? {};
     const { reason, message = '' } = findCondition({ status }, 'Healthy') ?? {};
     if (reason === 'NoClaimSelected' || reason === 'NamespaceNotFound')
-      throw new SkeinError('config-invalid', escapeControls(message));
+      throw new SkeinError('config-invalid', pasteableKubectl(escapeControls(message)));
     // Until the schedule has seen the run's end, the failure of an earlier one hides those reasons.
     if ((status?.lastSuccessfulTime ?? '') >= (run.status?.startTime ?? '')) return;
     await pause(POLL_MS);

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { type AccessFlags, postToApi, usesKubeconfig } from '../../../cli/cluster-access.ts';
 import { escapeControls } from '../../../cli/describe-why.ts';
-import { say, sayAside } from '../../../cli/output.ts';
+import { pasteableKubectl, say, sayAside } from '../../../cli/output.ts';
 import { callControl, controlSocketPath } from '../../../control/client.ts';
 import { dataPaths, readNodeFile } from '../../../data-directory/data-dir.ts';
 import { hasCode, messageOf } from '../../../lib/errors.ts';
@@ -46,7 +46,11 @@ export function describeStop({ ended, unreached, paused, notPaused }: ChaosStopR
     );
   }
   if (paused.some((object) => object.kind !== 'NodeChaos' && !isAborted(object))) {
-    lines.push('To resume one: kubectl annotate KIND NAME experiment.chaos-mesh.org/pause-');
+    lines.push(
+      pasteableKubectl(
+        'To resume one: kubectl annotate KIND NAME experiment.chaos-mesh.org/pause-',
+      ),
+    );
   }
   if (paused.some(({ kind }) => kind === 'NodeChaos')) {
     lines.push(

@@ -15,6 +15,7 @@ import {
 } from '../kinds/bundle.ts';
 import { revisionName } from '../kinds/bundle-revision.ts';
 import type { BundleApi } from './bundle-api.ts';
+import { messageOfCondition } from './describe-status.ts';
 import type { WaitFlags } from './rollout-flags.ts';
 
 const POLL_MS = 1000;
@@ -84,13 +85,13 @@ async function warnOfWitnesses(api: BundleApi): Promise<void> {
 /** False while it goes on. Throws once it has ended badly. */
 function hasSucceeded({ phase, sites, conditions: [healthy] = [] }: BundleStatus): boolean {
   if (healthy === undefined) return false;
-  const { status, reason, message } = healthy;
+  const { status, reason } = healthy;
   const isOver = phase !== 'Progressing' && !sites?.updating;
   if (
     ['InvalidSpec', 'NoSites', 'Paused', 'Failed', REMOVAL_HELD].includes(reason) ||
     (isOver && status === 'False')
   )
-    throw failure(message);
+    throw failure(messageOfCondition(healthy));
   return isOver && Boolean(sites?.ready);
 }
 

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { type ApiClient, SKEIN_GROUP } from '../../../cli/api/client.ts';
 import { connect } from '../../../cli/api/connect.ts';
 import { kubectlFlagsOf } from '../../../cli/cluster-access.ts';
+import { pasteableKubectl } from '../../../cli/output.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { parseJson } from '../../../lib/exact-json.ts';
 import { invalid } from '../folder/file-tree.ts';
@@ -65,7 +66,9 @@ export class BundleApi {
   async get(): Promise<Bundle> {
     const bundle = await this.find();
     if (bundle === undefined)
-      throw invalid(`there is no Bundle ${this.name}; "kubectl get bundles" lists them`);
+      throw invalid(
+        pasteableKubectl(`there is no Bundle ${this.name}; "kubectl get bundles" lists them`),
+      );
     return bundle;
   }
 

@@ -2,7 +2,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import type { NodeAccess } from '../../../cli/node-access.ts';
-import { say } from '../../../cli/output.ts';
+import { pasteableKubectl, say } from '../../../cli/output.ts';
 import { MEMBERSHIP_PATH, type MembershipCommands, type Outcome } from '../kinds/membership.ts';
 
 export type SiteFlags = {
@@ -24,7 +24,7 @@ export function callMembership<Name extends keyof MembershipCommands>(
   return node.ask({ method: 'POST', ...request });
 }
 
-export const sayOutcome = ({ lines }: Outcome): void => say(lines.join('\n'));
+export const sayOutcome = ({ lines }: Outcome): void => say(pasteableKubectl(lines.join('\n')));
 
 /** Parses a flag that may be repeated, or have values with commas between them. */
 export const addValues = (text: string, before: readonly string[] = []): string[] => [

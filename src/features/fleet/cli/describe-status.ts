@@ -1,11 +1,12 @@
 /** `skein fleet status` for a terminal. All of it may quote a site, so all of it is escaped. */
 
 import { escapeControls } from '../../../cli/describe-why.ts';
-import { formatTable, pasteable } from '../../../cli/output.ts';
+import { formatTable, pasteable, pasteableKubectl } from '../../../cli/output.ts';
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import { ageOf } from '../../../resources/common/human-duration.ts';
 import { matchesSelector, parseLabelSelector } from '../../../resources/common/labels.ts';
 import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
+import type { Condition } from '../../../resources/generated/kinds.ts';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { BundleReport } from '../kinds/bundle-sections.ts';
 import { roundOf } from '../kinds/bundle-sequence.ts';
@@ -33,6 +34,27 @@ type Lines = readonly string[];
 const REPORT_HEADER = ['STATE', 'APPLIED', 'DRIFT', 'MESSAGE'];
 const OLD_MARK = '*';
 export const OFFLINE_NOTE = `${OLD_MARK} is offline: what it has reported is as old as its last contact.`;
+
+/**
+ * The reasons of the conditions whose message advises a kubectl command. The messages of other
+ * reasons may quote a site's programs.
+ */
+const KUBECTL_REASONS = [
+  'HubRestored',
+  'NoSites',
+  'SitesAhead',
+  'StaleLabels',
+  'UnknownSites',
+  REMOVAL_HELD,
+];
+
+/** A condition's message, with the user's choice of the cluster in Skein's own kubectl commands. */
+export function messageOfCondition({
+  reason = '',
+  message = '',
+}: Pick<Condition, 'reason' | 'message'>): string {
+  return KUBECTL_REASONS.includes(reason) ? pasteableKubectl(message) : message;
+}
 
 export function describeFleet(
   { sites, bundles, hub, siteBundles = [] }: FleetStatus,
@@ -203,14 +225,16 @@ function rolloutCells(
 
 function conditionLines({ status }: Site | BundleOutline): Lines {
   return (status?.conditions ?? []).map(
-    (one) => `${one.type}: ${one.status}${one.message ? `: ${one.message}` : ''}`,
+    (one) => `${one.type}: ${one.status}${one.message ? `: ${messageOfCondition(one)}` : ''}`,
   );
 }
 
 function faultOf(object: Hub | Site | BundleOutline): Lines {
   const healthy = findCondition(object, 'Healthy');
   const faults = healthy?.status === 'False' ? [healthy, findCondition(object, REMOVAL_HELD)] : [];
-  return faults.flatMap((one) => (one ? pasteable(`${object.metadata.name}: ${one.message}`) : []));
+  return faults.flatMap((one) =>
+    one ? pasteable(`${object.metadata.name}: ${messageOfCondition(one)}`) : [],
+  );
 }
 
 /** With the mark of `OFFLINE_NOTE` if it is offline. */

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { askToGoOn } from '../../../cli/confirm.ts';
-import { say } from '../../../cli/output.ts';
+import { pasteableKubectl, say } from '../../../cli/output.ts';
 import { invalid } from '../folder/file-tree.ts';
 import { sourceOf } from '../kinds/bundle.ts';
 import { revisionName } from '../kinds/bundle-revision.ts';
@@ -31,7 +31,9 @@ export async function undoRollout(command: Command, name: string): Promise<void>
   const target = old.status?.goodRevisions?.find((one) => one !== current);
   if (target === undefined)
     throw invalid(
-      `${name} has no earlier good revision; apply a corrected one, or use "kubectl delete bundle ${name}"`,
+      pasteableKubectl(
+        `${name} has no earlier good revision; apply a corrected one, or use "kubectl delete bundle ${name}"`,
+      ),
     );
   // No refusal: any one site can claim to be ahead.
   const ahead = old.status?.sites?.ahead;

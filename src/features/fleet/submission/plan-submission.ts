@@ -1,5 +1,6 @@
 /** What would follow from writing a Bundle. `skein fleet apply` and git both ask before they write. */
 
+import { pasteableKubectl } from '../../../cli/output.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { runYielding, type Steps } from '../../../lib/event-loop/time-budget.ts';
@@ -63,7 +64,7 @@ export async function planSubmission(
   if (old && selected.length === 0 && dropped.length > 0)
     throw new SkeinError(
       'config-invalid',
-      `${matched.length > 0 ? 'the overlays skip every site' : `${formatLabelSelector(spec.selector)} matches no site`}, so all would remove ${name}; correct it, or use "kubectl delete bundle ${name}"`,
+      `${matched.length > 0 ? 'the overlays skip every site' : `${formatLabelSelector(spec.selector)} matches no site`}, so all would remove ${name}; correct it, or use "${pasteableKubectl(`kubectl delete bundle ${name}`)}"`,
     );
   for (const [content, group] of Map.groupBy(after, (one) => one.content))
     if (content.chart)
@@ -192,7 +193,7 @@ function unmatched(spec: BundleSpec, selected: readonly Site[]): string[] {
     .filter(({ selector }) => selector && matching(selector, selected).length === 0)
     .map(
       ({ selector }) =>
-        `${formatLabelSelector(selector)} matches no site of the Bundle; selectors take labels, not names: see "kubectl get sites --show-labels"`,
+        `${formatLabelSelector(selector)} matches no site of the Bundle; selectors take labels, not names: see "${pasteableKubectl('kubectl get sites --show-labels')}"`,
     );
 }
 

@@ -5,7 +5,7 @@ import { stringify } from 'yaml';
 import type { ApiClient } from '../../../../cli/api/client.ts';
 import { connectWithFailover } from '../../../../cli/api/failover.ts';
 import { escapeControls, toJson } from '../../../../cli/describe-why.ts';
-import { sayAside, sayVerbatim } from '../../../../cli/output.ts';
+import { pasteableKubectl, sayAside, sayVerbatim } from '../../../../cli/output.ts';
 import { KUBERNETES_YAML } from '../../../../lib/kubernetes-yaml.ts';
 import type { GameDay } from '../../kinds/game-day.ts';
 import { admitPlan } from './admit-plan.ts';
@@ -105,7 +105,9 @@ function watchSignals(): AbortSignal {
         progress('Ending the GameDay and its fault. Ctrl-C again quits without waiting.');
         interruption.abort();
       } else if (signal === 'SIGINT') {
-        progress('The GameDay may go on. To end it: kubectl delete gameday <name>');
+        progress(
+          pasteableKubectl('The GameDay may go on. To end it: kubectl delete gameday <name>'),
+        );
         process.exit(EXIT_CODES.interrupted);
       }
     });

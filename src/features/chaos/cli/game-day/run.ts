@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { type ApiClient, isRefusal } from '../../../../cli/api/client.ts';
+import { pasteableKubectl } from '../../../../cli/output.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import { ABORT_ANNOTATION, type GameDay } from '../../kinds/game-day.ts';
@@ -66,7 +67,7 @@ export async function removeGameDay(
   await api.delete(pathOf(gameDay)).catch((error: unknown) => {
     if (isRefusal(error, 'NotFound')) return;
     progress(`The GameDay was not deleted: ${messageOf(error)}`);
-    progress(`Delete it with: kubectl -n ${namespace} delete gameday ${name}`);
+    progress(pasteableKubectl(`Delete it with: kubectl -n ${namespace} delete gameday ${name}`));
   });
 }
 

@@ -1,7 +1,7 @@
 /** The report for a terminal. */
 
 import { escapeControls } from '../../../../../cli/describe-why.ts';
-import { formatTable, pasteable } from '../../../../../cli/output.ts';
+import { formatTable, pasteable, pasteableKubectl } from '../../../../../cli/output.ts';
 import type { Advice, Report } from './report.ts';
 import { causeOf, faultOf, firstBreakOf, formatSeconds, headlineOf, quotesOf } from './words.ts';
 
@@ -27,14 +27,8 @@ export function describeReport(report: Report): string {
     ),
     section('What broke first:', first ? [first.text, causeOf(first.why)] : []),
     section('Last lines of dead containers:', [...quoted, ...notes]),
-    section('What would mend it:', advice.filter(explains).flatMap(adviceLines).map(pasteable)),
-    section(
-      'Other risks:',
-      advice
-        .filter((one) => !explains(one))
-        .flatMap(adviceLines)
-        .map(pasteable),
-    ),
+    section('What would mend it:', advice.filter(explains).flatMap(pasteableLines)),
+    section('Other risks:', advice.filter((one) => !explains(one)).flatMap(pasteableLines)),
     [`${headlineOf(report)}. ${report.summary}`],
   ];
   return blocks
@@ -50,6 +44,12 @@ export function adviceLines({ problem, remedy, commands, faults }: Advice): stri
     `  ${remedy}${commands.length > 0 ? ':' : '.'}`,
     ...commands.map((command) => `    ${command}`),
   ];
+}
+
+/** The first line states the problem, and may quote the application. */
+function pasteableLines(advice: Advice): string[] {
+  const [problem = '', ...remedy] = adviceLines(advice);
+  return [problem, ...remedy.map((line) => pasteable(pasteableKubectl(line)))];
 }
 
 const explains = ({ faults }: Advice): boolean => faults.length > 0;
