@@ -12,6 +12,7 @@ import { labRoot } from './state.ts';
 /** A shell script, because `scripts/up` needs the same answer before it has installed Node.js. */
 const RIGHTS = fileURLToPath(new URL('../../scripts/lib/rights.sh', import.meta.url));
 const CGROUPS = '/sys/fs/cgroup';
+const VACATE_ROUNDS_MAX = 20;
 
 /** Throws prerequisite-missing, naming the right that this process lacks. */
 export async function checkRights(): Promise<void> {
@@ -45,16 +46,34 @@ export async function refuseLabElsewhere(name: string): Promise<void> {
 export async function vacateContainerCgroup(): Promise<void> {
   // Every group of cgroup v2 has this file, except the machine's root.
   if (!(await exists(`${CGROUPS}/cgroup.type`))) return;
-  // A process of another pid namespace is listed as 0.
-  const pids = (await readFile(`${CGROUPS}/cgroup.procs`, 'utf8')).match(/^[1-9]\d*$/gm) ?? [];
-  if (pids.length === 0) return;
+  // An init system has emptied the root itself, and decides which controllers it passes on.
+  if ((await processesOfRoot()).length === 0 && !(await exists(`${CGROUPS}/init`))) return;
   await mkdir(`${CGROUPS}/init`, { recursive: true });
-  for (const pid of pids) {
-    await writeFile(`${CGROUPS}/init/cgroup.procs`, pid).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ESRCH') throw error;
-    });
+  for (let round = 0; round < VACATE_ROUNDS_MAX; round++) {
+    for (const pid of await processesOfRoot()) await writeUnless('ESRCH', 'init/cgroup.procs', pid);
+    // A node would move its daemons into the root group. Once the root passes its controllers on,
+    // the kernel refuses that. This write fails if a process has forked since the list was read.
+    const controllers = await readFile(`${CGROUPS}/cgroup.controllers`, 'utf8');
+    const enabled = controllers.replace(/\S+/g, '+$&');
+    if (await writeUnless('EBUSY', 'cgroup.subtree_control', enabled)) return;
   }
-  // A node moves its daemons to the root group if it can. The kernel refuses that from now on.
-  const controllers = await readFile(`${CGROUPS}/cgroup.controllers`, 'utf8');
-  await writeFile(`${CGROUPS}/cgroup.subtree_control`, controllers.replace(/\S+/g, '+$&'));
+  const problem = `processes stay in this container's root cgroup (${CGROUPS}/cgroup.procs)`;
+  const remedy = 'end the other commands that run in the container, and try again';
+  throw new SkeinError('prerequisite-missing', `${problem}; ${remedy}`);
+}
+
+/** Leaves out the processes of other pid namespaces, which the kernel lists as 0. */
+async function processesOfRoot(): Promise<string[]> {
+  return (await readFile(`${CGROUPS}/cgroup.procs`, 'utf8')).match(/^[1-9]\d*$/gm) ?? [];
+}
+
+/** Writes a file below the root group. Resolves with false if the kernel answers `errorCode`. */
+async function writeUnless(errorCode: string, file: string, text: string): Promise<boolean> {
+  try {
+    await writeFile(`${CGROUPS}/${file}`, text);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === errorCode) return false;
+    throw error;
+  }
 }
