@@ -24,6 +24,8 @@ t.test('completion: offers commands, flags, their choices, or files', async (t) 
     'skein token list ': '',
     'skein lab up --program ': ':files',
     'skein up --manifests-dir ': ':files',
+    'skein restore --repository ': ':files',
+    'skein lab up --dockerd ': ':files',
     'skein verify ': ':files',
     'skein lab up --name ': '',
     'skein lab stop ': '',

@@ -28,10 +28,11 @@ const FLAG_NAMES: Readonly<Record<string, NameSource>> = {
 };
 
 /**
- * The placeholders of flags and arguments that stand for a file. `<value>` is that of every setting
- * of a node, and some settings are paths.
+ * Matches the declaration of a flag, or the name of an argument, that may stand for a file. Every
+ * setting of a node takes a `<value>`, and some settings are paths.
  */
-const FILE_PLACEHOLDER = /^(archive|command|data-dir|directory|file|folder|package|path|value)\b/;
+const OF_A_FILE =
+  /\b(archive|command|data-dir|directory|file|folder|package|path|repository)\b|<value>/;
 
 /** `before` has the whole words after `skein`, and `current` the word at the cursor. */
 export function decideCompletion(
@@ -70,7 +71,7 @@ function offerValues(command: Command, { long = '', flags, parseArg }: Option): 
   const { choices } = (parseArg ?? {}) as { readonly choices?: readonly string[] };
   if (choices) return { known: choices.map((word) => ({ word })) };
   const source = helpOf(command)?.flagNames?.[long] ?? FLAG_NAMES[long];
-  return { source, mayBeFile: FILE_PLACEHOLDER.test(flags.replace(/^[^<[]*./, '')) };
+  return { source, mayBeFile: OF_A_FILE.test(flags) };
 }
 
 function offerArguments(command: Command, operands: readonly string[], current: string): Offer {
@@ -89,6 +90,6 @@ function offerArguments(command: Command, operands: readonly string[], current: 
   return {
     known: inner.map((one) => ({ word: one.name(), about: one.summary() })),
     source: sources[at],
-    mayBeFile: FILE_PLACEHOLDER.test(declared[at]?.name() ?? ''),
+    mayBeFile: OF_A_FILE.test(declared[at]?.name() ?? ''),
   };
 }

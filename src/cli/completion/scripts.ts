@@ -13,11 +13,11 @@ export const COMPLETION_SCRIPTS = {
   // xargs removes the quotes without evaluating anything.
   bash: `_skein() {
   local word about program
-  program=$(xargs printf %s <<< "\${1/#\\~/$HOME}" 2>/dev/null)
+  program=$(xargs printf %s <<< "$1" 2>/dev/null)
   COMPREPLY=()
   while IFS=$'\\t' read -r word about; do
     if [[ $word == ${FILES_ANSWER} ]]; then compopt -o default 2>/dev/null; else COMPREPLY+=("$word"); fi
-  done < <("$program" ${COMPLETE_COMMAND} -- "\${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
+  done < <("\${program/#\\~/$HOME}" ${COMPLETE_COMMAND} -- "\${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
 }
 complete -F _skein skein "skein'" 'skein"'
 `,
