@@ -87,7 +87,7 @@ export function siteName(text: string): string {
   const problem = `${JSON.stringify(text)} is not the name of a site`;
   throw new SkeinError(
     'config-invalid',
-    `${problem}; ${pasteableKubectl('at the hub, kubectl get sites lists them')}`,
+    `${problem}; ${pasteableKubectl('kubectl get sites lists them')}`,
   );
 }
 

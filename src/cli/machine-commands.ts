@@ -9,7 +9,14 @@ import { localCommand, outputOption } from './arguments.ts';
 import { askToGoOn } from './confirm.ts';
 import { warnIfNotCurrent } from './last-known.ts';
 import { clusterCommand, nodeOf } from './node-access.ts';
-import { formatTable, pasteableKubectl, printSecret, say, sayAside } from './output.ts';
+import {
+  formatTable,
+  pasteableKubectl,
+  printSecret,
+  say,
+  sayAside,
+  sayVerbatim,
+} from './output.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
 type KubeconfigFlags = {
@@ -123,6 +130,9 @@ async function runManifests({ output }: OutputFlags, command: Command): Promise<
   const { REMOVAL_HELD } = await import('../resources/common/removal.ts');
   const access = nodeOf(command);
   const manifests = await access.ask<ManifestStatus[]>({ method: 'GET', path: '/manifests' });
+  // A held removal names the command that confirms it. Other messages may quote the manifest.
+  const shown = (message?: string) =>
+    message?.startsWith(`${REMOVAL_HELD}: `) ? pasteableKubectl(message) : message;
   const rows = manifests
     .sort((one, other) => (one.file < other.file ? -1 : 1))
     .map(({ file, state, objects, node, message }) => [
@@ -130,10 +140,10 @@ async function runManifests({ output }: OutputFlags, command: Command): Promise<
       state,
       objects.length,
       node,
-      message?.startsWith(`${REMOVAL_HELD}: `) ? pasteableKubectl(message) : message,
+      shown(message),
     ]);
   if (output === 'json') say(JSON.stringify({ manifests }, null, 2));
-  else say(formatTable(['FILE', 'STATE', 'OBJECTS', 'NODE', 'MESSAGE'], rows));
+  else sayVerbatim(formatTable(['FILE', 'STATE', 'OBJECTS', 'NODE', 'MESSAGE'], rows));
   const isUnconfirmed = (await warnIfNotCurrent(access)) && manifests.length > 0;
   if (isUnconfirmed || manifests.some(({ state }) => state === 'Failed')) process.exitCode = 1;
 }

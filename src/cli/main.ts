@@ -5,7 +5,7 @@ import { messageOf, SkeinError } from '../lib/errors.ts';
 import { needsLinux } from '../lib/linux/needs-linux.ts';
 import { mapCrashes, withSourcePositions } from '../lib/source-positions.ts';
 import { emptyProgram } from './arguments.ts';
-import { isUnderSudo, pasteable, programName, setPasteable } from './output.ts';
+import { isUnderSudo, pasteable, pasteableKubectl, programName, setPasteable } from './output.ts';
 
 /** On another system their own checks would advise sudo or systemctl, which cannot help there. */
 const LINUX_COMMANDS = ['up', 'join', 'doctor', 'uninstall', 'lab'];
@@ -23,7 +23,9 @@ try {
   // Only a person at a terminal is worth the time that the rewriting takes then.
   if (!process.exitCode || process.stderr.isTTY) await prepareToPrint(text);
   // Log lines are written asynchronously, and this one must be the last.
-  process.once('exit', () => process.stderr.write(`skein: ${pasteable(text)}\n`));
+  process.once('exit', () =>
+    process.stderr.write(`skein: ${pasteable(text)}\n${kubectlNote(text)}`),
+  );
   process.exitCode ||= 1;
 }
 
@@ -88,6 +90,15 @@ async function prepareToPrint(text: string): Promise<void> {
   if (wholeProgram || isPlainCall || !/\bskein [a-z]/.test(text)) return;
   // An upgrade may have replaced the files of a node that ends. Its error must still be printed.
   await loadWholeProgram().catch(() => {});
+}
+
+/**
+ * An error may quote a user's program, so its kubectl commands stay as they are. If one of them is
+ * Skein's advice after all, this note keeps the user from running it against another cluster.
+ */
+function kubectlNote(text: string): string {
+  if (pasteableKubectl(text) === text) return '';
+  return 'To run a kubectl command of this message, add your --kubeconfig or --context to it.\n';
 }
 
 /** One line for an operational error, the stack for a bug. */

@@ -17,7 +17,7 @@ import {
   withKubeconfig,
 } from './cluster-access.ts';
 import { findOption } from './command-tree.ts';
-import { pasteableKubectl, sayAside } from './output.ts';
+import { sayAside } from './output.ts';
 
 type NodeFlags = AccessFlags & { readonly config?: string };
 
@@ -97,8 +97,7 @@ async function announceContext(): Promise<string> {
 }
 
 async function askThroughApi<T>(flags: KubeconfigFlags, request: ControlRequest): Promise<T> {
-  const { badRequest } = await import('../api/status.ts');
-  const { isRefusal } = await import('./api/client.ts');
+  const { isRefusal, withPasteableAdvice } = await import('./api/client.ts');
   const { KUBECTL_MS, UnknownPathError } = await import('./api/kubectl.ts');
   const { method, body = {} } = request;
   const path = REMOTE_ROUTES_PATH + request.path;
@@ -112,6 +111,6 @@ async function askThroughApi<T>(flags: KubeconfigFlags, request: ControlRequest)
     // Release 0.5.0 refuses the method before it looks at the path.
     if (isRefusal(error, 'MethodNotAllowed')) throw new UnknownPathError();
     // With this reason the node passes on the route's own refusal, which may advise kubectl.
-    throw isRefusal(error, 'BadRequest') ? badRequest(pasteableKubectl(error.message)) : error;
+    throw isRefusal(error, 'BadRequest') ? withPasteableAdvice(error) : error;
   }
 }

@@ -74,15 +74,18 @@ await t.test("laptop: the command in a server's remedy can be pasted", async (t)
 await t.test(
   "laptop: Skein's kubectl command gets the kubeconfig, and a user's does not",
   async (t) => {
-    t.match(
-      (await skein('why --site "no site"')).stderr,
-      "kubectl --kubeconfig 'my config' get sites",
-    );
     await mkdir(`${user.root}/shop`);
+    await writeFile(
+      `${user.root}/shop/a.yaml`,
+      '{ apiVersion: v1, kind: Secret, metadata: { name: a } }',
+    );
+    t.match(await skein('fleet apply shop --set @Bad:a=b'), {
+      stderr: /; kubectl --kubeconfig 'my config' get sites lists them\n$/,
+    });
     await writeFile(`${user.root}/shop/fleet.yaml`, 'kubectl get pods: 1\n');
     t.match(await skein('fleet apply shop'), {
       code: 1,
-      stderr: /yaml: kubectl get pods: unknown/,
+      stderr: /yaml: kubectl get pods: unknown.*\nTo run a kubectl command of this message, add/,
     });
   },
 );
@@ -128,9 +131,11 @@ await t.test('laptop: bash completes the names of nodes and objects', async (t) 
 
 await t.test('laptop: Tab works after a program path that needs quotes', async (t) => {
   await bash(`mkdir 'my tools'; ln -s ${SKEIN} 'my tools/skein'; ${SKEIN} completion bash >rc`);
-  for (const path of ["'my tools/skein'", '"my tools/skein"', 'my\\ tools/skein']) {
+  for (const path of ["'my tools/skein'", '"my tools/skein"', 'my\\ tools/skein', '~/skein']) {
     await writeFile(`${user.root}/keys`, `${path} complet\t fish\nexit\n`);
-    const { stdout } = await bash(`script -qec 'bash --rcfile rc -i' /dev/null <keys`);
+    const { stdout } = await bash(
+      `HOME="$PWD/my tools" script -qec 'bash --rcfile rc -i' /dev/null <keys`,
+    );
     t.match(stdout, 'function __skein_complete', path);
   }
 });

@@ -78,6 +78,7 @@ await t.test('node access: a write first names a cluster that no flag has chosen
 
 await t.test('node access: an empty --context does not mean the current context', async (t) => {
   t.match(await run(t, 'fleet revoke s --context='), /^--context is empty/);
+  t.match(await run(t, 'fleet revoke s --kubeconfig='), /^--kubeconfig is empty/);
 });
 
 await t.test('node access: --config and SKEIN_DATA_DIR name the node', async (t) => {

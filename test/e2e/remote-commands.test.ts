@@ -35,17 +35,21 @@ await t.test('remote: a signing key is added, listed and removed', async (t) => 
   t.strictSame(await json('upgrade status'), []);
 });
 
-await t.test('remote: the commands of volumes and backups answer as on the node', async (t) => {
-  t.strictSame(await json('volume list'), { volumes: [] });
-  t.strictSame(await json('backup list'), { schedules: [], runs: [] });
-  const refusals = {
-    'volume scrub shop/data': /there is no claim "shop\/data"/,
-    'volume choose shop/data': /there is no claim "shop\/data"/,
-    'backup run nightly': /^skein: there is no BackupSchedule "nightly"/,
-    'restore --list': /^skein: (?!Internal).*BackupSchedule/,
-    'restore -n shop': /restore\/shop-\w+ is withdrawn/,
-  };
-  for (const [line, stderr] of Object.entries(refusals)) {
-    t.match(await skein(line), { code: 1, stderr }, line);
-  }
-});
+await t.test(
+  'remote: the commands of volumes, backups and sites answer as on the node',
+  async (t) => {
+    t.strictSame(await json('volume list'), { volumes: [] });
+    t.strictSame(await json('backup list'), { schedules: [], runs: [] });
+    const refusals = {
+      'volume scrub shop/data': /there is no claim "shop\/data"/,
+      'volume choose shop/data': /there is no claim "shop\/data"/,
+      'backup run nightly': /^skein: there is no BackupSchedule "nightly"/,
+      'restore --list': /^skein: (?!Internal).*BackupSchedule/,
+      'restore -n shop': /restore\/shop-\w+ is withdrawn/,
+      'fleet accept absent': /see: kubectl --kubeconfig \S+ get sites\n$/,
+    };
+    for (const [line, stderr] of Object.entries(refusals)) {
+      t.match(await skein(line), { code: 1, stderr }, line);
+    }
+  },
+);

@@ -2,6 +2,7 @@
 
 import { ApiError, failure } from '../../api/status.ts';
 import type { KubeObject } from '../../resources/types.ts';
+import { pasteableKubectl } from '../output.ts';
 
 export type Query = Readonly<Record<string, string>>;
 
@@ -73,6 +74,11 @@ export function createApiClient(send: Transport): ApiClient {
 /** True if the server has answered with a failure, for one of `reasons` if any are given. */
 export function isRefusal(error: unknown, ...reasons: readonly string[]): error is ApiError {
   return error instanceof ApiError && (reasons.length === 0 || reasons.includes(error.reason));
+}
+
+/** Returns `refusal` with `pasteableKubectl` applied. Its message must be Skein's own words. */
+export function withPasteableAdvice({ status, message }: ApiError): ApiError {
+  return new ApiError({ ...status, message: pasteableKubectl(message) });
 }
 
 export function pathWithQuery({ path, query }: Pick<ApiRequest, 'path' | 'query'>): string {

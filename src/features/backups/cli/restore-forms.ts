@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { AccessFlags, KubeconfigFlags } from '../../../cli/cluster-access.ts';
 import { type NodeAccess, nodeOf, nodeToChange } from '../../../cli/node-access.ts';
-import { sayAside } from '../../../cli/output.ts';
+import { pasteableKubectl, sayAside } from '../../../cli/output.ts';
 import { configOf, printResult, type RestoreFlags } from '../../../cli/restore-command.ts';
 import { DEFAULT_DATA_DIR } from '../../../control/client.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
@@ -37,6 +37,9 @@ const FAILED_POLLS_MAX = 120;
 const FAULTY_POLLS_MAX = 120;
 /** These faults wait for a person. */
 const LASTING = ['Refused', 'NoSchedule', 'ProgramMissing', 'WrongPassword', 'NoRepository'];
+
+/** The reasons whose message advises a kubectl command, and quotes only the names of objects. */
+const KUBECTL_REASONS = ['Refused', 'NoSchedule', 'VolumesMissing'];
 
 const loadSite = () => import('../site/restore-site.ts');
 
@@ -84,7 +87,7 @@ async function restoreNamespace(flags: RepositoryFlags, command: Command): Promi
   const { name } = (await ask<Restore>({ method: 'POST', path: '/restores', body })).metadata;
   sayAside(`restore/${name} created; it continues if this command is interrupted`);
   const restore = await follow(ask, name);
-  const { message = '' } = findCondition(restore, 'Healthy') ?? {};
+  const message = healthOf(restore);
   const { phase, volumes } = restore.status ?? {};
   if (phase === 'Completed') return printResult(flags, restore, `restored from ${message}`);
   // Left alone, a refused Restore would begin unasked on the day that its obstacle goes.
@@ -104,13 +107,19 @@ async function follow(ask: AskNode, name: string): Promise<Restore> {
       if (++failed > FAILED_POLLS_MAX) throw error;
     });
     if (!restore) continue;
-    const { status, message = '' } = findCondition(restore, 'Healthy') ?? {};
+    const { status } = findCondition(restore, 'Healthy') ?? {};
+    const message = healthOf(restore);
     [failed, faulty] = [0, status === 'False' ? faulty + 1 : 0];
     const isStuck = needsPerson(restore) || faulty > FAULTY_POLLS_MAX;
     if (isStuck || restore.status?.completionTime) return restore;
     if (message !== told) sayAside(message);
     told = message;
   }
+}
+
+function healthOf(restore: Restore): string {
+  const { reason = '', message = '' } = findCondition(restore, 'Healthy') ?? {};
+  return KUBECTL_REASONS.includes(reason) ? pasteableKubectl(message) : message;
 }
 
 function needsPerson(restore: Restore): boolean {

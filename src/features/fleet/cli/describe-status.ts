@@ -36,8 +36,8 @@ const OLD_MARK = '*';
 export const OFFLINE_NOTE = `${OLD_MARK} is offline: what it has reported is as old as its last contact.`;
 
 /**
- * The reasons of the conditions whose message advises a kubectl command. The messages of other
- * reasons may quote a site's programs.
+ * The reasons of the conditions whose message advises a kubectl command, and quotes only names. The
+ * messages of other reasons may quote the output of a site's programs.
  */
 const KUBECTL_REASONS = [
   'HubRestored',

@@ -1,7 +1,7 @@
 /** One run of a GameDay: created under a name of its own, followed to its verdict, and deleted. */
 
 import { randomBytes } from 'node:crypto';
-import { type ApiClient, isRefusal } from '../../../../cli/api/client.ts';
+import { type ApiClient, isRefusal, withPasteableAdvice } from '../../../../cli/api/client.ts';
 import { pasteableKubectl } from '../../../../cli/output.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
@@ -38,6 +38,8 @@ const NAME_LENGTH_MAX = 40;
 export async function dryRun(api: ApiClient, gameDay: GameDay): Promise<void> {
   const path = `${collectionOf(gameDay)}?dryRun=All&fieldValidation=Strict`;
   await api.create(path, withOwnName(gameDay)).catch((error: unknown) => {
+    // The guards of chaos experiments say how a namespace opts in.
+    if (isRefusal(error, 'Forbidden')) throw withPasteableAdvice(error);
     if (!isRefusal(error, 'NotFound') || error.message.startsWith('namespaces ')) throw error;
     const problem = 'the cluster has no kind GameDay; it comes with feature level 4 (skein status)';
     throw new SkeinError('version-unsupported', problem, { cause: error });

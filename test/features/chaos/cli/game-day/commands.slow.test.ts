@@ -94,7 +94,10 @@ async function setStatus(status: GameDayStatus): Promise<void> {
 }
 
 await t.test('chaos try: a namespace that has not opted in is told how to', async (t) => {
-  t.match(await start('try deploy/shop').ended, { code: 2, err: /chaos-mesh.org\/inject/ });
+  t.match(await start('try deploy/shop --kubeconfig kubeconfig').ended, {
+    code: 2,
+    err: /kubectl --kubeconfig kubeconfig annotate namespace default chaos-mesh.org\/inject=enabled\n$/,
+  });
   await merge(CORE, { metadata: { annotations: { 'chaos-mesh.org/inject': 'enabled' } } });
 });
 
