@@ -1,4 +1,7 @@
-/** What other features may import. A node imports only types, since the rest loads a YAML parser. */
+/**
+ * What other features may import. Code that runs in a node may import only the types, since the
+ * other exports load a YAML parser.
+ */
 
 export type { Desired as ChartRelease } from './cluster/desired.ts';
 export { ChartTemplates, releasesAmong } from './cluster/helm/templates.ts';

@@ -1,4 +1,7 @@
-/** The ServiceAccount as which helm acts for one chart. The README says why it is kept apart. */
+/**
+ * The ServiceAccount that helm uses for one chart. It lives in a dedicated namespace, so that no
+ * tenant can mount it (see "Confinement" in the README).
+ */
 
 import type { Writer } from '../../../../agents/common/manifests/object-api.ts';
 import { createUnlessPresent, deleteIfPresent } from '../../../../agents/common/writes.ts';
@@ -7,7 +10,7 @@ import type { Client } from '../../../client/types.ts';
 import { ACCOUNTS_NAMESPACE } from '../../../resources/foreign/helm-releases.ts';
 import type { HelmChart } from '../kinds/helm-chart.ts';
 
-/** The charts in this namespace have all rights. */
+/** A HelmChart in this namespace gets cluster-admin. */
 export const TRUSTED_NAMESPACE = 'kube-system';
 
 const GROUPS = [
@@ -17,19 +20,22 @@ const GROUPS = [
 ];
 const TOKEN_SECONDS_MIN = 600;
 
-/** Is cluster-admin for a chart in kube-system, and otherwise admin of the chart's namespace. */
+/**
+ * The account is cluster-admin for a chart in kube-system, and otherwise admin of the chart's
+ * namespace.
+ */
 export class ChartAccount {
   readonly user: Writer['user'];
-  /** Has the account's rights. */
+  /** A client that impersonates the account. */
   readonly client: Client;
-  /** How to get more rights; undefined if it has all. */
+  /** Tells the user how to give the account more rights. Undefined if it is cluster-admin. */
   readonly remedy: string | undefined;
   readonly #granter: Client;
   readonly #key;
   readonly #binding;
 
   constructor(granter: Client, { namespace, name }: HelmChart['metadata']) {
-    // No namespace has a dot, so two charts never share a name.
+    // A namespace's name cannot contain a dot, so two charts never get the same account name.
     const account = `${namespace}.${name}`;
     const metadata = { name: `${ACCOUNTS_NAMESPACE}:${account}` };
     const isTrusted = namespace === TRUSTED_NAMESPACE;
@@ -45,7 +51,7 @@ export class ChartAccount {
       : `this HelmChart is only admin of ${namespace}, so move it to ${TRUSTED_NAMESPACE} and set targetNamespace, or run: kubectl create clusterrolebinding helm-${account} --clusterrole=cluster-admin --serviceaccount=${ACCOUNTS_NAMESPACE}:${account}`;
   }
 
-  /** Binds its role, unless the namespace is being deleted. */
+  /** Binds the account to its role, unless the chart's namespace is being deleted. */
   async grant(): Promise<void> {
     const { kind, role, metadata } = this.#binding;
     if (this.#granter.informer(kind).get(metadata) !== undefined) return;
@@ -58,7 +64,10 @@ export class ChartAccount {
     }
   }
 
-  /** Runs `work` with a token that ends with it, or else after `deadlineMs`. */
+  /**
+   * Runs `work` with a token of the account, and revokes the token when `work` ends. If that never
+   * happens, the token expires after `deadlineMs`, or TOKEN_SECONDS_MIN if that is longer.
+   */
   async withToken<T>(deadlineMs: number, work: (token: string) => Promise<T>): Promise<T> {
     await createUnlessPresent(this.#granter, 'Namespace', {
       metadata: { name: ACCOUNTS_NAMESPACE },
@@ -76,7 +85,7 @@ export class ChartAccount {
     }
   }
 
-  /** Includes those that an earlier leader gave to its helm. */
+  /** Deletes the ServiceAccount. This also revokes tokens that an earlier leader gave to helm. */
   async revokeTokens(): Promise<void> {
     await deleteIfPresent(this.#granter, 'ServiceAccount', { metadata: this.#key });
   }

@@ -9,7 +9,7 @@ import { UNINSTALL_FINALIZER } from '../../../resources/foreign/helm-releases.ts
 import { HELM_CHARTS, type HelmChart, type HelmChartStatus } from '../kinds/helm-chart.ts';
 import { type Health, withConditions } from './status.ts';
 
-/** Writes only what has changed, and nothing to a successor of the same name. */
+/** Writes only what has changed, and never to a recreated HelmChart of the same name. */
 export class ChartWriter {
   readonly #context: ControllerContext;
   readonly #chart: HelmChart;
@@ -21,7 +21,10 @@ export class ChartWriter {
     this.#status = chart.status ?? {};
   }
 
-  /** True if the chart had the finalizer when it was read: only then is the release its own. */
+  /**
+   * True if the HelmChart had the uninstall finalizer when it was read. Only then does it own the
+   * release.
+   */
   get ownsRelease(): boolean {
     return this.#chart.metadata.finalizers?.includes(UNINSTALL_FINALIZER) ?? false;
   }
@@ -36,7 +39,10 @@ export class ChartWriter {
     await this.#context.client.patch(HELM_CHARTS.name, metadata, { type: 'merge', body });
   }
 
-  /** Writes `changes` and the conditions. A new message is also an event. */
+  /**
+   * Writes `changes` and the conditions to the status. If the message of Healthy has changed, also
+   * records it as an event.
+   */
   async report(health: Health, changes: HelmChartStatus = {}): Promise<void> {
     const before = this.#status;
     const status = withConditions(
@@ -50,7 +56,10 @@ export class ChartWriter {
     this.#context.events.event(this.#chart, type, health.reason, health.message);
   }
 
-  /** Removes a status of ours, which nobody would keep current, but for what later repairs need. */
+  /**
+   * Clears a status that Skein has written, because nobody would keep it current once the chart is
+   * unmanaged. Keeps the two fields that repairs need if the chart is managed again.
+   */
   async clearStatus(): Promise<void> {
     if (findCondition(this.#chart, 'Healthy') === undefined) return;
     const { manifestDigest, unrepaired } = this.#status;
@@ -62,7 +71,10 @@ export class ChartWriter {
     this.#context.events.event(this.#chart, 'Warning', reason, message);
   }
 
-  /** Without a resourceVersion: a change of the spec while helm ran must not lose its verdict. */
+  /**
+   * The patch tests the uid but no resourceVersion. Otherwise a change of the spec while helm ran
+   * would cause a conflict, and the result of that run would be lost.
+   */
   async #write(status: HelmChartStatus): Promise<void> {
     if (sameStatus(status, this.#status)) return;
     const { metadata } = this.#chart;

@@ -1,4 +1,7 @@
-/** Installs the definitions of charts, and loads their controller with the first object. */
+/**
+ * Installs the CustomResourceDefinitions of HelmChart and HelmChartConfig, and loads their
+ * reconciler when the first such object exists.
+ */
 
 import {
   type Controller,
@@ -16,12 +19,18 @@ import type { ChartPorts } from './run-charts.ts';
 
 export type ChartsOptions = PreinstallOptions & ChartPorts;
 
-/** Counts the released changes of the definitions. */
+/**
+ * Counts the released changes of the definitions. Installed definitions are replaced only if their
+ * revision is lower.
+ */
 export const REVISION = 2;
 
 const FIRST_USE = anyOf('helmcharts.helm.cattle.io', 'helmchartconfigs.helm.cattle.io');
 
-/** Creates the controller. It grants cluster-admin, so no role of its own could limit it. */
+/**
+ * Creates the controller. It runs as the API server's account: it can grant cluster-admin, so a
+ * role of its own would not limit it.
+ */
 export function createChartsController(deps: ControllerDeps, options: ChartsOptions): Controller {
   const names = { name: 'charts', component: 'charts-controller', account: API_SERVER };
   const bundle = { ...options, name: 'chart-definitions', revision: REVISION, kinds: CHART_KINDS };

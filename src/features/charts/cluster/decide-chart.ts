@@ -1,4 +1,4 @@
-/** The next step for one chart. The README has the phases. Pure. */
+/** Decides the next step for one chart. The README describes the phases of an attempt. Pure. */
 
 import { unreachable } from '../../../lib/invariant.ts';
 import { isConfirmed } from '../../../resources/common/removal.ts';
@@ -12,11 +12,13 @@ export type ChartFacts = {
   /** The oldest first. */
   readonly revisions: readonly ReleaseRevision[];
   readonly isDeleted: boolean;
-  /** Of large removals. Default: none. */
+  /** The user's confirmations of large removals. Default: none. */
   readonly confirmations?: readonly string[];
 };
 
-/** `afterMs`: the step is due once it has been the next one for so long. */
+/**
+ * `afterMs`: the step is performed only after `decideChart` has kept returning it for this long.
+ */
 export type ChartStep = { readonly afterMs?: number } & (
   | { readonly kind: 'settle' | 'give-up' | 'let-go' }
   | { readonly kind: 'mend'; readonly revision: number }
@@ -26,15 +28,21 @@ export type ChartStep = { readonly afterMs?: number } & (
     }
 );
 
-/** The waits after one failure, two and so on; the last repeats. */
+/** The retry delays by phase: after the first failure, the second and so on. The last repeats. */
 const RETRY_SECONDS = {
   Failed: [5, 10, 20, 40, 80, 160, 300],
   RollingBack: [5, 30, 300, 3_600],
   RolledBack: [300, 1_200, 3_600, 21_600],
 } as const;
-/** The objects of a held upgrade may have been deleted by hand. */
+/**
+ * How often an upgrade that is held for a large removal is tried again. The user may have deleted
+ * the objects by hand meanwhile, so that the upgrade needs no confirmation any more.
+ */
 const HELD_RECHECK_MS = 3_600_000;
-/** Helm itself may be what ends each leader, by its use of memory. */
+/**
+ * After this many interruptions in a row, the next one counts as a failure, so that retries back
+ * off. Helm's own memory use may be what kills each leader.
+ */
 const INTERRUPTIONS_MAX = 3;
 const INTERRUPTED: ChartFault = {
   reason: 'Interrupted',
@@ -55,7 +63,8 @@ export function decideChart(facts: ChartFacts): ChartStep {
   if (latest?.status === 'deployed' && latest.digest === desired.digest)
     return attempt && lacksVerdict(facts, latest) ? { kind: 'await', attempt } : { kind: 'settle' };
   if (latest !== undefined && /^pending-|^uninstalling$/.test(latest.status)) {
-    // Unless it is ours, a person's helm may still be at work.
+    // If no attempt of ours left this revision unfinished, a user's helm may still be running. Then
+    // wait for as long as a run can take before marking the revision as failed.
     const isOurs = attempt?.phase === 'Running' || attempt?.phase === 'RollingBack';
     return { kind: 'mend', revision: latest.revision, afterMs: isOurs ? 0 : desired.deadlineMs };
   }
@@ -64,7 +73,7 @@ export function decideChart(facts: ChartFacts): ChartStep {
   return isChangedByHand ? { kind: 'settle' } : start(facts);
 }
 
-/** The attempt after a failure that has left `revisions`. */
+/** Returns the attempt's state after a failure. `revisions` is the history after that failure. */
 export function afterFailure(
   attempt: ChartAttempt,
   fault: ChartFault,
@@ -90,7 +99,8 @@ function resume(facts: ChartFacts, attempt: ChartAttempt): ChartStep {
     case 'RollingBack':
       if (latest?.status === 'deployed')
         return { kind: 'record', attempt: { ...attempt, phase: 'RolledBack' } };
-      // A rollback that cannot succeed must not keep out the correction.
+      // If the rollback has failed and the user has changed the HelmChart, deploy the change. A
+      // rollback that cannot succeed must not block the correction.
       if (!isInstalled(revisions) || (rollbackFailures > 0 && !isCurrent)) return start(facts);
       return { kind: 'rollback', attempt, afterMs: retryMs(phase, rollbackFailures) };
     case 'RolledBack':
@@ -114,7 +124,7 @@ function resume(facts: ChartFacts, attempt: ChartAttempt): ChartStep {
   }
 }
 
-/** A run of helm, which continues the counts of `before`. */
+/** Returns the step that runs helm. Its attempt continues the counters of `before`. */
 function start({ desired, revisions, isDeleted }: ChartFacts, before?: ChartAttempt): ChartStep {
   const { failures = 0, interruptions, fault } = before ?? {};
   const attempt: ChartAttempt = {
@@ -130,7 +140,11 @@ function start({ desired, revisions, isDeleted }: ChartFacts, before?: ChartAtte
   return { kind: 'upgrade', attempt: { ...attempt, rollbackTo: lastGood(revisions)?.revision } };
 }
 
-/** Helm's record says deployed before Skein's own wait begins. `manifestDigest` is written after it. */
+/**
+ * True if Skein's own wait for an upgrade to become ready (upgrade-wait.ts) was interrupted. Helm's
+ * record says `deployed` before that wait begins, so the record cannot tell. `manifestDigest` can,
+ * because it is written only after the wait.
+ */
 function lacksVerdict({ desired, status }: ChartFacts, { revision }: ReleaseRevision): boolean {
   const { phase, rollbackTo = revision } = status.attempt ?? {};
   const wasReady = status.manifestDigest?.startsWith(`${desired.digest}:`);
@@ -146,7 +160,10 @@ function isInstalled(revisions: readonly ReleaseRevision[]): boolean {
   return lastGood(revisions) !== undefined && revisions.at(-1)?.status !== 'uninstalled';
 }
 
-/** Helm supersedes the old revision before it marks the new one, so a crash may leave none deployed. */
+/**
+ * The last revision that was deployed successfully. Helm marks the old revision as superseded
+ * before it marks the new one as deployed, so a crash may leave none deployed.
+ */
 function lastGood(revisions: readonly ReleaseRevision[]): ReleaseRevision | undefined {
   const last = (wanted: string) => revisions.findLast(({ status }) => status === wanted);
   return last('deployed') ?? last('superseded');

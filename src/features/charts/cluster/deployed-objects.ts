@@ -1,4 +1,4 @@
-/** The objects of one revision of a release in the cluster: their repair and their health. */
+/** Repairs the live objects of one revision of a release, and checks their health. */
 
 import { Applier, type ApplierComponents } from '../../../../agents/common/manifests/applier.ts';
 import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
@@ -18,11 +18,11 @@ import { dropCededFields, isEditedByHand, isStoppedWithClaims } from './repair-b
 export type Repair = {
   /** Kind and name of each repaired object. */
   readonly changed: readonly string[];
-  /** Why an object that was deleted or edited stays so. It may quote the manifest. */
+  /** Why a deleted or edited object could not be repaired. The text may quote the manifest. */
   readonly failure?: string | undefined;
   /** Kind and name of the objects whose manifests cannot be applied. */
   readonly unfit: readonly string[];
-  /** What is left of `RepairLimits.unrepaired`: kind and name by key. */
+  /** The objects of `RepairLimits.unrepaired` that still differ: kind and name by key. */
   readonly unrepaired: ReadonlyMap<string, string>;
   readonly needsRetry: boolean;
 };
@@ -42,7 +42,7 @@ type Member = ObjectName & {
   readonly replicas: number | undefined;
 };
 
-/** Its `objectApi` has the rights of the chart. Calls must not overlap. */
+/** The `objectApi` of the components must have the chart's rights. Calls must not overlap. */
 export class DeployedObjects {
   readonly #components: ApplierComponents;
   readonly #release: Revision;
@@ -65,7 +65,8 @@ export class DeployedObjects {
       if (id.name === '') continue;
       const replicas = (object as Partial<StatefulSet>).spec?.replicas;
       members.push({ ...id, isOutline, replicas, runsOnce: runsOnce(object) });
-      // A new claim would hide the loss of its data, and a Job may be one that empties a database.
+      // Objects that hold data, and those that run once, are never repaired. A recreated claim
+      // would hide the loss of its data, and a rerun Job might empty a database.
       if (!isOutline && !isDataKind(id.kind) && !runsOnce(object))
         repairable.push({ ...id, json: JSON.stringify(object) });
     }
@@ -122,7 +123,7 @@ export class DeployedObjects {
     signal.throwIfAborted();
     for (const title of new Set(changed))
       fights.noteRepair(title, { wasMissing: missing.has(title) });
-    // The write that has caused a conflict also causes the next call.
+    // A conflict needs no report or retry: the write that caused it triggers the next repair.
     const lasting = refusals.filter(({ error }) => !isConflict(error));
     let failed: (typeof lasting)[number] | undefined;
     for (const refusal of lasting) {
@@ -143,7 +144,12 @@ export class DeployedObjects {
     };
   }
 
-  /** `wereUnfinished` is `unfinished` of the last call: only by that does a deleted Job count. */
+  /**
+   * Checks the health of the objects for which `counts` is true.
+   *
+   * `wereUnfinished` is the `unfinished` that the last call returned. A deleted Job or run-once pod
+   * is a problem only if it is in that list, since it may otherwise have succeeded.
+   */
   async observe(
     wereUnfinished: readonly string[],
     counts: (member: ObjectName) => boolean = () => true,
@@ -221,10 +227,11 @@ export class DeployedObjects {
         (annotations[RELEASE_NAMESPACE] ?? namespace) === namespace;
       if (!isOwn || deletionTimestamp) return undefined;
       if ([live, body].some(losesClaimsWhenScaled)) return undefined;
-      // Its controller would replace a deleted claim by an empty one, and start a pod on that.
+      // The user may be replacing a claim. If the StatefulSet were scaled up now, its controller
+      // would create an empty claim in place of the deleted one, and start a pod on it.
       if (isStoppedWithClaims(live)) return undefined;
       dropCededFields(body, live);
-      // A program may take over a further field before the apply.
+      // Make the apply conflict if a program takes over another field in the meantime.
       metadata.resourceVersion = String(stored.revision);
     }
     // Helm adds these to the manifest, and refuses to upgrade an object that lacks them.
@@ -233,7 +240,10 @@ export class DeployedObjects {
     return body;
   }
 
-  /** The objects of an aggregated API server are not in the store. */
+  /**
+   * The problem to report for an object whose kind is unknown. There is none if an aggregated API
+   * server serves the kind, because the objects of such a server are not in the store.
+   */
   #withoutKind(member: Member): Trouble | undefined {
     const service = member.apiVersion.split('/').reverse().join('.');
     const stored = this.#components.objectApi.stored(
@@ -278,7 +288,10 @@ const forbidden = (member: Member): Trouble => ({
   remedy: 'grant the HelmChart the rights with which it was installed',
 });
 
-/** Other errors are those of a manifest that only client-side apply takes, as with an unknown field. */
+/**
+ * True if the API has refused the change itself. Other errors come from a manifest that only
+ * client-side apply accepts, such as one with an unknown field.
+ */
 const isRefusedChange = (error: unknown): boolean =>
   isForbidden(error) || (error instanceof ApiError && error.reason === 'Invalid');
 
@@ -291,7 +304,10 @@ function runsOnce(object: Partial<KubeObject>): boolean {
   return object.kind === 'Job' || (object.kind === 'Pod' && policy !== 'Always');
 }
 
-/** A Job with a time to live may succeed and vanish between two looks. */
+/**
+ * True if the Job or pod has failed or has yet to succeed. A Job with `ttlSecondsAfterFinished`
+ * counts only once it has failed, because it may succeed and be deleted between two checks.
+ */
 function isUnfinished(prefix: string, run: KubeObject): boolean {
   const unready = whyUnready(prefix, run);
   const expires = (run as Partial<Job>).spec?.ttlSecondsAfterFinished !== undefined;

@@ -1,4 +1,7 @@
-/** What a HelmChart asks for, with its HelmChartConfig and the objects that both name. Pure. */
+/**
+ * Computes the desired release from a HelmChart, its HelmChartConfig, and the Secrets and
+ * ConfigMaps that they refer to. Pure.
+ */
 
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../../../agents/common/writes.ts';
@@ -19,20 +22,20 @@ export type ReadData = (kind: 'Secret' | 'ConfigMap', name: string) => Texts | u
 
 type ValuesFile = {
   readonly text: string;
-  /** Where a person finds the text. */
+  /** Where the text comes from, for error messages. */
   readonly origin: string;
   readonly isSecret?: boolean;
   readonly ignoreUpdates?: boolean;
 };
 
 export type Desired = {
-  /** Of the release. */
+  /** The name and the namespace are those of the release. */
   readonly name: string;
   readonly namespace: string;
-  /** With the HelmChartConfig's settings. Take the values from `values`. */
+  /** The HelmChart's spec, overridden by the HelmChartConfig. For values, use `values` instead. */
   readonly spec: HelmChartSpec;
   readonly source: ChartSource;
-  /** Each overrides those before it. */
+  /** Each file overrides the files before it. */
   readonly values: readonly ValuesFile[];
   readonly access: {
     readonly authorityPem: string;
@@ -40,13 +43,16 @@ export type Desired = {
     readonly dockerConfig: string | undefined;
   };
   readonly timeoutMs: number;
-  /** Of one run of helm. */
+  /** The time limit for one run of helm. */
   readonly deadlineMs: number;
-  /** Of chart and values. It is stored, and a release with another is upgraded: keep the formula. */
+  /**
+   * The digest of the chart and its values. It is stored with each revision, and a release whose
+   * digest differs is upgraded. So a change of the formula would upgrade every release.
+   */
   readonly digest: string;
-  /** The digest of everything here. */
+  /** The digest of all inputs of an attempt: `digest`, `spec`, `access` and the deletion time. */
   readonly inputs: string;
-  /** Why it cannot be deployed, such as a Secret that is missing. */
+  /** Why the release cannot be deployed, such as a Secret that is missing. */
   readonly fault: ChartFault | undefined;
   /** The fields that are set and have no effect. */
   readonly ignored: readonly string[];
@@ -64,7 +70,7 @@ const TOO_LARGE: ChartFault = {
   problem: `the values have more than ${VALUES_MIB_MAX} MiB`,
   remedy: 'let the pods mount large Secrets themselves',
 };
-/** Fits the value of a label. */
+/** Short enough for the value of a label. */
 const DIGEST_CHARACTERS = 40;
 
 /** Merges a valid chart with its config, in k3s' order of precedence. */
@@ -114,7 +120,10 @@ export function desiredOf(chart: HelmChart, config: ChartSettings, read: ReadDat
   };
 }
 
-/** As ReadData, and notes what is absent. Without a name nothing is needed. */
+/**
+ * Like ReadData, but records a missing object or key as a fault. Without a `name`, nothing is
+ * referred to, and the result is empty.
+ */
 type Need = (kind: 'Secret' | 'ConfigMap', name?: string, keys?: readonly string[]) => Texts;
 
 function sourceOf(

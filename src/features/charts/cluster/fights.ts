@@ -1,16 +1,19 @@
-/** Finds the objects whose repair a program undoes at once. Each round costs writes, or even pods. */
+/**
+ * Detects objects whose repair another program undoes at once, so that their repairs can be slowed
+ * down. Each round of such a fight costs writes, or even new pods.
+ */
 
 import type { Clock } from '../../../lib/clock.ts';
 
 type Streak = { readonly count: number; readonly atMs: number; readonly wasMissing: boolean };
 
-/** The time between two repairs of such an object. */
+/** The pause between two repairs of an object whose streak has reached STREAK_MAX. */
 const PAUSE_MS = 60_000;
-/** A streak ends when a repair holds for this long beyond any pause. */
+/** A streak ends if the object needs no repair for this long, not counting the pause. */
 const QUIET_MS = 10_000;
 const STREAK_MAX = 10;
 
-/** Objects are named by kind and name. */
+/** Counts each object's repairs in a row. An object is identified by `title`: kind and name. */
 export class Fights {
   readonly #clock: Clock;
   readonly #streaks = new Map<string, Streak>();

@@ -12,24 +12,29 @@ export type ReleaseRevision = {
   readonly revision: number;
   /** Helm's: deployed, superseded, failed, pending-upgrade and so on. */
   readonly status: string;
-  /** Of its record. */
+  /** The resourceVersion of the Secret or ConfigMap that stores the revision. */
   readonly resourceVersion?: string | undefined;
-  /** Absent if no HelmChart has made it. */
+  /** The value of DIGEST_LABEL. Absent if the revision was not made from a HelmChart. */
   readonly digest?: string | undefined;
 };
 
-/** Helm carries it over to a rollback's revision. */
+/**
+ * Labels a revision with the digest of its chart and values. Helm copies the label to the revision
+ * that a rollback creates.
+ */
 export const DIGEST_LABEL = 'skein.io/chart-digest';
 
 export type ReleaseHook = {
   readonly manifest?: string;
   readonly events?: readonly string[];
-  /** The phase is empty until helm, having deleted the old object, begins to create it. */
+  /**
+   * The phase is empty until helm has deleted the hook's old object and begins to create the new.
+   */
   readonly last_run?: { readonly phase?: string };
   readonly delete_policies?: readonly string[];
 };
 
-/** As helm stores a revision, and as a dry run prints one. */
+/** A revision, in the form in which helm stores it and a dry run prints it. */
 export type ReleaseRecord = {
   readonly info?: object;
   /** `ssa` if Helm 4 has used server-side apply. */
@@ -44,7 +49,7 @@ export type ReleaseRecord = {
 
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 
-/** It is stored, so keep the formula. */
+/** The result is stored in `status.manifestDigest`, so the formula must not change. */
 export const digestOfManifest = ({ manifest = '' }: ReleaseRecord): string =>
   hash('sha256', manifest);
 
@@ -84,7 +89,10 @@ export class History {
     });
   }
 
-  /** Helm takes a pending revision for a lock, and has no command to break it. */
+  /**
+   * Marks a revision as failed by editing its record. Helm treats a pending revision as a lock on
+   * the release, and has no command to break that lock.
+   */
   async markFailed(revision: number, description: 'Interrupted' | 'NotReady'): Promise<void> {
     const key = this.#keyOf(revision);
     const { metadata, data } = await this.#client.get(this.#kind, key);
@@ -102,7 +110,7 @@ export class History {
     return this.#decode(data?.['release']);
   }
 
-  /** Changes which objects helm takes for those of the revision. */
+  /** Overwrites fields of a record, to change which objects and hooks helm sees in the revision. */
   async edit(revision: number, changes: ReleaseRecord): Promise<void> {
     const key = this.#keyOf(revision);
     const { metadata, data } = await this.#client.get(this.#kind, key);

@@ -1,14 +1,19 @@
-/** Reads the objects in a manifest of helm, whose YAML parser takes more than ours does. */
+/**
+ * Reads the objects in a release's manifest. Helm's YAML parser accepts more than ours, so of some
+ * documents only the type and the name can be read.
+ */
 
 import type { ObjectApi, ObjectName } from '../../../../agents/common/manifests/object-api.ts';
 import { splitDocuments } from '../../../lib/yaml-documents.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 
-/** `object` has at least its type and names, and `text` is all of it. */
+/** `object` has at least apiVersion, kind, name and any namespace. `text` is the whole document. */
 export type RecordDocument = {
   readonly object: Partial<KubeObject>;
   readonly text: string;
-  /** True if `object` has nothing else. */
+  /**
+   * True if the document could not be parsed, so that `object` has only those identifying fields.
+   */
   readonly isOutline: boolean;
 };
 
@@ -47,9 +52,9 @@ export function nameOf(
   };
 }
 
-/** Only the lines of a document that say which objects it has. */
+/** Reduces a YAML document to the lines that identify its objects. */
 function outlineOf(text: string): string {
-  // A line at the margin without a key continues a quoted text or a bracket.
+  // Drop unindented lines without a key: they continue a quoted string or a bracket.
   const all = text.split('\n').filter((line) => /^[\s-]|:/.test(line));
   const [heading = '', ...lines] = fieldsOf(all, 'metadata');
   const names = heading.includes('{') ? lines : fieldsOf(lines, 'name|namespace|<<');

@@ -1,4 +1,8 @@
-/** Makes helm obey the pruner. Helm does the deleting, so each run is prepared by what helm reads. */
+/**
+ * Keeps helm from deleting objects that the pruner would keep, such as claims. Helm does the
+ * deleting itself, so before each run the guard edits what helm reads: the annotations of objects,
+ * and the records of revisions.
+ */
 
 import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
 import {
@@ -13,10 +17,16 @@ import { documentsOf, nameOf } from './record-documents.ts';
 
 export type GuardComponents = Reader & { readonly history: History; readonly signal: AbortSignal };
 
-/** `key` is undefined for what helm cannot delete, so that a chart learns nothing beyond its rights. */
+/**
+ * An object of a manifest. `key` is undefined if helm cannot delete the object. The guard then does
+ * not look it up, so that a chart learns nothing about objects beyond its rights.
+ */
 type Entry = ManifestObject & { readonly key: string | undefined; readonly text: string };
 
-/** Of one release. Its `objectApi` has the rights of the chart, and methods reject as that does. */
+/**
+ * Guards one release. The `objectApi` of the components must have the chart's rights. Methods
+ * reject with the errors of that API.
+ */
 export class ReleaseGuard {
   readonly #components: GuardComponents;
   readonly #namespace: string;
@@ -26,7 +36,10 @@ export class ReleaseGuard {
     this.#namespace = namespace;
   }
 
-  /** What an upgrade to `next` would do. Helm compares with the deployed revision, or else the newest. */
+  /**
+   * Returns what an upgrade to `next` would remove and keep. Like helm, it compares with the
+   * deployed revision, or with the newest if none is deployed.
+   */
   async planUpgrade(
     revisions: readonly ReleaseRevision[],
     next: ReleaseRecord,
@@ -38,15 +51,22 @@ export class ReleaseGuard {
     return planRemoval(this.#components, { before, after });
   }
 
-  /** An upgrade reads the policy from the object. An explicit uninstall does not, and stays complete. */
+  /**
+   * Gives the objects to keep the annotation `helm.sh/resource-policy: keep`. `helm upgrade` reads
+   * that policy from the live object. `helm uninstall` does not, so an explicit uninstall still
+   * removes the whole release.
+   */
   async beforeUpgrade({ kept }: RemovalPlan): Promise<void> {
     const { objectApi, signal } = this.#components;
     for (const key of kept) await objectApi.findByKey(key)?.annotate(HELM_POLICY, 'keep', signal);
   }
 
   /**
-   * A rollback deletes what only the newest record has. It fails on an object that exists and that
-   * only the target has, such as a claim that the upgrade has spared.
+   * Edits the newest record for a rollback, and drops the target's hooks that would destroy data.
+   *
+   * Helm deletes the objects that only the newest record lists, so the objects to keep are removed
+   * from that record. Helm fails on an existing object that only the target lists, such as a claim
+   * that the upgrade has spared, so such objects are added to the newest record.
    */
   async beforeRollback(newest: number, target: number): Promise<undefined> {
     const [current, wanted] = [await this.#entriesAt(newest), await this.#entriesAt(target)];
@@ -57,7 +77,10 @@ export class ReleaseGuard {
     await this.#dropDataHooks(target, 'rollback');
   }
 
-  /** An uninstall reads only the newest record. Returns the keys of what it will leave. */
+  /**
+   * Removes the objects to keep, and hooks that would destroy data, from the newest record, which
+   * is the only one that an uninstall reads. Returns the keys of the kept objects.
+   */
   async beforeUninstall(newest: number): Promise<readonly string[]> {
     const entries = await this.#entriesAt(newest);
     const { kept } = await planRemoval(this.#components, { before: keysOf(entries) });
@@ -67,14 +90,14 @@ export class ReleaseGuard {
   }
 
   /**
-   * The hooks of an event, each with the keys of the data that it would destroy. Helm deletes a hook's
-   * object before it creates it, whatever its resource policy.
+   * Returns the hooks of an event, each with the keys of the data that it would destroy. Helm
+   * deletes a hook's existing object before creating it again, whatever its resource policy.
    */
   async hooksOf({ hooks }: ReleaseRecord, event: string): Promise<Map<ReleaseHook, string[]>> {
     const found = new Map<ReleaseHook, string[]>();
     for (const hook of hooks ?? []) {
       if (!hook.events?.some((one) => one.endsWith(event))) continue;
-      // What ends with its run is scratch space.
+      // An object that helm deletes as soon as the hook succeeds holds only temporary data.
       const isScratch = hook.delete_policies?.includes('hook-succeeded');
       const keys = isScratch ? [] : keysOf(await this.#entriesOf(hook));
       found.set(hook, [...(await holdersOfData(this.#components, keys))]);
@@ -83,8 +106,9 @@ export class ReleaseGuard {
   }
 
   /**
-   * The objects that the hooks of a failed installation have made, if it got no further. No
-   * application has used them, so the next try may replace them.
+   * Returns the keys of the objects that pre-install hooks have created, if the installation failed
+   * before it created anything else. No application has used those objects, so the next try may
+   * replace them.
    */
   async unusedHookObjects(latest: ReleaseRevision | undefined): Promise<string[]> {
     if (latest?.status !== 'failed') return [];
@@ -98,7 +122,10 @@ export class ReleaseGuard {
     return keysOf(await this.#entriesOf({ manifest }));
   }
 
-  /** True if an earlier installation may have left data that is, or belongs to, a hook. */
+  /**
+   * True if an earlier installation may have left a claim, volume or namespace that is a hook's
+   * object, or a claim that such an object owns.
+   */
   mayMeetHookData(): boolean {
     const { objectApi } = this.#components;
     const marks = {
@@ -111,7 +138,7 @@ export class ReleaseGuard {
     );
   }
 
-  /** False also for an object that is being deleted. */
+  /** True if the object exists and is not being deleted. */
   exists(key: string): boolean {
     const object = objectAt(this.#components, key);
     return object !== undefined && object.metadata.deletionTimestamp === undefined;

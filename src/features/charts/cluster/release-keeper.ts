@@ -1,4 +1,4 @@
-/** Keeps the objects of a deployed release as helm has made them, and says whether they work. */
+/** Repairs drift in the objects of a deployed release, and reports their health. */
 
 import type { ApplierComponents } from '../../../../agents/common/manifests/applier.ts';
 import { objectAt } from '../../../../agents/common/manifests/kept.ts';
@@ -35,7 +35,7 @@ export type KeeperPass = ChartFacts &
     readonly signal: AbortSignal;
   };
 
-/** What is kept of one record. */
+/** What is cached for one of helm's records, until that record changes. */
 type Loaded = {
   readonly resourceVersion: string | undefined;
   readonly digest: string;
@@ -48,9 +48,15 @@ type Loaded = {
   wasReady: boolean;
 };
 
-/** For a remedy that no watch tells of, such as a right or a StorageClass. */
+/**
+ * How often a problem is checked again. No watch reports some fixes, such as a granted permission
+ * or a new StorageClass.
+ */
 const RECHECK_MS = 30_000;
-/** The suffix of a `manifestDigest` that is from a record, and not from helm's output. */
+/**
+ * Ends a `manifestDigest` that was computed from helm's stored record instead of helm's output.
+ * Such a manifest is trusted only for repairs in the release's namespace.
+ */
 const OF_RECORD = ':record';
 const NAMES_MAX = 5;
 const EMPTY: Health = {
@@ -89,7 +95,8 @@ export class ReleaseKeeper {
     const isByHand = !manifestDigest?.startsWith(found);
     if (isByHand && isOfBundle) return { health: changedByHand(pass) };
     const repair = isByHand ? undefined : await this.#repair(pass, loaded, manifestDigest);
-    // Helm creates a missing Job again in each revision, where it may succeed and expire unseen.
+    // Forget the unfinished Jobs of an earlier revision. Helm creates a missing Job again with each
+    // revision, and the new Job may succeed and expire before we see it.
     const wereUnfinished = status.revision === latest.revision ? status.unfinished : undefined;
     const { trouble, unfinished, missing } = await loaded.objects.observe(wereUnfinished ?? []);
     const notes = repair
@@ -125,7 +132,8 @@ export class ReleaseKeeper {
     const { manifest = '' } = record;
     const release = { name: desired.name, namespace: desired.namespace, revision };
     const objects = await DeployedObjects.read({ objectApi, timeBudget, watch }, release, manifest);
-    // One that the values have was escaped, and is meant as a text.
+    // A placeholder that is still in the values was escaped in the Bundle. It is meant as literal
+    // text, so it does not count as unfilled.
     const escaped = new Set(
       desired.values.flatMap(({ text }) => text.match(ANY_PLACEHOLDER) ?? []),
     );
@@ -150,9 +158,11 @@ export class ReleaseKeeper {
     const { writer, status, signal, reference } = pass;
     const { objects, fights } = loaded;
     let { unrepaired = [] } = status;
-    // Nobody has asked to undo what differs from a record when that is first read.
+    // The manifest is trusted for the first time, from a stored record. Nobody has asked to undo
+    // differences that exist already, so each object is left alone until it matches.
     if (manifestDigest !== status.manifestDigest) unrepaired = await objects.keys();
-    // Hooks use kubectl too, as to put a generated certificate in place of the manifest's.
+    // Helm has just run, so edits with kubectl may come from the chart's hooks, for example to
+    // replace the manifest's certificate with a generated one. Do not undo those edits.
     else if (status.attempt?.phase === 'Running' && loaded.hasHooks)
       unrepaired = (await objects.keys()).filter((key) => isEditedByHand(objectAt(pass, key)));
     const isConfined = manifestDigest.endsWith(OF_RECORD);
@@ -168,7 +178,11 @@ export class ReleaseKeeper {
     return repair;
   }
 
-  /** A problem becomes a fault once it has lasted. A new leader keeps its predecessor's fault. */
+  /**
+   * Returns the condition Healthy for `trouble`. It is Unknown during a grace period and then
+   * False, or False at once if the problem is final. If the condition is False already, it stays
+   * so, since a new leader must not restart the grace period of a reported fault.
+   */
   #assess(pass: KeeperPass, loaded: Loaded, trouble: Trouble | undefined): Health | undefined {
     const unreadyMs = loaded.unready.elapsedMs(trouble !== undefined);
     loaded.wasReady ||= trouble === undefined;
@@ -184,7 +198,13 @@ export class ReleaseKeeper {
   }
 }
 
-/** `found` is that of the record. While the chart was unmanaged, a restore may have replaced it. */
+/**
+ * Returns the `manifestDigest` that repairs may trust. `found` is the digest of the stored record.
+ *
+ * The status's digest is kept if it belongs to the desired chart and values. After the chart was
+ * unmanaged, it must also match the record, which a restore may have replaced meanwhile. Otherwise
+ * `found` is used, marked with OF_RECORD.
+ */
 function digestToTrust({ desired, status }: ChartFacts, found: string): string {
   const { manifestDigest = '', digest, attempt } = status;
   const wasUnmanaged = digest === undefined && attempt === undefined;
@@ -232,7 +252,10 @@ function notesOf({ unfit, unrepaired }: Repair, { fights }: Loaded): string[] {
 const hasHooks = ({ hooks }: ReleaseRecord): boolean =>
   (hooks ?? []).some(({ events }) => events?.some((one) => /install|upgrade/.test(one)));
 
-/** They are not in the manifest. Of a subchart the record has only the name. */
+/**
+ * Guesses from names whether the chart installs CustomResourceDefinitions. The manifest does not
+ * list the files in `crds/`, and of a subchart the record has only the name.
+ */
 function hasDefinitions({ chart }: ReleaseRecord): boolean {
   const parts = [...(chart?.files ?? []), ...(chart?.metadata?.dependencies ?? [])];
   return parts.some(({ name }) => /\bcrds?\b/.test(name));

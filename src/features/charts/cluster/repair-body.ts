@@ -1,6 +1,7 @@
 /**
- * Which fields of a chart's object are repaired. Charts set fields that programs take over, such as
- * `replicas` or an empty certificate, and their users cannot leave those out. Pure.
+ * Decides which fields of a chart's object are repaired. Charts set fields that other programs
+ * later take over, such as `replicas` or an empty certificate. A chart's users cannot remove such
+ * fields from it, so repairs have to skip them. Pure.
  */
 
 import { isRecord } from '../../../lib/is-record.ts';
@@ -11,17 +12,23 @@ import type { KubeObject } from '../../../resources/types.ts';
 type Fields = { readonly [step: string]: Fields };
 type Entry = { readonly manager?: string; readonly fieldsV1?: Fields };
 
-/** Helm 4 removes a field that the chart drops only if no other manager has it. */
+/**
+ * Repairs use helm's own field manager. When a chart drops a field, Helm 4 removes it from the
+ * object only if no other manager owns it.
+ */
 export const HELM_MANAGER = 'helm';
 
 /** The field managers of the tools with which people edit. */
 const BY_HAND = /^(kubectl|skein-console|k9s|headlamp|dashboard|curl|Mozilla)(-|\.exe$|$)/;
 
-/** True if a person has set one of its fields. */
+/** True if one of the object's fields was set with a tool in BY_HAND. */
 export const isEditedByHand = (live: KubeObject | undefined): boolean =>
   live !== undefined && entriesOf(live).some(({ manager = '' }) => BY_HAND.test(manager));
 
-/** Removes from `body` what a program has set in `live`, and empty values that anybody has filled. */
+/**
+ * Removes from `body` the fields that a repair must not overwrite: those that another program owns
+ * in `live`, and those that are empty in the manifest and that any other manager has set.
+ */
 export function dropCededFields(body: KubeObject, live: KubeObject): void {
   for (const { manager = '', fieldsV1 = {} } of entriesOf(live)) {
     if (manager === HELM_MANAGER) continue;
@@ -31,7 +38,10 @@ export function dropCededFields(body: KubeObject, live: KubeObject): void {
   }
 }
 
-/** True for a StatefulSet with claims that a person has scaled to zero, as in order to replace one. */
+/**
+ * True for a StatefulSet with claims that a person has scaled to zero, for example in order to
+ * replace a claim.
+ */
 export function isStoppedWithClaims(live: KubeObject | undefined): boolean {
   const { replicas, volumeClaimTemplates } = (live as Partial<StatefulSet>)?.spec ?? {};
   if (live?.kind !== 'StatefulSet' || replicas !== 0 || !volumeClaimTemplates?.length) return false;
@@ -47,7 +57,7 @@ function drop(value: unknown, fields: Fields, isProgram: boolean): void {
     const name = step.slice(2);
     if (step.startsWith('k:') && Array.isArray(value)) {
       const keys = Object.entries(JSON.parse(name));
-      // A manifest may leave a key to its default, as the protocol of a port.
+      // A manifest may omit a merge key that has a default, such as the protocol of a port.
       const item = value.find((one) => keys.every(([key, is]) => (one?.[key] ?? is) === is));
       const rest = { ...inner };
       for (const [key] of keys) delete rest[`f:${key}`];

@@ -1,4 +1,7 @@
-/** Several HelmCharts may name one release. One of them changes it, and only the last uninstalls it. */
+/**
+ * Handles several HelmCharts that name the same release. Only one of them may change the release,
+ * and it is uninstalled only when the last of them is deleted.
+ */
 
 import { keyOf } from '../../../client/keys.ts';
 import type { Client } from '../../../client/types.ts';
@@ -9,8 +12,9 @@ import type { Desired } from './desired.ts';
 import { History } from './history.ts';
 
 /**
- * Returns a fault if `chart` must leave its release to another HelmChart. One without rights to the
- * release does not count, or any namespace could hold up another's. Rejects if the API does.
+ * Returns a fault if `chart` must leave its release to another HelmChart. A HelmChart without
+ * rights to the release is ignored: otherwise any namespace could block the releases of another.
+ * Rejects if the API does.
  */
 export async function findRival(
   client: Client,
@@ -33,7 +37,10 @@ export async function findRival(
   return undefined;
 }
 
-/** The lowest wins. The release's own namespace is last, since an administrator chose the others. */
+/**
+ * The lowest rank wins. A HelmChart in the release's own namespace ranks last, because one in
+ * another namespace has rights to the release only by an administrator's choice.
+ */
 function rankOf(chart: HelmChart): string {
   const { namespace } = chart.metadata;
   if (namespace === TRUSTED_NAMESPACE) return '0';
@@ -45,7 +52,7 @@ async function hasRights(
   { metadata }: HelmChart,
   release: Desired,
 ): Promise<boolean> {
-  // These may be too new to have their binding.
+  // A HelmChart in these namespaces always gets the rights, but a new one has no binding yet.
   if ([TRUSTED_NAMESPACE, release.namespace].includes(metadata.namespace)) return true;
   const history = new History(new ChartAccount(client, metadata).client, release);
   return (await history.readIfAllowed()) !== undefined;

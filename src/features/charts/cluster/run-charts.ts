@@ -1,4 +1,7 @@
-/** The reconciler of HelmCharts: whether a chart is ours, its facts, and when its step is due. */
+/**
+ * The reconciler of HelmCharts. It checks whether Skein manages a chart, gathers the facts for
+ * `decideChart`, and performs the resulting step when that is due.
+ */
 
 import {
   CLUSTER_FENCE,
@@ -44,7 +47,7 @@ export type ChartPorts = HelmHost & { objectApiAs(writer: Writer): ObjectApi };
 
 /** What the leader remembers of one chart. */
 type Memory = {
-  /** The Secrets and ConfigMaps whose changes concern it, by `readKey`. */
+  /** The Secrets and ConfigMaps whose changes requeue the chart, as `readKey` names them. */
   reads: ReadonlySet<string>;
   readonly keeper: ReleaseKeeper;
   wait?: { readonly what: string; readonly sinceMs: number } | undefined;
@@ -54,7 +57,7 @@ type Pass = ControllerContext & {
   readonly host: ChartPorts;
   readonly memory: Memory;
   readonly driftWatch: DriftWatch;
-  /** The charts whose step runs helm, or waits in its place. */
+  /** The charts that are running helm, or waiting for an upgrade to become ready. */
   readonly running: Set<Memory>;
 };
 
@@ -94,7 +97,7 @@ export async function runCharts(context: ControllerContext, host: ChartPorts): P
   const reconciler: Reconciler = runReconciler({
     ...context,
     name: 'charts',
-    // Runs of helm take minutes, for which the health of the other charts must not stand still.
+    // A run of helm takes minutes. The extra worker keeps checking the other charts' health.
     concurrency: HELM_RUNS_MAX + 1,
     timeoutMs: 'none',
     watches: [
@@ -144,7 +147,7 @@ async function reconcileAbsent(
   await new ChartAccount(pass.client, { namespace, name }).remove();
   const config = pass.client.informer(HELM_CHART_CONFIGS.name).get({ namespace, name });
   if (config === undefined) return DONE;
-  // The HelmChart may be the next object of the same file.
+  // Wait before warning: the HelmChart may be the next object in the file that is being applied.
   const afterMs = remainingMs(pass, 'its HelmChart', RECHECK_MS);
   if (afterMs > 0) return { kind: 'again', afterMs };
   const message = `without effect: there is no HelmChart ${keyOf(config)}, and Skein brings none of k3s' own, such as traefik`;
@@ -174,7 +177,11 @@ async function reconcileChart(pass: Pass, chart: HelmChart): Promise<ReconcileRe
   }
 }
 
-/** k3s' helm-controller replaces the definitions when it starts, and annotates the charts it takes. */
+/**
+ * Returns why Skein must leave the chart alone, or undefined if Skein manages it. k3s'
+ * helm-controller is recognized in two ways: it replaces the CustomResourceDefinitions when it
+ * starts, and it annotates the charts that it manages.
+ */
 function whyNotOurs(
   client: Client,
   { metadata: { annotations = {} } }: HelmChart,
@@ -194,8 +201,9 @@ function definitionOf(client: Client, name: KindName) {
 }
 
 /**
- * The config of a new chart may be in the next file. Without it helm would delete the claims that it
- * enables, or create some whose size and class no upgrade can change.
+ * How much longer a new chart waits for a HelmChartConfig, which may be in the next file that is
+ * applied. Without the config, helm would delete claims that only the config enables, or create
+ * claims with a size and class that no upgrade can change.
  */
 function configWaitMs(pass: Pass, { metadata, status }: HelmChart): number {
   if (
@@ -231,7 +239,8 @@ async function reconcileRelease(
   const history = new History(account.client, desired);
   const revisions = await history.readIfAllowed();
   if (revisions === undefined) {
-    // A namespace that is being deleted loses its bindings, and must not wait for them.
+    // Deleting the chart's namespace also deletes the binding that gives helm its rights. Drop the
+    // finalizer, or the deletion would wait for rights that never come back.
     const isEnding = namespaces.get({ name: chart.metadata.namespace })?.metadata.deletionTimestamp;
     if (isEnding) return stopManaging(parts).then(() => DONE);
     const problem = `helm may not read releases in the namespace ${desired.namespace}`;
@@ -314,12 +323,15 @@ function observeDesired({ client, memory }: Pass, chart: HelmChart): Desired {
   });
 }
 
-/** The same for all revisions of a release. */
+/** The object's key without a `.v<revision>` suffix, so all records of a release share one key. */
 function readKey(key: ObjectKey): string {
   return formatKey(key).replace(/\.v\d+$/, '');
 }
 
-/** What is left of `waitMs`, counted from the first of the calls in a row that name `what`. */
+/**
+ * Returns how much of `waitMs` is left. The wait began with the first of the consecutive calls that
+ * passed the same `what`.
+ */
 function remainingMs({ memory, clock }: Pass, what: string, waitMs: number): number {
   if (memory.wait?.what !== what) memory.wait = { what, sinceMs: clock.monotonicMs() };
   return memory.wait.sinceMs + waitMs - clock.monotonicMs();

@@ -15,7 +15,7 @@ export function unhealthy({ reason, problem, remedy }: ChartFault, ...notes: str
   return { status: 'False', reason, message: [problem, ...notes, remedy].join('; ') };
 }
 
-/** Of a chart whose objects are all ready. */
+/** The condition of a chart whose objects are all ready. */
 export function deployedHealth(facts: ChartFacts, notes: readonly string[]): Health {
   const { ignored } = facts.desired;
   const unused = ignored.length === 0 ? [] : [`without effect: ${ignored.join(', ')}`];
@@ -26,7 +26,7 @@ export function deployedHealth(facts: ChartFacts, notes: readonly string[]): Hea
   };
 }
 
-/** Of a release that a person's helm has left in a state that is not wanted. */
+/** The condition of a release that a user's own helm command has left in an unwanted state. */
 export function changedByHand(facts: ChartFacts): Health {
   const { name, namespace } = facts.desired;
   return unhealthy({
@@ -41,7 +41,10 @@ function stateOf({ desired: { name, namespace }, revisions }: ChartFacts): strin
   return `revision ${latest?.revision} of the release ${namespace}/${name} is ${latest?.status}`;
 }
 
-/** A fault stays while it is tried again, so that it is one alert. */
+/**
+ * The condition during an attempt. It keeps reporting a fault while helm is retried, so that
+ * repeated failures raise only one alert.
+ */
 export function attemptHealth(attempt: ChartAttempt, isGivenUp = false): Health {
   const { fault, phase, rollbackTo, rollbackError } = attempt;
   if (fault === undefined)

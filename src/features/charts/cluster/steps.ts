@@ -41,13 +41,14 @@ const FAILURES = {
     remedy: 'remove the release with helm uninstall --no-hooks',
   },
 } as const;
-/** As Helm 3, Helm 4 and `awaitReady` say it. */
+/** Matches the timeout messages of Helm 3, Helm 4 and `awaitReady`. */
 const TIMED_OUT = /timed out waiting|context deadline|resource.* not ready|^after [\d.]+ s/;
 const MORE_TIME = ', or raise spec.timeout if its pods need longer to become ready';
 
 /**
- * Returns what keeps the step from starting, if anything does; that counts as no failure. Rejects
- * if the API does. A step that is not the last one writes something, which queues the chart again.
+ * Performs one step. If something keeps the step from starting, returns that obstacle, which does
+ * not count as a failed attempt. Rejects if the API does. Every step that needs a successor writes
+ * something, and that write queues the chart again.
  */
 export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFault | undefined> {
   const { writer, desired, status } = work;
@@ -158,11 +159,11 @@ async function deploy(running: Running, kind: 'install' | 'upgrade'): Promise<vo
     });
   }
   if (kind === 'install') {
-    // `helm install` has no limit on the history.
+    // `helm install` has no `--history-max`, so delete the records of older failures here.
     const failed = revisions.slice(0, -1).filter(({ status }) => status === 'failed');
     for (const { revision } of failed) await history.forget(revision);
   }
-  // With the flag, helm needs the right to create a namespace even if it exists.
+  // With `--create-namespace`, helm needs the right to create namespaces even if this one exists.
   const deployment = { kind, archive, createNamespace: !running.hasNamespace };
   if (revisions.length > 0 || running.guard.mayMeetHookData()) await redeploy(running, deployment);
   else await change(running, deployment);
@@ -177,14 +178,16 @@ async function redeploy(running: Running, deployment: Deployment): Promise<void>
     account.withToken(desired.deadlineMs, (token) => helm.preview(desired, deployment, token)),
   );
   if (typeof next === 'string') {
-    // A dry run does not install the chart's definitions. If they are missing, it was never here.
+    // A dry run does not install the chart's CustomResourceDefinitions. If they are missing, the
+    // chart was never installed in this cluster, so it can be installed without the checks below.
     const isFirst = kind === 'install' && next.includes('no matches for kind');
     return isFirst ? void (await change(running, deployment)) : failHelm(running, kind, next);
   }
   const hooks = [...(await guard.hooksOf(next, kind)).values()];
   const unused = kind === 'install' ? await guard.unusedHookObjects(revisions.at(-1)) : [];
   const endangered = hooks.flat().filter((key) => !unused.includes(key));
-  // Helm can skip only all hooks together.
+  // Helm can skip all hooks or none. So refuse to run if some hooks would destroy data and others
+  // are harmless.
   if (endangered.length > 0 && hooks.some((keys) => keys.length === 0)) {
     return fail(running, {
       reason: FAILURES[kind].reason,
@@ -218,7 +221,10 @@ function warnOfIgnored({ desired: { spec, ignored }, helm, writer }: Running): v
   if (fields.length > 0) writer.warn('FieldIgnored', `without effect: ${fields.join(', ')}`);
 }
 
-/** Records only a failure, and then returns false: the next reconcile reads a success from helm's records. */
+/**
+ * Runs helm, and returns whether it succeeded. Only a failure is recorded in the attempt: the next
+ * reconcile sees a success in helm's records.
+ */
 async function change(
   running: Running,
   operation: Exclude<Operation, { kind: 'rollback' }>,
@@ -247,7 +253,8 @@ async function failHelm(
 async function rollBack(running: Running): Promise<void> {
   const { rollbackTo = 0, rollbackFailures = 0 } = running.attempt;
   const newest = running.revisions.at(-1)?.revision ?? 0;
-  // Only a counted failure lets a corrected HelmChart overtake the rollback.
+  // An error in the preparation counts as a failed rollback too. `decideChart` lets a corrected
+  // HelmChart skip the rollback only once `rollbackFailures` is above 0.
   const rollbackError =
     (await orProblem(running, running.guard.beforeRollback(newest, rollbackTo))) ??
     (await run(running, { kind: 'rollback', revision: rollbackTo }));
@@ -281,7 +288,8 @@ async function run(running: Running, operation: Operation): Promise<string | und
     const mustWait = operation.kind === 'upgrade' && operation.skipsWait;
     const unready = mustWait ? await awaitReady(running, running.clock) : undefined;
     if (unready !== undefined) return unready;
-    // Not from the record, which the target namespace may have replaced by now.
+    // Hash the manifest that helm printed, not the stored record, which a user of the target
+    // namespace may have replaced by now.
     const manifestDigest = `${desired.digest}:${digestOfManifest(printed)}`;
     await running.writer.report(attemptHealth(running.attempt), {
       manifestDigest,
@@ -298,7 +306,10 @@ async function run(running: Running, operation: Operation): Promise<string | und
     : 'it has reported success, which the records of the release do not show';
 }
 
-/** A release of Helm 3 stays with client-side apply, which accepts more manifests. */
+/**
+ * Whether `--server-side=auto` means server-side apply in this run. A release that Helm 3 has
+ * installed stays with client-side apply, which accepts more manifests.
+ */
 async function isAutoServerSide(
   { helm, history, revisions }: Running,
   operation: Operation,
@@ -309,7 +320,10 @@ async function isAutoServerSide(
   return (await history.record(revision)).apply_method === 'ssa';
 }
 
-/** A token that the API refuses counts as a failure of the run, so that its retries back off too. */
+/**
+ * Resolves with `result`, or with the masked text of an expected error. API errors are among those,
+ * so that a refused token request counts as a failed run, whose retries back off.
+ */
 function orProblem<T>({ desired }: Running, result: Promise<T>): Promise<T | string> {
   return result.catch((error: unknown) => {
     if (!hasCode(error, 'command-failed', 'config-invalid', 'api-status')) throw error;

@@ -1,6 +1,7 @@
 /**
- * Helm's `--wait` wants every claim bound, but that of a CronJob may wait a week for its first pod.
- * For a release with such a claim Skein does the waiting.
+ * Waits for an upgrade to become ready, in place of helm's `--wait`. That flag requires every claim
+ * to be bound, but the claim of a CronJob may wait a week for its first pod. Skein does the waiting
+ * only for a release with such a claim.
  */
 
 import { objectAt } from '../../../../agents/common/manifests/kept.ts';
@@ -40,7 +41,10 @@ export async function hasIdleClaim(
   return unbound.some((name) => !mounted.has(name));
 }
 
-/** Waits for the newest revision. If that does not become ready, marks it as failed and returns why. */
+/**
+ * Waits for the newest revision to become ready. If it fails or times out, marks the revision as
+ * failed and returns the reason.
+ */
 export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string | undefined> {
   const { desired, history, signal } = pass;
   const endMs = clock.monotonicMs() + desired.timeoutMs;
@@ -69,8 +73,9 @@ export async function awaitReady(pass: KeeperPass, clock: Clock): Promise<string
 }
 
 /**
- * Only what Helm 3 waits for can cause a rollback; Healthy reports the rest. A rollback would end a
- * long Job, and each retry start it again.
+ * True for the objects that Helm 3 waits for. Only they can cause a rollback; problems of other
+ * objects appear in the condition Healthy. For example, waiting for a long Job would end it with a
+ * rollback, and each retry would start it again.
  */
 function isAwaited(pass: KeeperPass, member: ObjectName): boolean {
   if (member.apiVersion === 'v1') return AWAITED_CORE_KINDS.includes(member.kind);

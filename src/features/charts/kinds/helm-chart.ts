@@ -26,7 +26,10 @@ import {
   text,
 } from '../../../resources/declared/schema.ts';
 
-/** k3s' own definition may be the one in the cluster, and has no defaults. */
+/**
+ * The type does not assume that defaults are filled in, because the cluster may have k3s' own
+ * CustomResourceDefinition, which has no defaults.
+ */
 export type HelmChart = Written<typeof HELM_CHARTS> & {
   readonly metadata: { readonly namespace: string };
 };
@@ -133,13 +136,13 @@ const SPEC = checked(
 const FAULT = object({ 'reason!': text(), 'problem!': text(), 'remedy!': text() });
 
 const ATTEMPT = object({
-  // The digest of all that can decide on its success. With another, counting starts again.
+  // The digest of all inputs that can affect success. When it changes, the counters start again.
   'inputs!': text(),
   'phase!': choice('Running', 'RollingBack', 'RolledBack', 'Failed'),
   'failures!': int32(0),
-  // Runs of helm in a row that ended without a verdict.
+  // How many runs of helm in a row were interrupted before their result was recorded.
   interruptions: int32(0),
-  // Absent if a failure is not rolled back.
+  // The revision to roll back to. Absent if a failure is not rolled back.
   rollbackTo: int32(1),
   rollbackFailures: int32(0),
   rollbackError: text(),
@@ -160,7 +163,7 @@ const STATUS = object({
   drift: about('Objects that were repaired lately.', list(text(0, DRIFT_CHARACTERS_MAX))),
   attempt: about('A change of the release that has not succeeded yet.', ATTEMPT),
   jobName: about("Set only by k3s' helm-controller.", text()),
-  // Laxer than Kubernetes' conditions, since those of helm-controller have no time.
+  // Laxer than Kubernetes' conditions, since k3s' helm-controller writes no timestamps in them.
   conditions: keyedBy('type', list(CONDITION)),
 });
 

@@ -1,4 +1,4 @@
-/** The kinds of charts, without their schemas. */
+/** Lazy loaders for the two kinds, so that importing this file does not load their schemas. */
 
 import type { KindLoaders } from '../../../resources/declared/kind.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The command lines and files of helm's runs. A user's text follows `--flag=` or `--`, so that it is
- * never an option, and what came from a Secret is in a file. Pure.
+ * Builds the command lines and input files for helm. Text from a user always follows `--flag=` or
+ * `--`, so that helm never reads it as an option. Data from a Secret is passed in files. Pure.
  */
 
 import { SkeinError } from '../../../../lib/errors.ts';
@@ -17,7 +17,7 @@ export type Deployment = {
   readonly isDryRun?: boolean;
   /** Default false. */
   readonly skipsHooks?: boolean;
-  /** True if the caller waits for an upgrade to become ready. Default false. */
+  /** Omits `--wait`, because the caller waits for the upgrade to become ready. Default false. */
   readonly skipsWait?: boolean;
 };
 
@@ -26,12 +26,12 @@ export type Operation = (
   | { readonly kind: 'rollback'; readonly revision: number }
   | { readonly kind: 'uninstall' }
 ) & {
-  /** What Helm 4 makes of `--server-side=auto` in this run. Default false. */
+  /** Whether `--server-side=auto` would make Helm 4 use server-side apply here. Default false. */
   readonly isAutoServerSide?: boolean;
 };
 
 const DOWNLOAD_DEADLINE_MS = 600_000;
-/** Each revision takes up to a megabyte of every replica's memory. */
+/** The limit for helm's history. Each revision takes up to a megabyte of every replica's memory. */
 const REVISIONS_MAX = 5;
 const TEMPLATE_DEADLINE_MS = 300_000;
 /** `$0` is helm, and paths are relative, so that a download also runs outside the sandbox. */
@@ -103,9 +103,11 @@ export function releaseRun(
       kind === 'uninstall' ||
       (kind === 'upgrade' && spec.failurePolicy !== 'abort' && !operation.skipsWait),
     'history-max': (kind === 'upgrade' || kind === 'rollback') && String(REVISIONS_MAX),
-    // Unlike an upgrade, this runs the install hooks of a release whose installation failed.
+    // Retry a failed installation with `install --replace`. Unlike an upgrade, that runs the
+    // install hooks.
     replace: kind === 'install',
-    // Otherwise the removal of the last value would keep them all.
+    // Without this flag, helm reuses the previous values if it is given none. Removing the last
+    // value would then keep them all.
     'reset-values': kind === 'upgrade',
   });
   if (major >= 4 && kind !== 'uninstall') options.push(...applyFlags(desired, operation));
@@ -161,8 +163,9 @@ function valuesGiven(desired: Desired): { files: Record<string, string>; options
 }
 
 /**
- * Conflicts are forced by default, or one `kubectl scale` would fail every later upgrade and its
- * rollback. Helm refuses to force them without server-side apply, where there are none.
+ * The flags for Helm 4's server-side apply. Conflicts are forced by default: otherwise one
+ * `kubectl scale` would make every later upgrade and its rollback fail. Helm refuses
+ * `--force-conflicts` with client-side apply, which has no conflicts.
  */
 function applyFlags({ spec }: Desired, { isAutoServerSide }: Operation): string[] {
   if (spec.serverSide === 'false') return ['--server-side=false'];
@@ -171,7 +174,10 @@ function applyFlags({ spec }: Desired, { isAutoServerSide }: Operation): string[
   return flags({ 'server-side': 'true', 'force-conflicts': spec.forceConflicts ?? true });
 }
 
-/** As in k3s, a quoted number stays text, a quoted boolean does not, and a comma separates nothing. */
+/**
+ * The flags for `spec.set`. As in k3s, a quoted number stays a string, a quoted boolean becomes a
+ * boolean, and a comma is part of the value instead of a separator.
+ */
 function setFlags({ spec: { set = {} } }: Desired): string[] {
   return Object.keys(set)
     .sort()
@@ -183,7 +189,7 @@ function setFlags({ spec: { set = {} } }: Desired): string[] {
     });
 }
 
-/** `credsStore` and `credHelpers` name programs, which helm would run. */
+/** Keeps only `auths`, because `credsStore` and `credHelpers` name programs that helm would run. */
 function withoutHelpers(dockerConfig: string): string {
   try {
     return JSON.stringify({ auths: JSON.parse(dockerConfig).auths ?? {} });
@@ -195,7 +201,7 @@ function withoutHelpers(dockerConfig: string): string {
   }
 }
 
-/** Leaves out those that are false, empty or undefined. */
+/** Formats command-line flags, leaving out those whose value is false, empty or undefined. */
 function flags(values: Readonly<Record<string, string | boolean | undefined>>): string[] {
   return Object.entries(values)
     .filter(([, value]) => value)

@@ -1,16 +1,27 @@
-/** Makes helm's standard error fit for a condition, which more people may read than a Secret. Pure. */
+/**
+ * Turns helm's standard error into the message of a condition. Secret values are masked, because
+ * more people may read the condition than the Secrets. Pure.
+ */
 
 import type { Desired } from '../desired.ts';
 
 const READ_CHARACTERS_MAX = 8_000;
 const SHOWN_CHARACTERS_MAX = 700;
-/** A search for more words would block the event loop. */
+/**
+ * With more words to mask, the error is withheld: searching for them would block the event loop.
+ */
 const SECRET_WORDS_MAX = 10_000;
-/** Shorter words, such as `true`, are also helm's own. */
+/** A word to mask. Shorter words, such as `true`, also occur in helm's own messages. */
 const SECRET_WORD = /[^\s"',{}[\]]{6,}/g;
-/** Where the cause begins, after warnings and progress. `helm repo update` names it before its error. */
+/**
+ * Finds where the cause begins, after warnings and progress lines. `helm repo update` prints the
+ * cause before its `Error:` line.
+ */
 const CAUSE = /Unable to get an update|(?<=^Error: )/m;
-/** As `releaseRun` names it. A chart's own file of such a name has a folder before it. */
+/**
+ * Matches the names that `releaseRun` gives to values files. A file of the chart with such a name
+ * does not match, since helm prints its folder before it.
+ */
 const VALUES_FILE = /(?<= )values-(\d+)\.yaml/g;
 
 /** One line of limited length, without the words of the chart's Secrets and without passwords in URLs. */
@@ -21,7 +32,7 @@ export function errorText(stderr: string, { values, access }: Desired): string {
   const words = [...secrets, access.auth['password']].join('\n').match(SECRET_WORD) ?? [];
   if (words.length > SECRET_WORDS_MAX)
     return 'the error is withheld, since valuesSecrets are too long to be removed from it';
-  // The longest first, since one may be a part of another.
+  // Mask the longest words first, since one word may contain another.
   for (const word of [...new Set(words)].sort((one, other) => other.length - one.length)) {
     if (word.endsWith(':')) continue;
     text = text.replaceAll(word, '***').replaceAll(Buffer.from(word).toString('base64'), '***');

@@ -1,4 +1,4 @@
-/** The program helm of this node. */
+/** Finds and runs this node's `helm` binary. */
 
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,11 +31,11 @@ export type Helm = {
   run(desired: Desired, operation: Operation, token: string): Promise<ReleaseRecord | undefined>;
 };
 
-/** The first of Helm 3 with labels on releases. */
+/** Helm 3.13 is the first version that supports labels on releases. */
 const MINOR_MIN = 13;
 const VERSION_RUN = { command: ['/helm', 'version', '--short'], deadlineMs: 120_000 };
 const ARCHIVE_MIB_MAX = 12;
-/** No part begins with a dot, so it stays within the folder. */
+/** No path segment may begin with a dot, so the path cannot leave the charts folder. */
 const ARCHIVE_PATH = /^(\w[\w.+-]*\/)*\w[\w.+-]*$/;
 
 /** Returns the program, or why it cannot be used. `signal` ends all its runs. */
@@ -85,7 +85,10 @@ export async function findHelm(host: HelmHost, signal: AbortSignal): Promise<Hel
   };
 }
 
-/** The parser's own error would quote the output, which has the chart's Secrets. */
+/**
+ * Returns undefined for bad output. JSON.parse's error is dropped because it would quote the
+ * output, which contains the chart's Secrets.
+ */
 function parseRecord(output: string): ReleaseRecord | undefined {
   try {
     const record: ReleaseRecord = JSON.parse(output);

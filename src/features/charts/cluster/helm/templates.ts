@@ -25,7 +25,10 @@ type Runner = (run: SandboxRun) => Promise<string>;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const PROBE = { command: ['/helm', 'version'], deadlineMs: 120_000 };
 
-/** The release of each HelmChart among the objects. What it refers to must be among them too. */
+/**
+ * Returns the desired release of each HelmChart in `all`. Its HelmChartConfig, Secrets and
+ * ConfigMaps are looked up in `all` too.
+ */
 export function releasesAmong(all: readonly Placed[]): Desired[] {
   return all
     .filter(
@@ -52,18 +55,18 @@ export function releasesAmong(all: readonly Placed[]): Desired[] {
     });
 }
 
-/** It downloads each chart once. */
+/** Renders charts with `helm template`. Each chart is downloaded only once. */
 export class ChartTemplates {
   readonly #downloads = new Map<string, Promise<string>>();
   readonly #warn: (text: string) => void;
   #runner: Promise<Runner> | undefined;
 
-  /** `warn` is told once if helm has to run outside the sandbox. */
+  /** `warn` is called once if helm has to run outside the sandbox. */
   constructor(warn: (text: string) => void) {
     this.#warn = warn;
   }
 
-  /** Only a release that `isNew` gets the chart's `crds/`. Rejects with a text without secrets. */
+  /** Includes the chart's `crds/` only if `isNew`. Secret values are masked in the errors. */
   async render(desired: Desired, { isNew }: { readonly isNew: boolean }): Promise<Template> {
     if (desired.fault) throw new Error(`among the Bundle's objects, ${desired.fault.problem}`);
     this.#runner ??= chooseRunner(this.#warn);
@@ -109,7 +112,10 @@ function dataOf(object: KubeObject): Record<string, string> {
   ]);
 }
 
-/** The node's sandbox needs root, and more rights than a container has. */
+/**
+ * Runs helm in the sandbox if possible, and otherwise directly, with a warning. The sandbox needs
+ * root, and more privileges than a container has.
+ */
 async function chooseRunner(warn: (text: string) => void): Promise<Runner> {
   const helm = maybeFindProgram('helm');
   if (helm === undefined)
@@ -126,7 +132,7 @@ async function chooseRunner(warn: (text: string) => void): Promise<Runner> {
   return (run) => runAsUser(helm, run);
 }
 
-/** In a folder of its own, and without the user's kubeconfig, plugins and repositories. */
+/** Runs helm in a temporary folder, without the user's kubeconfig, plugins and repositories. */
 async function runAsUser(
   helm: string,
   { command, files = {}, env, deadlineMs }: SandboxRun,
@@ -140,7 +146,7 @@ async function runAsUser(
     const options = { ...limits, cwd, env: { ...env, PATH: searchPath(), HOME: cwd } };
     return (await promisify(execFile)(program, args, options)).stdout;
   } catch (error) {
-    // The message has the command line, with the values of `set`.
+    // Do not use the error's message: it has the command line, with the values of `spec.set`.
     const { stderr, code, signal } = error as { stderr?: string; code?: unknown; signal?: string };
     throw new Error(stderr?.trim() || `it ended with ${code ?? signal}`);
   } finally {
