@@ -1,19 +1,26 @@
-/** What the command asks of `volumes/`, which copies the data of claims. */
+/** The interface between the command and `volumes/`, which copies the data of claims. */
 
 import type { KindMap } from '../../resources/generated/kinds.ts';
 import type { Cluster } from './clusters/cluster.ts';
 
 type Claim = KindMap['PersistentVolumeClaim'];
 
-/** In the node selector of a DaemonSet that is held back: a label that no node has. */
+/**
+ * Keeps a workload stopped. In a DaemonSet's node selector it is a label that no node has. On a pod
+ * it is the name of a scheduling gate.
+ */
 export const STOPPED = 'skein.io/import-stopped';
 
-/** On a claim in Skein, from the first write on: the uid of the claim of which it is a copy. */
+/**
+ * Annotation on a claim in Skein: the uid of the original claim. Set before data is first written.
+ */
 export const SOURCE_CLAIM = 'skein.io/import-source-claim';
-/** On a claim in Skein: the old node that has the data, if the old volume does not say so. */
+/** Annotation on a claim in Skein: the old node that has the data, if the old volume names none. */
 export const SOURCE_NODE = 'skein.io/import-source-node';
 
-/** A bound claim of the old cluster, and the one of the same name that the import made in Skein. */
+/**
+ * A bound claim of the old cluster, and the claim of the same name that the import made in Skein.
+ */
 export type ClaimPair = { readonly source: Claim; readonly target: Claim };
 
 export type CopyTask = {
@@ -27,7 +34,7 @@ export type CopyTask = {
   readonly report: (line: string) => void;
 };
 
-/** When it is returned, the helpers of the claim are gone from both clusters. */
+/** The result of copying a claim. By then its helper pods are gone from both clusters. */
 export type ClaimCopy = {
   /** True if no pod used the old claim from the start to the end, and all checksums are equal. */
   readonly isFinal: boolean;

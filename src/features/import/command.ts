@@ -1,4 +1,7 @@
-/** The shell of `skein import`: its flags, its two clusters, its signals and its exit code. */
+/**
+ * The entry point of `skein import`: reads flags, opens both clusters, handles signals and sets the
+ * exit code.
+ */
 
 import type { Command } from 'commander';
 import { kubectlFlagsOf } from '../../cli/cluster-access.ts';
@@ -57,7 +60,7 @@ export async function runImport(command: Command): Promise<void> {
     if (result.state === 'failed') process.exitCode = 1;
   } catch (cause) {
     if (!(cause instanceof SkeinError)) throw cause;
-    // It may quote either server.
+    // The message may quote either server, so escape its control characters.
     throw new SkeinError(cause.code, escapeControls(cause.message), { cause });
   } finally {
     await Promise.all(opened.map((cluster) => cluster.close()));
@@ -65,12 +68,16 @@ export async function runImport(command: Command): Promise<void> {
 }
 
 async function applyAlone(task: ImportTask): Promise<Report> {
-  // With the two kubeconfigs swapped, the lock would be a write to the old cluster.
+  // Check the clusters first. If the user has swapped the two kubeconfigs, taking the lock would
+  // write to the old cluster.
   await identify(task);
   return withRunLock(task, (signal) => applyPlan({ ...task, signal }));
 }
 
-/** The first signal lets the run remove its pods. The second ends the process. */
+/**
+ * Fires at the first SIGINT or SIGTERM, so that the run can delete its helper pods. A second signal
+ * ends the process.
+ */
 function interruption(): AbortSignal {
   const controller = new AbortController();
   const interrupt = () => {

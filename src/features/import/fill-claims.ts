@@ -1,4 +1,4 @@
-/** Has `volumes/` copy the data of a claim, and lets pods mount it in the end. */
+/** Copies the data of a claim through `volumes/`, and finally unlocks the claim for pods. */
 
 import { SkeinError } from '../../lib/errors.ts';
 import type { PersistentVolumeClaim } from '../../resources/generated/kinds.ts';
@@ -31,7 +31,10 @@ export function plannedClaim({ claim, data }: PendingClaim): ClaimReport {
   return { ...ref, state, summary: problem ?? caveat ?? SUMMARIES[data] };
 }
 
-/** `live` is the claim in Skein. Rejects only at the signal. */
+/**
+ * Copies the claim's data. `live` is the claim in Skein. A failed copy is returned in the report,
+ * but an abort by the signal rejects.
+ */
 export async function fillClaim(
   task: CopyTask,
   pending: PendingClaim,
@@ -51,7 +54,7 @@ export async function fillClaim(
   }
 }
 
-/** From now on the claim is Skein's, and no run writes to its volume. */
+/** Marks the claim as complete. From now on pods may mount it, and no run writes to its volume. */
 export async function releaseClaim(target: Cluster, claim: PersistentVolumeClaim): Promise<void> {
   await target.send({
     method: 'PATCH',

@@ -17,7 +17,10 @@ import type { ClaimReport, ObjectReport, Report } from './report.ts';
 
 export type ImportTask = CopyTask & WriteTask;
 
-/** Without these, a workload could start with no data, with new passwords, or beside the old one. */
+/**
+ * The resources that the import must be able to list. Without them, a workload could start with no
+ * data, with new passwords, or while its original still runs.
+ */
 const ESSENTIAL =
   /^(v1|namespaces|secrets|pods|replicationcontrollers|persistentvolume(claim)?s)$|(^|\.)(apps|batch|rbac\.authorization\.k8s\.io|apiextensions\.k8s\.io)($|\/)|^storageclasses\./;
 
@@ -33,7 +36,7 @@ export async function reportPlan(clusters: Both<Cluster>): Promise<Report> {
   return { state: 'planned', objects, claims, stopCommands: [], unread, vanished };
 }
 
-/** Copies what is behind, and starts in Skein what has stopped in the old cluster. */
+/** Updates the copies in Skein, and starts the workloads that have stopped in the old cluster. */
 export async function applyPlan(task: ImportTask): Promise<Report> {
   const plan = await observe(task);
   if (plan.steps.length === 0)
@@ -88,7 +91,10 @@ function refuseBlindness({ title }: Cluster, { unread }: Inventory): void {
   );
 }
 
-/** Between two clusters of Skein, the report would ask the user to delete the original claims. */
+/**
+ * Throws if an earlier import ran in the opposite direction, which is possible between two Skein
+ * clusters. Without this check, the report would ask the user to delete the original claims.
+ */
 function refuseSwap({ source, target }: Both<Inventory>): void {
   const copy = source.all(CLAIMS).find((object) => {
     const original = target.counterpart({ resource: CLAIMS, object });
@@ -103,7 +109,7 @@ function refuseSwap({ source, target }: Both<Inventory>): void {
 const volumesOf = ({ claims }: Plan): string =>
   claims.map(({ claim }) => `${claim.metadata.uid} ${claim.spec.volumeName}`).join();
 
-/** `written` may have two results for an object. The later counts, unless it did nothing. */
+/** `written` may have two results for an object. The later one counts, unless it wrote nothing. */
 function reportOf(
   { source }: ImportTask,
   plan: Plan,

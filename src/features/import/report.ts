@@ -1,4 +1,6 @@
-/** What a run tells its user. `--output json` prints it as it is, so it has no object's content. */
+/**
+ * The result of a run. `--output json` prints it unchanged, so it must have no object's content.
+ */
 
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import type { Written } from './apply/write-objects.ts';
@@ -6,7 +8,7 @@ import type { PendingClaim } from './plan/cut-over.ts';
 import type { Entry, Plan } from './plan/plan.ts';
 
 export type ObjectReport = Entry & {
-  /** With `--apply`, of the objects that move. */
+  /** Set only with `--apply`, and only for objects that move. */
   readonly outcome?: Written['outcome'];
   /** Why it was deferred or refused. */
   readonly problem?: string;
@@ -23,8 +25,11 @@ export type Report = Pick<Plan, 'unread' | 'vanished'> & {
   /** `waiting`: for the old workloads to stop, or for a backend. */
   readonly state: 'planned' | 'waiting' | 'complete' | 'failed';
   readonly objects: readonly ObjectReport[];
-  /** Those that were not complete when the run began. */
+  /** The claims that were not complete when the run began. */
   readonly claims: readonly ClaimReport[];
-  /** Shell commands that stop the old workloads. A plan has none: it records no replica counts. */
+  /**
+   * Shell commands that stop the old workloads. Empty without `--apply`: such a run records no
+   * replica counts, so stopping the workloads after it would lose them.
+   */
   readonly stopCommands: readonly string[];
 };

@@ -1,4 +1,4 @@
-/** Asks Skein's API what it would say to the objects of a plan. It stores nothing. */
+/** Sends the objects of a plan to Skein's API as dry runs, to collect its warnings and refusals. */
 
 import { CLASS_NAME } from '../../../../agents/common/routing/ingress-services.ts';
 import type { ApiRequest } from '../../../cli/api/client.ts';
@@ -20,7 +20,7 @@ const INVALID = [400, 413, 422];
 export async function dryRun(cluster: Cluster, target: Inventory, plan: Plan): Promise<Entry[]> {
   const classesOf = (resource: string) =>
     plan.steps.filter(({ copy }) => copy.original.resource === resource);
-  // The API warns of the classes that it lacks, and the import is about to create these.
+  // Ignore the API's warnings about missing classes if the import is about to create those classes.
   const coming = [
     ...classesOf(STORAGE_CLASSES).map(({ entry }) => `storageClassName ${entry.name} `),
     ...classesOf(INGRESS_CLASSES).map(({ entry }) => `there is no IngressClass "${entry.name}"`),
@@ -39,7 +39,8 @@ export async function dryRun(cluster: Cluster, target: Inventory, plan: Plan): P
       answered.set(entry, { ...entry, warnings: [...entry.warnings, ...lasting] });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      // Other refusals may be for the lack of an object that the import would have made by then.
+      // Report only invalid objects. Other refusals may be caused by a missing object that a real
+      // import would have created by then.
       if (!INVALID.includes(error.status.code)) continue;
       const reason = `Skein refuses it: ${error.message}`;
       answered.set(entry, { ...entry, fate: 'unsupported', reason });

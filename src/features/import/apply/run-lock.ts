@@ -1,6 +1,6 @@
 /**
- * Keeps two runs apart, by a Lease in Skein. A run that has read the old cluster earlier would write
- * older content over that of the other, and each would remove the other's helper pods.
+ * A Lease in Skein that lets only one import run at a time. With two at once, the run that read the
+ * old cluster earlier would overwrite newer content, and each would delete the other's helper pods.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -25,12 +25,16 @@ const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases';
 const NAME = 'skein-import';
 const LEASE = `${LEASES}/${NAME}`;
 const RENEWAL_MS = 5000;
-/** Measured by whoever waits, so that the machines' clocks need not agree. */
+/**
+ * A Lease has expired if it stays unchanged for this long. The waiting run measures the time
+ * itself, so that the machines' clocks need not agree.
+ */
 const EXPIRY_MS = 30_000;
 
 /**
- * Runs `work` as the only import. Rejects with overloaded if another one runs. The signal of `work`
- * also fires if another has taken the lock, as after a long break of the link.
+ * Runs `work` while holding the lock. Rejects with overloaded if another import has the lock. The
+ * signal passed to `work` also fires if another run takes the lock over, for example after a long
+ * loss of the connection.
  */
 export async function withRunLock<T>(
   task: LockTask,
@@ -78,12 +82,12 @@ async function renew(task: LockTask, holder: string, lost: AbortController): Pro
       if (lease?.spec.holderIdentity !== holder) return lost.abort(heldBy(lease));
       await write(target, { holder, clock, lease });
     } catch {
-      // The next turn tries again. If Skein stays out of reach, the work fails by itself.
+      // The next iteration tries again. If Skein stays unreachable, `work` fails by itself.
     }
   }
 }
 
-/** Fails unless `lease` is still what Skein has. */
+/** Creates or updates the Lease. Fails if it has changed in Skein since `lease` was read. */
 async function write(
   target: Cluster,
   { holder, clock, lease }: { holder: string; clock: Clock; lease: Lease | undefined },

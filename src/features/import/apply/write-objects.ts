@@ -1,4 +1,4 @@
-/** Performs the steps of a plan in Skein. One that is refused does not end the others. */
+/** Performs the steps of a plan in Skein. If the API refuses one object, the others still go on. */
 
 import type { ApiRequest } from '../../../cli/api/client.ts';
 import { ApiError, isAlreadyExists, isConflict, isTransient } from '../../../client/errors.ts';
@@ -21,13 +21,13 @@ export type WriteTask = {
   readonly signal: AbortSignal;
   /** Prints a line of progress. */
   readonly report: (line: string) => void;
-  /** For the backends of all webhooks and APIServices. Default 60 s. */
+  /** How long to wait, in total, for the backends of webhooks and APIServices. Default 60 s. */
   readonly backendWaitMs?: number;
 };
 
 export type Written = {
   readonly step: Step;
-  /** As Skein has it now. */
+  /** The object as Skein has it now. */
   live: KubeObject | undefined;
   outcome: 'current' | 'created' | 'updated' | 'started' | 'deferred' | 'refused';
   /** Why it was deferred or refused. */
@@ -39,11 +39,14 @@ const ATTEMPTS_MAX = 6;
 const POLL_MS = 250;
 const ESTABLISHED_MS = 60_000;
 const BACKEND_WAIT_MS = 60_000;
-/** They have fields that cannot be changed, and can be deleted without their volumes. */
+/**
+ * Resources that a user may be advised to delete, so that the next run recreates them. They have
+ * immutable fields, and can be deleted without losing volumes.
+ */
 const REPLACEABLE =
   /^(configmaps|secrets|services|(deployments|daemonsets|statefulsets)\.apps|(cluster)?rolebindings\.rbac\.authorization\.k8s\.io)$/;
 
-/** Rejects only if Skein does not answer, or at the signal. */
+/** Rejects only if Skein does not answer, or if the signal fires. */
 export async function writeObjects(task: WriteTask, plan: Plan): Promise<Written[]> {
   const all = plan.steps.map(
     (step): Written => ({ step, live: step.live, outcome: 'current', warnings: new Set() }),
@@ -64,7 +67,7 @@ export async function writeObjects(task: WriteTask, plan: Plan): Promise<Written
   await write(definitions);
   await awaitEstablished(task, definitions);
   await write(others);
-  // Some owners have come after their dependents.
+  // Write dependents again, to link them to owners that were created after them.
   await write(others.filter((one) => one.outcome !== 'refused' && isDependent(one)));
   const backendsUntil = performance.now() + (task.backendWaitMs ?? BACKEND_WAIT_MS);
   for (const guard of guards) {
@@ -102,7 +105,10 @@ async function writeOrRefuse(task: WriteTask, one: Written, uids: ReadonlyMap<st
   }
 }
 
-/** The status precedes the update, which may start a CronJob. */
+/**
+ * The status is written before the update, because the update may resume a CronJob, which would
+ * repeat its last run without `lastScheduleTime`.
+ */
 async function writeOnce(target: Cluster, one: Written, uids: ReadonlyMap<string, string>) {
   const { copy } = one.step;
   const path = pathOf(copy.original);
@@ -133,7 +139,10 @@ async function writeOnce(target: Cluster, one: Written, uids: ReadonlyMap<string
   if (seal !== undefined) await send('PATCH', path, seal);
 }
 
-/** An original that was deleted and made again may differ in what no update can change. */
+/**
+ * Returns the message for a refusal. An original that was deleted and recreated may differ from its
+ * copy in immutable fields, so the message advises deleting the copy where that would help.
+ */
 async function reasonOf(
   target: Cluster,
   { step, live }: Written,
@@ -148,7 +157,10 @@ async function reasonOf(
   return `${message}; to have the next run copy it anew, delete it in Skein${how}`;
 }
 
-/** True if only its name is in the way, which the API looks at last. */
+/**
+ * True if a dry run could create the object, or fails only because the name is taken. The API
+ * checks the name last.
+ */
 function isCreatable(target: Cluster, { copy }: Step): Promise<boolean> {
   const [path, body] = [collectionOf(copy.original), creationOf(copy)];
   return target
@@ -193,7 +205,7 @@ async function isServing(target: Cluster, { namespace, name }: Backend): Promise
   return slices.some(({ endpoints }) => endpoints?.some((one) => one.conditions?.ready !== false));
 }
 
-/** False if `holds` has not come true at the time `until` of `performance.now()`. */
+/** Polls until `holds` is true. Returns false once `performance.now()` has passed `until`. */
 async function poll({ signal }: WriteTask, until: number, holds: () => Promise<boolean>) {
   while (!(await holds())) {
     if (performance.now() > until) return false;

@@ -8,7 +8,9 @@ import { messageOf, SkeinError } from '../../../lib/errors.ts';
 export type Cluster = Pick<ApiClient, 'send' | 'find' | 'list'> & {
   /** For messages: "the old cluster" or "Skein". */
   readonly title: string;
-  /** The start of a command line of kubectl that selects this cluster: for `kubectl exec`. */
+  /**
+   * kubectl and the flags that select this cluster. Used for `kubectl exec` and printed commands.
+   */
   readonly kubectl: readonly [string, ...string[]];
   close(): Promise<void>;
 };

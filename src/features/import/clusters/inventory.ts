@@ -1,4 +1,4 @@
-/** All that was read of one cluster. Pure. */
+/** The objects that were read from one cluster, indexed for look-ups. Pure. */
 
 import type { Saved } from '../../../resources/portable.ts';
 import type { KubeObject } from '../../../resources/types.ts';
@@ -19,11 +19,11 @@ export type Reading = {
 export type Inventory = Reading & {
   all<T = KubeObject>(resource: string): readonly T[];
   find<T = KubeObject>(resource: string, name: string, namespace?: string): T | undefined;
-  /** The object that has the place of `saved` in this cluster. */
+  /** This cluster's object with the same resource, namespace and name as `saved`. */
   counterpart(saved: Saved): KubeObject | undefined;
 };
 
-/** Adds the look-ups. */
+/** Indexes the objects of a reading. */
 export function inventoryOf(reading: Reading): Inventory {
   const byKey = new Map(reading.objects.map((saved) => [keyOf(saved), saved.object]));
   const byResource = Map.groupBy(reading.objects, ({ resource }) => resource);

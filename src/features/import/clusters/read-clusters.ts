@@ -17,7 +17,7 @@ type Version = { readonly groupVersion: string };
 type Group = { readonly versions: readonly Version[]; readonly preferredVersion?: Version };
 type Resource = { readonly name: string; readonly verbs?: readonly string[] };
 
-/** A reading under way. */
+/** What has been read from one cluster so far. */
 type Reader = {
   readonly cluster: Cluster;
   readonly id: string;
@@ -28,7 +28,7 @@ type Reader = {
 
 /** Events are many, and never copied. */
 const EVENTS = /^events(\.events\.k8s\.io)?$/;
-/** Until Kubernetes 1.22, the group extensions served the objects of these groups once more. */
+/** Until Kubernetes 1.22, objects of these groups were also served under the group `extensions`. */
 const SUCCESSORS = ['apps', 'networking.k8s.io', 'policy'];
 
 /** Rejects like `identify`. */
@@ -56,7 +56,10 @@ export async function readClusters(clusters: Both<Cluster>): Promise<Both<Invent
   return { source: inventoryOf(source), target: inventoryOf(target) };
 }
 
-/** The clusters' ids. Rejects with config-invalid unless the target is Skein, and the source another. */
+/**
+ * Returns the clusters' ids. Rejects with config-invalid if the target is not Skein, or if source
+ * and target are the same cluster.
+ */
 export async function identify(clusters: Both<Cluster>): Promise<Both<string>> {
   const [source, target] = await Promise.all([idOf(clusters.source), idOf(clusters.target)]);
   const remedy = 'name the old one with --kubeconfig, and Skein with --to-kubeconfig';
@@ -122,7 +125,10 @@ async function orUnread(reader: Reader, resource: string, read: () => Promise<vo
   }
 }
 
-/** In this version no conversion webhook is asked, which does not run in Skein yet. */
+/**
+ * The storage version of a CustomResourceDefinition. Using that version needs no conversion
+ * webhook, which matters because the webhook does not run in Skein yet.
+ */
 function storedVersionOf(object: KubeObject): [resource: string, apiVersion: string] {
   const { metadata, spec } = object as CustomResourceDefinition;
   return [metadata.name, `${spec.group}/${spec.versions?.find(({ storage }) => storage)?.name}`];

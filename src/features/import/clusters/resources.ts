@@ -33,7 +33,9 @@ export function pathOf(saved: Saved): string {
   return `${collectionOf(saved)}/${encodeURIComponent(saved.object.metadata.name)}`;
 }
 
-/** Equal for the objects of one name in both clusters. */
+/**
+ * Identifies an object by resource, namespace and name, so an original and its copy share a key.
+ */
 export function keyOf({ resource, object: { metadata } }: Saved): string {
   return `${resource}/${metadata.namespace ?? ''}/${metadata.name}`;
 }

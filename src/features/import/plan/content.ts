@@ -1,6 +1,7 @@
 /**
- * The content of an object: what its user has said, without what its cluster has added. It is taken
- * alike of originals and of copies, so that the two can be compared. Pure.
+ * Extracts an object's content: the fields that its user has set, without those that its cluster
+ * has added. The same extraction is applied to originals and copies, so that they can be compared.
+ * Pure.
  */
 
 import { BUNDLE_ANNOTATION, MANIFEST_ANNOTATION } from '../../../contracts/manifests.ts';
@@ -22,7 +23,7 @@ import { OBJECT_SET, objectSetOwner } from './parts.ts';
 import { RECORD } from './record.ts';
 import { patched, switchOf } from './switches.ts';
 
-/** The starts of keys of labels and annotations that controllers write. */
+/** Prefixes of the label and annotation keys that controllers write, which are not content. */
 const BOOKKEEPING = [
   RECORD,
   IMPORT_DATA,
@@ -42,12 +43,12 @@ const BOOKKEEPING = [
   'pv.kubernetes.io/',
 ];
 
-/** Until 1.24, Kubernetes made such a Secret for each ServiceAccount. */
+/** True for the token Secret that Kubernetes before 1.24 generated for each ServiceAccount. */
 export function isGeneratedToken(secret: string, account: string): boolean {
   return secret.slice(0, -5) === `${account}-token-`;
 }
 
-/** True for the account `default` as every namespace gets it. */
+/** True for the ServiceAccount `default` that every namespace gets, if nobody has edited it. */
 export function isBareDefaultAccount(saved: Saved): boolean {
   if (saved.resource !== 'serviceaccounts' || saved.object.metadata.name !== 'default')
     return false;
@@ -57,7 +58,10 @@ export function isBareDefaultAccount(saved: Saved): boolean {
   );
 }
 
-/** A deep copy. A workload's switch is at stop in it, so that stopping one changes no content. */
+/**
+ * Returns a deep copy with only the content. A workload is always stopped in the result (see
+ * switches.ts), so that stopping or starting it does not change its content.
+ */
 export function contentOf(saved: Saved): KubeObject {
   const { resource } = saved;
   const { metadata, status: _, ...rest } = structuredClone(saved.object) as KindMap['Pod'];
@@ -108,7 +112,10 @@ function ofKind({ resource, object }: Saved): KubeObject {
   }
 }
 
-/** That Secret stays behind, and Skein gives the pod a token of its own. */
+/**
+ * Removes the volume of a generated token Secret. That Secret is not copied, and Skein gives the
+ * pod a token of its own.
+ */
 function withoutGeneratedToken(pod: KindMap['Pod']): KubeObject {
   const { spec } = pod;
   const isKept = ({ name }: { readonly name: string }) =>

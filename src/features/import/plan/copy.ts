@@ -1,4 +1,7 @@
-/** The writes that bring one object in Skein up to its original. Each can be repeated. Pure. */
+/**
+ * Builds the writes that make one object in Skein match its original. Each write can safely be
+ * repeated. Pure.
+ */
 
 import { isRecord } from '../../../lib/is-record.ts';
 import { setMember } from '../../../lib/merge-json.ts';
@@ -14,7 +17,7 @@ export type Copy = {
   /** The id of the old cluster. */
   readonly from: string;
   readonly original: Saved;
-  /** What the object in Skein is to have. */
+  /** The content that the object in Skein should have. */
   readonly content: KubeObject;
   /** The original's status, if a controller would repeat work without it. */
   readonly status?: object | undefined;
@@ -25,14 +28,17 @@ export type Copy = {
 /** An entry of `managedFields`. */
 type Manager = { readonly manager?: string; readonly subresource?: string };
 
-/** The record of `live`; undefined if the import must not write to it. */
+/**
+ * The import's annotation on `live`, or a blank record for an unedited ServiceAccount `default`.
+ * Undefined if the import must not write to `live`.
+ */
 export function ownRecord(copy: Copy, live: KubeObject): ImportRecord | undefined {
   const { from, original } = copy;
   const isFree = isBareDefaultAccount({ resource: original.resource, object: live });
   return recordOf(live, from) ?? (isFree ? { from } : undefined);
 }
 
-/** The body that creates the object. A claim is locked from its first moment. */
+/** The body that creates the object. A claim is created locked, so no workload can mount it yet. */
 export function creationOf(copy: Copy): KubeObject {
   const { from, content, original } = copy;
   const { position, ...state } = switchingOf(copy, undefined);
@@ -49,12 +55,15 @@ export function hasDiverged(copy: Copy, live: KubeObject): boolean {
   return isEdited && sent !== digestOf(copy.content) && !sameMeaning(present, copy.content);
 }
 
-/** True if the object is, or will be, stopped by the import after this run's write. */
+/** True if the import keeps the workload stopped in Skein after this run's write. */
 export function isHeld(copy: Copy, live: KubeObject | undefined): boolean {
   return switchingOf(copy, live).held === true;
 }
 
-/** The merge patch that catches up and sets the switch; undefined if there is nothing to do. */
+/**
+ * The merge patch that copies the original's changes, and starts or stops the workload. Undefined
+ * if there is nothing to do.
+ */
 export function updateOf(copy: Copy, live: KubeObject): object | undefined {
   const before = ownRecord(copy, live);
   if (before === undefined) return undefined;
@@ -71,7 +80,10 @@ export function updateOf(copy: Copy, live: KubeObject): object | undefined {
   );
 }
 
-/** True while the status is behind, and no controller in Skein has taken it over. */
+/**
+ * True if the copy's status differs from the original's, and no controller in Skein has written it
+ * yet.
+ */
 export function needsStatus(copy: Copy, live: KubeObject): boolean {
   const { status } = live as { readonly status?: object };
   if (copy.status === undefined || sameMeaning(status, copy.status)) return false;
@@ -80,9 +92,10 @@ export function needsStatus(copy: Copy, live: KubeObject): boolean {
 }
 
 /**
- * The merge patch that ends a write; undefined if it has ended. It links the owners, and gives the
- * fields back to their former managers, whose server-side apply would conflict otherwise.
- * `uids` maps the uids of originals to those of their copies.
+ * The merge patch that follows a creation or update; undefined if it has been applied already. It
+ * points `ownerReferences` to the owners' copies. It also gives the fields back to their original
+ * managers, whose server-side apply would otherwise conflict with the import. `uids` maps the uids
+ * of originals to those of their copies.
  */
 export function sealOf(copy: Copy, live: KubeObject, uids: ReadonlyMap<string, string>) {
   const before = recordOf(live, copy.from);
@@ -103,7 +116,7 @@ export function sealOf(copy: Copy, live: KubeObject, uids: ReadonlyMap<string, s
   ];
   const metadata = {
     uid: live.metadata.uid,
-    // The API ignores an empty list, and takes this for one.
+    // The API ignores an empty `managedFields` list. `[{}]` is the way to clear it.
     managedFields: managers.length > 0 ? managers : [{}],
     ...(owners.length > 0 && { ownerReferences: [...others, ...owners] }),
   };
@@ -112,8 +125,12 @@ export function sealOf(copy: Copy, live: KubeObject, uids: ReadonlyMap<string, s
 }
 
 /**
- * A stop of the original is never copied: the record keeps the setting from before. The import stops
- * nothing that runs in Skein, and leaves the switch alone once somebody else has moved it.
+ * Decides how to set the workload's switch, the field that stops it (see switches.ts). Returns
+ * `position`, the patch to apply now, and the record's new `setting` and `held`.
+ *
+ * Stopping the original never stops the copy: the record keeps the setting from when the original
+ * last ran. The import stops nothing that runs in Skein, and leaves the switch alone once somebody
+ * else has changed it.
  */
 function switchingOf({ from, original, mustWait }: Copy, live: KubeObject | undefined) {
   const control = switchOf(original.resource);
@@ -140,7 +157,7 @@ function differenceOf(from: unknown, to: unknown): unknown {
   return patch;
 }
 
-/** One patch with the effect of all. Unlike `patched`, it keeps their nulls. */
+/** Combines merge patches into one. Unlike `patched`, it keeps their nulls. */
 function mergePatches(...patches: unknown[]): object {
   const merge = (one: unknown, other: unknown): unknown => {
     if (!isRecord(one) || !isRecord(other)) return other;

@@ -24,7 +24,11 @@ import {
 /** A claim of the old cluster that no workload in Skein may mount yet. */
 export type PendingClaim = {
   readonly claim: PersistentVolumeClaim;
-  /** `shared`: it is on a file server. `none`: the claim has no volume. `taken`: so is its name. */
+  /**
+   * Where the claim's data comes from. `copied`: the import copies it. `shared`: it stays on a file
+   * server. `none`: the claim has no volume. `taken`: Skein has a claim of this name that this
+   * import did not create.
+   */
   readonly data: 'copied' | 'shared' | 'none' | 'taken';
 };
 
@@ -34,7 +38,10 @@ export type CutOver = {
   readonly stops: readonly (readonly string[])[];
   /** Nothing in the old cluster uses a claim, or can start something that does. */
   readonly isQuiet: boolean;
-  /** Differs between two quiet readings if a writer's workload was started in between. */
+  /**
+   * The uids and generations of the workloads that could write to a claim. If this text differs
+   * between two plans that are both quiet, such a workload may have run in between.
+   */
   readonly generations: string;
   mustWait(saved: Saved): boolean;
   warningsOf(saved: Saved): string[];
@@ -59,7 +66,8 @@ export function planCutOver(clusters: Both<Inventory>, moving: readonly Saved[])
   const mayWrite = (saved: Saved) => isOperator(saved) || mountsAny(saved, claims);
   const harmsTwice = (saved: Saved) =>
     saved.resource === CRON_JOBS || mountsAny(saved, claims) || speaksForCluster(saved);
-  // No object tells whether an application takes from a queue, or writes to something outside.
+  // True for a workload that must not run in both clusters at once. That includes every
+  // application, since no object shows whether it consumes a queue or writes to something outside.
   const takesTurns = (saved: Saved) =>
     podSpecOf(saved) !== undefined &&
     (harmsTwice(saved) || isOperator(saved) || !isInfrastructure(saved));
@@ -82,7 +90,8 @@ export function planCutOver(clusters: Both<Inventory>, moving: readonly Saved[])
       ]
     : [];
   const charts = users.filter((saved) => repairsRelease(saved) && releases.has(releaseOf(saved)));
-  // First whoever would start the others again, and the clients before the servers of their data.
+  // The order of stopping: first whatever would restart other workloads, then the clients, and last
+  // the workloads that mount claims and so serve the data.
   const turnOf = (saved: Saved) =>
     isOperator(saved) || repairsRelease(saved) ? 0 : mountsAny(saved, claims) ? 2 : 1;
   const stops = [...new Set([...writers, ...charts, ...awaited])]
@@ -129,7 +138,8 @@ function pendingOf(
   const live = target.counterpart({ resource: CLAIMS, object: claim });
   const { annotations = {} } = live?.metadata ?? {};
   const isOwn = recordOf(live, source.id) !== undefined;
-  // A user may mark a claim that was filled by hand, but another import's mark is of other data.
+  // A user may mark a claim as complete after filling it by hand. A mark on a claim that was
+  // imported from another cluster does not count, since that claim holds other data.
   if (annotations[IMPORT_DATA] === 'complete' && (isOwn || !(RECORD in annotations))) return [];
   if (live !== undefined && !isOwn) return [{ claim, data: 'taken' }];
   if (!claim.spec.volumeName) return [{ claim, data: 'none' }];

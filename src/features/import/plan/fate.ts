@@ -35,14 +35,14 @@ const REASONS = {
 
 const OF_THE_MACHINES =
   /^(nodes$|(csinodes|csistoragecapacities|volumeattachments|ipaddresses|servicecidrs|\w+requests|resourceslices|leasecandidates|storageversion\w+)\.[\w.]+\.k8s\.io$)/;
-/** Those among the kinds of skein.io that report, and that no user writes. */
+/** The kinds of skein.io that Skein writes to report its state, and that no user writes. */
 const SKEINS_RECORDS =
   /^(manifests|replicatedvolumes|backupruns|restores|upgrades|bundlerevisions|sitebundles|injections|experimentrecords)\.skein\.io$/;
 const DEFAULT_ROLES =
   /^system:|^(cluster-admin|admin|edit|view|extension-apiserver-authentication-reader)$/;
 const GATEWAY_CLASSES = 'gatewayclasses.gateway.networking.k8s.io';
 
-/** Returns the decision for the objects of these two clusters. */
+/** Returns a function that decides the fate of each object of the old cluster. */
 export function fatesIn(clusters: Both<Inventory>): (saved: Saved) => Fate {
   const accounts = controllerAccountsOf(clusters.source);
   return (saved) => {
@@ -73,7 +73,8 @@ function whyStaying(
   if (annotations['apf.kubernetes.io/autoupdate-spec'] === 'true') return 'record';
   if ('control-plane.alpha.kubernetes.io/leader' in annotations) return 'record';
   const left = whyLeft(saved);
-  // The release's next upgrade would create a missing Job, and so run it.
+  // Copy a finished Job of a Helm release. If it were missing, the release's next upgrade would
+  // create it, and so run it again.
   if (left === 'finished' && resource === JOBS && releaseOf(saved)) return undefined;
   if (left !== undefined) return left;
   const isKubernetes = namespace === 'default' && name === 'kubernetes';
@@ -99,7 +100,7 @@ function whyStaying(
   }
 }
 
-/** For objects that users have made, and that would do harm or nothing in Skein. */
+/** Why an object that a user has made cannot move: it would do harm or have no effect in Skein. */
 function whyImpossible(saved: Saved, source: Inventory): string | undefined {
   const { resource, object } = saved;
   const { name, namespace } = object.metadata;
@@ -136,7 +137,8 @@ function changeOf(saved: Saved, clusters: Both<Inventory>): Change | undefined {
   const { resource, object } = saved;
   if (resource === STORAGE_CLASSES)
     return changeOfClass(object as KindMap['StorageClass'], clusters);
-  // Ingresses and Gateways name the class of a controller that Skein replaces.
+  // Keep the classes of a controller that Skein replaces, because Ingresses and Gateways refer to
+  // them, and point them to the built-in controller.
   if (partOf(saved)) {
     const reason = 'the built-in controller serves it';
     if (resource === INGRESS_CLASSES)
@@ -177,7 +179,10 @@ function whyUnserved(saved: Saved, { source, target }: Both<Inventory>): string 
   return `Skein does not serve ${object.kind} of ${object.apiVersion}: ${advice}`;
 }
 
-/** Users copy the label into roles of their own. */
+/**
+ * True for Kubernetes' default roles and bindings. The name is checked too, because users copy the
+ * bootstrapping label into roles of their own.
+ */
 function isDefaultPolicy({ metadata: { name, labels = {} } }: KubeObject): boolean {
   return 'kubernetes.io/bootstrapping' in labels && DEFAULT_ROLES.test(name);
 }

@@ -1,6 +1,6 @@
 /**
- * Guards are the objects by which the API refuses or forwards requests: quotas, admission policies,
- * webhooks and APIServices. Too early, they would refuse the import itself. Pure.
+ * Guards are the objects that make the API refuse or forward requests: quotas, admission policies,
+ * webhooks and APIServices. If created too early, they would refuse the import's own writes. Pure.
  */
 
 import type { KindMap } from '../../../resources/generated/kinds.ts';
@@ -31,8 +31,9 @@ export function backendsOf(saved: Saved): Backend[] {
 }
 
 /**
- * The backends without which the object would break the cluster. A webhook for custom resources has
- * none: many operators do not start before their webhooks are registered.
+ * The backends that must be ready before the object is created, or it would break the cluster. The
+ * backend of a webhook for custom resources is not among them, because many operators do not start
+ * before their webhooks are registered.
  */
 export function neededBackendsOf(saved: Saved): Backend[] {
   if (saved.resource === API_SERVICES) return backendsOf(saved);

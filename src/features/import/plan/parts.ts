@@ -11,7 +11,7 @@ import type { Saved } from '../../../resources/portable.ts';
 import { DEFINITIONS, groupOf, HELM_CHARTS } from '../clusters/resources.ts';
 import { backendsOf } from './guards.ts';
 
-/** An object belongs to it if one of the patterns matches. */
+/** A component of the old cluster. An object belongs to it if any of the patterns matches. */
 export type Part = {
   readonly name: string;
   /** What replaces it, and what the user must do for that. */
@@ -23,13 +23,16 @@ export type Part = {
   readonly namespaces?: RegExp;
   /** Custom resources, and their definitions. */
   readonly groups?: RegExp;
-  /** Of objects in kube-system, in kube-public or in no namespace. */
+  /** Names of objects that are in kube-system, in kube-public or cluster-scoped. */
   readonly names?: RegExp;
   /** Keys of labels. */
   readonly labels?: RegExp;
 };
 
-/** k3s marks with these what it applies for an Addon or a HelmChart, in place of an owner. */
+/**
+ * The prefix of the labels and annotations that k3s uses, in place of owner references, on the
+ * objects that it applies for an Addon or a HelmChart.
+ */
 export const OBJECT_SET = 'objectset.rio.cattle.io/';
 
 const POOL = 'the built-in load balancer; write an AddressPool once the old cluster has stopped';
@@ -156,7 +159,7 @@ export function partOf(saved: Saved): Part | undefined {
   );
 }
 
-/** The name of the object of this kind for which k3s has applied `saved`. */
+/** The name of the Addon or HelmChart for which k3s has applied the object, if there is one. */
 export function objectSetOwner({ object }: Saved, kind: 'Addon' | 'HelmChart'): string | undefined {
   const { annotations = {} } = object.metadata;
   const isOfKind = annotations[`${OBJECT_SET}owner-gvk`]?.endsWith(`, Kind=${kind}`);
@@ -172,13 +175,16 @@ export function releaseOf({ resource, object }: Saved): string | undefined {
   return release && `${annotations[RELEASE_NAMESPACE]}/${release}`;
 }
 
-/** A user's namespace may have any name, such as `cilium-test`. */
+/**
+ * True if the object may be matched by `Part.names`. Namespaces are excluded, because a user's
+ * namespace may have any name, such as `cilium-test`.
+ */
 function isSystemScope({ resource, object: { metadata } }: Saved): boolean {
   const { namespace = 'kube-system' } = metadata;
   return resource !== 'namespaces' && ['kube-system', 'kube-public'].includes(namespace);
 }
 
-/** Of a binding whose subjects all lie in one namespace. */
+/** The namespace of a role binding's subjects, if they all have the same. Otherwise empty. */
 function namespaceOfSubjects({ resource, object }: Saved): (string | undefined)[] {
   if (!resource.endsWith('rolebindings.rbac.authorization.k8s.io')) return [];
   const { subjects = [] } = object as KindMap['RoleBinding'];

@@ -18,7 +18,9 @@ import { recordOf } from './record.ts';
 import { patched, switchOf } from './switches.ts';
 import { warningsIn } from './warnings.ts';
 
-/** What the user is told of one object of the old cluster. It has none of its content. */
+/**
+ * What the report says about one object of the old cluster. It has none of the object's content.
+ */
 export type Entry = ObjectRef & {
   readonly fate: Fate['fate'];
   readonly reason?: string;
@@ -35,7 +37,7 @@ export type Plan = Pick<CutOver, 'claims' | 'stops' | 'isQuiet' | 'generations'>
   readonly entries: readonly Entry[];
   /** In the order of writing. */
   readonly steps: readonly Step[];
-  /** `isLoss`: Skein could have taken such objects. */
+  /** What could not be listed. `isLoss` is true if Skein could have imported such objects. */
   readonly unread: readonly (Unread & { readonly isLoss: boolean })[];
   /** Copies in Skein whose originals are gone. */
   readonly vanished: readonly (ObjectRef & { readonly isStopped: boolean })[];
@@ -48,7 +50,8 @@ export function planImport(clusters: Both<Inventory>): Plan {
   const { source, target } = clusters;
   const [fateOf, warningsOf] = [fatesIn(clusters), warningsIn(clusters)];
   const orphans = orphansOf(clusters);
-  // A pod without a controller can only be stopped by its deletion.
+  // A pod without a controller can only be stopped by deleting it. So a held copy whose original is
+  // gone stays in the plan, in order to be started.
   const pods = orphans.filter(
     ({ resource, object }) => resource === 'pods' && recordOf(object, source.id)?.held,
   );
@@ -99,7 +102,7 @@ export function planImport(clusters: Both<Inventory>): Plan {
   };
 }
 
-/** With the user's edits in Skein, and without the import's hold. */
+/** The object with the user's edits in Skein and this run's update, as it will be once started. */
 function asItWillRun(copy: Copy, live: KubeObject): Saved {
   const { resource, object } = copy.original;
   const setting = switchOf(resource)?.settingOf(object);
@@ -121,7 +124,10 @@ function ofTaken(copy: Copy, live: KubeObject): Pick<Entry, 'fate' | 'reason'> {
     : { fate: 'unsupported', reason: 'Skein has another of this name, which is not overwritten' };
 }
 
-/** An operator would repeat what the status records as done, and a CronJob its last run. */
+/**
+ * The status to copy, if any. Without it, an operator would repeat work that the status records as
+ * done, and a CronJob would repeat its last run.
+ */
 function statusOf({ resource, object }: Saved, { source, target }: Both<Inventory>) {
   if (resource === CRON_JOBS) {
     const { lastScheduleTime } = (object as KindMap['CronJob']).status ?? {};
@@ -129,7 +135,7 @@ function statusOf({ resource, object }: Saved, { source, target }: Both<Inventor
   }
   const definition = source.find<KindMap['CustomResourceDefinition']>(DEFINITIONS, resource);
   const live = target.find(DEFINITIONS, resource);
-  // Skein's own controllers report on the kinds that it has defined.
+  // Copy no status for the kinds that Skein itself has defined: its own controllers write that.
   const isCopied = live ? recordOf(live, source.id) : !target.versions.has(resource);
   const version = definition?.spec.versions?.find(({ name }) =>
     object.apiVersion?.endsWith(`/${name}`),
@@ -139,7 +145,10 @@ function statusOf({ resource, object }: Saved, { source, target }: Both<Inventor
     : undefined;
 }
 
-/** A Deployment passes its annotations, and so the record, on to its ReplicaSets. */
+/**
+ * The copies in Skein whose originals are gone. Objects that a controller has created are left out:
+ * a Deployment passes its annotations on to its ReplicaSets, so they look like copies too.
+ */
 function orphansOf({ source, target }: Both<Inventory>): Saved[] {
   const unread = new Set(source.unread.map(({ resource }) => resource));
   return target.objects.filter(

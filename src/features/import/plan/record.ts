@@ -1,4 +1,7 @@
-/** The annotation on each copy in Skein. It is all that one run knows of the one before. Pure. */
+/**
+ * The annotation that the import puts on each copy in Skein. It is the only state that one run
+ * leaves for the next about that object. Pure.
+ */
 
 import { hash } from 'node:crypto';
 import * as v from 'valibot';
@@ -15,13 +18,13 @@ const SCHEMA = v.object({
   from: v.string(),
   /** The digest of the content that was sent last. */
   sent: v.optional(v.string()),
-  /** The digest of what Skein made of it. With another, somebody has edited the copy. */
+  /** The digest of the content as Skein stored it. If the live copy differs, it has been edited. */
   stored: v.optional(v.string()),
-  /** The switch's setting when the original was last seen running. */
+  /** The patch that restores the state in which the original last ran, such as its replicas. */
   setting: v.optional(v.record(v.string(), v.unknown())),
   /** The import keeps the copy stopped. */
   held: v.optional(v.boolean()),
-  /** How many owners were linked. Absent from a write until its seal. */
+  /** How many owner references were linked. Absent after each write, until `sealOf` has run. */
   owners: v.optional(v.number()),
 });
 

@@ -1,6 +1,7 @@
 /**
- * What becomes of classes, claims and volumes. A class keeps its name and gets a provisioner of Skein,
- * since no upgrade of a chart could change the class of a claim or StatefulSet. Pure.
+ * Decides how storage classes, claims and volumes change when they move. A class keeps its name and
+ * gets one of Skein's provisioners. A new name would not work, since a chart's upgrade cannot
+ * change the class of a claim or StatefulSet. Pure.
  */
 
 import {
@@ -83,7 +84,10 @@ export function changeOfVolume({ metadata, spec }: PersistentVolume): Change | u
   return { patch, reason: `its reclaim policy is Retain; ${danger}` };
 }
 
-/** The provisioner of a class cannot change, so that of an existing one counts. */
+/**
+ * The provisioner that the class gets in Skein. That field is immutable, so a class that exists in
+ * Skein already keeps its provisioner.
+ */
 function provisionerOf(old: StorageClass, target: Inventory): string {
   const { metadata, provisioner, parameters } = old;
   const live = target.find<StorageClass>(STORAGE_CLASSES, metadata.name);
@@ -93,7 +97,7 @@ function provisionerOf(old: StorageClass, target: Inventory): string {
   return isReplicated && target.all('nodes').length > 1 ? REPLICATED_DRIVER : LOCAL_PROVISIONER;
 }
 
-/** The claim's own class, unless that could not give it a volume in Skein. */
+/** The class for the claim in Skein: its own, or `local` if its own could not provide a volume. */
 function classOf(claim: PersistentVolumeClaim, { source, target }: Both<Inventory>) {
   const name = storageClassOf(claim);
   const { volumeName, accessModes = [] } = claim.spec;

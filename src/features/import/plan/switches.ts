@@ -1,4 +1,7 @@
-/** How each kind of workload is stopped, and started again. Pure. */
+/**
+ * How each kind of workload is stopped and started again. A "switch" is the set of fields that does
+ * this, such as `spec.replicas`. Pure.
+ */
 
 import { mergeJson } from '../../../lib/merge-json.ts';
 import { UNMANAGED_ANNOTATION } from '../../../resources/foreign/helm-releases.ts';
@@ -21,7 +24,9 @@ const REPLICAS: Switch<KindMap['Deployment']> = {
   settingOf: ({ spec: { replicas = 1 } }) => ({ spec: { replicas } }),
 };
 
-/** With `whenScaled: Delete`, scaling down deletes the claims. */
+/**
+ * The stop also sets `whenScaled: Retain`, since with `Delete`, scaling down deletes the claims.
+ */
 const STATEFUL_SET: Switch<KindMap['StatefulSet']> = {
   stop: { spec: { replicas: 0, persistentVolumeClaimRetentionPolicy: { whenScaled: 'Retain' } } },
   isStopped: ({ spec }) => spec.replicas === 0,

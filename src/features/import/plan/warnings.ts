@@ -18,7 +18,10 @@ type Chart = {
 const IPV4 = /\b\d{1,3}(\.\d{1,3}){3}\b/g;
 const RUNTIME_CLASSES = 'runtimeclasses.node.k8s.io';
 
-/** Returns the warnings for the objects of these two clusters. The user may have corrected `copy`. */
+/**
+ * Returns a function that lists the warnings for one object. Its `copy` is the object as it will
+ * run in Skein, where the user may have corrected the problem already.
+ */
 export function warningsIn(clusters: Both<Inventory>): (original: Saved, copy: Saved) => string[] {
   const unpulled = unpulledImages(clusters);
   const services = new Map(
@@ -43,7 +46,7 @@ export function warningsIn(clusters: Both<Inventory>): (original: Saved, copy: S
 }
 
 function ofPlacement({ resource }: Saved, spec: PodSpec, { source, target }: Both<Inventory>) {
-  // The scheduler has written the nodeName of a pod.
+  // A pod's nodeName was written by the scheduler, so it is no constraint from the user.
   const nodeName = resource === 'pods' ? undefined : spec.nodeName;
   const fits = (node: Node) =>
     admitsNode(spec, node) && (nodeName ?? node.metadata.name) === node.metadata.name;

@@ -1,4 +1,7 @@
-/** What a workload does: it mounts claims, starts others, or serves its cluster. And its stop. Pure. */
+/**
+ * Classifies workloads by whether they mount claims, start other workloads or serve their own
+ * cluster, and builds the commands that stop them. Pure.
+ */
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { templateIn } from '../../../api/admission/look-up.ts';
@@ -24,7 +27,7 @@ const CSI_IMAGES = /(^|\/)csi-(attacher|provisioner|node-driver-registrar)($|[:@
 /** The kinds whose children stop with them. */
 const CONTROLLERS = /^(Deployment|ReplicaSet|ReplicationController|StatefulSet|DaemonSet|Job)$/;
 
-/** Of a pod, or of a workload's template. */
+/** The spec of a pod, or of a workload's pod template. */
 export function podSpecOf({ resource, object }: Saved): PodSpec | undefined {
   if (resource === 'pods') return (object as KindMap['Pod']).spec;
   if (resource === 'podtemplates') return undefined;
@@ -54,12 +57,15 @@ export function claimsOfReplica(saved: Saved, ordinal: string): string[] {
   ];
 }
 
-/** The replica of a StatefulSet for which a claim of this name would be. */
+/**
+ * The number that ends a claim's name. For a StatefulSet's claim, that is the replica's ordinal.
+ */
 export const ordinalOf = (claim: string): string => /-(\d+)$/.exec(claim)?.[1] ?? '';
 
 /**
- * Returns the test for a workload whose account may start pods beside one of the claims. What an
- * operator, Argo CD or Flux will do cannot be known, but their rights can.
+ * Returns a predicate for operators: workloads whose ServiceAccount may start pods in the namespace
+ * of one of the claims. What an operator, Argo CD or Flux will do cannot be known, so this goes by
+ * their rights.
  */
 export function operatorsIn(source: Inventory, claims: readonly KubeObject[]) {
   const namespaces = new Set(claims.map(({ metadata }) => metadata.namespace));
@@ -93,14 +99,18 @@ export function operatorsIn(source: Inventory, claims: readonly KubeObject[]) {
   };
 }
 
-/** True for a workload that would act for the old cluster outside it: on its names, tunnels or backups. */
+/**
+ * True for a workload that manages something outside the cluster on its behalf: DNS names, tunnels
+ * or backups.
+ */
 export function speaksForCluster(saved: Saved): boolean {
   return runsImage(saved, OUTWARD_IMAGES);
 }
 
 /**
- * Returns the test for a workload that serves its own cluster: a DaemonSet, the backend of a webhook
- * or API, and whatever is in kube-system or beside a CSI driver. The last copy may need the old one.
+ * Returns a predicate for workloads that serve their own cluster: DaemonSets, the backends of
+ * webhooks and APIServices, and everything in kube-system or in the namespace of a CSI driver. The
+ * last copy of the data may still need them in the old cluster.
  */
 export function infrastructureIn(source: Inventory): (saved: Saved) => boolean {
   const drivers = source.objects.filter((saved) => runsImage(saved, CSI_IMAGES));
@@ -114,7 +124,10 @@ export function infrastructureIn(source: Inventory): (saved: Saved) => boolean {
     backends.some((service) => selects(service, saved));
 }
 
-/** Skein repairs what was scaled down in a HelmChart's release, and k3s does not. */
+/**
+ * True for a HelmChart that Skein manages, when the old cluster is Skein too. Unlike k3s, Skein
+ * repairs drift, so it would restart a workload of the release that was scaled down.
+ */
 export function repairsRelease({ resource, object }: Saved): boolean {
   return (
     resource === HELM_CHARTS && (object.metadata.finalizers ?? []).includes(UNINSTALL_FINALIZER)
@@ -165,7 +178,7 @@ function selects({ metadata, spec }: Service, saved: Saved): boolean {
   );
 }
 
-/** True if it starts and stops with a controller that Kubernetes has built in. */
+/** True if the object starts and stops with its owner, which is a built-in kind of workload. */
 export function isControlled({ object }: Saved): boolean {
   const { kind = '', apiVersion = '' } = controllerOf(object) ?? {};
   return CONTROLLERS.test(kind) && !apiVersion.includes('.');

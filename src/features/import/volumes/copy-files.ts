@@ -1,4 +1,7 @@
-/** Copies the files of a claim whose helpers run, for as long as the claim in Skein allows it. */
+/**
+ * Copies the files of a claim once both helper pods run. Stops if the claim in Skein may no longer
+ * be written.
+ */
 
 import { humanBytes } from '../../../cli/describe-recovery.ts';
 import { sleep } from '../../../lib/async.ts';
@@ -51,8 +54,9 @@ export async function copyFiles(
 }
 
 /**
- * A copy may take hours, in which a user or another run may hand the claim to its workloads. A read
- * that fails needs no report: the claim is read again before the verdict.
+ * Aborts the copy if the claim in Skein may no longer be written. A copy may take hours, during
+ * which a user or another run may unlock the claim for its workloads. A failed read is ignored,
+ * because `copyFiles` checks the claim again before it returns a result.
  */
 async function stopWhenUnlocked({ target }: CopyTask, pair: ClaimPair, stop: AbortController) {
   while (!stop.signal.aborted) {

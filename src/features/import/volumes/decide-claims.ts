@@ -1,4 +1,6 @@
-/** Which claims can be copied, who writes to them, and what a copy is worth. Pure. */
+/**
+ * Decides which claims can be copied, which pods write to them, and whether a copy is final. Pure.
+ */
 
 import { skeinVersionOf } from '../../../api/discovery/version.ts';
 import { humanBytes } from '../../../cli/describe-recovery.ts';
@@ -54,7 +56,10 @@ export function whyNotWritten(
   return `${namesOf(started)} has used the claim in Skein, so it may hold newer data; ${START_ANEW}`;
 }
 
-/** Before release 0.5.0, a node lets any pod mount a claim that awaits its import. */
+/**
+ * Returns a problem if a node of Skein runs a release before 0.5.0. Such a node lets any pod mount
+ * a claim whose import is unfinished.
+ */
 export function whyNotLocked(nodes: readonly Node[]): string | undefined {
   const old = nodes.find(({ status }) =>
     /^0\.[0-4]\./.test(skeinVersionOf(status?.nodeInfo?.kubeletVersion ?? '') ?? ''),
@@ -64,20 +69,23 @@ export function whyNotLocked(nodes: readonly Node[]): string | undefined {
   );
 }
 
-/** A new claim may have been bound to an existing volume, whose `files` are somebody else's. */
+/**
+ * Returns a problem if the volume has files although the import has never written to it. A new
+ * claim may have been bound to an existing volume with somebody else's data.
+ */
 export function whyNotOverwritten({ metadata, spec }: Claim, files: number): string | undefined {
   if (files === 0 || metadata.annotations?.[SOURCE_CLAIM] !== undefined) return undefined;
   const problem = `its volume in Skein, ${spec.volumeName}, has files that the import did not write`;
   return `${problem}; empty it, or give the claim another volume`;
 }
 
-/** The pods that have the claim and have not ended. One that is terminating has not. */
+/** The pods that use the claim and have not ended. A terminating pod still counts. */
 export function usersOf(claim: Claim, pods: readonly Pod[]): Pod[] {
   const hasEnded = ({ status }: Pod) => status?.phase === 'Succeeded' || status?.phase === 'Failed';
   return podsOf(claim, pods).filter((pod) => !hasEnded(pod));
 }
 
-/** Those users that can write. */
+/** The pods of `usersOf` that can write to the claim. */
 export function writersOf(claim: Claim, pods: readonly Pod[]): Pod[] {
   return usersOf(claim, pods).filter((pod) => !onlyReads(pod, claim.metadata.name));
 }
@@ -87,7 +95,10 @@ export function namesOf(pods: readonly Pod[]): string {
   return listOf([...new Set(pods.map(({ metadata }) => `pod/${metadata.name}`))]);
 }
 
-/** `writers` are those at the start of the copy and those at its end. */
+/**
+ * Summarizes a copy, and decides whether it is final. `writers` are the pods that could write to
+ * the old claim at the start of the copy or at its end.
+ */
 export function judgeCopy(
   { source, copy, hasSourceChanged }: Mirrored,
   { writers, sentBytes }: { readonly writers: readonly Pod[]; readonly sentBytes: number },

@@ -20,7 +20,7 @@ import { CONTAINER, IDLE_SECONDS, MOUNT_PATH, withoutResources } from './helper-
 export type HelperPod = {
   readonly cluster: Cluster;
   readonly claim: Claim;
-  /** The first that is not forbidden is used. */
+  /** Alternative specs. The first that the API does not forbid is used. */
   readonly specs: readonly PodSpec[];
   /** What to do if the container cannot be started from its image. */
   readonly imageRemedy: string;
@@ -28,7 +28,7 @@ export type HelperPod = {
   readonly report: (line: string) => void;
 };
 
-/** Attaching a disk, or pulling an image over a slow link. */
+/** The time limit for a start, which may include attaching a disk or a slow image pull. */
 const START_MS = 300_000;
 /** A pod is unschedulable for a moment while its volume is provisioned. */
 const UNSCHEDULABLE_MS = 60_000;
@@ -53,7 +53,8 @@ export async function withHelperPod<T>(
   await removeOthers(helper, name);
   try {
     await create(helper, name);
-    // Another run may have looked at the same moment. Now at least one of the two sees the other.
+    // Another run may have checked for helper pods at the same moment. Checking again after the
+    // creation ensures that at least one of the two runs sees the other's pod.
     await removeOthers(helper, name);
     await started(helper, name);
     void sendHeartbeats(volume, AbortSignal.any([signal, ended.signal]));
@@ -71,7 +72,10 @@ export async function withHelperPod<T>(
 const podsPath = ({ claim }: HelperPod): string =>
   `/api/v1/namespaces/${claim.metadata.namespace}/pods`;
 
-/** Those of a run that was killed, or that still goes on: two must not write at once. */
+/**
+ * Deletes the claim's other helper pods, whether their run was killed or is still going on. Two
+ * helpers must not write at once.
+ */
 async function removeOthers(helper: HelperPod, own: string): Promise<void> {
   const labelSelector = `${HELPER_LABEL}=${helper.claim.metadata.uid}`;
   for (const { metadata } of await helper.cluster.list(podsPath(helper), { labelSelector }))
@@ -101,7 +105,7 @@ async function create(helper: HelperPod, name: string): Promise<void> {
   throw new SkeinError('api-status', `${problem}; ${remedyFor(refusal, claim)}`);
 }
 
-/** The API gives these refusals no reason of their own. */
+/** Chooses the advice by the message, since the API gives all these refusals the same reason. */
 function remedyFor(refusal: string, { metadata: { namespace } }: Claim): string {
   if (refusal.includes('violates PodSecurity'))
     return `only root can give files their owners, so until the copy is complete, run there: kubectl label --overwrite namespace ${namespace} pod-security.kubernetes.io/enforce=baseline`;
@@ -142,7 +146,7 @@ async function lastWarning({ cluster, claim }: HelperPod, pod: string) {
   return (await cluster.list<Event>(path, { fieldSelector })).at(-1)?.message;
 }
 
-/** A heartbeat that fails needs no report: the copy fails if the pod or the link is gone. */
+/** A failed heartbeat is ignored: if the pod or the connection is gone, the copy itself fails. */
 async function sendHeartbeats(volume: Volume, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await askScript(volume, 'kill -USR1 1', {
@@ -152,7 +156,7 @@ async function sendHeartbeats(volume: Volume, signal: AbortSignal): Promise<void
   }
 }
 
-/** Resolves when the pod is gone, and with it its hold on the volume. */
+/** Deletes the pod, and resolves when it is gone and so no longer uses the volume. */
 async function remove(helper: HelperPod, name: string): Promise<void> {
   const { cluster } = helper;
   const path = `${podsPath(helper)}/${name}`;

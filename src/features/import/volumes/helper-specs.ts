@@ -30,19 +30,27 @@ export const MOUNT_PATH = '/volume';
 /** A helper exits after so long without a heartbeat, which is SIGUSR1. */
 export const IDLE_SECONDS = 300;
 
-/** A child that was just forked still has the trap, and would outlive SIGTERM. */
+/**
+ * The helper's main process. It exits when a `sleep` ends without a heartbeat interrupting it. An
+ * interrupted `sleep` is ended with SIGKILL, because a child that was just forked still has the
+ * shell's trap, and would survive SIGTERM.
+ */
 const AWAIT_SILENCE = `trap : USR1; trap 'exit 0' TERM
 while :; do busybox sleep "$1" & wait $! && exit; kill -KILL $!; done`;
-/** A quota may demand both. The page cache counts towards the limit, but gives way. */
+/**
+ * A ResourceQuota may require both requests and limits. The page cache counts towards the memory
+ * limit, but the kernel reclaims it when needed.
+ */
 const REQUESTS = readAmounts({ cpu: '50m', memory: '32Mi' });
 const LIMITS = readAmounts({ cpu: '1', memory: '256Mi' });
 const NOBODY = 65534;
-/** An operator may well cordon the old nodes. */
+/** The reader tolerates this taint, since an administrator may have cordoned the old nodes. */
 const CORDONED = { key: 'node.kubernetes.io/unschedulable', operator: 'Exists' } as const;
 
 /**
- * The reader as root, which Pod Security's `baseline` admits, and as the workload's user, which
- * `restricted` does. Neither has an fsGroup, for which a kubelet may change the volume's modes.
+ * Two specs for the reader pod, to be tried in order. The first runs as root, which Pod Security's
+ * `baseline` level admits. The second runs as the workload's user, which `restricted` admits.
+ * Neither has an fsGroup, which could make the kubelet change the modes of the volume's files.
  */
 export function readerSpecs({ metadata }: Claim, reading: Reading): PodSpec[] {
   const { image, nodeName, workload } = reading;
@@ -76,14 +84,16 @@ export function writerSpec(
     needs: placing && needsOf(placing.pod),
   });
   const others = claims.filter(({ metadata }) => metadata.name !== name);
-  // They are not mounted, but the scheduler finds a node that suits them all.
+  // List the workload's other claims without mounting them, so that the scheduler picks a node that
+  // suits them all.
   const companions = others
     .filter(({ metadata }) => placing?.claims.includes(metadata.name))
     .map(({ metadata }, at) => ({
       name: `other-${at}`,
       persistentVolumeClaim: { claimName: metadata.name, readOnly: true },
     }));
-  // No pods of the other replicas exist yet, from which an anti-affinity could keep this one away.
+  // Prefer nodes that have no claim of another replica. Pod anti-affinity cannot spread the
+  // replicas here, because their pods do not exist yet.
   const taken = others
     .filter(({ metadata }) => placing?.isOfOtherReplica(metadata.name))
     .flatMap(({ metadata }) => metadata.annotations?.[SELECTED_NODE] ?? []);
@@ -100,7 +110,10 @@ export function writerSpec(
   return { ...spec, volumes, nodeSelector, tolerations, affinity: { nodeAffinity } };
 }
 
-/** For a namespace whose LimitRange refuses the helper's amounts, and then sets its own. */
+/**
+ * For a namespace whose LimitRange refuses the helper's requests or limits. Without them, the
+ * LimitRange's defaults apply.
+ */
 export function withoutResources(spec: PodSpec): PodSpec {
   return { ...spec, containers: spec.containers.map((one) => ({ ...one, resources: {} })) };
 }
@@ -109,7 +122,7 @@ type Helper = {
   readonly image: string;
   readonly readOnly: boolean;
   readonly securityContext: Container['securityContext'];
-  /** Default: only its own. */
+  /** The workload's resources, to request in place of smaller ones of the helper. Default: none. */
   readonly needs?: Amounts | undefined;
 };
 
@@ -118,7 +131,7 @@ function helperSpec(claimName: string, helper: Helper): PodSpec {
   const container: Container = {
     name: CONTAINER,
     image,
-    // Each node of Skein makes that image itself, and no registry's may stand in for it.
+    // Each node of Skein builds the sandbox image itself. Never pull an image of that name.
     imagePullPolicy: image === SANDBOX_IMAGE ? 'Never' : 'IfNotPresent',
     command: ['busybox', 'sh', '-c', AWAIT_SILENCE, 'sh', String(IDLE_SECONDS)],
     volumeMounts: [{ name: 'volume', mountPath: MOUNT_PATH, readOnly }],
@@ -158,7 +171,9 @@ function userOf(pod: PodSpec | undefined) {
   };
 }
 
-/** In a template, a limit stands for the request that is left out. */
+/**
+ * The resources that the pod will request. In a template, a missing request defaults to the limit.
+ */
 function needsOf(pod: PodSpec): Amounts {
   return new Map([...podAmounts(pod, 'limits'), ...podAmounts(pod, 'requests')]);
 }

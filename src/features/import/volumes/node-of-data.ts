@@ -1,6 +1,7 @@
 /**
- * Keeps helpers on the node that has the data. A hostPath volume without a node affinity is another
- * folder on each node, and a helper on the wrong one would take that for the claim's files.
+ * Keeps helper pods on the node that has the data. A hostPath volume without a node affinity is a
+ * different folder on each node. A helper on the wrong node would mistake that node's folder for
+ * the claim's files.
  */
 
 import { listOf } from '../../../diagnostics/why/common/refs.ts';
@@ -15,8 +16,10 @@ import type { Cluster } from '../clusters/cluster.ts';
 import { annotate } from './target-claim.ts';
 
 /**
- * The node for the reader, given the old claim's `users`; undefined if the scheduler can tell. Notes
- * in Skein what a later run, with no users left, could not tell. Rejects if it would have to guess.
+ * Returns the node for the reader pod, or undefined if the scheduler can choose. `users` are the
+ * pods that use the old claim. For a hostPath volume, the node is saved in an annotation of the
+ * claim in Skein, because a later run may find those pods stopped. Rejects if it would have to
+ * guess.
  */
 export async function readerNode(
   { source, target }: CopyTask,

@@ -6,11 +6,14 @@ import { isForbidden } from '../../../client/errors.ts';
 import type { ConfigMap, Node } from '../../../resources/generated/kinds.ts';
 import type { Cluster } from '../clusters/cluster.ts';
 
-/** k3s makes each `local-path` volume with a pod of this template. */
+/** This ConfigMap has the template of the pod with which k3s creates each `local-path` volume. */
 const LOCAL_PATH_CONFIG = '/api/v1/namespaces/kube-system/configmaps/local-path-config';
 const PULLED_IMAGE = 'busybox:1.36';
 
-/** Skein's own image, or that of k3s, or a busybox that a node has, or else one to be pulled. */
+/**
+ * In order of preference: Skein's sandbox image if the old cluster is Skein, the image of k3s'
+ * local-path helper, a busybox image that a node has, or PULLED_IMAGE.
+ */
 export async function readerImage(cluster: Cluster): Promise<string> {
   const nodes = (await cluster.list<Node>('/api/v1/nodes').catch(unlessForbidden)) ?? [];
   if (nodes.some(({ status }) => skeinVersionOf(status?.nodeInfo?.kubeletVersion ?? '')))

@@ -23,7 +23,7 @@ export async function writableTarget(target: Cluster, pair: ClaimPair): Promise<
   return claim;
 }
 
-/** Rejects if the claim has been replaced. */
+/** Adds annotations to the claim. Rejects if the claim has been deleted and recreated. */
 export async function annotate(target: Cluster, claim: Claim, annotations: object): Promise<void> {
   const body = { metadata: { uid: claim.metadata.uid, annotations } };
   await target.send({ method: 'PATCH', path: pathOf({ resource: CLAIMS, object: claim }), body });

@@ -1,4 +1,7 @@
-/** Finds the workload that uses a claim, whose pods show where and as whom its helpers can run. */
+/**
+ * Finds the workload that uses a claim. Its pod spec shows on which nodes, and as which user, the
+ * helper pods can run.
+ */
 
 import type { Pod, PodSpec } from '../../../resources/generated/kinds.ts';
 import type { Saved } from '../../../resources/portable.ts';

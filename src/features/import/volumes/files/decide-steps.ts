@@ -9,7 +9,7 @@ import {
   ZERO_DIGEST,
 } from './entries.ts';
 
-/** `count` blocks from the block `first` on. Only a file's last has fewer than BLOCK_BYTES. */
+/** `count` blocks from block number `first` on. Only a file's last block is below BLOCK_BYTES. */
 export type Blocks = { readonly first: number; readonly count: number; readonly bytesEach: number };
 
 export type Step = { readonly path: string } & (
@@ -23,10 +23,10 @@ export type Step = { readonly path: string } & (
 
 type OpenFolder = { readonly entry: Entry; isStale: boolean };
 
-/** What the header of an archive can hold. */
+/** The latest modification time that fits into a tar header: 11 octal digits. */
 const ARCHIVE_SECONDS_MAX = 8 ** 11 - 1;
 
-/** They go first, so that a full disk gets its room back. */
+/** The steps that delete entries from the copy. They run first, to free space on a full disk. */
 export async function* removals(pairs: AsyncIterable<Pair>): AsyncGenerator<Step> {
   let removed: string | undefined;
   for await (const pair of pairs) {
@@ -37,7 +37,10 @@ export async function* removals(pairs: AsyncIterable<Pair>): AsyncGenerator<Step
   }
 }
 
-/** What is left to do after `removals`. A folder gets its time after all that it holds. */
+/**
+ * The steps that remain after `removals`. A folder's attributes are set after its contents are
+ * written, since writing them changes the folder's modification time.
+ */
 export async function* additions(pairs: AsyncIterable<Pair>): AsyncGenerator<Step> {
   const folders: OpenFolder[] = [];
   function* leaveFolders(next?: string): Generator<Step> {
@@ -80,14 +83,20 @@ function* update(wanted: Entry, present: Entry | undefined): Generator<Step> {
   }
 }
 
-/** Archives lose large uids, and the owners and times of links. */
+/**
+ * Sets owner, mode and time. This is needed even after tar, which loses large uids, and the owners
+ * and times of symlinks. `isDated` means that tar has set the time correctly.
+ */
 function* attributes(entry: Entry, isDated = false): Generator<Step> {
   const { path, type, owner, mode, modifiedSeconds: seconds } = entry;
   yield { kind: 'own', path, owner, mode: type === 'link' ? undefined : mode };
   if (!isDated) yield { kind: 'date', path, seconds };
 }
 
-/** Beyond its former end, a resized file is a hole. */
+/**
+ * The ranges of blocks that must be written. After the resize, the file reads as zeros beyond its
+ * former end, so blocks of zeros there are skipped.
+ */
 function* staleBlocks(wanted: Entry, present: Entry | undefined): Generator<Blocks> {
   const isStale = (block: number): boolean =>
     digestOfBlock(wanted, block) !==

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 
 export type Entry = {
-  /** Orders the listing. */
+  /** The path in a hexadecimal form, by which the listing is sorted. */
   readonly key: string;
   /** In latin1, without a leading slash. The root's is empty. */
   readonly path: string;
@@ -14,9 +14,12 @@ export type Entry = {
   readonly modifiedSeconds: number;
   /** 0 for all but files. */
   readonly size: number;
-  /** The SHA-256 of each block of a file, or of a link's target. Empty if it has vanished. */
+  /**
+   * The SHA-256 of each block of a file, concatenated, or the SHA-256 of a symlink's target. Empty
+   * if the entry vanished while it was listed.
+   */
   readonly digest: string;
-  /** For a further name of a file, the path of its first. */
+  /** For a hard link to a file that was listed earlier: the path of that file. */
   readonly linkTo: string | undefined;
 };
 
@@ -36,7 +39,7 @@ export function fingerprintOf(entry: Entry): string {
   return [key, type, owner, mode, modifiedSeconds, size, digest, linkTo].join(' ');
 }
 
-/** Empty past the file's end. */
+/** The digest of one block. Empty for a block past the file's end. */
 export function digestOfBlock({ digest }: Entry, block: number): string {
   return digest.slice(block * ZERO_DIGEST.length, (block + 1) * ZERO_DIGEST.length);
 }

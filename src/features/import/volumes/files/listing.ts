@@ -10,15 +10,15 @@ import { BLOCK_BYTES, type Entry, fingerprintOf, storedBytesOf } from './entries
 import { askScript, failureIn, runScript, type Volume } from './run-script.ts';
 
 export type Listing = {
-  /** All entries but folders. */
+  /** The number of entries other than folders. */
   readonly files: number;
   /** The sizes of the files, with hard links counted once. */
   readonly bytes: number;
-  /** The same without blocks of zeros, which take no room in a copy. */
+  /** `bytes` without the blocks of zeros, which take no room in a copy. */
   readonly storedBytes: number;
-  /** Of the names, contents, owners, modes and times. */
+  /** A digest of all names, contents, owners, modes and times. */
   readonly checksum: string;
-  /** Sockets and devices, which are not among the entries. */
+  /** The number of sockets and devices, which `entries` leaves out. */
   readonly specialFiles: number;
   /** In the order of their keys: each folder is followed by all that it holds. */
   entries(): AsyncGenerator<Entry>;
@@ -30,9 +30,9 @@ const TYPES: Readonly<Record<number, Entry['type']>> = {
   8: 'file',
   10: 'link',
 };
-/** The digests of a file of 1 TiB. */
+/** Enough for the block digests of a file of 1 TiB. */
 const RECORD_CHARACTERS_MAX = 64 * 2 ** 20 + 2 ** 16;
-/** Of files whose other names are still to come. */
+/** The most hard-linked files that are tracked while their other names have yet to be listed. */
 const OPEN_LINKS_MAX = 500_000;
 
 /** `lost+found` belongs to the file system, and only root can look into it. */
@@ -40,8 +40,8 @@ const FIND = 'busybox find .// -path .//lost+found -prune -o';
 const EACH = '-print0 | busybox xargs -0 -r busybox';
 
 /**
- * Prints records of the form `<fields> .//<path>\n`. A path may hold newlines but never `//`, so
- * that marks a record, and its fields begin after the newline before it.
+ * Prints records of the form `<fields> .//<path>\n`. A path may contain newlines but never `//`. So
+ * each `//` marks one record, whose fields begin after the last newline before the `//`.
  */
 const LIST = String.raw`
 ${FIND} ${EACH} stat -c 'stat %f %u %g %s %Y %h %d:%i %n'
@@ -115,7 +115,10 @@ async function* sortableLines(volume: Volume, output: AsyncIterable<Buffer>) {
   if (fields !== 'end') throw failureIn(volume.title, '');
 }
 
-/** The digest of a path sorts before its `stat`. */
+/**
+ * Parses the sorted listing. A path's digest line sorts before its `stat` line, so the digest is
+ * known when the entry is yielded.
+ */
 async function* readEntries(file: string, onSpecial = (): unknown => 0): AsyncGenerator<Entry> {
   const firstName = linkTracker();
   let digested = { key: '', digest: '' };
@@ -151,7 +154,10 @@ async function* readEntries(file: string, onSpecial = (): unknown => 0): AsyncGe
   }
 }
 
-/** The function returns the path under which an inode was first seen, unless that is now. */
+/**
+ * Returns a function that finds hard links. That function returns the path under which an inode was
+ * first seen, or undefined when it sees the inode for the first time.
+ */
 function linkTracker() {
   const open = new Map<string, { readonly path: string; missing: number }>();
   return (inode: string, names: number, path: string): string | undefined => {
@@ -163,7 +169,10 @@ function linkTracker() {
   };
 }
 
-/** Hexadecimal, with the slash as the lowest byte. */
+/**
+ * Encodes a path as a hexadecimal sort key. Slashes become the lowest byte, so that a folder's
+ * contents sort directly after the folder.
+ */
 function keyOf(path: string): string {
   return Buffer.from(path.replaceAll('/', '\0'), 'latin1').toString('hex');
 }

@@ -1,4 +1,4 @@
-/** Makes the files of one volume equal to those of another, and proves it. */
+/** Makes the files of one volume equal to those of another, and verifies that by checksums. */
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ export type Mirrored = {
   readonly source: Totals;
   /** As read back from the copy, after a sync. */
   readonly copy: Totals;
-  /** If it has not, the two checksums are equal. */
+  /** Whether the source changed during the copy. If it did not, the two checksums are equal. */
   readonly hasSourceChanged: boolean;
 };
 

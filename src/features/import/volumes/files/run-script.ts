@@ -13,7 +13,7 @@ import { startProgram } from '../../../../lib/linux/program.ts';
 export type Volume = {
   /** For messages: "the old cluster" or "Skein". */
   readonly title: string;
-  /** Runs the words that follow it where the volume is mounted: `kubectl exec … --`. */
+  /** The command prefix that runs a program where the volume is mounted: `kubectl exec … --`. */
   readonly command: readonly [string, ...string[]];
   readonly directory: string;
 };
@@ -24,15 +24,20 @@ export type ScriptOptions = {
   readonly signal: AbortSignal;
 };
 
-/** A sync, or the removal of a large tree, prints nothing. kubectl notices a dead link sooner. */
+/**
+ * A script is killed after this long without input or output. The limit is long because a sync, or
+ * the removal of a large tree, prints nothing. kubectl notices a dead connection sooner.
+ */
 const SILENCE_MINUTES_MAX = 30;
 const ERROR_CHARACTERS_MAX = 2000;
 /** kubectl's log, and its line about the exit code. */
 const NOISE = /^([EWI]\d{4} |command terminated with exit code 1$|$)/;
 
 /**
- * Exit codes do not tell a file that has vanished or shrunk, which is usual beside a writer, from
- * one that cannot be read. So a script fails if it prints any other error, or does not finish.
+ * Reads the script from standard input and runs it. Files often vanish or shrink while a workload
+ * writes to the volume, and exit codes do not distinguish that from an unreadable file. So the
+ * runner checks the error messages: a script fails if it prints any other error, or does not
+ * finish.
  */
 const RUNNER = `
 cd "$1" && script=$(busybox dd iflag=fullblock bs="$2" count=1 status=none) || exit
@@ -49,7 +54,7 @@ export async function* runScript(
   { input, signal }: ScriptOptions,
 ): AsyncGenerator<Buffer> {
   if (signal.aborted) throw abortError(signal);
-  // With the braces, no part runs of a script that a broken link has cut short.
+  // The shell parses the whole `{ }` block first, so no part of a truncated script runs.
   const text = Buffer.from(`{\n${script}\n}`, 'latin1');
   const shell = ['busybox', 'sh', '-c', RUNNER, 'sh', directory, String(text.length)];
   const program = startProgram(file, [...args, ...shell], { ownGroup: true });
@@ -75,7 +80,7 @@ export async function* runScript(
       inputError = error;
     }
   }
-  pipeline(feed(), program.stdin).catch(() => {}); // A program that stops reading says why.
+  pipeline(feed(), program.stdin).catch(() => {}); // An early exit is reported below.
   try {
     for await (const chunk of program.stdout as AsyncIterable<Buffer>) {
       silence.refresh();

@@ -1,4 +1,7 @@
-/** Takes steps in batches: one script at the source prints the data that one in the copy reads. */
+/**
+ * Performs steps in batches. For each batch, a script at the source prints the data, and a script
+ * at the copy reads that data and writes the files.
+ */
 
 import { appendTo } from '../../../../lib/append-to.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
@@ -15,11 +18,11 @@ export type StepOptions = {
   readonly onSent: (bytes: number) => void;
 };
 
-/** Linux lets a program have 2 MiB of arguments. */
+/** Keeps a batch's command lines well below the 2 MiB of arguments that Linux allows. */
 const BATCH_PATH_CHARACTERS_MAX = 256 * 1024;
 const BATCH_STEPS_MAX = 10_000;
 
-/** Rejects at the first batch that fails. Any part of the steps leaves a copy that can be mended. */
+/** Rejects at the first batch that fails. Wherever it stops, the next run can finish the copy. */
 export async function takeSteps(
   { source, copy }: Volumes,
   steps: AsyncIterable<Step>,
@@ -51,7 +54,10 @@ async function* batchesOf(steps: AsyncIterable<Step>): AsyncGenerator<Step[]> {
   if (batch.length > 0) yield batch;
 }
 
-/** The data is a row of blocks of known sizes, and then one archive. */
+/**
+ * The two scripts of a batch. The data between them is a sequence of blocks of known sizes,
+ * followed by one tar archive.
+ */
 function scriptsFor(batch: readonly Step[]): { reading: string; writing: string } {
   const { before, reads, writes, archived, links, after } = commandsFor(batch);
   if (archived.length > 0) {
@@ -63,7 +69,8 @@ function scriptsFor(batch: readonly Step[]): { reading: string; writing: string 
   const writing = [
     'umask 077',
     ...lines(before),
-    // After a failed write, the next would get the wrong data. `cat` waits for the source's verdict.
+    // Stop at the first failed write, since the next would read the wrong part of the stream. `cat`
+    // then waits for the end of the stream, that is, for the source's script to finish.
     'receive() {',
     ...writes.map((write) => `${write} || return`),
     'busybox cat >/dev/null; }; receive',
@@ -73,7 +80,7 @@ function scriptsFor(batch: readonly Step[]): { reading: string; writing: string 
   return { reading: reads.join('\n'), writing: writing.join('\n') };
 }
 
-/** Paths are gathered by command, since a process for each would take most of the time. */
+/** Groups paths by command, since starting a process for each path would take most of the time. */
 function commandsFor(batch: readonly Step[]) {
   const gathered = () => new Map<string, string[]>();
   const [before, sizes] = [gathered(), gathered()];
@@ -98,7 +105,7 @@ function commandsFor(batch: readonly Step[]) {
         const { first, count, bytesEach } = step;
         const exactly = `busybox dd bs=${bytesEach} count=${count} iflag=fullblock status=none`;
         const read = `busybox dd if=${path} bs=${BLOCK_BYTES} skip=${first} count=${count} status=none`;
-        // Zeros make up for a file that has shrunk.
+        // If the file has shrunk, pad it with zeros, so that the stream keeps its expected length.
         reads.push(`${read} iflag=fullblock | busybox cat - /dev/zero 2>/dev/null | ${exactly}`);
         writes.push(
           `${exactly} of=${path} seek=${first * BLOCK_BYTES} oflag=seek_bytes conv=notrunc`,
