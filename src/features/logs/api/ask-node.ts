@@ -17,13 +17,13 @@ const OUTDATED = 'its release cannot search logs; upgrade it, or use kubectl log
 export class NodeAnswer {
   readonly sources: LogSource[] = [];
   selected = 0;
-  /** Both are final when `lines` has ended. */
+  /** `unasked` and `gap` have their final values only when `lines` has ended. */
   unasked: UnaskedNode | undefined;
   gap: LogGap | undefined;
   readonly #node: string;
   readonly #batches: AsyncGenerator<string[], void>;
   #phase: 'listing' | 'lines' | 'over' = 'listing';
-  /** The lines that came with the end of the list. */
+  /** The lines that arrived in the same batch as the end of the list of sources. */
   #first: Line[] = [];
 
   constructor(node: string, bytes: AsyncIterable<Uint8Array>) {
@@ -37,7 +37,7 @@ export class NodeAnswer {
     if (this.unasked) this.sources.length = 0;
   }
 
-  /** Its sources count from `firstId`. Never throws. */
+  /** Yields the node's lines, with their source ids shifted to start at `firstId`. Never throws. */
   async *lines(firstId: number): Lines {
     for (let batch = this.#first; ; batch = await this.#next()) {
       yield batch.map((line) => ({ ...line, source: firstId + line.source }));
@@ -86,7 +86,7 @@ export class NodeAnswer {
   }
 }
 
-/** Checked by hand, as there may be millions. */
+/** Validates a line without a schema, for speed: an answer may have millions of lines. */
 function lineOf({ source, time, stream, text }: Record<string, unknown>, sources: number): Line {
   const isKnown = typeof source === 'number' && Number.isInteger(source);
   if (!isKnown || source < 0 || source >= sources) throw malformed();

@@ -1,4 +1,7 @@
-/** Quotes ended containers for `skein why` and game days: one search lists them, one reads each. */
+/**
+ * Fetches the last lines of ended containers for `skein why` and game days. One search lists the
+ * containers, and one more search for each chosen container reads its lines.
+ */
 
 import type {
   EndedContainer,
@@ -18,9 +21,9 @@ import {
 
 const LINES_MAX = 10;
 const LINE_CHARACTERS_MAX = 1_000;
-/** The answer goes without a node that may be dead, rather than wait for it. */
+/** A node that takes longer to list its containers may be dead, and is left out of the answer. */
 const LIST_MS_MAX = 2_000;
-/** `skein chaos` gives a request 6 s. */
+/** The limit for the whole answer. It must be below the 6 s that `skein chaos` gives a request. */
 const ANSWER_MS_MAX = 5_000;
 const NOTHING = { quotes: [], unasked: [] };
 
@@ -52,7 +55,7 @@ export async function lastLines(
     const listed = await ask({ workload, since, tailLines: 0 }, { listMsMax: LIST_MS_MAX });
     const chosen = query.choose(endedIn(listed.records, since));
     const quotes = new Map<EndedContainer, Quote>();
-    // One at a time on each node, which admits few searches of a namespace.
+    // Read one container at a time on each node, since a node limits the searches per namespace.
     const reading = [...Map.groupBy(chosen, ({ node }) => node)].map(async ([node, runs]) => {
       for (const run of runs) {
         const { podUid, container, restartCount } = run;
@@ -61,7 +64,8 @@ export async function lastLines(
         const lines = records.flatMap((one) =>
           one.type === 'line' ? one.text.slice(0, LINE_CHARACTERS_MAX) : [],
         );
-        // No lines would say that it wrote none.
+        // If the node failed before sending any line, add no quote. An empty quote would claim that
+        // the container wrote nothing.
         if (isWhole || lines.length > 0) quotes.set(run, { ...run, lines });
       }
     });
@@ -72,7 +76,7 @@ export async function lastLines(
   }
 }
 
-/** The last to end first. */
+/** The containers that have ended since `since`, the most recent first. */
 function endedIn(records: readonly SearchRecord[], since = ''): EndedContainer[] {
   const runs = records.flatMap((record) => {
     if (record.type !== 'source' || record.ended === undefined || record.ended.at < since)

@@ -11,7 +11,10 @@ const PARAMETERS: readonly string[] = [
 ] satisfies (keyof SearchQuery)[];
 
 const PATTERN_CHARACTERS_MAX = 1_000;
-/** Perl's syntax, as stern and Loki take it. `grep -E` would silently search for something else. */
+/**
+ * Matches Perl syntax such as `\d` and `(?`, which stern and Loki accept. It is refused, because
+ * `grep -E` would silently search for something else.
+ */
 const FOREIGN_SYNTAX = /^(?:\\[^\W\d_bBsSwW]|\(\?)$/;
 const RFC_3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/;
 
@@ -72,7 +75,8 @@ function boundOf(name: string, time: string | undefined, ago: string | undefined
   const [, local, fraction = '', zone] = RFC_3339.exec(time) ?? [];
   const ms = local === undefined ? Number.NaN : Date.parse(`${local}${zone}`);
   if (!(ms >= 0)) throw badRequest(`${name}Time: expected a time such as 2027-01-31T03:00:00Z`);
-  // Lines are printed with fewer digits than they have, and either bound includes such a time.
+  // Times are printed with fewer digits than they have. Pad `since` with 0s and `until` with 9s, so
+  // that a line's printed time includes that line when it is used as either bound.
   const digits = fraction.padEnd(9, name === 'until' ? '9' : '0');
   return `${new Date(ms).toISOString().slice(0, -5)}.${digits}Z`;
 }

@@ -27,7 +27,8 @@ export function searchRoute(cluster: SearchedCluster): ServePath {
     if (request.method !== 'GET') throw wrongMethod();
     const asked = readQuery(new URL(request.url ?? '', 'https://api').searchParams, clock.nowMs());
     const search = { ...asked, pods: await readablePods(authorizer, exchange, asked) };
-    // Like a request for one log, it holds no seat and has no deadline but its own.
+    // Like a request for a pod's log, a search holds no flow-control seat, and the API's request
+    // deadline does not apply. Its slot has a deadline instead.
     exchange.withoutDeadline();
     exchange.begun?.();
     let slot: SearchSlot | undefined;
@@ -46,7 +47,10 @@ export function searchRoute(cluster: SearchedCluster): ServePath {
   };
 }
 
-/** The names that the user's roles limit the search to; undefined if they do not. Rejects with 403. */
+/**
+ * Returns the names of the pods to which the user's roles limit the search (`resourceNames`), or
+ * undefined if there is no such limit. Rejects with 403 if the user may read none.
+ */
 async function readablePods(
   authorizer: Authorizer,
   { user, annotate }: Exchange,

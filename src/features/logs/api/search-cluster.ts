@@ -1,4 +1,4 @@
-/** Asks all nodes, and merges their answers. It authorizes nobody. */
+/** Asks all nodes, and merges their answers. The caller must have authorized the search. */
 
 import { notFound } from '../../../api/status.ts';
 import type { Client } from '../../../client/types.ts';
@@ -30,7 +30,9 @@ export type ClusterSearchOptions = {
   readonly signal: AbortSignal;
   /** Ask only this node. Default: all. */
   readonly node?: string | undefined;
-  /** A node that has not listed its sources by then is unasked. Default 15 s. */
+  /**
+   * A node that has not listed its sources within this time is reported as unasked. Default 15 s.
+   */
   readonly listMsMax?: number;
 };
 
@@ -102,7 +104,8 @@ async function askNodes(
   const timer = clock.after(listMsMax, () =>
     late.abort(new SkeinError('deadline-exceeded', 'the node is late')),
   );
-  // A dial would wait in vain. A missing connection alone says nothing of a worker.
+  // Do not dial a node that is both disconnected and Unknown, since that would only time out. A
+  // missing connection alone does not show that a worker is down.
   const connected = new Set(mesh.peers().flatMap((one) => (one.connected ? one.peer : [])));
   const isLost = (name: string, peer: string) =>
     !connected.has(peer) &&

@@ -11,7 +11,7 @@ import type {
 
 export const EXIT = { complete: 0, unknown: 1, incomplete: 2 } as const;
 
-/** More are counted. */
+/** A notice names at most this many nodes, and gives only the number of the others. */
 const NAMED_NODES_MAX = 10;
 
 export class AnswerText {
@@ -41,7 +41,7 @@ export class AnswerText {
     return `${escapeAllButTabs(line)}\n`;
   }
 
-  /** After the last record: what standard error has to say. */
+  /** Call after the last record. Returns the notices for standard error, and the exit code. */
   verdict(): { readonly notices: readonly string[]; readonly exitCode: number } {
     if (this.#end === undefined)
       return { notices: ['The answer is incomplete, as it broke off.'], exitCode: EXIT.incomplete };

@@ -35,7 +35,7 @@ function onlyPattern(text: string, previous: string | undefined): string {
   throw new InvalidArgumentError(`Give one pattern, such as --grep '${previous}|${text}'.`);
 }
 
-/** A time without a zone is that of this machine. */
+/** Parses `--since` or `--until`. A time without a zone is in this machine's time zone. */
 function moment(text: string): Moment {
   if (/^(\d+[smhd])+$/.test(text)) return seconds(text);
   const [, date, time = '00:00', zone = ''] =
@@ -43,7 +43,7 @@ function moment(text: string): Moment {
       text,
     ) ?? [];
   const at = new Date(`${date}T${time}${zone.replace('UTC', 'Z')}`);
-  // Date takes the 30th of February for a day in March.
+  // Check that the date exists: `Date` would silently turn February 30 into a day in March.
   if (at.getTime() >= 0 && new Date(`${date}`).toISOString().startsWith(`${date}`))
     return at.toISOString().replace(/\.\d+/, /\.\d{1,9}/.exec(time)?.[0] ?? '');
   throw new InvalidArgumentError(

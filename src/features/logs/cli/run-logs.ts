@@ -26,7 +26,7 @@ type Flags = {
   readonly site?: string;
 };
 
-/** The end names every node that was not asked. */
+/** Large, because the `end` record lists every node that could not be asked. */
 const ANSWER_LINE_BYTES_MAX = 4 * 1024 ** 2;
 
 const SHORT_NAMES: Readonly<Record<SearchKind, string>> = {
@@ -73,7 +73,7 @@ export async function runLogs(command: Command): Promise<void> {
     for await (const batch of splitLines(streamApi(access, 'logs', query), ANSWER_LINE_BYTES_MAX)) {
       const text = batch.map((line) => answer.take(JSON.parse(line) as SearchRecord)).join('');
       hasBegun = true;
-      // Its reader has gone, as `head` does.
+      // A write error means that the reader has closed the pipe, as `head` does. Stop quietly.
       if (await new Promise((resolve) => process.stdout.write(text, resolve))) return;
     }
   } catch (error) {

@@ -1,20 +1,23 @@
-/** The kinds that can be searched, and the names that their controllers generate. Pure: nodes use it too. */
+/**
+ * The kinds that can be searched, and the names that their controllers generate. This file must
+ * stay pure, because nodes import it too.
+ */
 
 import type { SearchKind } from '../protocol/search.ts';
 
 export type Subject = { readonly kind: SearchKind; readonly name: string };
 
 type Traits = {
-  /** With its dot; empty for the core group. */
+  /** The API group with a leading dot; empty for the core group. */
   readonly group: string;
-  /** By the kind of what it creates, the rest of such an object's name. */
+  /** For each kind that this one creates: the suffix that follows the workload's name. */
   readonly creates: Readonly<Record<string, RegExp>>;
 };
 
 const RANDOM = '[bcdfghjklmnpqrstvwxz2456789]';
 const suffix = (pattern: string) => new RegExp(`^-${pattern}$`);
 const OF_SET = { Pod: suffix(`${RANDOM}{5}`) };
-/** Those of an indexed Job have their index. */
+/** The pods of an indexed Job have their index before the random part. */
 const JOB_POD = `(\\d+-)?${RANDOM}{5}`;
 
 export const KINDS: Readonly<Record<SearchKind, Traits>> = {

@@ -1,4 +1,6 @@
-/** Asks for the three parts of a timeline. Each may fail alone. */
+/**
+ * Requests the three parts of a timeline: lines, Events and decisions. Each may fail on its own.
+ */
 
 import { hasCode, messageOf } from '../../../console/api/errors.ts';
 import { jsonLines } from '../../../console/api/lines.ts';
@@ -14,7 +16,7 @@ import {
   timelineOf,
 } from './rows.ts';
 
-/** Never rejects: what could not be read is among the `lacks`. */
+/** Never rejects: a request that fails is described in the result's `lacks`. */
 export async function loadTimeline(question: Question, signal: AbortSignal): Promise<Timeline> {
   const { namespace, sinceTime, untilTime } = question;
   const failures: string[] = [];
@@ -40,7 +42,7 @@ export async function loadTimeline(question: Question, signal: AbortSignal): Pro
   return { rows, lacks: [...failures.sort().reverse(), ...lacks] };
 }
 
-/** Appends to `records`, so that those before a failure stay. */
+/** Appends to `records`, so that the caller keeps the records that arrived before a failure. */
 async function search(question: Question, records: SearchRecord[], signal: AbortSignal) {
   const { subject, search: text, ...scope } = question;
   const query: SearchQuery = {

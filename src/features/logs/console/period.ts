@@ -1,4 +1,6 @@
-/** The bounds of a timeline, as the address has them and as people type them. Pure. */
+/**
+ * Converts a timeline's time bounds between their forms in the URL and in the input fields. Pure.
+ */
 
 import { parseDuration } from '../../../console/ui/duration.ts';
 
@@ -10,7 +12,7 @@ export const DEFAULT_SINCE = '24h';
 const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z$/;
 const LOCAL = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::\d\d)?))?$/;
 
-/** Each bound is a duration before now, or RFC 3339. Returns a sentence if they make no period. */
+/** Each bound is a duration before now, or RFC 3339. Returns an error message for bad bounds. */
 export function periodOf(since: string, until: string, nowMs: number): Period | string {
   const [sinceTime, untilTime] = [timeOf(since, nowMs), timeOf(until, nowMs)];
   const expected = 'is no time. Write 12h for 12 hours ago, or 2027-01-05 03:00.';
@@ -21,13 +23,16 @@ export function periodOf(since: string, until: string, nowMs: number): Period | 
   return { sinceTime, untilTime };
 }
 
-/** A bound of the address, for its field: a time is shown in the browser's zone. */
+/** Converts a bound from the URL for its input field. A time is shown in the browser's zone. */
 export function toField(bound: string): string {
   const ms = RFC_3339.test(bound) ? Date.parse(bound) : Number.NaN;
   return Number.isNaN(ms) ? bound : localTime(ms).slice(0, 19);
 }
 
-/** A field's text, for the address: a local time is fixed, so that a link means the same elsewhere. */
+/**
+ * Converts an input field's text for the URL. A local time becomes UTC, so that a link means the
+ * same in other time zones.
+ */
 export function fromField(text: string): string {
   const [, day, time = '00:00'] = LOCAL.exec(text.trim()) ?? [];
   const ms = day === undefined ? Number.NaN : Date.parse(`${day}T${time}`);

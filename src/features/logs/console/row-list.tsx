@@ -14,7 +14,10 @@ type Props = { readonly rows: readonly Row[]; readonly namespace: string };
 
 /** The theme has this many colours for series. */
 const COLOURS = 6;
-/** Events have whole seconds, and Docker may write a container's last lines just after its end. */
+/**
+ * How far past a row's time its link sets `until`, so that the related lines are included. Events
+ * have only whole seconds, and Docker may write a container's last lines just after its end.
+ */
 const SLACK_MS = { event: 1000, end: 2000, start: 1, decision: 1 };
 
 export function RowList({ rows, namespace }: Props) {
@@ -51,7 +54,7 @@ export function RowList({ rows, namespace }: Props) {
   );
 }
 
-/** Its time links to the timeline that ends with it. */
+/** Renders a row that is not a log line. Its time links to the timeline that ends at this row. */
 function markItem(row: Exclude<Row, { type: 'line' }>, time: ComponentChild, namespace: string) {
   if (row.type === 'cut') {
     return (

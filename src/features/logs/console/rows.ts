@@ -34,14 +34,17 @@ export type Row = { readonly ms: number } & (
 export type Timeline = {
   /** The oldest first. */
   readonly rows: readonly Row[];
-  /** A sentence for each thing that the rows lack. */
+  /** One message for each thing that is missing from the rows. */
   readonly lacks: readonly string[];
 };
 
 export const LINES_MAX = 2000;
 const OTHER_ROWS_MAX = 1000;
 
-/** `records` should have one line more than `LINES_MAX`, which shows that there are earlier ones. */
+/**
+ * `answers.records` should come from a search for `LINES_MAX + 1` lines. The extra line shows that
+ * there are earlier ones.
+ */
 export function timelineOf(question: Question, answers: Answers): Timeline {
   const { records } = answers;
   const sources = new Map(records.flatMap((one) => (one.type === 'source' ? [[one.id, one]] : [])));
@@ -66,7 +69,7 @@ export function timelineOf(question: Question, answers: Answers): Timeline {
   return { rows: [...before, ...cut, ...lines, ...after].sort(byTime), lacks };
 }
 
-/** The pattern of `grep -E` that matches the text as it is. */
+/** Escapes `text` into a pattern of `grep -E` that matches it literally. */
 export function patternOf(text: string): string {
   return text.replace(/[.[{()\\*+?^$|]/g, '\\$&');
 }

@@ -1,4 +1,7 @@
-/** The page and the tab. The address holds the question: `kind`, `name`, `since`, `until`, `search`. */
+/**
+ * The timeline's page and tab. The URL holds the query: `kind`, `name`, `since`, `until` and
+ * `search`.
+ */
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
@@ -112,7 +115,7 @@ function Form(props: {
   );
 }
 
-/** It asks once, so its key must change with its properties. */
+/** Loads the timeline only when it is mounted, so its `key` must change whenever its props do. */
 function Result({ scope, params }: { readonly scope: Scope; readonly params: Params }) {
   const period = useMemo(() => periodOf(params.since, params.until, Date.now()), []);
   const [timeline, setTimeline] = useState<Timeline>();

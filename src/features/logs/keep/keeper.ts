@@ -1,4 +1,4 @@
-/** Takes over the logs of containers that are removed, compresses them, and drops what must go. */
+/** Takes over the logs of removed containers, compresses them, and deletes what exceeds a limit. */
 
 import {
   type FileHandle,
@@ -33,7 +33,9 @@ export type KeeperOptions = {
   readonly nodeName: string;
   readonly bytesMax: number;
   readonly ageMsMax: number;
-  /** The free space that it leaves, beyond the headroom of the disk. */
+  /**
+   * The free space that the keeper leaves on the disk, in addition to the disk's usual headroom.
+   */
   readonly reserveBytes: number;
   /** The number of files at which Docker deletes a container's oldest. */
   readonly filesMax: number;
@@ -42,9 +44,9 @@ export type KeeperOptions = {
 /** `busy`: there is more to do at once. `empty`: nothing is kept. */
 export type Upkeep = 'busy' | 'resting' | 'empty';
 
-/** Of files that wait for gzip. They take no space that Docker did not take before. */
+/** The limit for files that wait for gzip. They use only space that Docker's logs used before. */
 const BACKLOG_BYTES_MAX = 1024 ** 3;
-/** So much is given up before the disk is looked at again. */
+/** When space is short, about this much is deleted before the free space is measured again. */
 const GIVE_UP_BYTES = 4 * 1024 ** 2;
 const GZIP = { stages: ['gzip -cn'], cpuSeconds: 600 };
 
@@ -87,7 +89,8 @@ export class Keeper {
       await this.#dropWhile(async () => (await beyondHeadroom(link)) < reserveBytes);
       await ledger.forgetDrops(expiredMs);
       for (const file of ledger.files()) {
-        // While Docker has it too, it takes no space, and may still grow.
+        // While Docker still has its link to the file, ours takes no extra space, and the file may
+        // grow.
         if (file.state === 'settled' || (await linksOf(file)) > 1) continue;
         await this.#pack(file, signal);
         return 'busy';
@@ -99,7 +102,7 @@ export class Keeper {
   readonly giveUpWhile: GiveUpWhile = async (path, isShort) => {
     const own = await stat(this.#options.link).catch(ifMissing(undefined));
     if (own?.dev !== (await stat(path)).dev) return;
-    // The eviction of pods waits for this call, and gzip may take long on a busy node.
+    // Stop gzip, which holds the lock and may be slow on a busy node: evictions wait for this call.
     this.#packing?.abort();
     await this.#locked('ledger', async () => {
       await this.#ledger.refresh();
@@ -142,13 +145,16 @@ export class Keeper {
     await this.#ledger.settle(file);
   }
 
-  /** A hard link cannot leave its file system, so the kept logs lie in Docker's data root. */
+  /**
+   * Creates the folder for kept logs in Docker's data root, and points the symlink to it. The
+   * folder must be there because a hard link cannot cross file systems.
+   */
   async #linkBeside(logPath: string): Promise<void> {
     const { link, nodeName } = this.#options;
     // <data root>/containers/<id>/<id>-json.log
     const target = resolve(logPath, '../../..', keptLogsName(nodeName));
     if ((await readlink(link).catch(ifMissing(''))) === target && (await exists(target))) return;
-    // The link first, since `skein reset` finds the folder by it.
+    // Create the symlink before the folder, since `skein reset` finds the folder through it.
     await rm(`${link}.new`, { force: true });
     await symlink(target, `${link}.new`);
     await rename(`${link}.new`, link);

@@ -3,7 +3,7 @@
  *
  *     <namespace>_<container id>/record.json   written last; without it the folder does not count
  *                               /0.log         a hard link to Docker's file; 1.log is the one before
- *                               /0.log.gz      takes its place, with its time of modification
+ *                               /0.log.gz      replaces 0.log, and has the same mtime
  *     <namespace>_dropped                      the time of the latest line that was dropped
  */
 
@@ -26,13 +26,16 @@ export type OpenFile = Pick<LogFile, 'handle' | 'sizeBytes'> & { readonly isPack
 
 export const RECORD = 'record.json';
 export const DROPPED = 'dropped';
-/** The pod agent names no container after a namespace that is not valid, but others use Docker too. */
+/**
+ * Matches `<namespace>_<id>`. The pod agent only uses valid namespace names, but other programs can
+ * create Docker containers too, so the name is checked.
+ */
 const FOLDER = /^[a-z0-9-]+_\w+$/;
 
 export const folderOf = (root: string, { namespace, id }: Pick<RunRecord, 'namespace' | 'id'>) =>
   `${root}/${namespace}_${id}`;
 
-/** The entries of `root`. The `id` of a namespace's marker is DROPPED. */
+/** Lists the entries of `root`. For a `<namespace>_dropped` file, the `id` is DROPPED. */
 export async function listKept(root: string): Promise<{ namespace: string; id: string }[]> {
   const names = await readdir(root).catch(ifMissing([]));
   return names.flatMap((name) => {
@@ -49,13 +52,13 @@ export async function readRecord(folder: string): Promise<RunRecord | undefined>
   return isRecord(record) && isRecord(record['ended']) ? (record as RunRecord) : undefined;
 }
 
-/** 0 if no line of the namespace is known to have been dropped. */
+/** The time of the namespace's latest dropped line, or 0 if none is known to have been dropped. */
 export async function readDroppedMs(root: string, namespace: string): Promise<number> {
   const path = folderOf(root, { namespace, id: DROPPED });
   return Number(await readFile(path, 'utf8').catch(ifMissing(''))) || 0;
 }
 
-/** The oldest first. Of a file that is there in both forms, the plain one. */
+/** A run's log files, the oldest first. If a file exists plain and gzipped, lists the plain one. */
 export async function filesIn(folder: string): Promise<KeptFile[]> {
   const names = await readdir(folder).catch(ifMissing<string[]>([]));
   const files = names.flatMap((name) => {
@@ -71,7 +74,7 @@ export async function openKept(folder: string): Promise<OpenFile[]> {
   const opened: OpenFile[] = [];
   for (const { path, isPacked } of await filesIn(folder)) {
     const listed = await open(path).catch(ifMissing(undefined));
-    // It has been compressed meanwhile, or dropped.
+    // If the file is gone, it has been compressed or dropped since the folder was listed.
     const handle = listed ?? (await open(`${path}.gz`).catch(ifMissing(undefined)));
     if (handle === undefined) continue;
     opened.push({ handle, sizeBytes: (await handle.stat()).size, isPacked: isPacked || !listed });
@@ -114,7 +117,7 @@ export async function measure(path: string): Promise<{ bytes: number; writtenAtM
   return { bytes: Math.max(1, Math.ceil(size / blksize)) * blksize, writtenAtMs: mtimeMs };
 }
 
-/** Docker never syncs a log, and the last lines are those that matter. */
+/** Makes the file private and durable. Docker never syncs a log, and its last lines matter most. */
 async function secure(path: string): Promise<void> {
   const file = await open(path);
   await Promise.all([file.chmod(0o600), file.datasync()]).finally(() => file.close());

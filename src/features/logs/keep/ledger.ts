@@ -1,4 +1,4 @@
-/** The keeper's picture of the kept files, so that its limits need no walk of the disk. */
+/** An in-memory index of the kept files, so that enforcing the limits needs no walk of the disk. */
 
 import { readdir, rm } from 'node:fs/promises';
 import { ifMissing } from '../../../lib/missing-files.ts';
@@ -21,7 +21,7 @@ export type LedgerFile = Run &
   Weighed & {
     readonly path: string;
     readonly writtenAtMs: number;
-    /** `waiting`: for gzip. */
+    /** `waiting`: gzip has yet to run. `settled`: the file is compressed, or gzip has failed. */
     readonly state: 'waiting' | 'settled';
   };
 
@@ -33,11 +33,14 @@ export class Ledger {
   /** By folder. */
   readonly #files = new Map<string, readonly LedgerFile[]>();
   readonly #droppedMs = new Map<string, number>();
-  /** The folders that are being written, and those that have been since the last `refresh`. */
+  /** The folders that are being written. `#added` has those written since the last `refresh`. */
   readonly #adding = new Map<string, Promise<void>>();
   readonly #added = new Map<string, Run>();
   #isLoaded = false;
-  /** Of a folder without a record, which a new attempt to keep its run must not meet. */
+  /**
+   * The latest removal of an incomplete folder. `adding` waits for it, so that the removal cannot
+   * delete the files of a new attempt to keep the same run.
+   */
   #removal: Promise<unknown> = Promise.resolve();
 
   constructor(root: string) {
@@ -57,7 +60,7 @@ export class Ledger {
     this.#isLoaded = false;
   }
 
-  /** Runs `write` unless that of an earlier call for this run is under way. */
+  /** Runs `write`. If a write for this run is under way already, returns that write's promise. */
   adding({ namespace, id }: Run, write: () => Promise<void>): Promise<void> {
     const folder = folderOf(this.#root, { namespace, id });
     const written =
@@ -86,12 +89,12 @@ export class Ledger {
     }
   }
 
-  /** The file has been compressed, or will not be. */
+  /** Updates the index after the file has been compressed, or after gzip has failed. */
   async settle(file: LedgerFile): Promise<void> {
     await this.#read(file, file.path);
   }
 
-  /** Deletes files, and a run's folder with its last one. */
+  /** Deletes the files. A run's folder is deleted together with its last file. */
   async drop(files: readonly LedgerFile[]): Promise<void> {
     const noted = new Map<string, number>();
     for (const { namespace, writtenAtMs } of files) {
@@ -99,7 +102,9 @@ export class Ledger {
       this.#droppedMs.set(namespace, writtenAtMs);
       noted.set(namespace, writtenAtMs);
     }
-    // The note comes first, or a power cut could hide the loss. A full disk takes it only afterwards.
+    // Write the `_dropped` markers before deleting, or a power cut could hide the loss from
+    // searches. If that fails, as on a full disk, write them again after the deletion has freed
+    // space.
     const isNoted = await this.#note(noted);
     for (const file of files) {
       const folder = folderOf(this.#root, file);
@@ -111,7 +116,10 @@ export class Ledger {
     if (!isNoted) await this.#note(noted);
   }
 
-  /** Deletes the notes of drops before a time that no search expects anything of. */
+  /**
+   * Deletes the `_dropped` markers of drops before `beforeMs`. Logs that old have expired anyway,
+   * so no search expects them.
+   */
   async forgetDrops(beforeMs: number): Promise<void> {
     for (const [namespace, atMs] of this.#droppedMs) {
       if (atMs >= beforeMs) continue;
@@ -120,7 +128,7 @@ export class Ledger {
     }
   }
 
-  /** Resolves with false if the disk has refused a note. */
+  /** Writes the namespaces' `_dropped` markers. Resolves with false if a write has failed. */
   async #note(droppedMs: ReadonlyMap<string, number>): Promise<boolean> {
     const written = [...droppedMs].map(([namespace, atMs]) =>
       writePrivateFile(folderOf(this.#root, { namespace, id: DROPPED }), `${Math.ceil(atMs)}`),
@@ -135,7 +143,7 @@ export class Ledger {
     const before = this.#files.get(folder);
     this.#files.delete(folder);
     if (endedAtMs === undefined || found.length === 0) {
-      // An attempt that has begun meanwhile owns the folder.
+      // Do not remove the folder if a new attempt to keep this run has begun meanwhile.
       if (this.#adding.has(folder) || this.#added.has(folder)) return;
       const removal = rm(folder, { recursive: true, force: true });
       this.#removal = removal.catch(() => {});

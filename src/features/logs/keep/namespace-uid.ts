@@ -1,4 +1,7 @@
-/** Tells a namespace from an earlier one with its name, by the node's copy of the store. */
+/**
+ * Looks up namespace uids in the node's copy of the store. The uid distinguishes a namespace from a
+ * deleted one with the same name.
+ */
 
 import type { ContainerRun } from '../../../../agents/node/common/container-logs.ts';
 import { mirroredUid } from '../../../../agents/node/pods/common/static-pods.ts';
@@ -11,7 +14,11 @@ export function namespaceIn(store: StoreReader, name: string): Namespace | undef
   return store.get(objectKey({ group: '', plural: 'namespaces', name }))?.object as Namespace;
 }
 
-/** A Namespace outlasts its pods, so it is the pod's own while the store has both. */
+/**
+ * The uid of the pod's namespace, or undefined if the store no longer has the pod. A Namespace is
+ * deleted only after its pods, so while the pod exists, the Namespace of that name is the pod's
+ * own.
+ */
 export function namespaceUidOf(
   store: StoreReader,
   { namespace, pod: name, podUid }: Pick<ContainerRun, 'namespace' | 'pod' | 'podUid'>,

@@ -1,26 +1,32 @@
-/** Chooses the kept files that have to go. Pure. */
+/** Chooses which kept files to delete. Pure. */
 
 import { appendTo } from '../../../lib/append-to.ts';
 
 export type Weighed = {
   readonly namespace: string;
-  /** Of its container. */
+  /** When the file's container ended. */
   readonly endedAtMs: number;
-  /** Among its container's files: 0 is the last, and those with a higher number go first. */
+  /**
+   * The file's position in its container's rotation. 0 is the newest; higher ones are deleted
+   * first.
+   */
   readonly age: number;
   readonly bytes: number;
 };
 
-/** A file counts as at least this share of the size, so that small ones are limited and shared alike. */
+/**
+ * Each file counts as at least `bytesMax / FILES_MAX` bytes. That limits the number of small files,
+ * and shares that number among namespaces in the same way as the space.
+ */
 export const FILES_MAX = 8192;
 
 /**
- * The files without which the rest fits into `bytesMax`. Each is the oldest of the namespace that
- * then has the most, so a namespace with no more than an equal share loses nothing.
+ * Returns the files to delete so that the rest fits into `bytesMax`. Each is the oldest file of the
+ * namespace that uses the most at that point, so a namespace within an equal share loses nothing.
  */
 export function decideDrops<T extends Weighed>(files: readonly T[], bytesMax: number): T[] {
   const weightOf = ({ bytes }: T) => Math.max(bytes, bytesMax / FILES_MAX);
-  // One that can never fit must not take the others with it.
+  // Drop a file that exceeds the limit by itself first, so that it does not push out the others.
   const drops = files.filter(({ bytes }) => bytes > bytesMax);
   const fitting = files.filter(({ bytes }) => bytes <= bytesMax);
   let excess = fitting.reduce((sum, file) => sum + weightOf(file), 0) - bytesMax;
@@ -33,7 +39,10 @@ export function decideDrops<T extends Weighed>(files: readonly T[], bytesMax: nu
   return drops;
 }
 
-/** All files, in the order in which they go: by the weight of their namespace's files from them on. */
+/**
+ * Sorts the files in the order of deletion. A file's rank is its own weight plus that of all newer
+ * files of its namespace, and the highest rank is deleted first.
+ */
 export function dropOrder<T extends Weighed>(
   files: readonly T[],
   weightOf = (file: T): number => file.bytes,

@@ -10,13 +10,16 @@ import type { NodeSearch } from '../protocol/node-search.ts';
 export type RunRecord = Omit<LoggedRun, 'logPath' | 'metadata'> & {
   readonly podCreatedAtMs: number;
   readonly labels: Readonly<Record<string, string>>;
-  /** As `<kind>/<name>`, up to the workload. Absent if the pod was not known. */
+  /**
+   * The pod's chain of owners up to the workload, as `<kind>/<name>`. Absent if the pod was
+   * unknown.
+   */
   readonly owners?: readonly string[];
   /** Docker may have deleted its oldest files. */
   readonly isRotatedOut?: boolean;
 };
 
-/** `namespaceUid` is known while the pod is in the API. */
+/** `namespaceUid` is undefined once the pod has left the API. The run's own value is used then. */
 export function recordOf(
   run: ContainerRun & Partial<LoggedRun>,
   namespaceUid: string | undefined,
@@ -31,7 +34,7 @@ export function recordOf(
   };
 }
 
-/** True if the search names the run, at whatever time. */
+/** True if the search selects the run. The search's time bounds are not checked here. */
 export function isSelected(record: RunRecord, search: NodeSearch): boolean {
   const { workload, selector = [], pods } = search;
   const fields = ['namespace', 'podUid', 'container', 'restartCount'] as const;
@@ -44,7 +47,10 @@ export function isSelected(record: RunRecord, search: NodeSearch): boolean {
   );
 }
 
-/** Not of an earlier one with its name. Containers of release 0.4.0 have only the time to tell. */
+/**
+ * False for a run from a deleted namespace of the same name. Containers of release 0.4.0 have no
+ * namespace uid, so for them the creation times of pod and namespace are compared.
+ */
 function isOfThisNamespace(record: RunRecord, { namespaceUid, namespaceAt }: NodeSearch): boolean {
   if (record.namespaceUid !== undefined) return record.namespaceUid === namespaceUid;
   return record.podCreatedAtMs >= Date.parse(namespaceAt);
@@ -55,7 +61,10 @@ function belongsTo({ pod, owners }: RunRecord, workload: Subject): boolean {
   return owners.includes(`${workload.kind}/${workload.name}`);
 }
 
-/** A worker may read no ReplicaSet or Job, and they may be gone. Their names tell their owners. */
+/**
+ * The pod's controller, and the Deployment or CronJob above it. The latter is derived from the
+ * controller's name, because a worker may not read ReplicaSets or Jobs, and they may be gone.
+ */
 function ownersOf({ ownerReferences = [], labels = {} }: ObjectMeta): string[] {
   const owner = ownerReferences.find(({ controller }) => controller);
   if (owner === undefined) return [];
@@ -64,7 +73,7 @@ function ownersOf({ ownerReferences = [], labels = {} }: ObjectMeta): string[] {
   const owners = [`${kind}/${name}`];
   if (kind === 'ReplicaSet' && suffix === labels['pod-template-hash'])
     owners.push(`Deployment/${stem}`);
-  // The minute for which it was scheduled.
+  // A CronJob names each Job after the minute for which it was scheduled, counted from 1970.
   if (kind === 'Job' && /^\d{8,}$/.test(suffix)) owners.push(`CronJob/${stem}`);
   return owners;
 }

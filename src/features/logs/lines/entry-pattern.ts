@@ -1,21 +1,28 @@
 /**
- * Turns a pattern for messages into one for Docker's entries, in which they are JSON strings. With it
- * grep discards most entries before any is parsed. It may match more than it has to, never less. Pure.
+ * Translates a pattern for log messages into a pattern for Docker's log entries, where each message
+ * is a JSON string. With the result, grep discards most entries before any is parsed. It may match
+ * more entries than the original pattern would, but never fewer. Pure.
  */
 
 import type { Pattern } from './grep.ts';
 
 /** A bracket expression, an escape or one character, and how often it is repeated. */
 const PIECE = /(\[\^?\]?(?:\[([:.=]).*?\2\]|[^\]])*\]|\\.|.)((?:[*+?]|\{\d*,?\d*\})*)/gsu;
-/** What JSON leaves as it is. Go escapes `<`, `>` and `&` too. */
+/** An atom for a character that Docker's JSON never escapes. Go also escapes `<`, `>` and `&`. */
 const PLAIN = /^(?:[\w !#%',/:;=@`~-]|\\[$()*+.?[\]^{|}])$/;
 const ASSERTION = /^(?:[$^]|\\[bB<>`'])$/;
-/** Any other character, as bytes. `\n` only ends a message. */
+/**
+ * Matches a JSON escape, or the bytes of non-ASCII characters. The escape `\n` is excluded, since
+ * it occurs only at the end of a message.
+ */
 const ENCODED = String.raw`\\u....|\\[^nu]|[^ -~]+`;
-/** Counts multiply the states of grep's automaton. */
+/** Repeat counts such as `{100}` are capped, since they multiply the states of grep's automaton. */
 const COUNT_MAX = 16;
 
-/** For `grep -E` in the locale C. Undefined if the pattern has a form that greps differ on. */
+/**
+ * Returns a pattern for `grep -E` in the C locale. Undefined if the input has a form that
+ * implementations of grep interpret differently.
+ */
 export function entryPattern({ text, ignoreCase }: Pattern): string | undefined {
   let depth = 0;
   let pattern = '';
@@ -23,12 +30,13 @@ export function entryPattern({ text, ignoreCase }: Pattern): string | undefined 
     depth += Number(atom === '(') - Number(atom === ')');
     const isRepeatable = !/^[(|]$/.test(atom) && !ASSERTION.test(atom);
     if (depth < 0 || /^[*+?{[]$/.test(atom) || (repeats !== '' && !isRepeatable)) return undefined;
-    // Elsewhere a match might pass an anchor twice.
+    // A leading `^` becomes the end of `"log":"`, and a trailing `$` the closing quote. Other
+    // anchors are dropped: a match might pass them twice, but these texts occur only once.
     if (piece === '^' && index === 0) pattern += 'g":"';
     else if (piece === '$' && index === text.length - 1) pattern += String.raw`(\\r)?(\\n)?"`;
     else pattern += inEntry(atom, ignoreCase) + repeats.replace(/\{(\d*).*?\}/g, atLeast);
   }
-  // The comma keeps it out of the last field, the time.
+  // Require a comma after the match, so that it cannot lie in the entry's last field, the time.
   return depth === 0 ? `(${pattern}).*,` : undefined;
 }
 
@@ -36,7 +44,7 @@ function inEntry(atom: string, ignoreCase: boolean): string {
   if (PLAIN.test(atom) || /^[()|]$/.test(atom)) return atom;
   if (ASSERTION.test(atom)) return '()';
   if (/^\\[1-9]$/.test(atom)) return '(.*)';
-  // Outside ASCII, the locale C knows no classes and no case.
+  // In the C locale, classes and ignoring case work only for ASCII, so allow any other character.
   if (/^[ -~]+$/.test(atom)) return `(${atom}|${ENCODED})`;
   return /^\p{L}$/u.test(atom) && !ignoreCase ? `(${atom})` : `(.|${ENCODED})`;
 }

@@ -7,10 +7,10 @@ import { grepStage, pipeThrough } from './pipeline.ts';
 
 export type Pattern = { readonly text: string; readonly ignoreCase: boolean };
 
-/** One run of grep gets about so much. A line counts as at least LINE_CHARACTERS. */
+/** The approximate input size for one run of grep. A line counts as at least LINE_CHARACTERS. */
 const BATCH_CHARACTERS = 512 * 1024;
 const LINE_CHARACTERS = 64;
-/** For one batch, which takes an ordinary pattern milliseconds. */
+/** The CPU limit for one batch. An ordinary pattern needs only milliseconds. */
 const CPU_SECONDS = 5;
 
 /** Yields the lines that match. Throws config-invalid if grep refuses the pattern or exceeds a limit. */
@@ -29,7 +29,10 @@ export async function* matching(lines: Lines, pattern: Pattern, signal: AbortSig
   if (held.length > 0) yield await grep(held, pattern, signal);
 }
 
-/** The lines that match. Rejects as `matching` throws, also if there are none. */
+/**
+ * Returns the lines that match. Rejects with the same errors as `matching`, even if `lines` is
+ * empty, so a call without lines validates the pattern.
+ */
 export async function grep(
   lines: readonly Line[],
   { text, ignoreCase }: Pattern,

@@ -44,7 +44,7 @@ export async function* mergeByTime(inputs: readonly MergeInput[], openMax: numbe
   }
 }
 
-/** The latest `count` of the lines that it is given, in any order. */
+/** Keeps the latest `count` lines. The lines may be added in any order. */
 export class LatestLines {
   readonly #count: number;
   #lines: Line[] = [];
@@ -58,7 +58,7 @@ export class LatestLines {
     return this.#lines;
   }
 
-  /** True if no line before `time` could be among them. */
+  /** True if `count` lines are held, all later than `time`, so that no earlier line can get in. */
   isFullAfter(time: string): boolean {
     return this.#lines.length === this.#count && time < (this.#lines[0]?.time ?? '~');
   }
@@ -72,7 +72,7 @@ export class LatestLines {
     throw new SkeinError('overloaded', `${problem}; ask for fewer, or for a time`);
   }
 
-  /** In batches as short as those of a merge. */
+  /** Yields the lines, the oldest first, in batches of at most ROUND_LINES. */
   *batches(): Generator<readonly Line[], void> {
     for (let at = 0; at < this.#lines.length; at += ROUND_LINES)
       yield this.#lines.slice(at, at + ROUND_LINES);
@@ -88,7 +88,10 @@ async function refill(one: Open): Promise<boolean> {
   return true;
 }
 
-/** Up to the last line that is due, so that the merge advances also where a clock was set back. */
+/**
+ * Takes the batch's lines up to the last one at or before `horizon`, at most `share + 1`. Searching
+ * from the end lets the merge advance even if a clock was set back and times are out of order.
+ */
 function takeUntil(one: Open, horizon: string, share: number): readonly Line[] {
   const { batch } = one;
   const end = batch.slice(0, share + 1).findLastIndex(({ time }) => time <= horizon) + 1;

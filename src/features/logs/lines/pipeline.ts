@@ -7,7 +7,7 @@ import { faultOf } from '../../../lib/linux/command.ts';
 import { startProgram } from '../../../lib/linux/program.ts';
 
 export type Pipeline = {
-  /** Commands of bash. Whatever comes from a user is in `args`, and is named `"$1"` and so on. */
+  /** Bash commands. Pass any text from a user in `args`, and refer to it as `"$1"` and so on. */
   readonly stages: readonly string[];
   readonly args?: readonly string[];
   /** The CPU time of each program. */
@@ -20,7 +20,7 @@ const MEMORY_KIB_MAX = 128 * 1024;
 const NICENESS = 10;
 const ERROR_CHARACTERS_MAX = 300;
 
-/** The stage that runs `grep` with these words, and takes it for a success if no line matches. */
+/** A stage that runs `grep` with these arguments. Finding no match counts as success. */
 export const grepStage = (words: string): string => `{ grep -a ${words} || [ $? = 1 ]; }`;
 
 /**
@@ -36,7 +36,7 @@ export async function* pipeThrough(
   const isText = typeof input === 'string';
   const script = [
     `ulimit -c 0 -v ${MEMORY_KIB_MAX} -t ${cpuSeconds}`,
-    // Opened again, the file is read from its start, wherever the handle stands.
+    // Reopen standard input, so that the file is read from its start whatever the handle's offset.
     ...(isText ? [] : ['exec </proc/self/fd/0']),
     stages.join(' | '),
   ].join(' && ');
@@ -59,7 +59,7 @@ export async function* pipeThrough(
   stderr.on('data', (chunk) => {
     said = `${said}${chunk}`.slice(0, ERROR_CHARACTERS_MAX);
   });
-  // A program that ends early says why.
+  // Ignore pipe errors. If a program ends early, its exit status and stderr give the reason.
   for (const stream of [stdin, stderr]) stream.on('error', () => {});
   stdin.end(isText ? input : '');
   let isOver = false;

@@ -1,10 +1,13 @@
 /** Cuts a stream of bytes into lines. */
 
 const NEWLINE = 0x0a;
-/** Of the bytes that make one batch, which its reader works on without a pause. */
+/** The input size of one batch. The consumer handles a batch without yielding to the event loop. */
 const BLOCK_BYTES = 64 * 1024;
 
-/** Yields batches of lines without their newlines. A line that has none within `bytesMax` loses its start. */
+/**
+ * Yields batches of lines without their newlines. A line longer than `bytesMax` may lose its start,
+ * which bounds the memory.
+ */
 export async function* splitLines(
   chunks: AsyncIterable<Uint8Array>,
   bytesMax: number,

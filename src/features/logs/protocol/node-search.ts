@@ -6,12 +6,14 @@ import { type Infer, listOf, matching } from '../../../lib/schema.ts';
 import type { Selector } from '../../../resources/common/labels.ts';
 import type { SearchKind } from './search.ts';
 
-/** A search ends after this long, also if its reader is what takes the time. */
+/** The time limit for a search. It also applies if the delay is caused by a slow client. */
 export const SEARCH_MS_MAX = 600_000;
 export const TAIL_LINES_MAX = 10_000;
 export const SOURCES_MAX = 20_000;
 
-/** All conditions hold together. Times are those of `timeOf`, and both bounds are included. */
+/**
+ * A line must meet all conditions. Times are in the form of `timeOf`. Both bounds are inclusive.
+ */
 export type Search = {
   readonly namespace: string;
   readonly workload?: { readonly kind: SearchKind; readonly name: string } | undefined;
@@ -26,11 +28,13 @@ export type Search = {
   readonly pattern?: { readonly text: string; readonly ignoreCase: boolean } | undefined;
   /** With 0 no log is read. */
   readonly tailLines?: number | undefined;
-  /** Skein asks for itself, which the searches of users must not hinder. */
+  /**
+   * True for Skein's own searches. They have separate slots, so users' searches cannot block them.
+   */
   readonly isOwn?: boolean;
 };
 
-/** With the Namespace that has the name now. */
+/** A search as sent to a node, with the uid and creation time of the current Namespace. */
 export type NodeSearch = Search & { readonly namespaceUid: string; readonly namespaceAt: string };
 
 /** The form of `fixedTime`, within the ranges that a Date takes. */
@@ -42,7 +46,10 @@ const name = matching(/^[\w.-]{1,253}$/);
 const integer = v.pipe(v.number(), v.safeInteger());
 const count = v.pipe(integer, v.minValue(0));
 
-/** Every record but a line. `sources` and one `listed` come before the lines, and `end` after them. */
+/**
+ * The schema of all records other than log lines. The `sources` records and one `listed` come
+ * before the lines, and `end` comes after them.
+ */
 export const NODE_RECORD = v.variant('type', [
   v.object({
     type: v.literal('sources'),
@@ -60,5 +67,5 @@ export const NODE_RECORD = v.variant('type', [
 
 export type NodeRecord = Infer<typeof NODE_RECORD>;
 
-/** A time in the form of those of lines, which compare as text. */
+/** Formats a time like the times of log lines: with a fixed width, so that they compare as text. */
 export const timeOf = (ms: number): string => fixedTime(new Date(ms).toISOString());

@@ -16,7 +16,7 @@ export type SearchKind = (typeof SEARCH_KINDS)[number];
 /** The parameters of the URL. Without `kind` and `labelSelector`: all pods of the namespace. */
 export type SearchQuery = {
   readonly namespace: string;
-  /** Both or neither. */
+  /** Give both `kind` and `name`, or neither. */
   readonly kind?: SearchKind;
   readonly name?: string;
   readonly labelSelector?: string;
@@ -52,7 +52,9 @@ export type UnaskedNode = {
   readonly message: string;
 };
 
-/** A node may have dropped lines of the asked time: it has all only from `keptSince` on. */
+/**
+ * A node may have dropped lines of the searched period. Its logs are complete from `keptSince` on.
+ */
 export type LogGap = {
   readonly node: string;
   /** Absent: it keeps no logs of removed containers at all. */
@@ -63,7 +65,9 @@ export type SearchEnd = {
   readonly type: 'end';
   /** False if a node is `unasked`, or if `isRestricted`. */
   readonly isComplete: boolean;
-  /** How many runs of containers the query has selected, at any time. 0: nothing has that name. */
+  /**
+   * How many container runs match the query, ignoring its time bounds. 0: nothing has that name.
+   */
   readonly selected: number;
   readonly unasked: readonly UnaskedNode[];
   readonly gaps: readonly LogGap[];
@@ -71,7 +75,10 @@ export type SearchEnd = {
   readonly isRestricted: boolean;
 };
 
-/** All sources of the asked time, then the lines by time, then `end`. Without it the answer broke off. */
+/**
+ * An answer has all sources of the searched period, then the lines ordered by time, then `end`. An
+ * answer without `end` has broken off.
+ */
 export type SearchRecord =
   | ({ readonly type: 'source'; readonly id: number } & LogSource)
   | {

@@ -26,16 +26,19 @@ export type SearchedNode = {
   readonly filesMax: number;
 };
 
-/** Without its labels, which may be many. */
+/** A run's record without the pod's labels, which could take much memory. */
 type Run = Omit<RunRecord, 'labels'> & { readonly logPath?: string };
 
-/** Each may hold three processes and their pipes. */
+/** The most runs that are read at once. Each may hold three processes and their pipes. */
 const OPEN_RUNS_MAX = 128;
 const SOURCES_PER_RECORD = 200;
-/** Docker stamps a line when it stores it, and drains an ended container's output for over 10 s. */
+/**
+ * How much later than a container's end its lines may be dated. Docker timestamps a line when it
+ * stores it, and may go on draining an ended container's output for over 10 s.
+ */
 const END_SLACK_MS = 15_000;
 
-/** One search. */
+/** Performs one search. */
 export class NodeSearcher {
   readonly #node: SearchedNode;
   readonly #search: NodeSearch;
@@ -70,7 +73,10 @@ export class NodeSearcher {
     yield encode([await this.#end()]);
   }
 
-  /** Docker first: a container that leaves its list has been kept before. */
+  /**
+   * Finds the selected runs. Docker's containers are listed before the kept logs. A log is kept
+   * before its container is removed, so a container that is removed meanwhile is not missed.
+   */
   async #select(): Promise<Run[]> {
     const { containers, recordOf, link } = this.#node;
     const search = this.#search;
@@ -109,7 +115,10 @@ export class NodeSearcher {
     }
   }
 
-  /** Reads the latest files first, and none that has only older lines than those it has found. */
+  /**
+   * Yields the last `count` lines. Reads the latest files first, and skips a file once `count`
+   * lines that are later than all of its lines have been found.
+   */
   async *#latest(runs: readonly Run[], count: number): Lines {
     const latest = new LatestLines(count);
     const ordered = runs.map((run, source) => ({ run, source, at: lastAt(run) }));
@@ -160,7 +169,8 @@ export class NodeSearcher {
     const { link, begunPath, ageMsMax, clock } = this.#node;
     const { namespace, namespaceAt, since } = this.#search;
     this.#lacksBefore(timeOf(await readDroppedMs(link, namespace)));
-    // Who names no time asks for what there is, and hears only of real losses.
+    // Report the start of keeping and the age limit as a gap only if the search has `since`. A
+    // search without it asks for whatever is there, so it is told only of lines that were dropped.
     if (since !== undefined) {
       const begun = await stat(begunPath).catch(ifMissing(undefined));
       this.#lacksBefore(timeOf(Math.max(begun?.mtimeMs ?? 0, clock.nowMs() - ageMsMax)));
@@ -175,7 +185,9 @@ export class NodeSearcher {
   }
 }
 
-/** No line of the run is later. While it runs, a text that follows every time. */
+/**
+ * An upper bound for the times of the run's lines. While it runs, '~', which sorts after any time.
+ */
 const lastAt = ({ ended }: Run): string => (ended ? timeOf(ended.atMs + END_SLACK_MS) : '~');
 
 function sourceOf({ pod, podUid, container, restartCount, createdAtMs, ended }: Run) {

@@ -13,7 +13,7 @@ import { splitLines } from '../lines/split-lines.ts';
 import { type Search, TIME, timeOf } from '../protocol/node-search.ts';
 import { RECORD_BYTES_MAX } from '../protocol/stream.ts';
 
-/** `lastAt`: no line in it is later. */
+/** `lastAt`: an upper bound for the times of the file's lines. */
 export type RunFile = OpenFile & { readonly lastAt: string };
 
 export type Reading = Pick<Search, 'since' | 'until' | 'pattern' | 'tailLines'> & {
@@ -21,16 +21,25 @@ export type Reading = Pick<Search, 'since' | 'until' | 'pattern' | 'tailLines'> 
   readonly signal: AbortSignal;
 };
 
-/** The kernel stamps a file by a coarser clock than Docker an entry, and some disks keep whole seconds. */
+/**
+ * How much later than a file's mtime its last entry may be dated. The kernel sets the mtime by a
+ * coarser clock than Docker uses for entries, and some file systems store only whole seconds.
+ */
 const STAMP_SLACK_MS = 2_000;
 const CPU_SECONDS = 120;
-/** Parsing such a file costs less than starting a program. Uncompressed it has 8 MiB at most. */
+/**
+ * Files up to this size are read in this process, which is cheaper than starting a program. If such
+ * a file is gzipped, it expands to at most 8 MiB.
+ */
 const SMALL_BYTES = 8 * 1024;
 
-/** The oldest first. A container that Docker removes meanwhile is found in `folder`. The caller closes them. */
+/**
+ * Opens a run's files, the oldest first. If Docker removes the container meanwhile, the kept files
+ * in `folder` are used. The caller closes the files.
+ */
 export async function openRun(folder: string, logPath: string | undefined): Promise<RunFile[]> {
   const living: OpenFile[] = logPath === undefined ? [] : await openLogFiles(logPath);
-  // It is linked before Docker deletes its first file.
+  // The log is linked into `folder` before Docker deletes any file, so the longer list is complete.
   const kept = await openKept(folder);
   await closeRun(kept.length > living.length ? living : kept);
   const stamped = (kept.length > living.length ? kept : living).map(async (file) => {
@@ -45,8 +54,9 @@ export async function closeRun(files: readonly OpenFile[]): Promise<void> {
 }
 
 /**
- * The lines of a file within the times. With a pattern they include all that match, and with
- * `tailLines` the last ones. Throws command-failed after the lines that a damaged file gives.
+ * Yields the file's lines between `since` and `until`, prefiltered. With a pattern, the result has
+ * at least all matching lines, and with `tailLines` at least the last lines. If the file is
+ * damaged, yields what can be read and then throws command-failed.
  */
 export async function* candidatesIn(file: RunFile, reading: Reading): Lines {
   const { since = '', until, source } = reading;
@@ -64,10 +74,10 @@ function filtered(file: OpenFile, { pattern, tailLines, until, signal }: Reading
   const stages = [
     ...(file.isPacked ? ['gzip -dc'] : []),
     ...(ofEntries ? [grepStage(`-E${pattern.ignoreCase ? 'i' : ''} -e "$1"`)] : []),
-    // One more, as the last entry may be half written.
+    // Take one extra entry, since the last may be half written.
     ...(isTail ? [`tail -n ${tailLines + 1}`] : []),
   ];
-  // Only what it held when it was opened: a log may grow as fast as it is read.
+  // Read only up to the size that the file had when opened: a log may grow as fast as it is read.
   if (stages.length === 0) stages.push(`head -c ${file.sizeBytes}`);
   const args = [ofEntries ?? ''];
   return pipeThrough(file.handle, { stages, args, cpuSeconds: CPU_SECONDS }, signal);
@@ -86,7 +96,7 @@ function lineOf(entry: string, source: number): Line | undefined {
   const { log, stream, time = '' } = parseEntry(entry);
   const at = fixedTime(time);
   if (log === undefined || !TIME.test(at)) return undefined;
-  // A terminal ends its lines with both.
+  // Strip the line ending, which is `\r\n` if the container has a terminal.
   const text = log.slice(0, log.length - (log.endsWith('\r\n') ? 2 : Number(log.endsWith('\n'))));
   return { type: 'line', source, time: at, stream: stream === 'stderr' ? stream : 'stdout', text };
 }

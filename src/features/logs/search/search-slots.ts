@@ -8,7 +8,7 @@ import { SEARCH_MS_MAX } from '../protocol/node-search.ts';
 export type SearchSlot = { readonly signal: AbortSignal; release(): void };
 
 const SEARCHES_MAX = 12;
-/** So that the users of one namespace cannot take them all. */
+/** The limit for one namespace, so that its users cannot take all slots. */
 const OF_ONE_MAX = 4;
 
 export class SearchSlots {

@@ -10,9 +10,9 @@ const MIB = 1024 ** 2;
 const HOUR_MS = 3_600_000;
 /** Docker needs a moment to remove the container. */
 const PACK_DELAY_MS = 1_000;
-/** While anything is kept, its age and the free space are looked at this often. */
+/** While any log is kept, the age limit and the free space are checked this often. */
 const CHECK_MS = 30_000;
-/** Killed with its container, which was still running. */
+/** The exit code that is recorded for a container that was still running when it was removed. */
 const KILLED = 137;
 
 /** Starts the upkeep, which has no timer while nothing is kept. */

@@ -56,7 +56,7 @@ async function lazyKeeper(
     keeper ??= import('./keeping.ts').then(({ runKeeper }) => runKeeper(host, files, context));
     return keeper;
   };
-  // Usually it exists. On a full disk the node starts without it.
+  // Ignore errors. Usually the file exists already, and a full disk must not stop the node's start.
   await (isKeeping ? noteBeginning(begunPath) : rm(begunPath)).catch(() => {});
   if ((await readdir(link).catch(() => [])).length > 0) context.background(load());
   return {

@@ -10,7 +10,7 @@ import type { LoggingHost, NodeFiles } from './logging-host.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** The result takes a `NodeSearch` as JSON. */
+/** Returns the handler for searches. Its request is a `NodeSearch` as JSON. */
 export function searchingOf(host: LoggingHost, files: NodeFiles): OpenBytes {
   const { config, core, pods, shared } = host;
   const node: SearchedNode = {
