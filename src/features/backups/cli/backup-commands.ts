@@ -22,11 +22,11 @@ type Listing = {
   readonly runs: readonly BackupRun[];
 };
 
-/** A write waits for a quorum. */
+/** Generous, because a write has to wait for a quorum. */
 const DEADLINE_MS = 30_000;
 const POLL_MS = 1000;
 
-/** Adds the verbs to the core's `skein backup`. */
+/** Adds the subcommands `list` and `run` to the core's `skein backup`. */
 export function addScheduledBackupCommands(program: Command): void {
   const { command: backup } = findCommand(program, ['backup']);
   clusterCommand(backup, 'list', 'list the BackupSchedules and their runs')
@@ -100,7 +100,10 @@ async function runNow(
   }
 }
 
-/** A run completes whatever its schedule selects, so only the schedule tells of missed claims. */
+/**
+ * Throws if the schedule misses claims by mistake. A run completes even if its schedule selects no
+ * claim, so that mistake shows only in the schedule's Healthy condition.
+ */
 async function checkSelection(run: BackupRun, node: NodeAccess): Promise<void> {
   for (let waitedMs = 0; waitedMs < DEADLINE_MS; waitedMs += POLL_MS) {
     const { schedules } = await readListing(node);
@@ -108,7 +111,8 @@ async function checkSelection(run: BackupRun, node: NodeAccess): Promise<void> {
     const { reason, message = '' } = findCondition({ status }, 'Healthy') ?? {};
     if (reason === 'NoClaimSelected' || reason === 'NamespaceNotFound')
       throw new SkeinError('config-invalid', pasteableKubectl(escapeControls(message)));
-    // Until the schedule has seen the run's end, the failure of an earlier one hides those reasons.
+    // Until the schedule has recorded this run, its condition may still report an earlier run's
+    // failure, which takes precedence over the two reasons above.
     if ((status?.lastSuccessfulTime ?? '') >= (run.status?.startTime ?? '')) return;
     await pause(POLL_MS);
   }

@@ -9,7 +9,7 @@ import type { ListedRun } from '../restic/layout.ts';
 import type { SiteChoices } from '../site/prepare-site.ts';
 import type { RestoredSite } from '../site/restore-site.ts';
 
-/** As `describeRestored`, with what becomes of each volume. */
+/** The text of `describeRestored`, extended with what happens to each volume of the site. */
 export function describeSite(
   site: RestoredSite,
   { nodes = 1, keepSuspended }: Pick<SiteChoices, 'nodes' | 'keepSuspended'>,

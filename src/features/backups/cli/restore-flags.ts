@@ -27,7 +27,7 @@ const FORMS = {
   },
 };
 
-/** Adds the forms to `skein restore`. */
+/** Adds the forms `--list`, `--namespace` and `--repository` to the core's `skein restore`. */
 export function addRestoreForms(program: Command): void {
   extendRestoreCommand(program, {
     description:

@@ -1,4 +1,4 @@
-/** What the forms of `skein restore` do that use a repository. */
+/** Implements the forms of `skein restore` that read from a restic repository. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -31,14 +31,20 @@ export const RESTORE_FORMS = { list: listRuns, site: restoreSite, namespace: res
 
 const LIST_DEADLINE_MS = 600_000;
 const POLL_MS = 500;
-/** The node may restart meanwhile, or wait for a new leader. */
+/** How many polls in a row may fail. The node may be restarting, or waiting for a new leader. */
 const FAILED_POLLS_MAX = 120;
-/** A fault that lasts for so many polls ends the command. A retry may cure a shorter one. */
+/**
+ * The command gives up once the Restore has been unhealthy for this many polls in a row. It waits
+ * that long because nodes retry failed tasks, which may clear the fault.
+ */
 const FAULTY_POLLS_MAX = 120;
-/** These faults wait for a person. */
+/** Reasons of the Healthy condition that no retry clears: an operator has to act. */
 const LASTING = ['Refused', 'NoSchedule', 'ProgramMissing', 'WrongPassword', 'NoRepository'];
 
-/** The reasons whose message advises a kubectl command, and quotes only the names of objects. */
+/**
+ * Reasons whose message suggests a kubectl command. These messages quote only object names, so they
+ * can be passed through `pasteableKubectl`.
+ */
 const KUBECTL_REASONS = ['Refused', 'NoSchedule', 'VolumesMissing'];
 
 const loadSite = () => import('../site/restore-site.ts');
@@ -74,7 +80,7 @@ async function restoreSite(flags: RepositoryFlags): Promise<void> {
   printResult(flags, restored, describeSite(restored, flags));
 }
 
-/** With --claim, only that claim of it. */
+/** Restores a namespace, or with --claim only one of its claims, and waits for the result. */
 async function restoreNamespace(flags: RepositoryFlags, command: Command): Promise<void> {
   const { schedule, run, namespace, claim, keepExisting, storageClass, as: newName } = flags;
   const { ask } = nodeToChange(command, await withDataDir(flags));
@@ -90,7 +96,8 @@ async function restoreNamespace(flags: RepositoryFlags, command: Command): Promi
   const message = healthOf(restore);
   const { phase, volumes } = restore.status ?? {};
   if (phase === 'Completed') return printResult(flags, restore, `restored from ${message}`);
-  // Left alone, a refused Restore would begin unasked on the day that its obstacle goes.
+  // Delete a Restore that was refused before it began. Otherwise it would keep retrying, and start
+  // unexpectedly whenever the obstacle disappears.
   const isWithdrawn = volumes === undefined && needsPerson(restore);
   if (isWithdrawn) await ask({ method: 'DELETE', path: `/restores/${name}` });
   const rest = isWithdrawn ? `restore/${name} is withdrawn` : `see skein why restore/${name}`;
@@ -130,7 +137,7 @@ function needsPerson(restore: Restore): boolean {
   return LASTING.includes(reason) || (reason === 'VolumesMissing' && !isBusy);
 }
 
-/** The data directory may come from the node's configuration file. */
+/** Adds `dataDir` to the flags. Its value may come from the node's configuration file. */
 async function withDataDir(flags: RepositoryFlags): Promise<RepositoryFlags & AccessFlags> {
   const hasKubeconfig = (flags.kubeconfig ?? flags.context) !== undefined;
   const dataDir = hasKubeconfig ? DEFAULT_DATA_DIR : (await configOf(flags)).dataDir;

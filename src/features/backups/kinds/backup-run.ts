@@ -21,7 +21,7 @@ import {
 } from '../../../resources/declared/schema.ts';
 import { PART, time } from './fields.ts';
 
-/** Without a status it waits for its turn. */
+/** A BackupRun without a status has not started: it is waiting for its turn. */
 export type BackupRun = Stored<typeof BACKUP_RUNS>;
 export type RunStatus = Infer<typeof STATUS>;
 export type Step = Infer<typeof STEP>;
@@ -65,7 +65,7 @@ const STEP = object({
   'state!': choice('Pending', 'Succeeded', 'Failed'),
   // The node of the latest attempt.
   node: text(),
-  // Attempts that have failed, and how often its group was begun again. Default 0.
+  // `failures` counts failed attempts, and `round` the restarts of the step's group. Default 0.
   failures: integer(),
   round: integer(),
   message: text(),
@@ -73,7 +73,8 @@ const STEP = object({
 });
 
 const STATUS = object({
-  // `Completed` has all parts in the repository, `PartiallyFailed` some, `Failed` none to restore.
+  // `Completed`: the repository has all parts of the run. `PartiallyFailed`: it has some. `Failed`:
+  // there is nothing to restore.
   'phase!': choice('Running', 'Completed', 'PartiallyFailed', 'Failed'),
   'startTime!': time,
   completionTime: time,

@@ -85,7 +85,7 @@ const STATUS = object({
   failingSince: about('Since then each run has had a step that failed in its attempts.', time),
   damagedRuns: about('The ids of the last runs in which a Restore has found damage.', list(text())),
   unreadableSince: about('A run could not be read then. Each has a trial until one passes.', time),
-  // That one is not created again.
+  // If this repository goes missing, as when its disk is not mounted, it is not created again.
   knownRepository: about('A digest of the repository that has been opened.', text()),
   conditions: CONDITIONS,
 });

@@ -40,11 +40,15 @@ export const PART = laxObject({
   'bytes!': integer(),
   entries: about('The files, folders and links of a volume.', integer()),
   isTorn: about('The files changed while they were read, or their copies differed.', flag),
-  // With it the snapshot has files, and without it an archive.
+  // The owner and mode of the volume's root directory. Present if the snapshot holds individual
+  // files, and absent if it holds one tar archive.
   root: map(integer()) as Schema as v.GenericSchema<Ownership>,
 });
 
-/** As `object`, but only the type requires the fields with `!`: the controller always writes them. */
+/**
+ * Like `object`, but fields marked with `!` are required only by the TypeScript type, not by the
+ * schema. That is safe because the controller always writes them.
+ */
 export function laxObject<const F extends Fields>(fields: F): ObjectOf<F> {
   const optional = Object.entries(fields).map(([name, schema]) => [name.replace(/!$/, ''), schema]);
   return object<Fields>(Object.fromEntries(optional)) as unknown as ObjectOf<F>;

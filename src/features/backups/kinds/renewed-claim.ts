@@ -1,4 +1,4 @@
-/** The claim that takes the place of one in a backup. Pure. */
+/** Builds the new claim that replaces a claim from a backup. Pure. */
 
 import { storageClassOf } from '../../../resources/core/volumes/storage.ts';
 import type { PersistentVolumeClaim } from '../../../resources/generated/kinds.ts';
@@ -6,7 +6,10 @@ import { withoutVolume } from '../../../resources/portable.ts';
 import { AWAITING_NODES, RESTORING } from '../../../resources/storage/restored-claims.ts';
 import type { Restore } from './restore.ts';
 
-/** `claim` without its volume: it gets an empty one, which no pod mounts before `restore` fills it. */
+/**
+ * Returns `claim` unbound, so that it gets a new, empty volume. An annotation keeps pods from
+ * mounting that volume until `restore` has filled it.
+ */
 export function renewedClaim(
   claim: PersistentVolumeClaim,
   restore: Restore,

@@ -5,7 +5,10 @@ import { SkeinError } from '../../../lib/errors.ts';
 import type { RepositorySpec } from './fields.ts';
 import type { RestoreSpec } from './restore.ts';
 
-/** The repository that a spec names, itself or by its schedule. Rejects with config-invalid. */
+/**
+ * Returns `spec.repository`, or else the repository of the Restore's BackupSchedule. Rejects with
+ * config-invalid unless exactly one schedule matches.
+ */
 export async function repositoryOf(client: Client, spec: RestoreSpec): Promise<RepositorySpec> {
   if (spec.repository !== undefined) return spec.repository;
   const { items } = await client.list('backupschedules.skein.io');

@@ -34,7 +34,7 @@ declare module '../../../resources/declared/kind.ts' {
   }
 }
 
-/** The Restore with which a rebuilt site starts. */
+/** The name of the Restore that `skein restore --repository` adds to a rebuilt cluster. */
 export const SITE_RESTORE = 'site';
 
 const name = text(1, 253, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$');
@@ -81,28 +81,30 @@ const SPEC = checked(
 );
 
 const VOLUME = object({
-  // Of the new claim.
+  // The namespace and name of the new claim.
   'namespace!': text(),
   'claim!': text(),
-  // `Missing` is not in the run. `Skipped` is a claim that has stopped waiting for this Restore.
+  // `Missing`: the run has no data for the claim. `Skipped`: the claim no longer waits for this
+  // Restore.
   'state!': choice('Pending', 'Filling', 'Restored', 'Missing', 'Skipped'),
   // Absent if `Missing`.
   part: PART,
-  // The only node that may fill the volume. `number` rises when node or volume change.
+  // The current attempt. Only its node may fill the volume. `number` increases with each new
+  // attempt, as when the node or the volume changes.
   attempt: laxObject({ 'number!': integer(), 'node!': text(), 'volume!': text() }),
   message: text(),
 });
 
 const STATUS = object({
   phase: choice('Running', 'Completed', 'PartiallyFailed'),
-  // Chosen once. `index` is the snapshot of the run's index.
+  // The run to restore, which is chosen once. `index` is the id of the snapshot with its index.
   run: laxObject({ 'name!': text(), 'index!': text(), 'time!': text() }),
   objects: laxObject({
     'created!': integer(),
-    // They existed, and were left as they are.
+    // Objects that already existed, and were left unchanged.
     'kept!': integer(),
     'refused!': integer(),
-    // The first of the refused ones, each with the API's reason.
+    // The first few refused objects, each with the API's reason.
     'refusals!': list(text()),
   }),
   // Present once the objects exist.

@@ -22,12 +22,12 @@ export function titleOf({ action, subject, names }: Step): string {
   return `${TITLES[action]} ${names?.[0] ?? subject ?? ''}`.trimEnd();
 }
 
-/** True once nothing more is done for the run. */
+/** True once the run has ended, successfully or not. */
 export function isFinished({ status }: BackupRun): boolean {
   return status?.completionTime !== undefined;
 }
 
-/** The steps that were given up. */
+/** The steps that have failed and will not be retried. */
 export function failedSteps(steps: readonly Step[] = []): readonly Step[] {
   return steps.filter(({ state }) => state === 'Failed');
 }

@@ -15,10 +15,10 @@ import type { FieldError } from '../../../resources/types.ts';
 import type { BackupSchedule, ScheduleSpec } from './backup-schedule.ts';
 import type { RepositorySpec } from './fields.ts';
 
-/** The names of its runs are longer. */
+/** Leaves room for the suffix that the names of the schedule's runs add. */
 const NAME_LENGTH_MAX = 200;
 
-/** The faults in a schedule that fits its schema. */
+/** The validation errors of a schedule that has already passed its schema. */
 export function scheduleErrors({ metadata, spec }: BackupSchedule): FieldError[] {
   const { bytesPerSecond, timeout, verifyEvery, volumes } = spec;
   const errors = [...cronErrors(spec), ...repositoryErrors(spec.repository)];

@@ -1,6 +1,6 @@
 /**
- * The order by which the leader has nodes do the steps of a backup. It repeats an order until the
- * report shows its end, and a new leader repeats it too.
+ * The order with which the leader tells a node to perform a step of a backup. The leader repeats an
+ * order until the node's report shows that the task has ended. A new leader repeats it too.
  */
 
 import * as v from 'valibot';
@@ -23,16 +23,18 @@ type WithoutRepository<T> = T extends unknown ? Omit<T, keyof typeof REPOSITORY>
 
 export type VolumeSource = {
   readonly volume: VolumeRef;
-  /** Asks for the files of one instant. A writer of release 0.4.0 does not. */
+  /**
+   * Asks for the files as they were at one instant. A replica of release 0.4.0 does not send this.
+   */
   readonly instant?: {
-    /** They may be frozen for a copy. Default: no copy is made. */
+    /** The pods that use the volume, which may be frozen for a copy. Default: no copy is made. */
     readonly pods?: readonly ClaimUser[];
     /** The volume is known to change. Default false. */
     readonly isBusy?: boolean;
   };
 };
 
-/** What the writer reads from a node. */
+/** What the writer, the replica that runs restic, reads from a node. */
 export type BackupSource = VolumeSource | { readonly image: string };
 
 export type LoadedImages =
@@ -47,22 +49,28 @@ export interface BackupNodes {
   replicas(): readonly string[];
   /** The pinned images of each node. */
   loadedImages(): Promise<readonly LoadedImages[]>;
-  /** Answers at the task's end, or after a few seconds. Rejects if the node does not. */
+  /**
+   * Resolves when the task ends, or with `working` after a few seconds. Rejects if the node does
+   * not answer.
+   */
   send(node: string, order: BackupOrder, leadership: Leadership): Promise<BackupReport>;
 }
 
-/** A node ends a task, or runs a post hook, that no leader has asked for this long. */
+/**
+ * If no leader repeats an order for this long, the node aborts the task. If none renews a hook
+ * window for this long, the node runs the post hook.
+ */
 export const BACKUP_LEASE_MS = 60_000;
 
 const flag = v.boolean();
-/** Names the time between a pod's two hooks, and the file of its post hook. */
+/** The id of a hook window, the time between a pod's two hooks. Also names the post hook's file. */
 const window = matching(/^[a-z0-9-]+$/);
 
 const HOOK = v.object({
   target: v.object({ namespace: text, pod: text, podUid: text, container: text }),
   command: texts,
   timeoutMs: amount,
-  /** Its failure is only reported. */
+  /** If true, a failure of the hook is reported but does not fail the step. */
   mayFail: flag,
 });
 
@@ -74,7 +82,10 @@ const HOOK_TASK = v.variant('action', [
 /** A pod that uses a claim. */
 const CLAIM_USER = v.object({ namespace: text, name: text, uid: text });
 
-/** Only for replicas, since the password opens the cluster's keys. `limitKiBps` is 0 for no limit. */
+/**
+ * The fields of every task that uses the repository. They are sent only to replicas, since the
+ * password decrypts the cluster's keys. `limitKiBps` is 0 for no limit.
+ */
 const REPOSITORY = { access: ACCESS, run: RUN_NAME, limitKiBps: amount };
 
 const inRepository = <const A extends string, E extends v.ObjectEntries>(action: A, entries: E) =>
@@ -87,23 +98,23 @@ const REPOSITORY_TASK = v.variant('action', [
     claim: text,
     volume: VOLUME,
     from: text,
-    /** As in `VolumeSource`. */
+    /** See `instant.pods` of `VolumeSource`. */
     pods: v.optional(v.array(CLAIM_USER)),
-    /** A pre hook has made the files fit to be read while they change. Default false. */
+    /** A pre hook has made the files safe to read even while they change. Default false. */
     isPrepared: v.optional(flag),
   }),
   inRepository('Image', { image: text, from: text }),
   inRepository('Index', { parts: RUN_PARTS }),
-  // The sizes of the claims that cannot hold more, by `<namespace>/<name>`.
+  // The capacity of each claim whose size is enforced, by `<namespace>/<name>`.
   inRepository('Verify', { claimBytes: v.optional(v.record(text, amount)) }),
   inRepository('Prune', {
     retention: v.record(text, v.optional(amount)),
     timeZone: text,
     /** Runs that are being restored. */
     inUse: texts,
-    /** The runs that have an index by the cluster's records. Default: none. */
+    /** The runs that have written an index, according to their BackupRuns. Default: none. */
     indexed: v.optional(texts),
-    /** An earlier attempt may have forgotten runs, and left their data. */
+    /** True on a retry. An earlier attempt may have run `restic forget` but not `restic prune`. */
     isRepeated: flag,
   }),
 ]);
@@ -132,7 +143,7 @@ const REPORT = v.variant('kind', [
   }),
   // `isFinal`: another attempt would not help.
   v.object({ kind: v.literal('failed'), message: text, isFinal: v.optional(flag) }),
-  // What made a group's copies consistent has ended too early.
+  // A hook window ended, or a snapshot was lost, before the group's volumes were saved.
   v.object({ kind: v.literal('lapsed'), message: text }),
 ]);
 

@@ -3,7 +3,7 @@
 import * as v from 'valibot';
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
 
-/** The term under which a controller gives an order, and the signal of its end. */
+/** The Raft term in which a controller sends an order, and the signal that ends its leadership. */
 export type Leadership = Pick<ControllerContext, 'term' | 'signal'>;
 
 /** A `VolumeRef`. */

@@ -21,11 +21,11 @@ export interface Restorers {
   cancel(node: string, id: string, leadership: Leadership): Promise<void>;
 }
 
-/** The reason of a fault, and of the condition Healthy, if less comes back than the run has saved. */
+/** The reason in a fault and in the Healthy condition when a run cannot be read back in full. */
 export const BACKUP_DAMAGED = 'BackupDamaged';
 
 const ATTEMPT = {
-  /** A new Restore of the same name counts its attempts from 1 again. */
+  /** Tells apart Restores of the same name, each of which numbers its attempts from 1. */
   restoreUid: v.optional(text),
   volume: VOLUME,
   attempt: amount,
@@ -42,7 +42,7 @@ const TASK = v.variant('kind', [
     kind: v.literal('volume'),
     ...ATTEMPT,
     root: v.optional(OWNERSHIP),
-    /** As the run has recorded them. */
+    /** The number of files, folders and links that the run recorded for the volume. */
     entries: v.optional(amount),
     /** The replica that sends the data, if this node may not read the repository. */
     source: text,
@@ -71,7 +71,10 @@ const RESULT = v.object({
   images: v.optional(v.array(IMAGE_PART)),
 });
 
-/** It becomes a condition, whose other fields a worker must not set. */
+/**
+ * A fault is copied into a condition. Other fields are refused, so that a worker cannot set the
+ * rest of that condition.
+ */
 const FAULT = exactObject({
   reason: matching(/^[A-Za-z]{1,64}$/),
   message: matching(/^.{1,2000}$/s),
@@ -79,12 +82,12 @@ const FAULT = exactObject({
 
 const DEADLINE_MS = 5_000;
 
-/** It is repeated until the task is done. A node abandons a task whose order is not repeated. */
+/** The leader repeats this order until the task is done. Otherwise the node abandons the task. */
 export const RESTORE_ORDER = declareOrder({
   actor: 'restore-tasks',
   message: v.object({ id: text, restore: text, task: TASK }),
   report: v.variant('state', [
-    // `fault` is that of the last try. The node tries again by itself.
+    // `fault` is why the last attempt failed. The node retries by itself.
     v.object({ state: v.literal('working'), fault: v.optional(FAULT) }),
     v.object({ state: v.literal('done'), status: RESULT }),
   ]),

@@ -7,7 +7,7 @@ import type { Backend, RepositoryAccess } from './schemas.ts';
 /** The keys of a Secret, or the files of a directory, as text. */
 export type Credentials = Readonly<Record<string, string>>;
 
-/** The key of the credentials that has earlier passwords, one in each line. */
+/** The key in the credentials that lists earlier passwords, one per line. */
 export const FORMER_PASSWORDS = 'FORMER_PASSWORDS';
 
 /** Both keys of S3 are required: without them restic would ask a cloud's metadata service. */
@@ -20,7 +20,7 @@ const KEYS = {
   sftp: { required: ['RESTIC_PASSWORD', 'ssh-privatekey', 'known_hosts'], optional: [] },
 } as const;
 
-/** That of the passphrase of a backup's keys. */
+/** The minimum for a backup's passphrase, since the password also encrypts the cluster's keys. */
 const PASSWORD_LENGTH_MIN = 12;
 
 const USER = String.raw`(?<user>\w[\w.-]*)`;

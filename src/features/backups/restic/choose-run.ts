@@ -8,18 +8,25 @@ export type WantedRun = {
   readonly run?: string | undefined;
   /** Default: any schedule. */
   readonly schedule?: string | undefined;
-  /** Its runs are preferred to those of other sites. Default: none is. */
+  /** The site whose runs are preferred to those of other sites. Default: no preference. */
   readonly site?: string | undefined;
 };
 
 /** The digits of a run's id that are shown. */
 export const ID_DIGITS = 8;
 
-/** A dead node can make all runs partial for months. Then a person must choose what to lose. */
+/**
+ * How far the newest complete run may lag behind the newest run, and still be chosen by default. A
+ * dead node can make all runs partial for months; an operator must then choose between old data and
+ * incomplete data.
+ */
 const BEHIND_MS_MAX = 48 * 3_600_000;
 const REMEDY = 'name one of the runs that skein restore --list shows';
 
-/** Takes the runs newest first. Throws config-invalid rather than guess among sites. */
+/**
+ * `runs` must be newest first. Throws config-invalid if no run matches, or if the choice would be a
+ * guess, as between several sites.
+ */
 export function chooseRun(runs: readonly ListedRun[], wanted: WantedRun): ListedRun {
   const { run, schedule, site } = wanted;
   const damaged = runs.find(({ isUnreadable }) => isUnreadable)?.index.slice(0, ID_DIGITS);

@@ -1,12 +1,12 @@
 /**
- * Why restic failed, and what to do about it. Before 0.17 nearly every failure has the exit code 1,
- * so its words have to be read. Pure.
+ * Why restic failed, and what to do about it. Before restic 0.17 nearly every failure has exit code
+ * 1, so the cause is recognized from stderr. Pure.
  */
 
 import { SkeinError } from '../../../lib/errors.ts';
 import type { ProgramEnd } from '../../../lib/linux/program.ts';
 
-/** Fit for the reason of a condition. */
+/** Usable as the `reason` of a condition. */
 export type ResticReason =
   | (typeof CAUSES)[number]['reason']
   | 'FilesVanished'
@@ -61,7 +61,7 @@ const CAUSES = [
   },
 ] as const;
 
-/** A backup has saved a snapshot that lacks some files. */
+/** The exit code of `restic backup` when it saved a snapshot that lacks some files. */
 const EXIT_INCOMPLETE = 3;
 const QUOTE_CHARACTERS_MAX = 500;
 
@@ -83,20 +83,26 @@ export function failureOf(url: string, end: ProgramEnd, stderr: string): ResticE
     : new ResticError('ResticFailed', `${url}: restic ended with code ${end.code}: ${words}`);
 }
 
-/** Removes a backup's errors for files that no longer exist, and those of its estimate of the size. */
+/**
+ * Removes harmless errors from the stderr of `restic backup`: those about files that no longer
+ * exist, and those from the scan that estimates the size.
+ */
 export const withoutVanished = (stderr: string): string =>
   stderr.replace(
     /^\{.*("during":"scan"|("Err":2|no such file or directory")\},"during").*\n/gm,
     '',
   );
 
-/** The end of what restic has said, in one line and without a stack trace. */
+/** The end of restic's stderr, on one line and without a stack trace. */
 export function quote(stderr: string): string {
   const words = stderr.replace(/^\S+\n\t\S+:\d+$/gm, '').replace(/\s+/g, ' ');
   return words.trim().slice(-QUOTE_CHARACTERS_MAX);
 }
 
-/** True if restic cannot open the repository for a lasting reason. Newer versions retry for minutes. */
+/**
+ * True if stderr shows that restic is retrying to open the repository after an error that no retry
+ * will fix. Newer versions of restic keep retrying for minutes.
+ */
 export function isHopeless(stderr: string): boolean {
   const [line = ''] = /^Stat\(<config\/>\) returned error, retrying.*\n/m.exec(stderr) ?? [];
   return CAUSES.some(({ words }) => words.test(line));

@@ -1,6 +1,7 @@
 /**
- * How runs lie in a repository: one snapshot for each part, and one for the index that names them.
- * The index is written last and forgotten first, so a run exists exactly while its index does.
+ * How runs are stored in a repository: one snapshot for each part (the state, a volume or an
+ * image), and one for the index that lists the parts. The index is written last and removed first,
+ * so a run exists exactly as long as its index does.
  */
 
 import * as v from 'valibot';
@@ -13,12 +14,12 @@ export type RunIndex = Infer<typeof INDEX>;
 
 /** What the tags of an index say. */
 export type ListedRun = RunName & {
-  /** The snapshot of the index. */
+  /** The id of the snapshot that holds the run's index. */
   readonly index: string;
   readonly timeMs: number;
   /** No part has failed, and none of those that the run has written is missing. */
   readonly isComplete: boolean;
-  /** A damaged snapshot, which may be the index of a run. Only `index` is known of it. */
+  /** Set for a damaged snapshot, which may be the index of a run. Only `index` is then known. */
   readonly isUnreadable?: true;
 };
 
@@ -30,17 +31,22 @@ export const PART_FILES = {
   index: 'index.json',
 } as const;
 
-/** Rises only when a release that knows the former one would restore wrongly. */
+/** Increase this only if a release that knows only the previous layout would restore wrongly. */
 const LAYOUT_VERSION = 1;
 
 const INDEX = v.object({
   ...RUN_NAME.entries,
   ...RUN_PARTS.entries,
-  /** Another passphrase of `state`, which outlasts a new password. Release 0.4.0 wrote none. */
+  /**
+   * A second passphrase for `state`, derived from the repository's password. It still opens the
+   * state after that password has been changed. Release 0.4.0 did not write it.
+   */
   stateKey: v.optional(v.string()),
 });
 
-/** The tags of a part's snapshot. `name` is a volume's `<namespace>/<claim>`, or an image's. */
+/**
+ * The tags of a part's snapshot. `name` is `<namespace>/<claim>` for a volume, or an image's id.
+ */
 export function tagsOf(
   { site, schedule, run }: RunName,
   part: keyof typeof PART_FILES,
@@ -58,7 +64,10 @@ export function tagValue(
   return tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1) ?? '';
 }
 
-/** Orders the indexes. By its time, one of a clock that was ahead would stay the newest for years. */
+/**
+ * The number by which indexes are ordered. Timestamps are not enough: an index written by a clock
+ * that was ahead could stay the newest for years.
+ */
 const sequenceOf = (index: Snapshot): number => Number(tagValue(index, 'sequence')) || 0;
 
 /** The parts that a run names, some of which an earlier run may have written. */
@@ -71,11 +80,17 @@ export const partsIn = ({ state, volumes, images }: RunIndex): Part[] => [
 const runOf = (snapshot: Snapshot): string =>
   `${tagValue(snapshot, 'site')}/${tagValue(snapshot, 'run')}`;
 
-/** `restic repair` replaces a damaged snapshot by what is left of it, which no index names. */
+/**
+ * True for the snapshot of a part, unless it was rewritten. `restic repair` replaces a damaged
+ * snapshot with a new one that holds what is left, and no index lists the new id.
+ */
 const isIntactPart = (snapshot: Snapshot): boolean =>
   tagValue(snapshot, 'part') !== 'index' && snapshot.original === undefined;
 
-/** Completes a run. Resolves with the snapshot of its index. `known` is a fresh inventory. */
+/**
+ * Writes a run's index, and resolves with the id of its snapshot. `known` saves a listing if the
+ * caller has just read `Restic.inventory`.
+ */
 export async function writeIndex(
   restic: Restic,
   index: RunIndex,
@@ -98,7 +113,7 @@ export async function writeIndex(
   return saved.snapshot;
 }
 
-/** The runs among `snapshots`, newest first. Of an index that was written twice the later counts. */
+/** The runs among `snapshots`, newest first. If a run has several indexes, the latest counts. */
 export function runsIn(snapshots: readonly Snapshot[]): ListedRun[] {
   const parts = Map.groupBy(snapshots.filter(isIntactPart), runOf);
   const hasParts = (index: Snapshot): boolean =>
@@ -118,7 +133,7 @@ export function runsIn(snapshots: readonly Snapshot[]): ListedRun[] {
   return [...byName.values()].flatMap((same) => same.slice(0, 1));
 }
 
-/** The runs of all sites in the repository, newest first, and then what cannot be read. */
+/** The runs of all sites in the repository, newest first, followed by the unreadable snapshots. */
 export async function listRuns(restic: Restic): Promise<ListedRun[]> {
   const { snapshots, unreadable } = await restic.inventory();
   const unknown = { site: '', schedule: '', run: '', timeMs: 0, isComplete: false };
@@ -128,7 +143,10 @@ export async function listRuns(restic: Restic): Promise<ListedRun[]> {
   ];
 }
 
-/** Rejects with version-unsupported or data-damaged if the snapshot is no index of this release. */
+/**
+ * Reads a run's index. Rejects with version-unsupported if its layout is newer than this release
+ * knows, and with data-damaged if it does not match the schema.
+ */
 export async function readIndex(restic: Restic, snapshot: string): Promise<RunIndex> {
   const text = await restic.read(snapshot, PART_FILES.index);
   const { version, ...index } = JSON.parse(text) as RunIndex & { readonly version: number };

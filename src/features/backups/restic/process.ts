@@ -19,24 +19,24 @@ export type ResticOptions = {
   /** Default: unlimited. */
   readonly uploadKiBps?: number | undefined;
   readonly downloadKiBps?: number | undefined;
-  /** Kills restic. It alone ends a backup, restore or prune whose link stalls. */
+  /** Kills restic. Nothing else ends a backup, restore or prune whose connection has stalled. */
   readonly signal?: AbortSignal | undefined;
 };
 
 export type Invocation = {
   readonly args: readonly string[];
-  /** If it throws, restic is killed before it sees the end. Default: none. */
+  /** restic's stdin. If it throws, restic is killed before it sees end of file. Default: none. */
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /**
-   * The working directory, in which no link is followed: a pod may swap one for a folder. Needs root.
-   * Default: the root, as it is.
+   * The working directory. It is mounted so that no symbolic link is followed, because a pod may
+   * replace a folder with a link. That needs root. Default: `/`, without such a mount.
    */
   readonly directory?: { readonly path: string; readonly access: 'ro' | 'rw' };
   /** The longest wait for the next output. Default: unlimited. */
   readonly silenceMsMax?: number;
 };
 
-/** `logged` is what ssh has said by the end. */
+/** `logged` resolves with ssh's log once restic has exited. */
 type Supervised = Invocation & { readonly url: string; readonly logged: Promise<string> };
 
 /** Returns a file with `content`, and a path under which child processes can open it. */
@@ -93,7 +93,8 @@ export async function* runRestic(
     const env = environmentOf(access, scratchDir);
     const running = startProgram('setpriv', args, { env, ownGroup: true });
     const logged = running.ended.then(() => readLog(log));
-    // A generator that its reader has abandoned never reaches its `finally`.
+    // Also close the files when restic exits: if the caller abandons this generator, the `finally`
+    // below never runs.
     void logged.then(closeFiles);
     yield* supervise(running, { ...invocation, url: access.url, logged }, signal);
   } finally {
@@ -134,7 +135,7 @@ async function prepareBackend(
     `User=${backend.user}`,
     `Port=${backend.port}`,
   ].map((setting) => `-o${setting}`);
-  // restic may exit before it has passed on why ssh has failed.
+  // ssh logs to a file, because restic may exit before it has passed on ssh's error message.
   const log = await share('');
   const command = `${ssh} -F /dev/null -E ${log.path} ${settings.join(' ')}`;
   return { flags: [`--option=sftp.command=${command} -s ${backend.host} sftp`], log: log.file };
@@ -155,7 +156,7 @@ async function* supervise(
   const kill = (error: unknown): void => {
     killedFor ??= error;
     running.kill();
-    // Its reader may have gone, and an unread pipe would keep this process alive.
+    // The caller may have stopped reading, and an unread pipe would keep this process alive.
     running.stdout.destroy();
   };
   const onAbort = (): void => kill(signal && abortError(signal));
@@ -196,7 +197,10 @@ async function* supervise(
   }
 }
 
-/** Leaves the pipe open if `input` throws: restic would save what it has as a whole file. */
+/**
+ * Writes `input` to restic's stdin. If `input` throws, stdin is left open: at end of file restic
+ * would save the partial data as if it were complete.
+ */
 async function feed(
   { stdin }: RunningProgram,
   input: NonNullable<Invocation['input']>,
@@ -208,7 +212,10 @@ async function feed(
   stdin.end();
 }
 
-/** Leaves out the files that vanished, so that a flood of them hides no other error. */
+/**
+ * Calls `onText` with the tail of stderr as it grows, and resolves when stderr closes. Errors about
+ * vanished files are dropped, so that a flood of them cannot push out other errors.
+ */
 function followErrors({ stderr }: RunningProgram, onText: (end: string) => void): Promise<unknown> {
   let text = '';
   stderr.setEncoding('utf8').on('error', () => {});

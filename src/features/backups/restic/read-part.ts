@@ -1,6 +1,6 @@
 /**
- * Reads the parts of a run, and compares them with what the run has recorded. `restic dump` ends
- * its archive at a folder that it cannot read, and exits with 0.
+ * Reads the parts of a run, and compares them with the sizes that the run recorded. The check is
+ * needed because `restic dump` stops at a folder that it cannot read, and still exits with 0.
  */
 
 import { SkeinError } from '../../../lib/errors.ts';
@@ -9,7 +9,7 @@ import type { Contents, Restic } from './restic.ts';
 import type { Ownership, Part, RepositoryAccess } from './schemas.ts';
 import { TarCounter, wholeArchive } from './tar-counter.ts';
 
-/** With `root` the snapshot has files, and without it an archive. */
+/** If `root` is set the snapshot holds individual files, and otherwise one tar archive. */
 export type StoredVolume = Part & { readonly root?: Ownership | undefined };
 
 /** Yields a part that was saved as a stream. Throws data-damaged unless all of it has come. */
@@ -35,7 +35,10 @@ export async function* readVolume(restic: Restic, part: StoredVolume): AsyncGene
   requireContents(counter, saved);
 }
 
-/** What a snapshot of files holds. If the run has not counted them, restic has to list them all. */
+/**
+ * The bytes and entries in a snapshot of files. If the run did not record the number of entries,
+ * restic has to list them all.
+ */
 export async function contentsOf(
   restic: Restic,
   part: Part,
@@ -43,7 +46,10 @@ export async function contentsOf(
   return { bytes: part.bytes, entries: part.entries ?? (await restic.countEntries(part.snapshot)) };
 }
 
-/** Throws data-damaged if less was found than was saved. restic's archives may add pipes as files. */
+/**
+ * Throws data-damaged if less was found than was saved. Finding more is accepted, because the
+ * archives of `restic dump` may contain named pipes as additional files.
+ */
 export function requireContents(found: Contents, saved: Contents): void {
   for (const unit of ['entries', 'bytes'] as const) {
     const [has, needs] = [found[unit] ?? 0, saved[unit] ?? 0];
@@ -51,7 +57,9 @@ export function requireContents(found: Contents, saved: Contents): void {
   }
 }
 
-/** All that may open the keys in a run's state, in the order in which to try it. */
+/**
+ * The passphrases that may decrypt the keys in a run's state, in the order in which to try them.
+ */
 export function passphrasesOf({ stateKey }: RunIndex, access: RepositoryAccess): string[] {
   return stateKey ? [stateKey] : [access.password, ...(access.formerPasswords ?? [])];
 }

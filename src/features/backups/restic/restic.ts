@@ -12,12 +12,12 @@ export type Snapshot = {
   /** RFC 3339, by the writer's clock and in its zone. */
   readonly time: string;
   readonly tags?: readonly string[];
-  /** The id that it had before restic wrote it anew, as `repair` does. */
+  /** The snapshot's former id, if restic has rewritten it, as `restic repair` does. */
   readonly original?: string;
 };
 
 export type Saved = {
-  /** The snapshot's id; from restic 0.14 only its first eight digits. */
+  /** The snapshot's id. restic 0.14 reports only its first eight digits. */
   readonly snapshot: string;
   readonly bytes: number;
 };
@@ -39,15 +39,16 @@ type Summary = {
 };
 
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
-/** The longest silence of a command that reads a few small files. */
+/** How long a command that reads a few small files may go without output. */
 const PROBE_SILENCE_MS = 120_000;
-/** The same for one that first loads all snapshots, or the repository's index. */
+/** The same limit for a command that first loads all snapshots, or the repository's index. */
 const READ_SILENCE_MS = 900_000;
 const BACKUP = ['backup', '--json', '--quiet', '--host=skein'];
 
 /**
- * One repository. Methods reject as `runRestic` throws. Those that only read take no lock: they work
- * with read-only credentials, and beside the lock of a site that burnt down while it pruned.
+ * One repository. Methods reject with the errors of `runRestic`. Methods that only read take no
+ * lock, so they work with read-only credentials, and despite a lock left by a site that was
+ * destroyed during a prune.
  */
 export class Restic {
   readonly #access: RepositoryAccess;
@@ -76,14 +77,18 @@ export class Restic {
     return true;
   }
 
-  /** Saves the entries of `directory` as a snapshot's root. Reads only what changed since `parent`. */
+  /**
+   * Saves the entries of `directory` as the root of a snapshot. Only files that have changed since
+   * the snapshot `parent` are read.
+   */
   async backupDirectory(
     directory: string,
     { tags, parent }: { readonly tags: readonly string[]; readonly parent?: string | undefined },
   ): Promise<SavedDirectory> {
     const { uid, gid, mode } = await stat(directory);
     const root = { uid, gid, mode: mode & 0o7777 };
-    // restic's own search would find another directory, and fails at an unreadable snapshot.
+    // Name the parent, or disable it with --force. restic's own search for a parent would find the
+    // snapshot of another directory, and fails if any snapshot is unreadable.
     const flags = [...tagFlags(tags), parent === undefined ? '--force' : `--parent=${parent}`];
     const args = [...BACKUP, ...flags, '.'];
     let output = '';
@@ -115,7 +120,7 @@ export class Restic {
     throw new SkeinError('command-failed', `restic has saved ${saved.bytes} of ${bytes} bytes`);
   }
 
-  /** The snapshots that have all of `tags`, without those that restic cannot read: see `inventory`. */
+  /** The snapshots that have all of `tags`. Omits unreadable ones, which `inventory` reports. */
   async snapshots(tags: readonly string[]): Promise<Snapshot[]> {
     const args = ['snapshots', '--no-lock', '--json', ...tagFlags(tags)];
     const text = await this.#text({ args, silenceMsMax: READ_SILENCE_MS });
@@ -127,12 +132,12 @@ export class Restic {
     const ids = await this.#list('snapshots');
     const snapshots = await this.#withoutCache().snapshots([]);
     const skipped = new Set(ids).difference(new Set(snapshots.map(({ id }) => id)));
-    // Another site may have forgotten them meanwhile.
+    // List again: a skipped snapshot is not damaged if another site has just removed it.
     const left = skipped.size > 0 ? await this.#list('snapshots') : [];
     return { snapshots, unreadable: left.filter((id) => skipped.has(id)) };
   }
 
-  /** The files, folders and symbolic links of a snapshot. Rejects if a folder cannot be read. */
+  /** Counts a snapshot's files, folders and symbolic links. Rejects if a folder cannot be read. */
   async countEntries(snapshot: string): Promise<number> {
     const args = ['ls', '--no-lock', '--json', '--', snapshot];
     let [entries, rest] = [0, ''];
@@ -144,7 +149,10 @@ export class Restic {
     return entries;
   }
 
-  /** Yields a file of a snapshot, or else all as a tar archive. `read-part.ts` checks the result. */
+  /**
+   * Yields one file of a snapshot, or without `file` the whole snapshot as a tar archive. The
+   * output may be incomplete without an error; `read-part.ts` checks it.
+   */
   dump(snapshot: string, file = ''): AsyncGenerator<Buffer> {
     const args = ['dump', '--no-lock', '--quiet', '--', snapshot, `/${file}`];
     return this.#run({ args, silenceMsMax: READ_SILENCE_MS });
@@ -157,7 +165,8 @@ export class Restic {
 
   /** Writes the files of a snapshot into `directory`, and compares them with their hashes. */
   async restore(snapshot: string, directory: string): Promise<void> {
-    // By the directory's own path restic would leave the private mount.
+    // Reach the target through the working directory, a private mount that follows no symbolic
+    // links. The target's absolute path would bypass that mount.
     const target = `--target=/proc/self/cwd/${basename(directory)}`;
     const args = ['restore', '--no-lock', '--quiet', '--verify', target, '--', snapshot];
     await this.#text({ args, directory: { path: dirname(directory), access: 'rw' } });

@@ -19,9 +19,9 @@ export const texts = v.array(text);
 export const ACCESS = v.object({
   /** In restic's notation. It holds no secret. */
   url: text,
-  /** Also the passphrase of the cluster's keys in the state. */
+  /** The repository's password. It also encrypts the cluster's keys in the saved state. */
   password: text,
-  /** For the state of runs whose index lacks its key. Default: none. */
+  /** Earlier passwords, to open the state of runs whose index has no `stateKey`. Default: none. */
   formerPasswords: v.optional(texts),
   backend: v.variant('kind', [
     v.object({ kind: v.literal('directory') }),
@@ -62,21 +62,24 @@ const PART = v.object({
   isTorn: v.optional(v.boolean()),
 });
 
-/** With `root` the snapshot has files, and without it an archive. */
+/** If `root` is set the snapshot holds individual files, and otherwise one tar archive. */
 export const SAVED_PART = v.object({ ...PART.entries, root: v.optional(OWNERSHIP) });
 
-/** An archive of `docker save`, which lacks the names. */
+/** An archive from `docker save`. It does not contain the image's names, so they are kept here. */
 export const IMAGE_PART = v.object({ ...PART.entries, names: texts });
 
 const OF_A_CLAIM = { ...SAVED_PART.entries, namespace: text, claim: text };
 
 export const RUN_PARTS = v.object({
-  /** A file of `skein backup create`, whose passphrase is the password that the repository had then. */
+  /**
+   * A file in the format of `skein backup create`. Its passphrase is the password that the
+   * repository had at the time of the run.
+   */
   state: PART,
   volumes: v.array(
     v.variant('format', [
       v.object({ ...OF_A_CLAIM, format: v.literal('files'), root: OWNERSHIP }),
-      // The archive has the entry `.`.
+      // No `root` is needed: the archive's entry `.` has the owner and mode of the volume's root.
       v.object({ ...OF_A_CLAIM, format: v.literal('tar') }),
     ]),
   ),

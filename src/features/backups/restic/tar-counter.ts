@@ -1,18 +1,18 @@
-/** Counts what a tar archive holds while it passes. Pure. */
+/** Counts the entries and bytes of a tar archive while it is streamed. Pure. */
 
 import { SkeinError } from '../../../lib/errors.ts';
 
 const BLOCK_BYTES = 512;
 const SIZE_FIELD = [124, 136] as const;
 const TYPE_OFFSET = 156;
-/** These describe the entry that follows: pax records, and GNU's long names. */
+/** Header types that only describe the following entry: pax records, and GNU's long names. */
 const PREAMBLES = 'xgLK';
 const PAX_BYTES_MAX = 16 * 1024 * 1024;
 
 export class TarCounter {
-  /** Without the root, `./`. */
+  /** The number of entries so far, not counting the root `./`. */
   entries = 0;
-  /** Of the files, as they are stored: without holes and further hard links. */
+  /** The size of the files as stored in the archive: holes and repeated hard links add nothing. */
   bytes = 0;
   /** The block that ends an archive has been seen. */
   hasEnded = false;
@@ -23,7 +23,7 @@ export class TarCounter {
   /** The size of the next entry, if it is too large for its header. */
   #paxSize: number | undefined;
 
-  /** Takes pieces of any size. Throws data-damaged if they are no archive. */
+  /** Consumes the next chunk, of any size. Throws data-damaged if the data is not a tar archive. */
   add(chunk: Uint8Array): void {
     for (let at = 0; at < chunk.length && !this.hasEnded; ) {
       const piece = chunk.subarray(at, at + this.#missingBytes);

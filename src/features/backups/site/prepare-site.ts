@@ -1,6 +1,7 @@
 /**
- * Fits the state of a lost site to machines that have none of its data: its volumes are deleted, its
- * claims blocked and its backups suspended, and a Restore is added that undoes all this. Pure.
+ * Adapts the saved state of a lost site to new machines that have none of its data. The site's own
+ * volumes are deleted, its claims are blocked from being mounted, and its BackupSchedules are
+ * suspended. A Restore is added that refills the claims and resumes the schedules. Pure.
  */
 
 import { SkeinError } from '../../../lib/errors.ts';
@@ -35,9 +36,9 @@ export type SiteChoices = {
   readonly credentials: Credentials;
   /** Volumes are placed once so many nodes are Ready. Default 1. */
   readonly nodes?: number | undefined;
-  /** By the former class. Default: claims keep their classes. */
+  /** Maps former StorageClass names to new ones. Default: claims keep their classes. */
   readonly storageClasses?: Readonly<Record<string, string>> | undefined;
-  /** The schedules are not resumed. Default false. */
+  /** If true, the BackupSchedules stay suspended after the restore. Default false. */
   readonly keepSuspended?: boolean | undefined;
 };
 
@@ -52,13 +53,13 @@ export type SiteFacts = SiteChoices & {
 /** Claims are named `<namespace>/<name>`. */
 export type SiteVolumes = {
   readonly restored: string[];
-  /** Those of `restored` that need two nodes. */
+  /** The claims in `restored` that have a replicated class, and so need two nodes. */
   readonly replicated: string[];
-  /** The run has no data for them. They stay blocked. */
+  /** Claims for which the run has no data. They stay blocked. */
   readonly missing: string[];
-  /** Of NFS or a CSI driver; left as they are. */
+  /** Claims on external storage, such as NFS or another CSI driver. They are left unchanged. */
   readonly external: string[];
-  /** Retained volumes without a claim, and VolumeSnapshots. */
+  /** What no backup contains: retained volumes without a claim, and VolumeSnapshots. */
   readonly lost: string[];
 };
 
@@ -107,7 +108,8 @@ export function prepareSite(state: State, facts: SiteFacts): Prepared {
     ...contents.map((one) => remove(PREFIX.contents, one)),
     ...snapshots.map((one) => remove(PREFIX.snapshots, one)),
     ...all<Named>(state, PREFIX.replicated).map((one) => remove(PREFIX.replicated, one)),
-    // With these records, an older copy of a file on a new machine would prune what was added since.
+    // Drop the records of applied manifest files. A new machine may have an older copy of a file,
+    // and with the record, applying that copy would prune the objects that were added since.
     ...all<Named>(state, PREFIX.manifests).map((one) => remove(PREFIX.manifests, one)),
     ...schedules.map((one) => put(PREFIX.schedules, suspended(one, facts))),
     put(PREFIX.restores, restore),
@@ -144,9 +146,11 @@ function prepareClaims(state: State, restore: Restore, facts: SiteFacts): Prepar
     } else if (metadata.ownerReferences?.some(({ kind }) => kind === 'Pod')) {
       operations.push(remove(PREFIX.claims, claim));
     } else if (volume || saved.has(name) || awaitedRestore(claim)) {
-      // Only its pod kept a deleted claim, whose StatefulSet would now begin with an empty one.
+      // Cancel a pending deletion. Only its pod kept such a claim alive; it would now disappear,
+      // and its StatefulSet would start with a new, empty claim.
       const { deletionTimestamp: _, deletionGracePeriodSeconds: _grace, ...alive } = metadata;
-      // The uid names the volume: a machine that has kept the old one must not have it emptied.
+      // Assign a new uid, because the volume is named after it. If a machine still has the old
+      // volume, the restore must not empty that volume.
       const next = renewedClaim({ ...claim, metadata: { ...alive, uid: facts.newUid() } }, restore);
       operations.push(put(PREFIX.claims, next));
       volumes[saved.has(name) ? 'restored' : 'missing'].push(name);
@@ -182,7 +186,10 @@ function restoreOf(facts: SiteFacts, schedules: readonly BackupSchedule[]): Rest
   };
 }
 
-/** The credentials in the backup may be outdated, or those of another copy of the repository. */
+/**
+ * The Secret for the Restore, with the credentials given on the command line. Those in the backup
+ * may be outdated, or belong to another copy of the repository.
+ */
 function secretOf(restore: Restore, { credentials, now, newUid }: SiteFacts) {
   const { name, uid = '' } = restore.metadata;
   const ownerReferences = [{ apiVersion: 'skein.io/v1', kind: 'Restore', name, uid }];
@@ -199,7 +206,10 @@ function secretOf(restore: Restore, { credentials, now, newUid }: SiteFacts) {
   };
 }
 
-/** The node of its repository is gone; this one takes its place if it has just read from there. */
+/**
+ * Suspends a schedule. Its `repository.node` is gone, so this node takes over that role if the site
+ * is being restored from the same repository.
+ */
 function suspended(schedule: BackupSchedule, { url, nodeName }: SiteFacts): BackupSchedule {
   const former = schedule.spec.repository;
   const repository = former.node && former.url === url ? { ...former, node: nodeName } : former;
@@ -219,7 +229,9 @@ function remove(prefix: string, object: Named): Operation {
   return { op: 'delete', key: prefix + nameOf(object) };
 }
 
-/** In the order of fields in which the API stores objects. */
+/**
+ * Builds the store operation that writes `object`, with its fields in the order that the API uses.
+ */
 function put(prefix: string, object: KubeObject): Operation {
   const {
     kind,

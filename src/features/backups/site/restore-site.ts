@@ -30,7 +30,10 @@ export type RestoredSite = Restored & {
 
 type Repository = Pick<SiteChoices, 'url' | 'credentials'>;
 
-/** As `restoreBackup`, from a run. The new cluster fetches volumes and images once it has started. */
+/**
+ * Like `restoreBackup`, but reads the state from a run in a repository. The new cluster fetches the
+ * volumes and images once it has started.
+ */
 export function restoreSite(options: SiteOptions): Promise<RestoredSite> {
   return withRestic(options, async (restic, access) => {
     const runs = await listRuns(restic);

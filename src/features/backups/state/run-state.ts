@@ -5,10 +5,16 @@ import { type OpenBackup, readBackup } from '../../../recovery/backup-file.ts';
 import { stretchedPassphrase } from '../../../recovery/backup-keys.ts';
 import { FORMER_PASSWORDS } from '../restic/access.ts';
 
-/** `passphrase` opens `keys` at no cost, and does not reveal the password. */
+/**
+ * `passphrase` is already stretched with scrypt: it decrypts `keys` without that slow step, and
+ * does not reveal the repository's password.
+ */
 export type RunState = OpenBackup & { readonly keys: Buffer; readonly passphrase: string };
 
-/** Reads only its beginning. Rejects with config-invalid if none of `passphrases` opens its keys. */
+/**
+ * Reads only the beginning of the state file. Rejects with config-invalid if none of `passphrases`
+ * decrypts its keys.
+ */
 export async function openRunState(
   chunks: AsyncIterable<Uint8Array>,
   passphrases: readonly string[],

@@ -1,4 +1,6 @@
-/** Starts the backup agent in either role, and connects it with the leader and with other nodes. */
+/**
+ * Starts the backup agent on a replica or worker, and connects it to the leader and other nodes.
+ */
 
 import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import type { ImagesOfNode, LeaderHost, NodeHost } from '../../../extension/host.ts';
@@ -16,7 +18,10 @@ import {
   WORKER_REPORT,
 } from '../protocol/backup-orders.ts';
 
-/** Its name does not begin with `/skein/worker/`, so only replicas can use it. */
+/**
+ * The mesh protocol that streams volumes and images. Only replicas can open it, because its name
+ * does not begin with `/skein/worker/`.
+ */
 const ARCHIVES = '/skein/backup-archives/1';
 
 /** Creates the agent, and takes the leader's orders for it. A worker has no `state`. */
@@ -50,7 +55,7 @@ export function startBackups(host: NodeHost, state?: ClusterState): NodeAgent {
   return agent;
 }
 
-/** All nodes, for the leader. */
+/** The interface through which the leader's backup controller reaches all nodes. */
 export function backupNodesOf(
   { core: { store }, images }: NodeHost,
   orders: LeaderHost['orders'],
@@ -59,7 +64,8 @@ export function backupNodesOf(
     replicas: () => readMembers(store).map(({ node }) => node),
     loadedImages: async () => (await images.list()).map(pinnedOf),
     async send(node, message, leadership) {
-      // By the peer that the order goes to: if a worker has the name too, that is the worker.
+      // Check the peer that the order will go to, not the node's name: if a worker and a replica
+      // have the same name, the order goes to the worker.
       const isReplica = memberOfPeer(store, peerOfNode(store, node)) !== undefined;
       if (!isReplica && message.kind === 'perform' && 'access' in message.task)
         throw new SkeinError('not-admitted', "only a replica gets the repository's password");

@@ -1,4 +1,7 @@
-/** What only a replica does for scheduled backups: it has the state, and answers `skein backup list` and `run`. */
+/**
+ * The parts of scheduled backups that only a replica has: reading the cluster's state, and
+ * answering `skein backup list` and `skein backup run`.
+ */
 
 import type { Client, KindName } from '../../../client/types.ts';
 import type { ControlRoutes } from '../../../control/server.ts';

@@ -1,4 +1,4 @@
-/** Carries the orders and the data of Restores over the mesh. The work is loaded at its first use. */
+/** Carries the orders and data of Restores over the mesh. The task code is loaded at first use. */
 
 import { rm } from 'node:fs/promises';
 import * as v from 'valibot';
@@ -22,7 +22,7 @@ const RUNS_DEADLINE_MS = 600_000;
 const ARCHIVE_PROTOCOL = '/skein/worker/restored-volume/1';
 const USER = 'system:skein:restores';
 
-/** All nodes, for the leader. */
+/** The interface through which the leader's restore controller reaches all nodes. */
 export function restorersOf({ config }: NodeBasics, orders: LeaderHost['orders']): Restorers {
   return {
     self: config.nodeName,

@@ -1,4 +1,4 @@
-/** The controller of backups, which loads its code with the first schedule or run. */
+/** The backup controller. Its code is loaded once a BackupSchedule or BackupRun exists. */
 
 import {
   type Controller,
@@ -8,7 +8,6 @@ import {
 import { anyOf, onFirstUse } from '../../../../extension/first-use.ts';
 import type { BackupNodes } from '../../protocol/backup-orders.ts';
 
-/** Creates the controller. */
 export function createBackupsController(deps: ControllerDeps, nodes: BackupNodes): Controller {
   const run = onFirstUse(
     anyOf('backupschedules.skein.io', 'backupruns.skein.io'),

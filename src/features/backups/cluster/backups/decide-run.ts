@@ -13,17 +13,20 @@ const ATTEMPTS_MAX = 3;
 const ROUNDS_MAX = 3;
 const MESSAGE_CHARACTERS_MAX = 800;
 const FAILURES_NAMED_MAX = 3;
-/** The failure of one of these ends the run. */
+/** If a step with one of these actions fails for good, the run ends. */
 const ESSENTIAL: readonly Action[] = ['Open', 'State', 'Index', 'Verify'];
-/** After the failure of one of these the backup is whole all the same. */
+/** Steps with these actions may fail without making the backup incomplete. */
 const AUXILIARY: readonly Action[] = ['Snapshot', 'PostHook', 'Prune'];
-/** The words that lead up to the message of a step that has succeeded. */
+/** A step that succeeded may still have a message. The run's summary shows it after this prefix. */
 const NOTES: Partial<Record<Action, string>> = {
   Index: 'The check of the repository has failed:',
   Verify: 'The trial restore has',
 };
 
-/** Undefined when the run is over. A snapshot is read only after the post hooks. */
+/**
+ * The next step to perform, or undefined when the run is over. Volumes that are read from a
+ * snapshot come last in their group, after the post hooks, so the pods need not wait for them.
+ */
 export function nextStep(steps: Steps): Step | undefined {
   const pending = steps.filter(isPending);
   const [first] = pending;
@@ -49,7 +52,10 @@ export function withChange(steps: Steps, step: Step, change: Partial<Step>): Ste
   return steps.map((one) => (one === step ? { ...one, ...change, ...message } : one));
 }
 
-/** The report on a claim's step. With a `doubt`, what it has saved counts as a torn copy. */
+/**
+ * Marks the report of a claim's step as doubtful. If there is a `doubt` (see `whyDoubtful`), it
+ * becomes the report's message, and the saved data counts as torn, that is, possibly inconsistent.
+ */
 export function withDoubt(report: BackupReport, doubt: string | undefined): BackupReport {
   if (report.kind !== 'done' || doubt === undefined) return report;
   const { saved } = report;
@@ -63,7 +69,8 @@ export function afterReport(steps: Steps, step: Step, report: BackupReport): Ste
       return steps;
     case 'done':
       return withChange(report.isDamaged ? withTrial(steps, step) : steps, step, {
-        // A torn copy is better than none, and another attempt would tear too.
+        // A torn (possibly inconsistent) copy fails the step, but is kept and not retried: it is
+        // better than no copy, and another attempt would be torn too.
         state: report.saved?.isTorn ? 'Failed' : 'Succeeded',
         saved: report.saved,
         message: report.message,
@@ -71,7 +78,7 @@ export function afterReport(steps: Steps, step: Step, report: BackupReport): Ste
     case 'failed': {
       const { message, isFinal } = report;
       const failures = (step.failures ?? 0) + 1;
-      // A hook need not be repeatable.
+      // Hooks are not retried, because their commands may not be safe to run twice.
       const isOver = isFinal || failures >= ATTEMPTS_MAX || step.action.endsWith('Hook');
       return isOver
         ? giveUp(steps, step, message)
@@ -84,7 +91,7 @@ export function afterReport(steps: Steps, step: Step, report: BackupReport): Ste
   }
 }
 
-/** The steps of a run that cannot go on. */
+/** Ends a run that cannot go on: replaces its pending steps with one failed step with `message`. */
 export function abandon(steps: Steps, message: string): Steps {
   const { action = 'Open' } = steps.find((step) => isPending(step) && !step.subject) ?? {};
   return [
@@ -145,7 +152,10 @@ export function partsOf(steps: Steps): RunParts {
   };
 }
 
-/** Only a trial tells whether this run shares the damage of its repository. */
+/**
+ * Adds a trial restore after the Index step, unless the run has one. Called when the repository is
+ * damaged: only a trial shows whether the damage affects this run.
+ */
 function withTrial(steps: Steps, index: Step): Steps {
   if (steps.some(({ action }) => action === 'Verify')) return steps;
   return steps.toSpliced(steps.indexOf(index) + 1, 0, { action: 'Verify', state: 'Pending' });
@@ -158,7 +168,10 @@ function giveUp(steps: Steps, step: Step, message: string): Steps {
   return step.action === 'PreHook' ? failClaims(next, step) : next;
 }
 
-/** Of the group of the failed `hook`, only the post hooks of pods that were asked remain to be done. */
+/**
+ * Fails the claims in the group of the failed `hook`, and drops the group's pending steps. Post
+ * hooks stay pending for the pods whose pre hook was already assigned to a node.
+ */
 function failClaims(steps: Steps, hook: Step): Steps {
   const message = `${titleOf(hook)} has failed`;
   return steps.flatMap((step): Step[] => {
@@ -175,7 +188,8 @@ function beginGroupAgain(steps: Steps, step: Step, why: string): Steps {
     const next = giveUp(steps, step, why);
     return step.action === 'PostHook' ? failClaims(next, step) : next;
   }
-  // `failClaims` has removed steps, and no copy was made that could be wrong.
+  // After a failed pre hook the group is not restarted: `failClaims` has removed some of its steps,
+  // and no volume was saved that could now be inconsistent.
   if (
     failedSteps(steps).some(({ action, group }) => action === 'PreHook' && group === step.group)
   ) {

@@ -14,15 +14,18 @@ import { BACKUP_DAMAGED } from '../../protocol/restore-orders.ts';
 import { describeSteps } from './decide-run.ts';
 
 export type ScheduleDecision = {
-  /** The name of the run to create. It follows from the due time, so no run starts twice. */
+  /** The name of the run to create. It is derived from the due time, so no run starts twice. */
   readonly start: string | undefined;
   readonly status: ScheduleStatus;
-  /** Records of runs that are no longer needed. */
+  /** The BackupRun objects that are no longer needed. */
   readonly delete: readonly BackupRun[];
   readonly againMs: number;
 };
 
-/** With the results of `missesAllClaims` and `findMistypedNamespace`. Default: neither found anything. */
+/**
+ * A schedule with the results of `missesAllClaims` and `findMistypedNamespace`. An absent field
+ * means that the check found nothing.
+ */
 type ObservedSchedule = BackupSchedule & {
   readonly missesAllClaims?: boolean;
   readonly mistypedNamespace?: string | undefined;
@@ -30,16 +33,18 @@ type ObservedSchedule = BackupSchedule & {
 
 type Verdict = { readonly status: string; readonly reason: string; readonly message: string };
 
-/** The pause before the first repetition of a run. Later ones are 45 minutes, 3 hours and so on. */
+/**
+ * The delay before a failed run is first retried. Later delays are 45 minutes, 3 hours and so on.
+ */
 const RETRY_MS_MIN = 15 * 60_000;
 const RETRY_GROWTH = 3;
-/** Timers do not notice that the clock is set. */
+/** The longest time between two decisions. Timers do not follow a jump of the wall clock. */
 const AGAIN_MS_MAX = 60_000;
 const FAILED_RECORDS_MAX = 3;
 const RECORDS_MAX = 100;
 const DAMAGED_RUNS_MAX = 100;
 
-/** `runs` are those of this schedule. */
+/** Decides what to do for a schedule. `runs` are the BackupRuns of this schedule. */
 export function decideSchedule(
   schedule: ObservedSchedule,
   runs: readonly BackupRun[],
@@ -70,7 +75,8 @@ export function decideSchedule(
     start: mayStart && !exists ? name : undefined,
     status: {
       ...status,
-      // Replaces a time in the future, which each new leader would take for the present again.
+      // `sinceMs` treats a time in the future as the moment at which this leader first saw it.
+      // Store that correction, or every new leader would start counting from its own present.
       ...(status.lastScheduleTime && { lastScheduleTime: isoSeconds(lastMs) }),
       ...(isScheduled && { lastScheduleTime: isoSeconds(scheduledMs) }),
       conditions: [conditionOf(schedule, { type: 'Healthy', ...verdict }, nowMs)],
@@ -80,7 +86,10 @@ export function decideSchedule(
   };
 }
 
-/** The schedule, with the damage that Restores have found in its repository. That outlasts them. */
+/**
+ * Returns the schedule with the damage that Restores have found in its repository added to its
+ * status, so that the finding remains after those Restores are deleted.
+ */
 export function withDamageFound(
   schedule: BackupSchedule,
   restores: readonly Restore[],
@@ -111,13 +120,13 @@ export function isTrialDue(schedule: BackupSchedule, nowMs: number): boolean {
   return everyMs > 0 && (isNew || !(nowMs - lastMs < everyMs));
 }
 
-/** A digest that differs for each repository that a schedule has had. */
+/** Identifies the schedule's repository by its URL, and for a directory also by its node. */
 export function repositoryDigest({ spec: { repository } }: BackupSchedule): string {
   const { url, node } = repository;
   return hash('sha256', url.startsWith('/') ? `${node}:${url}` : url).slice(0, 16);
 }
 
-/** The one condition of `object`. Its time changes only with its status. */
+/** Builds the only condition of `object`. `lastTransitionTime` changes only with its status. */
 export function conditionOf(
   object: BackupRun | BackupSchedule,
   verdict: Verdict & { readonly type: string },
@@ -130,7 +139,10 @@ export function conditionOf(
   return { ...verdict, observedGeneration, lastTransitionTime };
 }
 
-/** By their ends; by their last writes if an end in the future shows that a clock was wrong. */
+/**
+ * Sorts runs by completion time, newest first. A completion time in the future shows that a clock
+ * was wrong; the runs are then sorted by resourceVersion instead.
+ */
 function newestFirst(finished: readonly BackupRun[], nowMs: number): BackupRun[] {
   const endOf = (run: BackupRun) => Date.parse(run.status?.completionTime ?? '');
   const revisionOf = (run: BackupRun) => Number(run.metadata.resourceVersion);
@@ -139,7 +151,10 @@ function newestFirst(finished: readonly BackupRun[], nowMs: number): BackupRun[]
   return byWrite.sort((a, b) => endOf(b) - endOf(a));
 }
 
-/** Runs end one at a time, and the schedule is reconciled after each. So only the newest adds anything. */
+/**
+ * Updates the schedule's status from its newest finished run. Older runs are already reflected in
+ * the status, because runs end one at a time and the schedule is reconciled after each.
+ */
 function summarize({ status = {} }: BackupSchedule, [last]: readonly BackupRun[]): ScheduleStatus {
   if (last?.status === undefined) return status;
   const { phase, steps, startTime, completionTime, repository } = last.status;
@@ -153,7 +168,10 @@ function summarize({ status = {} }: BackupSchedule, [last]: readonly BackupRun[]
   };
 }
 
-/** A trial that was known before the damage was found does not clear it. */
+/**
+ * The status fields that change after a run with a trial restore. A successful trial clears
+ * `unreadableSince` only when it is first recorded, so an old trial cannot clear newer damage.
+ */
 function afterTrial(status: ScheduleStatus, { steps, completionTime }: RunStatus): ScheduleStatus {
   const { unreadableSince = completionTime, lastVerifiedTime } = status;
   if (!hasDone(steps, 'Verify')) return { lastVerifiedTime: undefined, unreadableSince };
@@ -161,12 +179,15 @@ function afterTrial(status: ScheduleStatus, { steps, completionTime }: RunStatus
   return { lastVerifiedTime: completionTime, unreadableSince: undefined };
 }
 
-/** What the plan has refused without an attempt would be refused again. */
+/**
+ * True if a step of the run was attempted and failed. Steps that `planRun` refused without an
+ * attempt have no `failures`, and another run would refuse them again.
+ */
 function isWorthRepeating({ status }: BackupRun): boolean {
   return failedSteps(status?.steps).some(({ failures }) => failures !== undefined);
 }
 
-/** The pause grows with the time for which runs have been failing. */
+/** When to retry after the failed run `last`. The delay grows the longer runs have been failing. */
 function retryTime(last: BackupRun, { failingSince }: ScheduleStatus, nowMs: number): number {
   const fromMs = sinceMs(last, failingSince, nowMs);
   const endMs = sinceMs(last, last.status?.completionTime, nowMs);

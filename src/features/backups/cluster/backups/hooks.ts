@@ -10,7 +10,7 @@ import type { Hook } from '../../protocol/backup-orders.ts';
 const SUFFIX = 'hook.backup.velero.io/';
 /** Annotations without a phase are the older form of a pre hook. */
 const PREFIXES = { pre: [`pre.${SUFFIX}`, SUFFIX], post: [`post.${SUFFIX}`] } as const;
-/** The claims of all namespaces wait for a hook. */
+/** A hook's timeout is capped, because the backups of all namespaces wait while a hook runs. */
 const TIMEOUT_MS_MAX = 3_600_000;
 
 /** True if the pod asks for a hook, validly or not. */
@@ -21,7 +21,7 @@ export function hasHooks(pod: Pod): boolean {
 /** True if the pod asks for a pre hook, validly or not. */
 export const hasPreHook = (pod: Pod): boolean => prefixOf(pod, 'pre') !== undefined;
 
-/** Throws config-invalid, naming the annotation. */
+/** Parses the pod's hooks. Throws config-invalid, naming the annotation that is invalid. */
 export function hooksOf(pod: Pod): { readonly pre?: Hook; readonly post?: Hook } {
   const [pre, post] = [prefixOf(pod, 'pre'), prefixOf(pod, 'post')];
   return { ...(pre && { pre: hookOf(pod, pre) }), ...(post && { post: hookOf(pod, post) }) };

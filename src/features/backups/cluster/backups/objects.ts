@@ -9,7 +9,7 @@ import type { BackupNodes } from '../../protocol/backup-orders.ts';
 
 export type Context = ControllerContext & { readonly nodes: BackupNodes };
 
-/** The runs of one schedule. Default: of all. */
+/** The BackupRuns of `schedule`, or of all schedules if it is omitted. */
 export function runsOf(client: Client, schedule?: string): readonly BackupRun[] {
   const all = client.informer('backupruns.skein.io').list();
   return all.filter(({ spec }) => schedule === undefined || spec.schedule === schedule);
@@ -22,12 +22,14 @@ export function indexedRuns(client: Client, schedule: string): BackupRun[] {
   );
 }
 
-/** All Restores. */
 export function restoresOf(client: Client): readonly Restore[] {
   return client.informer('restores.skein.io').list();
 }
 
-/** The names of the runs that unfinished Restores read. Those take no lock in the repository. */
+/**
+ * The names of the runs that unfinished Restores are reading. A Restore takes no lock in the
+ * repository, so pruning has to be told to keep these runs.
+ */
 export function runsBeingRestored(client: Client): string[] {
   return restoresOf(client).flatMap(({ status }) =>
     status?.run && !status.completionTime ? status.run.name : [],

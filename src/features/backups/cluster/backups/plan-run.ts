@@ -17,9 +17,9 @@ import type { LoadedImages } from '../../protocol/backup-orders.ts';
 
 export type ChosenClaim = {
   readonly claim: PersistentVolumeClaim;
-  /** The volume that it names. */
+  /** The volume that the claim's `spec.volumeName` names. */
   readonly volume: PersistentVolume | undefined;
-  /** The keys of the running pods that use it and have hooks. */
+  /** The keys of the running pods that use the claim and have backup hooks. */
   readonly pods: readonly string[];
 };
 
@@ -31,18 +31,24 @@ export type Findings = {
 };
 
 const EXCLUDE_LABEL = 'velero.io/exclude-from-backup';
-/** The steps must fit into one object. */
+/** This limit and the following ones keep a run's steps small enough for one BackupRun object. */
 export const CLAIMS_MAX = 250;
 const IMAGES_MAX = 250;
 const HOOKED_PODS_MAX = 250;
 const NAME_LENGTH_MAX = 253;
 
-/** True for a claim with data that the schedule selects. That of an ephemeral volume ends with its pod. */
+/**
+ * True if the claim has data and the schedule selects it. Claims of ephemeral volumes are skipped,
+ * because their data is deleted with their pod.
+ */
 export function isChosen(spec: ScheduleSpec, claim: PersistentVolumeClaim): boolean {
   return isWorthSaving(claim) && selects(spec, claim);
 }
 
-/** True if there are claims to save and the schedule selects none, unless it asks for none. */
+/**
+ * True if the cluster has claims worth saving but the schedule selects none. An empty
+ * `spec.volumes.namespaces` selects none on purpose, and gives false.
+ */
 export function* missesAllClaims(
   spec: ScheduleSpec,
   claims: Iterable<PersistentVolumeClaim>,
@@ -57,7 +63,10 @@ export function* missesAllClaims(
   return missesAny;
 }
 
-/** A namespace of the schedule that does not exist, if one that it does not name has claims to save. */
+/**
+ * Returns a namespace that the schedule lists but that does not exist. It counts as a typo, and is
+ * returned, only if a namespace that the schedule does not list has claims worth saving.
+ */
 export function* findMistypedNamespace(
   { volumes: { namespaces = [] } }: ScheduleSpec,
   claims: Iterable<PersistentVolumeClaim>,
@@ -86,7 +95,7 @@ function selects({ volumes }: ScheduleSpec, claim: PersistentVolumeClaim): boole
   );
 }
 
-/** What cannot be saved is a step that has failed already. */
+/** Lists the steps of a run. A claim or image that cannot be saved gets an already failed step. */
 export function planRun(
   spec: ScheduleSpec,
   { claims, images, replicas, verifies }: Findings,
@@ -159,7 +168,10 @@ function groupSteps(spec: ScheduleSpec, members: readonly ChosenClaim[], group: 
   ];
 }
 
-/** No image is taken from a worker, since a restore would give it to all nodes. */
+/**
+ * The steps that save images. Images are read only from replicas: workers are not trusted with
+ * this, because a restore would distribute their image to all nodes.
+ */
 function imageSteps(answers: readonly LoadedImages[], replicas: readonly string[]): Step[] {
   const all = answers.flatMap((one) =>
     'images' in one ? one.images.map((image) => ({ ...image, node: one.node })) : [],

@@ -94,7 +94,10 @@ export async function prepareStep(context: StepContext): Promise<Prepared> {
   }
 }
 
-/** The window of either hook of a pod. */
+/**
+ * The id of a pod's hook window, the time between its pre hook and its post hook. Both steps get
+ * the same id, which changes when their group is restarted.
+ */
 export function windowOf({ metadata }: BackupRun, { subject, round = 0 }: Step): string {
   return hash('sha256', `${metadata.uid} ${subject} ${round}`);
 }
@@ -128,7 +131,11 @@ async function prepareVolume(context: StepContext): Promise<Prepared> {
   return taskForWriter(context, { action: 'Volume', claim, volume, from, ...means });
 }
 
-/** After a successful pre hook the live files are consistent. Otherwise their pods may be frozen. */
+/**
+ * Chooses how the live files of a claim are made consistent. After successful pre hooks they
+ * already are (`isPrepared`). Otherwise, if `spec.volumes.snapshots` is set, the node may freeze
+ * the claim's `pods` briefly to make a copy.
+ */
 function meansOfConsistency(
   { client, schedule, steps }: StepContext,
   claim: PersistentVolumeClaim,
@@ -138,7 +145,7 @@ function meansOfConsistency(
   const hooks = steps.filter(
     ({ action, subject = '' }) => action === 'PreHook' && hooked.has(subject),
   );
-  // A hook that was allowed to fail, and did, has a message.
+  // A hook with `on-error: Continue` succeeds even if its command fails, but then has a message.
   if (hooks.length > 0 && hooks.every(({ message }) => !message)) return { isPrepared: true };
   if (!schedule.spec.volumes.snapshots) return {};
   return {
@@ -164,7 +171,8 @@ async function taskForWriter(context: StepContext, work: RepositoryWork): Promis
   const { client, schedule, run } = context;
   const { repository, bytesPerSecond } = schedule.spec;
   const secret = await getIfPresent(client, 'Secret', repository.secretRef);
-  // One file often has both the schedule and its Secret.
+  // Wait instead of failing: a schedule and its Secret are often applied from one file, so the
+  // Secret may be about to appear.
   if (!secret)
     return { kind: 'waiting', why: `create the Secret ${formatKey(repository.secretRef)}` };
   const site = client.informer('Namespace').get({ name: 'kube-system' })?.metadata.uid;
@@ -177,7 +185,11 @@ async function taskForWriter(context: StepContext, work: RepositoryWork): Promis
   });
 }
 
-/** The same replica as long as it works, since it has restic's cache. */
+/**
+ * Chooses the writer, the replica that runs restic: `spec.repository.node`, or else the replica
+ * that has the data. Otherwise the replica that opened the repository is preferred, since it has
+ * restic's cache.
+ */
 function writerOf(context: StepContext, work: RepositoryWork): string {
   const replicas = context.nodes.replicas().toSorted();
   const { node } = context.schedule.spec.repository;
@@ -196,7 +208,7 @@ function writerOf(context: StepContext, work: RepositoryWork): string {
   );
 }
 
-/** The node of the current attempt while it is up. Each further attempt takes the next. */
+/** Keeps the node of the current attempt while it is up. Each retry takes the next candidate. */
 function chooseNode(context: StepContext, candidates: readonly string[]): string {
   const { node, failures = 0 } = context.step;
   const up = candidates.filter((name) => isUp(context, name));
@@ -207,7 +219,7 @@ function taskFor(context: StepContext, node: string, task: BackupTask): Prepared
   return isUp(context, node) ? { kind: 'task', node, task } : unanswered(node);
 }
 
-/** A node that reports that it is not ready can still read its disk. */
+/** False only if the node is gone or silent. With Ready=False it can still read its disk. */
 function isUp({ client }: Context, name: string): boolean {
   const node = client.informer('Node').get({ name });
   return node !== undefined && findCondition(node, 'Ready')?.status !== 'Unknown';

@@ -41,7 +41,8 @@ export async function reconcileBackups(context: Context): Promise<void> {
     timeoutMs: 'none',
     watches: WATCHED.map((kind) => ({ kind, keys: () => [KEY] })),
     async reconcile() {
-      // First, so that a new run begins only after its schedule has recorded it.
+      // Choose the run before reconciling the schedules. A run that is created below then starts in
+      // the next pass, after its schedule has recorded it in `lastScheduleTime`.
       const turn = runInTurn(runsOf(client))?.metadata.name;
       let afterMs = Infinity;
       for (const schedule of client.informer('backupschedules.skein.io').list()) {
@@ -59,7 +60,7 @@ export async function reconcileBackups(context: Context): Promise<void> {
   }).stopped;
 }
 
-/** Resolves with the time until it has to be done again. */
+/** Resolves with the delay until the schedule has to be reconciled again. */
 async function reconcileSchedule(context: Context, schedule: BackupSchedule): Promise<number> {
   const { client, clock, events } = context;
   const { name, uid, deletionTimestamp } = schedule.metadata;
@@ -71,7 +72,7 @@ async function reconcileSchedule(context: Context, schedule: BackupSchedule): Pr
     context,
     findMistypedNamespace(schedule.spec, claims.scan(), exists),
   );
-  // Those of a former schedule of this name are about to be collected.
+  // Ignore runs owned by a deleted schedule of the same name: they will be garbage-collected.
   const runs = runsOf(client, name).filter((run) => (controllerOf(run)?.uid ?? uid) === uid);
   const marked = withDamageFound(schedule, restoresOf(client));
   const decision = decideSchedule(
@@ -83,7 +84,8 @@ async function reconcileSchedule(context: Context, schedule: BackupSchedule): Pr
   await writeStatus(client, 'backupschedules.skein.io', schedule, decision.status);
   if (decision.start !== undefined) {
     const run = { metadata: { name: decision.start, ownerReferences }, spec: { schedule: name } };
-    // A refusal, as by a webhook, must not hold up other schedules. This one stays due.
+    // A refused create, for example by a webhook, must not block other schedules. This schedule's
+    // run stays due, and is created in a later pass.
     await client.create('backupruns.skein.io', run).catch((error: unknown) => {
       events.event(schedule, 'Warning', 'FailedCreate', messageOf(error));
     });

@@ -1,4 +1,7 @@
-/** Leads one run through its steps. It remembers only times, which start again under a new leader. */
+/**
+ * Drives one run through its steps. All progress is in the run's status. Only the start times of
+ * attempts and waits are in memory, so timeouts restart under a new leader.
+ */
 
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
 import { deleteIfPresent, writeStatus } from '../../../../../agents/common/writes.ts';
@@ -75,7 +78,8 @@ export class RunDriver {
       images: schedule.spec.images ? await nodes.loadedImages() : [],
       replicas: nodes.replicas(),
       claims: await runInSharedBudget(this.#context, chosenClaims(this.#context, schedule)),
-      // restic would reuse damaged data, so such a run is not called whole without a trial.
+      // While damage is suspected, every run gets a trial restore: restic deduplicates against data
+      // that may be damaged, so a new run can be unreadable too.
       verifies:
         schedule.status?.unreadableSince !== undefined ||
         (run.spec.verify ?? isTrialDue(schedule, clock.nowMs())),
@@ -150,7 +154,10 @@ export class RunDriver {
     return afterReport(steps, step, withDoubt(report, whyDoubtful(client, steps, step)));
   }
 
-  /** A renewal that is lost shows at the post hook. */
+  /**
+   * Renews the hook window of each pod whose post hook is pending, so that its node does not run
+   * the hook early. Errors are ignored: if a window expires, the PostHook step reports `lapsed`.
+   */
   #renewWindows(run: BackupRun, steps: readonly Step[]): void {
     const context = this.#context;
     for (const step of steps) {
@@ -195,7 +202,7 @@ export class RunDriver {
   }
 }
 
-/** One more than a run takes, if there are so many. */
+/** The claims to save. Stops at `CLAIMS_MAX` + 1, so that `planRun` can report the excess. */
 function* chosenClaims({ client }: Context, { spec }: BackupSchedule): Work<ChosenClaim[]> {
   const chosen: ChosenClaim[] = [];
   for (const claim of client.informer('PersistentVolumeClaim').scan()) {
@@ -213,7 +220,11 @@ function* chosenClaims({ client }: Context, { spec }: BackupSchedule): Work<Chos
   return chosen;
 }
 
-/** A write that the API refuses is waited for like any other obstacle, so it cannot hold up the run. */
+/**
+ * Converts an error of `prepareStep`. Only config-invalid fails the step at once. Any other error,
+ * such as a write that the API refuses, becomes a wait, which ends after `WAIT_MS_MAX` and so
+ * cannot block the run forever.
+ */
 function asFailure(error: unknown): Prepared {
   const message = messageOf(error);
   const isFinal = hasCode(error, 'config-invalid');

@@ -1,6 +1,7 @@
 /**
- * The temporary snapshots of replicated volumes. They are ReplicatedVolumes without a VolumeSnapshot,
- * so they need no class, count against no quota, and are out of their namespace's reach.
+ * The temporary snapshots of replicated volumes. They are ReplicatedVolumes without a
+ * VolumeSnapshot, so they need no snapshot class, count against no quota, and cannot be changed by
+ * the users of the claim's namespace.
  */
 
 import { hash } from 'node:crypto';
@@ -19,13 +20,16 @@ export type SnapshotState =
   | { readonly kind: 'working' }
   | { readonly kind: 'waiting'; readonly why: string };
 
-/** The name of the snapshot for a claim's step. Each round has another. */
+/** The name of the snapshot for a claim's step. It changes when the step's group is restarted. */
 export function snapshotName({ metadata }: BackupRun, { subject, round = 0 }: Step): string {
   const digest = hash('sha256', `${metadata.uid} ${subject} ${round}`);
   return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, 'snapshot-$1-$2-$3-$4-$5');
 }
 
-/** Creates the snapshot `name` of the ReplicatedVolume `source`. It is done with its first copy. */
+/**
+ * Creates the snapshot `name` of the ReplicatedVolume `source`, unless it exists. Resolves with
+ * `done` as soon as the snapshot's first copy has the data.
+ */
 export async function takeSnapshot(
   client: Client,
   run: BackupRun,
@@ -56,7 +60,7 @@ export async function takeSnapshot(
   return { kind: 'waiting', why: `${why}. ${remedy}` };
 }
 
-/** Why what a claim's step has read may be damaged; undefined if there is no sign of that. */
+/** Why the data that a claim's step has read may be damaged; undefined if nothing suggests it. */
 export function whyDoubtful(
   client: Client,
   steps: readonly Step[],
@@ -67,11 +71,15 @@ export function whyDoubtful(
   if (status && copiesDiffer(status)) {
     return `its copies differ, and the one that is saved may be damaged; see "skein volume choose ${step.subject}"`;
   }
-  // `skein volume choose` does not mend a snapshot that was taken before it.
+  // `skein volume choose` repairs the volume, but not a snapshot taken earlier. So a doubt that the
+  // Snapshot step recorded in its message still applies.
   return readsSnapshot(steps, step) ? siblingOf(steps, step, 'Snapshot')?.message : undefined;
 }
 
-/** Deletes the snapshots, and ends the holds, that the current group of `run` does not need. */
+/**
+ * Deletes the snapshots, and releases the volume holds (see `holdVolume`), that the current group
+ * of `run` does not need.
+ */
 export async function releaseUnneeded(client: Client, run: BackupRun | undefined): Promise<void> {
   const needed = run ? neededVolumes(client, run) : [];
   await releaseVolumes(client, 'backup', needed);

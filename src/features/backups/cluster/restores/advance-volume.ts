@@ -1,4 +1,4 @@
-/** Takes the volume of one claim a step further. The README has the states. */
+/** Advances the restore of one claim's volume by one step. The README describes the states. */
 
 import { holdVolume, volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { isNodeReady } from '../../../../../agents/common/host-state.ts';
@@ -15,26 +15,35 @@ import { PATIENCE_MS, type Pass } from './pass.ts';
 import { consumerOf, nodeForClaim } from './place-claim.ts';
 
 export type FillOptions = {
-  /** See `Task`. */
+  /** `source` and `mayRead` are passed on in the `volume` task; see `restore-orders.ts`. */
   readonly source: string;
   readonly mayRead: boolean;
   /** False while too many other volumes are being filled. */
   readonly mayBegin: boolean;
 };
 
-/** The time that controllers get to create a claim's pod, by which the scheduler chooses the node. */
+/**
+ * How long to wait for a controller to create a pod that uses the claim, so that the scheduler
+ * chooses the node. After that, the restore controller chooses a node itself.
+ */
 const CONSUMER_MS = 10_000;
-/** The time that the earlier pod of a StatefulSet gets to become ready, once it has its data. */
+/**
+ * A StatefulSet creates a pod only when its earlier pods are ready. This is how long they get to
+ * become ready, once they have their data, before the wait is reported as a fault.
+ */
 const EARLIER_POD_MS = 300_000;
 
-/** The claim of an entry, while it waits for the pass's Restore. */
+/** The claim of `entry`, if it is still annotated as waiting for this Restore; else undefined. */
 export function blockedClaim(pass: Pass, entry: RestoredVolume): PersistentVolumeClaim | undefined {
   const key = { namespace: entry.namespace, name: entry.claim };
   const claim = pass.context.client.informer('PersistentVolumeClaim').get(key);
   return awaitedRestore(claim) === pass.restore.metadata.name ? claim : undefined;
 }
 
-/** Returns the next entry. It orders a fill, or unblocks the claim, only on the stored one. */
+/**
+ * Returns the new value of `entry`, an item of `status.volumes`. A fill is ordered, and a claim
+ * unblocked, only in a later pass, when the state that allows it has been stored.
+ */
 export async function advanceVolume(
   pass: Pass,
   entry: RestoredVolume,
@@ -74,7 +83,11 @@ async function awaitVolume(pass: Pass, claim: PersistentVolumeClaim): Promise<st
   return wait(pass, claim, 'it has no volume yet');
 }
 
-/** An earlier pod that never becomes ready would hold up the Restore, and a site's backups. */
+/**
+ * Returns the message for a claim whose StatefulSet has not yet created its pod. A long wait is
+ * reported as a fault, because an earlier pod that never becomes ready would block the Restore. In
+ * a site restore the BackupSchedules would then stay suspended too.
+ */
 function awaitPod(
   pass: Pass,
   { metadata: { namespace, name, uid } }: PersistentVolumeClaim,
@@ -125,7 +138,7 @@ async function fill(
   return { ...entry, state: done ? 'Restored' : 'Filling', message };
 }
 
-/** Returns `why`, which becomes a fault if it lasts. */
+/** Returns `why`, and also records it as a fault once the claim has waited for `PATIENCE_MS`. */
 function wait(pass: Pass, { metadata }: PersistentVolumeClaim, why: string): string {
   const { namespace, name, uid } = metadata;
   if (pass.waitedMs(`volume of ${uid}`) >= PATIENCE_MS) {

@@ -13,7 +13,7 @@ export type Findings = {
 
 const NAMES_SHOWN_MAX = 10;
 
-/** Completes `status`, which is to replace that of `restore`. */
+/** Adds the phase, conditions and completion time to `status`, the next status of `restore`. */
 export function describeStatus(
   restore: Restore,
   status: RestoreStatus,

@@ -1,4 +1,4 @@
-/** One pass over one Restore: the orders that it has sent, and what it has found. */
+/** One reconciliation of one Restore: the orders that it sent, and the faults that it found. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
@@ -24,7 +24,7 @@ export class Pass {
   readonly held: string[] = [];
   readonly #nodes: Restorers;
   readonly #previous: Pick<Pass, 'ordered' | 'waitingSinceMs'> | undefined;
-  /** Monotonic time, by what is waited for. */
+  /** When each wait began, in monotonic time, keyed by the argument of `waitedMs`. */
   readonly waitingSinceMs = new Map<string, number>();
 
   constructor(
@@ -35,7 +35,7 @@ export class Pass {
     this.context = context;
     this.restore = restore;
     this.#nodes = nodes;
-    // Not the pass itself, which would keep all before it.
+    // Keep only these maps: a reference to the previous pass would keep every earlier pass alive.
     this.#previous = previous && {
       ordered: previous.ordered,
       waitingSinceMs: previous.waitingSinceMs,
@@ -56,7 +56,9 @@ export class Pass {
     return undefined;
   }
 
-  /** How long every pass of this leader has waited for `what`. */
+  /**
+   * How long consecutive passes have waited for `what`. A pass that does not ask resets the time.
+   */
   waitedMs(what: string): number {
     const nowMs = this.context.clock.monotonicMs();
     const sinceMs = this.#previous?.waitingSinceMs.get(what) ?? nowMs;

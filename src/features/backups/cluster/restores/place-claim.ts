@@ -1,4 +1,6 @@
-/** Chooses a node for a claim that would wait for ever for its first consumer. */
+/**
+ * Chooses a node for a WaitForFirstConsumer claim that no pod uses, and so would never be bound.
+ */
 
 import { allowsNode } from '../../../../../agents/cluster/common/provisioners.ts';
 import { usersOf } from '../../../../../agents/cluster/common/volume-index.ts';
@@ -18,7 +20,10 @@ import { isDelayed } from '../../../../../agents/common/volume-matching.ts';
 import type { Client } from '../../../../client/types.ts';
 import { SELECTED_NODE, storageClassOf } from '../../../../resources/core/volumes/storage.ts';
 
-/** `later`: a StatefulSet creates the claim's pod once its earlier pods are ready. */
+/**
+ * Whether a pod uses the claim. `later` means that a StatefulSet will create such a pod once its
+ * earlier pods are ready.
+ */
 export function consumerOf(client: Client, claim: PersistentVolumeClaim): 'pod' | 'later' | 'none' {
   const { namespace, name } = claim.metadata;
   if (usersOf(client.informer('Pod'), claim).length > 0) return 'pod';
@@ -27,8 +32,10 @@ export function consumerOf(client: Client, claim: PersistentVolumeClaim): 'pod' 
 }
 
 /**
- * Undefined if the claim needs no node, or none fits. A pod may want it together with `original`,
- * or else with other claims of its namespace, so their nodes come first.
+ * Chooses the node for the claim's volume; undefined if the claim needs no node, or none fits.
+ *
+ * A pod may later mount the claim together with the claim named `original`, or with other claims of
+ * the namespace. So the nodes of those claims are preferred, in that order.
  */
 export function nodeForClaim(
   client: Client,

@@ -1,4 +1,4 @@
-/** The controller of Restores, which loads its code with the first of them. */
+/** The restore controller. Its code is loaded once a Restore exists. */
 
 import {
   type Controller,
@@ -11,13 +11,15 @@ import { anyOf, onFirstUse } from '../../../../extension/first-use.ts';
 import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import type { Restorers } from '../../protocol/restore-orders.ts';
 
-/** A hold outlives its Restore if that was deleted between two leaders. */
+/**
+ * The controller also starts if a volume is held for a restore. A Restore that is deleted during a
+ * change of leader leaves its holds behind, and the controller has to release them.
+ */
 const FIRST_USE: readonly Trigger[] = [
   ...anyOf('restores.skein.io'),
   { kind: REPLICATED_VOLUMES, holds: ({ object }) => isHeld(object, 'restore') },
 ];
 
-/** Creates the controller. */
 export function createRestoresController(deps: ControllerDeps, nodes: Restorers): Controller {
   const run = onFirstUse(FIRST_USE, async (context) =>
     (await import('./run-restores.ts')).runRestores(context, nodes),

@@ -28,7 +28,10 @@ const READ_KINDS: readonly KindName[] = [
   'StorageClass',
 ];
 const POLL_MS = 1_000;
-/** Of one Restore. Those that fail do not count, so that they hold up no other. */
+/**
+ * The most volumes that one Restore fills at once. Failing fills are not counted, so that they do
+ * not block the other volumes.
+ */
 const FILLS_MAX = 4;
 
 /** Reconciles until the context's signal fires. */
@@ -59,7 +62,8 @@ export async function runRestores(context: ControllerContext, nodes: Restorers):
   };
   await release();
   const watches = [{ kind: 'restores.skein.io', keys: OWN_KEY }] as const;
-  // One at a time: a pass would release the volumes that another one is just holding.
+  // One pass at a time: otherwise `release` could drop a hold that a concurrent pass has just taken
+  // and not yet recorded.
   const limits = { concurrency: 1, timeoutMs: 'none' } as const;
   await runReconciler({ ...context, ...limits, name: 'restores', watches, reconcile }).stopped;
 }
@@ -76,7 +80,8 @@ async function takeStep(pass: Pass, self: string): Promise<void> {
   const progress = { ...restore.status, ...(!isFinished && (await advance(pass, self))) };
   const now = isoSeconds(context.clock.nowMs());
   const status = describeStatus(restore, progress, { faults, isFinished, now });
-  // `writeStatus` would need the right to watch definitions, which this controller lacks.
+  // `writeStatus` is not used: it needs to watch CustomResourceDefinitions, which this controller's
+  // role does not allow.
   if (sameStatus(status, restore.status)) return;
   await context.client.updateStatus('restores.skein.io', { ...restore, status });
   const health = findCondition({ status }, 'Healthy');

@@ -1,9 +1,10 @@
 /**
  * Removes the locks that dead processes have left in repositories.
  *
- * `restic unlock` evaluates a lock by its host's name and its date. So it removes the live lock of another
- * site whose machine has this one's name or a slow clock, and a prune then deletes what that site is
- * uploading. And it never removes a lock with a date in the future.
+ * `restic unlock` alone is not enough, because it judges a lock by its host name and its date. It
+ * would remove the live lock of another site whose machine has the same host name or a slow clock,
+ * and a prune would then delete what that site is uploading. It also never removes a lock dated in
+ * the future.
  */
 
 import type { Clock } from '../../../../lib/clock.ts';
@@ -11,7 +12,7 @@ import type { RepositoryTask } from '../../protocol/backup-orders.ts';
 import { tagValue } from '../../restic/layout.ts';
 import type { Restic } from '../../restic/restic.ts';
 
-/** A live restic would have replaced its lock six times. */
+/** A lock that stays this long is abandoned: a live restic replaces its lock every 5 minutes. */
 const UNRENEWED_MS_MAX = 30 * 60_000;
 
 export class AbandonedLocks {
@@ -23,7 +24,11 @@ export class AbandonedLocks {
     this.#clock = clock;
   }
 
-  /** Does not wait: a lock that may be alive stays, until a later call. */
+  /**
+   * Removes the locks that are known to be abandoned. Does not wait: a lock that may still be in
+   * use stays until a later call. `restic unlock` is trusted only if no other site uses the
+   * repository.
+   */
   async remove(restic: Restic, { access: { url }, run }: RepositoryTask): Promise<void> {
     const ids = await restic.locks();
     const nowMs = this.#clock.monotonicMs();

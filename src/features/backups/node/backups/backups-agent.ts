@@ -1,4 +1,7 @@
-/** The agent of backups. Until its first order it has read two directories, and no more. */
+/**
+ * The backup agent of a node. At its start it only checks for pending post hooks and leftover
+ * scratch volumes. The task code is loaded with the first order, or if a post hook is pending.
+ */
 
 import { readdir } from 'node:fs/promises';
 import {
@@ -14,9 +17,11 @@ import type { TaskRunner } from './task-runner.ts';
 
 export type BackupsAgent = {
   readonly agent: NodeAgent;
-  /** Answers at the task's end, or after a few seconds. */
+  /**
+   * Starts or joins the order's task. Resolves when it ends, or with `working` after a few seconds.
+   */
   obey(order: BackupOrder, signal: AbortSignal): Promise<BackupReport>;
-  /** A volume or an image of this node as a tar archive. Throws unless it is whole. */
+  /** Streams a volume or image of this node as a tar archive. Throws if it is incomplete. */
   archive(source: BackupSource, signal: AbortSignal): Bytes;
 };
 

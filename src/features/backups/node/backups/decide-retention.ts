@@ -13,7 +13,7 @@ export type RetentionTerms = {
   readonly timeZone: string;
   /** The run that has just been written. It counts as the newest. */
   readonly current: string;
-  /** Runs that stay in any case. */
+  /** Runs that are being restored, and are kept whatever the policy says. */
   readonly inUse: readonly string[];
 };
 
@@ -21,7 +21,7 @@ const DAY_MS = 86_400_000;
 /** The epoch was a Thursday, and weeks begin on Monday. */
 const WEEKDAY_OF_EPOCH = 3;
 
-/** Names the period of a local time such as `2026-03-01 14`. */
+/** For each retention rule, maps a local time such as `2026-03-01 14` to the key of its period. */
 const PERIODS: Readonly<Record<keyof Retention, (local: string, run: string) => string | number>> =
   {
     last: (_, run) => run,
@@ -33,9 +33,11 @@ const PERIODS: Readonly<Record<keyof Retention, (local: string, run: string) => 
   };
 
 /**
- * The runs to keep. Only periods that have a run count, so no pause and no jump of the clock empties
- * the repository. The policy is applied to all runs and again to the whole ones, so that a partial
- * run never displaces one of those. Takes the runs in the order of `runsIn`, newest first.
+ * Returns the runs to keep. `runs` must be newest first, as `runsIn` returns them.
+ *
+ * Only periods that have a run count toward a limit, so neither a gap in the backups nor a jump of
+ * the clock empties the repository. The policy is applied to all runs and again to the complete
+ * runs alone, so that a partial run never displaces a complete one.
  */
 export function decideRetention<T extends StoredRun>(
   runs: readonly T[],
@@ -53,7 +55,7 @@ export function decideRetention<T extends StoredRun>(
   return ordered.filter((run) => kept.has(run) || terms.inUse.includes(run.run));
 }
 
-/** True if a run without an index would stay beside `runs`, were it whole. */
+/** True if the policy would keep `unknown`, a run without an index, if that run were complete. */
 export function wouldKeep(
   unknown: Pick<StoredRun, 'run' | 'timeMs'>,
   runs: readonly StoredRun[],
@@ -69,7 +71,7 @@ function byPolicy<T extends StoredRun>(
   runs: readonly T[],
   { retention, timeZone }: RetentionTerms,
 ): T[] {
-  // Swedish dates are those of ISO 8601.
+  // The Swedish locale formats dates as ISO 8601 does.
   const format = new Intl.DateTimeFormat('sv', {
     timeZone,
     dateStyle: 'short',
@@ -85,7 +87,11 @@ function byPolicy<T extends StoredRun>(
   });
 }
 
-/** The newest run with each part that the current one has failed to save. `image *` stands for any. */
+/**
+ * For each volume or image that the current run failed to save, the newest run that has it. The
+ * failure `image *` matches every image, and `volume *` every volume. Only volumes for which
+ * `counts` is true are considered.
+ */
 function lastCopies<T extends StoredRun>(
   runs: readonly T[],
   counts: (volume: Part) => boolean,

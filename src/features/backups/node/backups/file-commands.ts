@@ -1,4 +1,6 @@
-/** The commands that read and copy the files of a volume. None follows a link that a pod has made. */
+/**
+ * The commands that read and copy a volume's files. None of them follows a pod's symbolic links.
+ */
 
 import { buffer } from 'node:stream/consumers';
 import { type LiveOptions, readLiveFiles } from '../../../../../agents/node/common/live-files.ts';
@@ -11,7 +13,7 @@ import { EXTRACT } from '../common/fill-volume.ts';
 type Paths = readonly Entry['path'][];
 export type Copying = { readonly from: string; readonly to: string; readonly signal: AbortSignal };
 
-/** Unchanged files give the same bytes, which restic then does not upload. */
+/** The archive is reproducible, so restic does not upload unchanged files again. */
 const CREATE = [
   ...['tar', '--create', '--file=-', '--numeric-owner', '--xattrs', '--acls'],
   ...['--sparse', '--sort=name', '--format=posix', '--quoting-style=literal'],
@@ -19,10 +21,13 @@ const CREATE = [
 ];
 const LOW_PRIORITY = ['nice', '-n10', 'ionice', '-t', '-c2', '-n7'];
 const PATHS_PER_CHUNK = 1000;
-/** The kernel writes a dirty page back after half a minute. */
+/**
+ * A file that changed longer ago is taken to have no dirty pages. This leaves a wide margin: the
+ * kernel writes a dirty page back after about half a minute.
+ */
 const DIRTY_MS_MAX = 600_000;
 const SHRANK = /^tar: (.*): File shrank by /;
-/** The clock of file times lags by up to a tick of the kernel. */
+/** File timestamps can lag behind the wall clock by up to one kernel tick. */
 const TICK_MS = 20;
 
 /** Yields a directory as a tar archive. Throws command-failed if a file cannot be read. */
@@ -31,20 +36,20 @@ export function archiveFiles(directory: string, signal: AbortSignal): AsyncGener
   return readArchive(directory, command, { signal });
 }
 
-/** True for a file that `flushFiles` has to be given. */
+/** True for a recently changed regular file, which must be passed to `flushFiles`. */
 export const mayBeDirty = ({ type, changedMs }: Entry): boolean =>
   type === 'f' && Date.now() - changedMs < DIRTY_MS_MAX;
 
 /**
- * Makes the next write to these files show in their ctime. Through a memory mapping only the first
- * write to a clean page does.
+ * Flushes these files, so that the next write to them updates their ctime. A write through a memory
+ * mapping updates the ctime only if the page was clean.
  */
 export function flushFiles(directory: string, paths: Paths, signal: AbortSignal): Promise<void> {
   const command = [...withoutLinks(directory, 'ro'), ...FILE_CALL_COMMAND, 'fdatasync-listed'];
   return forPaths(command, paths, signal);
 }
 
-/** Removes entries of the copy, with all below them. */
+/** Removes these paths from the copy, recursively. */
 export function removeEntries({ to, signal }: Copying, paths: Paths): Promise<void> {
   return forPaths([...withoutLinks(to, 'rw'), 'xargs', '-0', 'rm', '-rf'], paths, signal);
 }
@@ -54,14 +59,14 @@ export function cloneFiles({ from, to, signal }: Copying, paths: Paths): Promise
   const command = [
     ...[...withoutLinks(to, 'rw'), 'sh', '-c', 'exec "$@" 4<.', 'sh', ...withoutLinks(from, 'ro')],
     ...['xargs', '-0', 'cp', '--no-dereference', '--preserve=all', '--reflink=auto', '--parents'],
-    // A pipe or a device that has taken a file's place is then made anew, and not read.
+    // If a pod has replaced a file with a pipe or device, this makes cp recreate it, not read it.
     '--recursive',
     '--target-directory=/proc/self/fd/4/',
   ];
   return forPaths(command, paths, signal);
 }
 
-/** Copies entries of any type, and folders without what is in them. It keeps hard links. */
+/** Copies entries of any type, preserving hard links. Folders are copied without their contents. */
 export async function copyEntries({ from, to, signal }: Copying, paths: Paths): Promise<void> {
   const listed = ['--no-recursion', '--null', '--no-unquote', '--files-from=-'];
   const create = [...withoutLinks(from, 'ro'), ...CREATE, ...listed];
@@ -70,7 +75,11 @@ export async function copyEntries({ from, to, signal }: Copying, paths: Paths): 
   await buffer(readLiveFiles(extract, { input, signal }));
 }
 
-/** At a bad sector tar says that the file has shrunk, and fills the rest with zeros. */
+/**
+ * Runs a tar command and yields its archive. At a bad sector, tar only warns that the file has
+ * shrunk and pads it with zeros. So this throws if a file "shrank" although its ctime shows no
+ * change since the read began.
+ */
 async function* readArchive(
   directory: string,
   command: string[],

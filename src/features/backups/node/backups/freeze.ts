@@ -1,4 +1,7 @@
-/** Freezes containers for a moment. The watchdog of a lease thaws them, also if Skein is dead. */
+/**
+ * Freezes containers briefly. The freeze is recorded in a lease (`src/faults/lease.ts`), whose
+ * watchdog process thaws the containers even if Skein dies.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,7 +14,7 @@ import { SkeinError } from '../../../../lib/errors.ts';
 const LEASES = `${FREEZES_DIRECTORY}/leases`;
 const POLL_MS = 5;
 
-/** Runs `work` while the containers stand still. Rejects with deadline-exceeded after `limitMs`. */
+/** Runs `work` while the containers are frozen. Rejects with deadline-exceeded after `limitMs`. */
 export async function whileFrozen<T>(
   containers: readonly ContainerProcess[],
   { limitMs, signal }: { readonly limitMs: number; readonly signal: AbortSignal },
@@ -26,7 +29,7 @@ export async function whileFrozen<T>(
   const lease = await createLease({ id, note: 'backup', ttlMs: limitMs, runDirectory: LEASES });
   try {
     for (const one of containers) {
-      // What an experiment has frozen is not to be thawed here.
+      // Skip a container that a chaos experiment has frozen: ending this lease would thaw it.
       if (!(await isFrozen(one))) await lease.change(await freezing(one.id, one));
     }
     for (const one of containers) {
@@ -38,7 +41,7 @@ export async function whileFrozen<T>(
     const text = `a freeze of ${limitMs / 1000} s was too short to copy what had changed`;
     throw new SkeinError('deadline-exceeded', text, { cause });
   } finally {
-    // The watchdog repeats a thaw that has failed, for as long as it has its records.
+    // If a thaw failed, keep the lease: the watchdog retries as long as the lease's records exist.
     if ((await lease.end('Requested')).length === 0) await lease.remove();
     markFrozen(ids, 0);
   }

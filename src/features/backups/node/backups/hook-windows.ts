@@ -1,4 +1,9 @@
-/** Runs the hooks of pods, and sees to it that every pre hook is followed by its post hook. */
+/**
+ * Runs the backup hooks of pods, and ensures that every pre hook is followed by its post hook.
+ *
+ * A window is the time between a pod's two hooks. The leader keeps renewing it; if the window
+ * expires, the node runs the post hook by itself.
+ */
 
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,7 +27,7 @@ import {
 } from '../../protocol/backup-orders.ts';
 import { type BackupPorts, hooksDirectory } from './ports.ts';
 
-/** A window is lapsed once `untilMs` has passed, and is never renewed then. */
+/** A window has expired once `untilMs` (monotonic) has passed, and can then not be renewed. */
 type Window = { readonly podUid?: string | undefined; untilMs: number; attempts: number };
 
 /** `hasRun` is false if the command did not start, or if that is unknown. */
@@ -31,7 +36,7 @@ type HookEnd = { readonly report: BackupReport; readonly hasRun: boolean };
 /** A post hook that cannot run is tried for ten minutes: Docker may be down, or the pod gone. */
 const ATTEMPTS_MAX = 40;
 const RETRY_MS = 15_000;
-/** Below the time that a stopping agent has. */
+/** The time for post hooks when the agent stops. It is less than an agent is given to stop. */
 const STOP_MS = 4000;
 const STDERR_CHARACTERS_MAX = 300;
 const DONE: BackupReport = { kind: 'done' };
@@ -43,7 +48,7 @@ export class HookWindows {
   readonly #mutex = new KeyedMutex();
   readonly #expiry: Reconciler;
 
-  /** @param owed the files in the hooks' directory. */
+  /** @param owed the file names in the hooks directory: post hooks that have yet to run. */
   constructor(context: NodeAgentContext, ports: BackupPorts, owed: readonly string[]) {
     this.#context = context;
     this.#ports = ports;
@@ -61,13 +66,14 @@ export class HookWindows {
     });
   }
 
-  /** Runs the pre hook. The window is open whatever its result. */
+  /** Opens the window and runs the pre hook. The window stays open even if the hook fails. */
   async open(
     { window, pre, post }: HookTask & { readonly action: 'PreHook' },
     signal: AbortSignal,
   ): Promise<BackupReport> {
     const podUid = (pre ?? post)?.target.podUid;
-    // The post hook of an earlier window would undo this pre hook.
+    // First close the pod's earlier windows. If their post hooks ran later, they would undo this
+    // pre hook.
     for (const [name, earlier] of [...this.#windows]) {
       if ((earlier.podUid ?? podUid) !== podUid) continue;
       earlier.untilMs = -Infinity;
@@ -88,14 +94,14 @@ export class HookWindows {
     });
   }
 
-  /** Keeps a window open for another lease. */
+  /** Extends a window to `BACKUP_LEASE_MS` from now, unless it has already expired. */
   renew(name: string): void {
     const window = this.#windows.get(name);
     if (window && this.#leftMs(name) > 0)
       window.untilMs = this.#context.clock.monotonicMs() + BACKUP_LEASE_MS;
   }
 
-  /** Runs the post hook, unless it has run. */
+  /** Runs the post hook, unless it has already run. Reports `lapsed` if the window had expired. */
   async close(name: string): Promise<BackupReport> {
     const { nodeName, signal } = this.#context;
     const wasOpen = this.#leftMs(name) > 0;
@@ -130,7 +136,10 @@ export class HookWindows {
     });
   }
 
-  /** What the command prints goes only to an event in the pod's namespace. */
+  /**
+   * Runs a hook's command. If it fails, its stderr goes only into an event in the pod's namespace,
+   * not into the report.
+   */
   async #run(hook: Hook, phase: 'pre' | 'post', signal: AbortSignal): Promise<HookEnd> {
     const { clock, events } = this.#context;
     const { target, command, timeoutMs: deadlineMs } = hook;
@@ -159,7 +168,8 @@ export class HookWindows {
     );
     return {
       report: { kind: hook.mayFail ? 'done' : 'failed', message: `${why} (see the pod's events)` },
-      // Docker cannot end a command that takes too long, so repetitions would pile up.
+      // A command that timed out counts as run and is not retried: Docker cannot kill it, so
+      // retries would pile up in the container.
       hasRun: exit.kind === 'exited' || (isRunning && !signal.aborted),
     };
   }

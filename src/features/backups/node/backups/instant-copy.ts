@@ -1,4 +1,7 @@
-/** Copies a volume that is being written, as it is at one instant. The README has the argument. */
+/**
+ * Makes a point-in-time copy of a volume that pods are writing to. The README explains why the copy
+ * is consistent, under "A copy of one instant".
+ */
 
 import { dirname } from 'node:path';
 import {
@@ -26,24 +29,30 @@ export type CopyOptions = Copying & {
   readonly writers: () => Promise<readonly ContainerProcess[]>;
 };
 
-/** What a pass has found before it copied. `stamps` are by path. */
+/** The state of the source before a pass copied it. `stamps` maps each path to `Entry.stamp`. */
 type Pass = { readonly survey: Survey; readonly stamps: ReadonlyMap<string, string> };
 
 const FREEZE_MS_MAX = 10_000;
-/** Passes beside the running pods, after the first. Each has less to do than the one before. */
+/**
+ * The most passes, after the first, that copy changes while the pods still run. Each pass copies
+ * only what has changed since the previous one.
+ */
 const CATCH_UPS_MAX = 3;
-/** Their stamps are held in memory. */
+/** The most files that a volume may have, because the stamp of each is held in memory. */
 const ENTRIES_MAX = 200_000;
 const CLONED_BYTES_MIN = 256 * 1024;
 
-/** Fills the empty directory `to`, and resolves with its survey. Rejects with the obstacle. */
+/**
+ * Copies `from` into the empty directory `to`, and resolves with the survey of the copy. If no
+ * consistent copy can be made, rejects with an error that says why.
+ */
 export async function copyAtOneInstant(options: CopyOptions): Promise<Survey> {
   let pass = await copyChanges(options);
   for (let round = 0; round < CATCH_UPS_MAX; round++) {
     const [before, beganMs] = [pass, performance.now()];
     pass = await copyChanges(options, before);
     if (pass.survey.digest === before.survey.digest) return surveyCopy(options, pass);
-    // No pod is frozen for a pass that would not end in time.
+    // Freeze the pods only if this pass was fast enough for the next to fit into the freeze.
     if (performance.now() - beganMs < FREEZE_MS_MAX) {
       return surveyCopy(options, await copyLastChanges(options, pass));
     }

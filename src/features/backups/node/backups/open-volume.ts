@@ -1,4 +1,7 @@
-/** Chooses from where a volume of this node is read, and finds out if that stood still meanwhile. */
+/**
+ * Opens a volume of this node for a backup, either its live files or a point-in-time copy, and
+ * detects whether the files changed while they were read.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Survey, surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
@@ -11,12 +14,13 @@ import type { BackupPorts } from './ports.ts';
 import { createScratchVolume, type Disk, removeLeftovers } from './scratch-volume.ts';
 
 export type OpenVolume = {
-  /** The volume's own, or that of a copy. */
+  /** The directory to read: the volume itself, or a copy of it. */
   readonly directory: string;
   readonly survey: Survey;
   /**
-   * Resolves with files-changed if the files differ from the survey; that is retryable if a copy
-   * would help. Rejects if a copy had to make room meanwhile.
+   * Resolves with a files-changed error if the files no longer match `survey`. The error is
+   * retryable if reading from a copy would help. Rejects if the copy was removed meanwhile because
+   * the disk ran short.
    */
   findChange(): Promise<SkeinError | undefined>;
   close(): Promise<void>;
@@ -24,19 +28,28 @@ export type OpenVolume = {
 
 type Ports = Disk & Pick<BackupPorts, 'containersOf'>;
 
-/** A volume that changes within this time is copied at once, which saves a useless upload. */
+/**
+ * How long a volume is watched before its live files are read. If it changes in that time it is
+ * copied first, which avoids uploading files that turn out to be inconsistent.
+ */
 const WATCH_MS = 1000;
-/** Below the time for which a writer on another node waits for the first byte. */
+/**
+ * Less than the time that a replica, reading the volume from another node, waits for the first
+ * byte.
+ */
 const COPY_MINUTES_MAX = 8;
 
-/** If no copy can be made, the live files serve. Rejects if the volume is missing or unreadable. */
+/**
+ * Opens the live files, or a copy if they are changing and `instant.pods` is given. Falls back to
+ * the live files if no copy can be made. Rejects if the volume is missing or unreadable.
+ */
 export async function openVolume(
   ports: Ports,
   { volume, instant: { pods, isBusy = false } = {} }: VolumeSource,
   signal: AbortSignal,
 ): Promise<OpenVolume> {
   const from = await volumeDirectory(ports.volumesDir, volume);
-  // The disk may have been mounted after the agent's start.
+  // The agent does this at its start too, but the disk may have been mounted since then.
   await removeLeftovers(ports);
   if (pods === undefined) return openLive(from, signal, changed());
   if (!isBusy) {
@@ -53,7 +66,10 @@ export async function openVolume(
   }
 }
 
-/** Yields a volume as a tar archive. With `source.instant`, files-changed may follow its last byte. */
+/**
+ * Yields a volume as a tar archive. If `source.instant` is set and the files changed during the
+ * read, throws files-changed after the archive's last byte.
+ */
 export async function* archiveVolume(
   ports: Ports,
   source: VolumeSource,
@@ -80,7 +96,8 @@ async function openCopy(
   try {
     const survey = await copyAtOneInstant({ from, to: directory, disk: ports, writers, signal });
     shortage.throwIfAborted();
-    // An upload can take hours, and the pods need the room now. `close` reports a failure.
+    // If the disk runs short, remove the copy at once: the pods need the space, and the upload may
+    // take hours. An error is ignored here, because `close` repeats the removal and reports it.
     shortage.addEventListener('abort', () => remove().catch(() => {}));
     const findChange = async () => void shortage.throwIfAborted();
     return { directory, survey, findChange, close: remove };

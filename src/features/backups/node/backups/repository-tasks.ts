@@ -1,4 +1,7 @@
-/** The tasks that use the repository. Each can be repeated: a part that its run does not name is pruned. */
+/**
+ * The backup tasks that use the restic repository. Each is safe to repeat: a snapshot left by an
+ * earlier attempt is not listed in the run's index, and is pruned.
+ */
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -30,7 +33,8 @@ export async function performInRepository(
   task: RepositoryTask,
 ): Promise<BackupReport> {
   const scratchDir = join(writer.directory, 'scratch');
-  // The node's cache would hide from a trial what the repository has lost.
+  // A trial restore uses an empty cache. The node's cache could supply data that the repository has
+  // lost.
   const cacheDir = join(task.action === 'Verify' ? scratchDir : writer.directory, 'cache');
   const ended = new AbortController();
   await rm(scratchDir, { recursive: true, force: true });
@@ -47,7 +51,8 @@ export async function performInRepository(
   } catch (error) {
     const isDamage = hasCode(error, 'data-damaged');
     const isUnexplained = error instanceof ResticError && error.reason === 'ResticFailed';
-    // The fault may be in the cache alone, which restic 0.14 does not mend.
+    // Only the cache may be damaged, and restic 0.14 does not repair it. So drop the cache, and
+    // report damage only if it also shows without the old cache.
     if (isDamage || isUnexplained) await rm(cacheDir, { recursive: true, force: true });
     if (!isDamage || !hadCache) throw error;
     const again = task.action === 'Prune' ? { ...task, isRepeated: true } : task;
@@ -92,7 +97,10 @@ async function perform(
   }
 }
 
-/** A disk that is not mounted looks like a missing or an empty directory. */
+/**
+ * Opens the repository, and creates it only if `mayCreate` is set. A missing directory, or a known
+ * repository that is gone, is an error: that is how a disk that is not mounted looks.
+ */
 async function open({ locks }: Writer, restic: Restic, task: Task<'Open'>): Promise<void> {
   const { access, run, mayCreate } = task;
   const { url, backend } = access;
@@ -110,7 +118,11 @@ async function open({ locks }: Writer, restic: Restic, task: Task<'Open'>): Prom
   }
 }
 
-/** restic takes data for saved even if its pack is gone. The run stands, whatever this finds. */
+/**
+ * Runs `restic check`. restic skips uploading data that its index lists, even if the pack file with
+ * that data is gone, so a successful backup can be unreadable. The step succeeds whatever the check
+ * finds; damage is reported in `isDamaged`.
+ */
 async function check({ directory, signal }: Writer, restic: Restic): Promise<BackupReport> {
   try {
     await restic.check();
@@ -118,13 +130,17 @@ async function check({ directory, signal }: Writer, restic: Restic): Promise<Bac
   } catch (error) {
     signal.throwIfAborted();
     const isDamaged = hasCode(error, 'data-damaged');
-    // Damage to the cache alone must not cost every run a trial.
+    // Drop the cache. If only the cache is damaged, every later check would otherwise fail too, and
+    // add a trial restore to its run.
     if (isDamaged) await rm(join(directory, 'cache'), { recursive: true, force: true });
     return { kind: 'done', isDamaged, message: messageOf(error) };
   }
 }
 
-/** It is read back from the repository, since no key may pass through the run's status. */
+/**
+ * Derives the run's `stateKey` by reading the saved state back from the repository. The State step
+ * cannot hand the key over, because its report is stored in the run's status.
+ */
 async function stateKeyOf(
   state: ClusterState,
   restic: Restic,
@@ -141,7 +157,10 @@ async function stateKeyOf(
   }
 }
 
-/** An image never changes, so the snapshot that the last run has of it serves again. */
+/**
+ * Saves an image. An image id always has the same contents, so if the last run has a snapshot of
+ * the image, that snapshot is reused.
+ */
 async function saveImage(
   writer: Writer,
   restic: Restic,

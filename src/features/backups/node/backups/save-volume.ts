@@ -21,7 +21,10 @@ type Saving = BackupPorts & {
 
 type Outcome = { readonly saved: SavedPart; readonly change: SkeinError | undefined };
 
-/** A volume that seemed quiet and then changed is saved once more, from a copy. */
+/**
+ * Saves a volume. If its live files changed while they were read and a point-in-time copy is
+ * allowed, the volume is saved again from such a copy.
+ */
 export async function saveVolume(saving: Saving): Promise<BackupReport> {
   const { volume, from, pods, isPrepared } = saving.task;
   const save = (isBusy: boolean) =>
@@ -42,7 +45,8 @@ async function saveOwn(saving: Saving, source: VolumeSource): Promise<Outcome> {
   const { signal } = saving;
   const { directory, survey, findChange, close } = await openVolume(saving, source, signal);
   try {
-    // restic would restore holes and hard links at their full size, for which a claim has no room.
+    // A volume with sparse files or hard links is saved as a tar archive. restic would restore them
+    // at their full size, for which the claim may have no room.
     const asFiles = survey.isPlain && survey.entries > 0;
     const saved = asFiles
       ? await saveFiles(saving, directory)

@@ -1,4 +1,6 @@
-/** Temporary directories on the disk of the volumes, for copies of one instant and trial restores. */
+/**
+ * Temporary directories on the disk of the volumes, for point-in-time copies and trial restores.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, statfs } from 'node:fs/promises';
@@ -14,24 +16,27 @@ export type Disk = Pick<BackupPorts, 'volumesDir' | 'freeBytes'>;
 export type ScratchVolume = {
   /** Empty at first. Only root can reach it, whatever mode it gets. */
   readonly directory: string;
-  /** Aborts with store-full when the disk runs short. The volume is then to be removed. */
+  /** Aborts with store-full when the disk runs short. The caller must then call `remove`. */
   readonly shortage: AbortSignal;
   remove(): Promise<void>;
 };
 
-/** The rest is left to the pods, which go on writing. */
+/** The share of the free space that a scratch volume may use. The rest is left to the pods. */
 const FREE_SHARE = 0.8;
-/** The disk is short when only this share is left of the bytes or inodes that were free. */
+/**
+ * The disk is short when the free bytes or inodes fall below this share of what was free when the
+ * scratch volume was created.
+ */
 const SHORT_SHARE = 0.1;
 const WATCH_MS = 500;
 const ENTRY_BYTES = 4096;
 const REMOVAL_DEADLINE_MS = 3_600_000;
-/** Begins the names of this process's volumes. */
+/** The name prefix of this process's scratch volumes. Any other name is a leftover. */
 const OWNER = randomUUID();
 
 const parentOn = ({ volumesDir }: Disk): string => join(volumesDir, '.backups');
 
-/** True if so much more can be written without an eviction. */
+/** True if this many more bytes and entries can be written without causing pod evictions. */
 export async function hasRoomFor(
   disk: Disk,
   { bytes = 0, entries = 0 }: Contents,
@@ -39,7 +44,7 @@ export async function hasRoomFor(
   return bytes + entries * ENTRY_BYTES <= (await disk.freeBytes()) * FREE_SHARE;
 }
 
-/** The disk is watched until the volume is removed. */
+/** Creates a scratch volume, and monitors the disk's free space until the volume is removed. */
 export async function createScratchVolume(disk: Disk): Promise<ScratchVolume> {
   const directory = join(parentOn(disk), `${OWNER}.${randomUUID()}`);
   await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -67,14 +72,17 @@ export async function createScratchVolume(disk: Disk): Promise<ScratchVolume> {
   return { directory, shortage: short.signal, remove };
 }
 
-/** Removes what a crash has left. It never rejects: whoever uses a failed disk reports that. */
+/**
+ * Removes the scratch volumes of earlier processes. Never rejects: if the disk has failed, the next
+ * task that uses it reports the error.
+ */
 export async function removeLeftovers(disk: Disk): Promise<void> {
   const names = await readdir(parentOn(disk)).catch(() => []);
   const left = names.filter((name) => !name.startsWith(OWNER));
   await Promise.allSettled(left.map((name) => removeDirectory(join(parentOn(disk), name))));
 }
 
-/** Unlike `fs.rm`, the program copes with any depth and any number of files. */
+/** Runs `rm`, which unlike `fs.rm` copes with any depth and any number of files. */
 async function removeDirectory(path: string): Promise<void> {
   await runCommand('rm', ['-rf', '--one-file-system', path], { deadlineMs: REMOVAL_DEADLINE_MS });
 }

@@ -1,4 +1,4 @@
-/** The tasks on whole runs in the repository: the index, and the removal of old ones. */
+/** The tasks that concern a run as a whole: writing its index, and removing old runs. */
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { hasCode, SkeinError } from '../../../../lib/errors.ts';
@@ -17,12 +17,15 @@ import type { AbandonedLocks } from './abandoned-locks.ts';
 import { decideRetention, wouldKeep } from './decide-retention.ts';
 
 type IndexedRun = RunIndex & { readonly snapshot: string; readonly timeMs: number };
-/** As in `BackupReport`. */
+/** See the fields of the same names in `BackupReport`. */
 type Pruned = { readonly kept: string[]; readonly incomplete: string[] };
 
 const LOST_PART = { part: 'a snapshot', message: 'the repository has lost it' };
 
-/** The snapshots of a run's site and schedule, newest first. It is cheap, and may lack some. */
+/**
+ * The snapshots of a run's site and schedule, newest first. This is cheaper than
+ * `Restic.inventory`, but silently omits snapshots that restic cannot read.
+ */
 export async function snapshotsOf(
   restic: Restic,
   { site, schedule }: RunName,
@@ -68,16 +71,19 @@ export async function pruneRuns(
   const spent: Snapshot[] = [];
   for (const [run, parts] of unnamed) {
     await yieldToEventLoop();
-    // These may be what a repair has saved of the lost parts.
+    // Keep the unlisted snapshots of a run that has lost parts. They may be what `restic repair`
+    // salvaged from those parts.
     if (incomplete.includes(run)) continue;
     const timeMs = Math.max(...parts.map(({ time }) => Date.parse(time)));
     const hasIndex = runs.some((one) => one.run === run);
-    // An interrupted run looks like a whole one whose index is missing from the listing.
+    // Parts without an index may belong to an interrupted run, or to a complete run whose index is
+    // missing from the listing. So they are kept as long as a complete run would be.
     if (!hasIndex && wouldKeep({ run, timeMs }, kept, terms)) incomplete.push(run);
     else if (!task.inUse.includes(run)) spent.push(...parts);
   }
-  // restic would prune the data of the snapshots that are missing, and they may only be late. The
-  // leader drops its record of such a run, so the next run prunes if they are still missing.
+  // Do not prune when snapshots are first found missing: they may only be late to appear in the
+  // listing, and restic would delete their data. The leader then deletes the affected BackupRun,
+  // which removes it from `task.indexed`, so the next run prunes even if they are still missing.
   const isLossNew = incomplete.some((run) => task.indexed?.includes(run));
   if (!isLossNew && (spent.length > 0 || task.isRepeated)) {
     const isIndex = (snapshot: Snapshot) => tagValue(snapshot, 'part') === 'index';
@@ -93,7 +99,10 @@ export async function pruneRuns(
 export const missingRun = ({ run }: RunName): SkeinError =>
   new SkeinError('data-damaged', `the repository does not list run ${run}`);
 
-/** Rejects if any snapshot cannot be read, since nobody knows what that one needs. */
+/**
+ * The snapshots of a site and schedule. Rejects if any snapshot in the repository is unreadable,
+ * because it is then unknown which data that snapshot needs.
+ */
 async function allSnapshotsOf(restic: Restic, { site, schedule }: RunName): Promise<Snapshot[]> {
   const { snapshots, unreadable } = await restic.inventory();
   if (unreadable.length > 0) {
@@ -105,7 +114,10 @@ async function allSnapshotsOf(restic: Restic, { site, schedule }: RunName): Prom
   );
 }
 
-/** A run that has lost a part counts as partial, so that it displaces no whole one. */
+/**
+ * Reads the index of each run. A run that has lost a snapshot counts as partial, so that it does
+ * not displace a complete run in the retention policy.
+ */
 async function readRuns(restic: Restic, snapshots: readonly Snapshot[]): Promise<IndexedRun[]> {
   const stored = idsOf(snapshots);
   const runs: IndexedRun[] = [];
@@ -121,7 +133,7 @@ async function readRuns(restic: Restic, snapshots: readonly Snapshot[]): Promise
   return runs;
 }
 
-/** As restic 0.14 reports it. */
+/** Ids are compared by their first eight digits, which is all that restic 0.14 reports. */
 const shortId = (id: string): string => id.slice(0, 8);
 
 const idsOf = (snapshots: readonly Snapshot[]) => new Set(snapshots.map(({ id }) => shortId(id)));

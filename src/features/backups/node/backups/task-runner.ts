@@ -1,4 +1,4 @@
-/** Performs one task at a time, for as long as a leader asks for it. */
+/** Performs one backup task at a time, for as long as the leader keeps repeating its order. */
 
 import type { NodeAgentContext } from '../../../../../agents/node/common/node-agent.ts';
 import type { Timer } from '../../../../lib/clock.ts';
@@ -33,7 +33,7 @@ export class TaskRunner {
   #current: Current | undefined;
   #lease: Timer | undefined;
 
-  /** @param owed the files of post hooks that an earlier start has left. */
+  /** @param owed the files of post hooks that an earlier process left without running them. */
   constructor(context: NodeAgentContext, ports: BackupPorts, owed: readonly string[]) {
     this.#context = context;
     this.#ports = ports;
@@ -95,7 +95,7 @@ export class TaskRunner {
     previous: Promise<void> | undefined,
     signal: AbortSignal,
   ): Promise<BackupReport> {
-    // Hooks do not wait for a restic that hangs on a disk.
+    // Hooks do not wait for the previous task to end, since its restic may be hanging on a disk.
     if (task.action === 'PreHook') return this.#windows.open(task, signal);
     if (task.action === 'PostHook') return this.#windows.close(task.window);
     await previous;

@@ -1,4 +1,4 @@
-/** Restores a run for a trial, with the functions that a Restore uses. */
+/** Tests that a run can be restored, with the same functions that a Restore uses. */
 
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
 import type { BackupReport, RepositoryTask } from '../../protocol/backup-orders.ts';
@@ -22,12 +22,13 @@ type Trial = Disk & {
   readonly task: RepositoryTask & { readonly action: 'Verify' };
 };
 
-/** Its name among the failures of an index. */
+/** The `part` under which a failed trial is listed in `failed` of the run's index. */
 const TRIAL = 'the trial restore';
 
 /**
- * Rejects, naming the part. The verdict goes into the run's index, so that neither a restore nor
- * the retention takes a run for whole that has failed.
+ * Restores all parts of the run, and rejects with the name of the first that fails. A failure is
+ * also written to the run's index, so that neither a restore nor the retention policy treats the
+ * run as complete.
  */
 export async function trialRestore(trial: Trial): Promise<BackupReport> {
   const { restic, task } = trial;
@@ -39,7 +40,7 @@ export async function trialRestore(trial: Trial): Promise<BackupReport> {
   const hasFailedBefore = failed.length < index.failed.length;
   const unwritten = await restoreParts(trial, index).catch(async (error: unknown) => {
     const marked = { ...index, failed: [...failed, { part: TRIAL, message: messageOf(error) }] };
-    // If the repository takes no write either, the first error is the one to report.
+    // If this write fails too, the error of the trial is the one to report.
     if (!hasFailedBefore) await writeIndex(restic, marked).catch(() => {});
     throw error;
   });
@@ -48,7 +49,10 @@ export async function trialRestore(trial: Trial): Promise<BackupReport> {
   return { kind: 'done', ...(unwritten.length > 0 && { message }) };
 }
 
-/** Resolves with the claims for which this node's disk has no room. */
+/**
+ * Restores each part. Resolves with the claims that were only read and not written, because this
+ * node's disk has no room for them.
+ */
 async function restoreParts(trial: Trial, index: RunIndex): Promise<string[]> {
   const { restic, state, task } = trial;
   await state
@@ -70,7 +74,7 @@ async function restoreParts(trial: Trial, index: RunIndex): Promise<string[]> {
   return unwritten;
 }
 
-/** False if this node's disk has no room for it, or runs short meanwhile. */
+/** Restores a volume into a scratch volume. False if the disk lacks the room, or runs short. */
 async function tryVolume(
   trial: Trial,
   part: StoredVolume,

@@ -16,7 +16,7 @@ import type { Contents, Restic } from '../../restic/restic.ts';
 import type { Ownership } from '../../restic/schemas.ts';
 
 export type Content = {
-  /** Default: that of the archive's entry `.`. */
+  /** The owner and mode of the volume's root. Default: those of the archive's entry `.`. */
   readonly root?: Ownership | undefined;
   /** What the volume must hold afterwards. Default: unknown. */
   readonly saved?: Contents;
@@ -25,9 +25,12 @@ export type Content = {
   | { readonly write: (directory: string) => Promise<void> }
 );
 
-/** Sources notice a stalled link much sooner. */
+/** Only a last resort: the code that supplies the data notices a stalled link much sooner. */
 const DEADLINE_MS = 14 * 24 * 3_600_000;
-/** With `--ignore-zeros` tar reads to the stream's end, where a failure of its source shows. */
+/**
+ * `--ignore-zeros` makes tar read past the end-of-archive marker to the end of the stream, so that
+ * an error which the source throws after its last byte is noticed.
+ */
 export const EXTRACT = [
   'tar',
   '--extract',
@@ -41,7 +44,10 @@ export const EXTRACT = [
   '--warning=no-timestamp',
 ];
 
-/** Fills a volume from the repository. Unlike its archives, restic's own restore keeps hard links. */
+/**
+ * Fills a volume from the repository. A snapshot of files is written by `restic restore`, which
+ * keeps hard links, unlike the archives of `restic dump`.
+ */
 export async function restoreVolume(
   directory: string,
   part: StoredVolume,
@@ -56,8 +62,9 @@ export async function restoreVolume(
 }
 
 /**
- * Resolves with what the volume holds, once that is durable. Rejects with data-damaged if it is less
- * than was saved. An archive that fails at its start changes nothing.
+ * Empties `directory`, writes `content` into it, and resolves with a survey of the files once they
+ * are synced to disk. Rejects with data-damaged if there is less than was saved. If an archive
+ * fails before its first chunk, the volume is left untouched.
  */
 export async function fillVolume(
   directory: string,
@@ -73,12 +80,14 @@ export async function fillVolume(
       const [, said] = hasCode(cause, 'command-failed')
         ? cause.message.split(`${command.at(-1)}: `)
         : [];
-      // The command line would hide the reason, such as a full disk.
+      // Report only the program's output: the long command line would bury the reason, such as a
+      // full disk.
       throw said ? new SkeinError('command-failed', said, { cause }) : cause;
     });
   const handle = await open(directory, 'r');
   try {
-    // It stays on the volume's file system if that is unmounted meanwhile.
+    // A path through the open descriptor stays on the volume's file system, even if the volume is
+    // unmounted meanwhile.
     const pinned = `/proc/${await readlink('/proc/self')}/fd/${handle.fd}/`;
     const input = 'archive' in content ? await begun(content.archive) : '';
     await run(['find', pinned, '-xdev', '-mindepth', '1', '-delete']);
@@ -89,7 +98,7 @@ export async function fillVolume(
       await handle.chmod(content.root.mode);
     }
     await run([...FILE_CALL_COMMAND, 'syncfs', pinned]);
-    // Older kernels report a journal that has failed only here.
+    // Older kernels report a failed journal only from fsync, not from syncfs.
     await handle.sync();
     const survey = await surveyFiles(directory, signal);
     if ((await stat(directory)).dev !== (await handle.stat()).dev) {
@@ -98,13 +107,16 @@ export async function fillVolume(
     requireContents(survey, content.saved ?? {});
     return survey;
   } finally {
-    // Not awaited: it queues behind a read that may have stalled.
+    // Not awaited: `return` queues behind a pending read of the archive, which may have stalled.
     if ('archive' in content) content.archive.return(undefined).catch(() => {});
     await handle.close();
   }
 }
 
-/** Waits for the first chunk, which shows that the source allows this fill. */
+/**
+ * Waits for the archive's first chunk, and returns the whole archive. The source sends that chunk
+ * only after checking that this fill is allowed, so the volume may then be emptied.
+ */
 async function begun(archive: AsyncGenerator<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
   const first = await archive.next();
   return (async function* () {

@@ -1,4 +1,4 @@
-/** The form in which an object of a backup's namespace is created again. Pure. */
+/** Converts an object from a backed-up namespace into the object that a Restore creates. Pure. */
 
 import type { KindMap } from '../../../../resources/generated/kinds.ts';
 import { CLAIMS, type Saved, untie, withoutClusterIps } from '../../../../resources/portable.ts';

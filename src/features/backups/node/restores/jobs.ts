@@ -22,19 +22,23 @@ export type JobsComponents = {
   readonly log: Logger;
 };
 
-/** It must not settle while a program that it started still runs. */
+/**
+ * Performs a task. The promise must not settle while a program that the task started still runs.
+ */
 type Work = (order: RestoreOrder, signal: AbortSignal) => Promise<TaskResult>;
 
 type Job = {
   readonly stop: AbortController;
-  /** The latest, since `task.source` changes with the leader. */
+  /**
+   * The most recent order for the task. It is kept because `task.source` changes with the leader.
+   */
   order: RestoreOrder;
   report: RestoreReport;
   lease?: Timer;
 };
 
 const LEASE_MS = 300_000;
-/** Each try may download a whole volume over a metered link. */
+/** Retries become rare, because each one may download a whole volume over a metered link. */
 const RETRY = { initialMs: 5_000, maxMs: 3_600_000 };
 const MESSAGE_CHARACTERS_MAX = 1_000;
 
@@ -43,7 +47,7 @@ export class Jobs {
   readonly #work: Work;
   readonly #jobs = new Map<string, Job>();
   readonly #running = new Set<Promise<void>>();
-  /** By the kind of task. That also keeps two tasks from writing to one volume. */
+  /** Allows one task of each kind at a time, so two tasks never write to the same volume. */
   readonly #turns = new KeyedMutex();
 
   constructor(components: JobsComponents, work: Work) {
@@ -93,7 +97,8 @@ export class Jobs {
         if (signal.aborted) return;
         const fault = faultOf(error);
         log.warn({ task: job.order.id, error: fault.message }, 'a task of a Restore failed');
-        // A source that dies once, as a leader may, needs no person.
+        // Do not report a lost source on the first try: that happens when a leader dies, and the
+        // retry needs no help from an operator.
         if (failures > 0 || !isSourceLost(error)) job.report = { state: 'working', fault };
       }
     }

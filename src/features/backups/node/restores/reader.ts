@@ -22,9 +22,13 @@ import { fillVolume, restoreVolume } from '../common/fill-volume.ts';
 import { restoreObjects } from './restore-objects.ts';
 
 export type ReaderComponents = {
-  /** An administrator's: a namespace may hold any kind, and grant any role. */
+  /**
+   * An administrator's client, since a namespace may hold objects of any kind and grant any role.
+   */
   readonly client: Client;
-  /** Opens a file of `skein backup create`. */
+  /**
+   * Reads the objects of one namespace from a state file in the format of `skein backup create`.
+   */
   readonly readNamespace: (
     state: AsyncIterable<Uint8Array>,
     wanted: { readonly passphrases: readonly string[]; readonly namespace: string },
@@ -49,7 +53,10 @@ const RESTORE_DEADLINE = { baseMs: 3_600_000, bytesPerMs: 32, maxMs: 14 * 24 * 3
 export class Reader {
   readonly #components: ReaderComponents;
   readonly #scratchDir: string;
-  /** By node: no worker can make this replica run restic many times at once. */
+  /**
+   * One stream for each node at a time, so that a worker cannot make this replica run many restic
+   * processes at once.
+   */
   readonly #streams = new KeyedMutex();
 
   constructor(components: ReaderComponents, scratchDir: string) {
@@ -57,7 +64,10 @@ export class Reader {
     this.#scratchDir = scratchDir;
   }
 
-  /** The runs in the repository of `spec`, newest first. None with known damage is complete. */
+  /**
+   * The runs in the repository of `spec`, newest first. A run that a schedule lists in
+   * `status.damagedRuns` is marked as incomplete.
+   */
   async runs(spec: RestoreSpec, signal: AbortSignal): Promise<ListedRun[]> {
     const runs = await this.#with(spec, signal, ({ restic }) => listRuns(restic));
     const { items } = await this.#components.client.list('backupschedules.skein.io');
@@ -112,7 +122,7 @@ export class Reader {
     const late = AbortSignal.timeout(Math.min(maxMs, baseMs + Math.ceil(bytes / bytesPerMs)));
     await this.#with(spec, AbortSignal.any([signal, late]), async ({ restic }) => {
       const counted = { ...part, ...(await contentsOf(restic, part)) };
-      // Counting may have taken minutes, and the volume is emptied next.
+      // Check again: counting may have taken minutes, and the next call empties the volume.
       await this.#allow(fill, node);
       await restoreVolume(directory, counted, { restic, signal });
     }).catch((error: unknown) => {
@@ -130,7 +140,8 @@ export class Reader {
       session = await this.#open(spec, signal);
       let isFirst = true;
       for await (const chunk of readVolume(session.restic, part)) {
-        // The node empties the volume at the first chunk, which may have taken minutes.
+        // Check again: the first chunk may have taken minutes, and the receiving node empties the
+        // volume when it arrives.
         if (isFirst) await this.#allow(fill, node);
         isFirst = false;
         yield chunk;
@@ -141,7 +152,10 @@ export class Reader {
     }
   }
 
-  /** Rejects with not-admitted unless `node` is to make this attempt now. */
+  /**
+   * Rejects with not-admitted unless the Restore's status names this attempt and `node`, and the
+   * claim still waits for the Restore.
+   */
   async #allow(fill: Fill, node: string) {
     const { metadata, spec, status } = await this.#restore(fill.restore);
     if (metadata.uid !== fill.restoreUid) throw outdated(fill.restore);

@@ -1,4 +1,4 @@
-/** Creates the objects of a Restore, and finds the data of its claims. It can be repeated. */
+/** Creates the objects of a Restore, and finds the saved data of its claims. Safe to repeat. */
 
 import { getIfPresent, ifFound } from '../../../../../agents/common/writes.ts';
 import { ApiError, isAlreadyExists, isTransient } from '../../../../client/errors.ts';
@@ -27,12 +27,12 @@ export type ObjectsTask = {
   readonly client: Client;
   readonly restore: Restore;
   readonly index: RunIndex;
-  /** Reads a namespace of the run, and all in it. */
+  /** Reads a Namespace and all its objects from the run's saved state. */
   readonly read: (namespace: string) => Promise<readonly Saved[]>;
   readonly signal: AbortSignal;
 };
 
-/** An object of the backup, and the one that has its place now. */
+/** An object from the backup, and the live object that was created or found for it. */
 type Placed = { readonly saved: Saved; readonly live: KubeObject };
 
 type PlannedVolume = NonNullable<TaskResult['volumes']>[number];
@@ -55,7 +55,8 @@ export async function restoreObjects(task: ObjectsTask): Promise<TaskResult> {
     } catch (error) {
       if (!(error instanceof ApiError) || isTransient(error)) throw error;
       const refusal = `${saved.resource}/${saved.object.metadata.name}: ${error.message}`;
-      // Without its claim a StatefulSet would begin with an empty one.
+      // Stop if a claim or the namespace is refused. A StatefulSet that is restored without its
+      // claim would create an empty one.
       if ([CLAIMS, 'namespaces'].includes(saved.resource)) throw refused(refusal);
       refusals.push(refusal.slice(0, REFUSAL_CHARACTERS_MAX));
     }
@@ -80,7 +81,9 @@ export async function restoreObjects(task: ObjectsTask): Promise<TaskResult> {
   };
 }
 
-/** `skein restore` has written the objects of a site. */
+/**
+ * Lists the volumes and images of a site restore. `skein restore` has already written the objects.
+ */
 async function planSite(task: ObjectsTask): Promise<TaskResult> {
   const { items } = await task.client.list('PersistentVolumeClaim');
   const blocked = items.filter((claim) => awaitedRestore(claim) === task.restore.metadata.name);
@@ -90,7 +93,7 @@ async function planSite(task: ObjectsTask): Promise<TaskResult> {
   };
 }
 
-/** The objects to restore, in order. It checks what it can before the state is downloaded. */
+/** The objects to restore, in order. Checks what it can before it downloads the state. */
 async function select(task: ObjectsTask): Promise<readonly Saved[]> {
   const { client, restore, index, read } = task;
   const { namespace = '', claim, newName } = restore.spec;
@@ -115,7 +118,10 @@ async function select(task: ObjectsTask): Promise<readonly Saved[]> {
   return [saved];
 }
 
-/** A blocked claim counts as free: no pod has ever mounted it. */
+/**
+ * Throws if `live` has the name to restore to, and may not be reused. A claim that still waits for
+ * a Restore may be reused, because no pod has ever mounted it.
+ */
 function refuseTaken(restore: Restore, live: KubeObject | undefined): void {
   if (live === undefined) return;
   const { name, deletionTimestamp } = live.metadata;
@@ -125,7 +131,10 @@ function refuseTaken(restore: Restore, live: KubeObject | undefined): void {
   throw refused(`${live.kind} ${name} ${state}; ${remedyForTaken(restore, live)}`);
 }
 
-/** An undeletion reserves its volume first, so whoever creates the claim again gets no empty one. */
+/**
+ * The advice for a name that is taken. For a claim it suggests `skein volume undelete`, which
+ * reserves the volume first: a controller that recreates the claim then gets no empty volume.
+ */
 function remedyForTaken({ spec }: Restore, { metadata }: KubeObject): string {
   const { namespace, name, deletionTimestamp } = metadata;
   const remove = deletionTimestamp ? 'wait until it is gone' : 'delete it';
@@ -137,7 +146,7 @@ function remedyForTaken({ spec }: Restore, { metadata }: KubeObject): string {
   return `to set it back, restore with "--as ${copy}", then run "kubectl delete -n ${namespace} pvc/${copy}" and "skein volume undelete ${namespace}/${copy} --to ${namespace}/${name} --replace". That needs room for both, and a class with reclaimPolicy Delete that keeps deleted volumes, as by default. Otherwise ${PAUSE}, stop its pods, and ${remove}`;
 }
 
-/** Returns the object that has the place of `saved`, which is created if there is none. */
+/** Returns the live object for `saved`, and creates it if it does not exist. */
 async function place(task: ObjectsTask, saved: Saved): Promise<KubeObject> {
   const { client, restore } = task;
   const kind = kindOf(saved);
@@ -159,7 +168,8 @@ async function place(task: ObjectsTask, saved: Saved): Promise<KubeObject> {
     return patch({ metadata: { resourceVersion: live.metadata.resourceVersion, annotations } });
   }
   if (kind !== 'ServiceAccount' || metadata.name !== 'default') return live;
-  // A new namespace gets this account at once, but without its imagePullSecrets.
+  // A new namespace gets its default ServiceAccount at once, but without the saved
+  // imagePullSecrets. So patch the account if this Restore created the namespace.
   const home = await client.get('Namespace', { name: metadata.namespace ?? '' });
   return isOwn(restore, home) ? patch({ ...content, metadata }) : live;
 }
@@ -178,7 +188,10 @@ async function create(
   }
 }
 
-/** Links the new owners. Without its former field managers, a server-side apply would conflict. */
+/**
+ * Points the object's ownerReferences to the uids of the restored owners. Also restores
+ * `managedFields`, without which a later server-side apply would conflict.
+ */
 async function restoreMetadata(
   { client }: ObjectsTask,
   { saved, live }: Placed,
