@@ -9,11 +9,14 @@ export type AlertContent = Pick<Alert, 'labels' | 'annotations'>;
 
 type Site = Pick<AlertReceiverSpec, 'site' | 'labels'>;
 
-/** A full ledger must fit into one object. */
+/** Texts are truncated so that all of a receiver's alerts fit into its status. */
 const TEXT_LENGTH_MAX = 1000;
 const AFFECTED_MAX = 3;
 
-/** The labels hold nothing that changes while the problem lasts, except its severity. */
+/**
+ * The alert for a problem. Labels are an alert's identity, so they hold nothing that changes while
+ * the problem lasts, except its severity.
+ */
 export function alertOf(problem: Findings['problems'][number], site: Site): AlertContent {
   const { subject, part, reason: alertname, severity, cause, remedies, affectedCount } = problem;
   const affected = problem.affected.slice(0, AFFECTED_MAX).map(titleOf);
@@ -29,7 +32,7 @@ export function alertOf(problem: Findings['problems'][number], site: Site): Aler
   };
 }
 
-/** Stands for the problems of a severity for which the ledger has no room. */
+/** The alert that summarizes the `count` problems of a severity that exceed `ALERTS_MAX`. */
 export function overflowAlert(severity: string, count: number, site: Site): AlertContent {
   return {
     labels: withoutEmpty({ ...labelsOf(site), alertname: 'TooManyProblems', severity }),
@@ -40,7 +43,10 @@ export function overflowAlert(severity: string, count: number, site: Site): Aler
   };
 }
 
-/** Name and severity are those of kube-prometheus, for which many Alertmanagers have a route. */
+/**
+ * The heartbeat. It has the name and severity of kube-prometheus's Watchdog alert, for which many
+ * Alertmanagers already have a route.
+ */
 export function heartbeatAlert(site: Site): AlertContent {
   return {
     labels: withoutEmpty({ ...labelsOf(site), alertname: 'Watchdog', severity: 'none' }),
@@ -50,7 +56,10 @@ export function heartbeatAlert(site: Site): AlertContent {
 
 const labelsOf = ({ labels, site }: Site) => ({ ...labels, site });
 
-/** One remedy in each line. A command is whole or absent: half of one might do harm. */
+/**
+ * Formats one remedy per line. If the text is too long, the commands are left out instead of being
+ * truncated, because running half a command might do harm.
+ */
 function textOf(remedies: readonly Remedy[]): string {
   const whole = remedies.map(({ text, command }) => (command ? `${text}: ${command}` : text));
   if (whole.join('\n').length <= TEXT_LENGTH_MAX) return whole.join('\n');

@@ -1,4 +1,7 @@
-/** Where a receiver is reached, and the request to it. No message quotes a URL: many hold a key. */
+/**
+ * Resolves a receiver's URLs and credentials, and sends requests to it. Error messages never quote
+ * a URL, because many webhook URLs contain a secret.
+ */
 
 import https from 'node:https';
 import type { Client } from '../../../client/types.ts';
@@ -10,7 +13,7 @@ import { VERSION } from '../../../lib/version.ts';
 import type { AlertReceiverSpec } from '../kinds/alert-receiver.ts';
 
 export type Endpoint = {
-  /** Its name in messages. */
+  /** The setting that the URL came from. Error messages name it instead of the URL. */
   readonly field: 'url' | 'heartbeatUrl';
   readonly url: URL;
   readonly authorization?: string | undefined;
@@ -19,10 +22,10 @@ export type Endpoint = {
 
 export type Endpoints = { readonly alerts: Endpoint; readonly heartbeat?: Endpoint };
 
-/** For the condition Healthy. */
+/** Why a delivery failed, as the receiver's Healthy condition reports it. */
 export type Failure = { readonly reason: string; readonly message: string };
 
-/** A 2xx. `dateMs` is the server's time by its header Date, or NaN. */
+/** A 2xx response. `dateMs` is the server's time from the Date header, or NaN. */
 type Accepted = { readonly dateMs: number };
 
 type Settings = { readonly [Key in (typeof SECRET_KEYS)[number]]?: string | undefined };
@@ -32,8 +35,9 @@ const ALERTS_PATH = '/api/v2/alerts';
 const DEADLINE_MS = 15_000;
 
 /**
- * Credentials go only to the URL in their own Secret, so that the right to write a receiver does
- * not reveal the tokens of other Secrets.
+ * Reads the endpoints from the spec or from its Secret. Credentials are sent only to the URL in the
+ * same Secret. Otherwise anyone who may write an AlertReceiver could have the token of any Secret
+ * sent to their own server.
  */
 export function endpointsOf(spec: AlertReceiverSpec, client: Client): Endpoints | Failure {
   const { secretRef } = spec;

@@ -1,4 +1,7 @@
-/** What one receiver has been told and has yet to be told. Pure; the README has the states. */
+/**
+ * Tracks which alerts one receiver has been sent, and which are still to send. The README describes
+ * the states. Pure.
+ */
 
 import type { Findings } from '../../../diagnostics/types.ts';
 import { backoffMs } from '../../../lib/backoff.ts';
@@ -16,36 +19,45 @@ export type Moment = { readonly wallMs: number; readonly monotonicMs: number };
 
 type Entry = {
   alert: TrackedAlert;
-  /** Monotonic. */
+  /** When the problem was first seen, in monotonic time. */
   readonly firstSeenMs: number;
-  /** When its start was sent, if the problem had ended by then; monotonic. */
+  /** When the alert's start was sent, if the problem had already ended by then; monotonic. */
   sentLateMs?: number;
   absentSince?: Moment | undefined;
-  /** When the receiver last refused it; monotonic. */
+  /** When the receiver last refused this alert; monotonic. */
   refusedMs?: number;
-  /** The annotations as last seen. They are not stored, since their counts and ages keep changing. */
+  /**
+   * The annotations as last observed. They are kept out of the status, because the counts and ages
+   * in them keep changing.
+   */
   latest?: Alert['annotations'];
   /** Since when `latest` has named its present cause; monotonic. */
   causeSinceMs?: number;
-  /** How often a new cause was sent. */
+  /** How many times the alert was sent again because its cause had changed. */
   updates?: number;
 };
 
-/** For each severity, so that warnings never crowd out a failed node. */
+/** The most alerts of one severity. It is per severity so that warnings cannot crowd out errors. */
 export const ALERTS_MAX = 40;
 
-/** The wait for a new cause doubles up to so many holds: one that keeps changing is no flood. */
+/**
+ * When an alert's cause changes, the update is sent after a delay that doubles each time, so that a
+ * flapping cause cannot flood the receiver. This is the longest delay, as a multiple of `holdMs`.
+ */
 const UPDATE_HOLDS_MAX = 64;
 
-/** True for an alert that `ALERTS_MAX` does not limit: there are only as many as machines. */
+/**
+ * True for an alert about a Site or Node. `ALERTS_MAX` does not apply to these alerts, because the
+ * number of machines already bounds them.
+ */
 export const isUnlimited = ({ labels }: Pick<Alert, 'labels'>): boolean =>
   ['Site', 'Node'].includes(labels['kind'] ?? '') && 'name' in labels && !('namespace' in labels);
 
 export class Ledger {
-  /** By the alerts' labels, the oldest first. */
+  /** Keyed by `keyOf`, oldest first. */
   readonly #entries = new Map<string, Entry>();
 
-  /** Continues from the `alerts` of another ledger. */
+  /** Continues from the `alerts` of another ledger, such as that of the previous leader. */
   constructor(alerts: readonly TrackedAlert[], now: Moment) {
     for (const alert of alerts) {
       const ageMs = Math.max(0, now.wallMs - Date.parse(alert.startsAt) || 0);
@@ -94,8 +106,9 @@ export class Ledger {
   }
 
   /**
-   * The starts and ends to send: the most severe first, but refused ones last, in turn. A late
-   * start precedes its end by `lingerMs`.
+   * The notifications to send, both starts and ends, most severe first. Alerts that the receiver
+   * refused come last, the least recently refused first. If a problem ended before its start was
+   * sent, its end is held back until `lingerMs` after that start was sent.
    */
   unsent(now: Moment, lingerMs: number): Alert[] {
     return [...this.#entries.values()]
@@ -118,7 +131,7 @@ export class Ledger {
       .map(startOf);
   }
 
-  /** The receiver has accepted one of `unsent`. */
+  /** Records that the receiver accepted an alert returned by `unsent`. */
   acknowledge(sent: Alert, now: Moment): void {
     if (sent.endsAt) this.#entries.delete(keyOf(sent));
     const entry = this.#entries.get(keyOf(sent));
@@ -127,13 +140,19 @@ export class Ledger {
     if (entry.alert.endsAt) entry.sentLateMs = now.monotonicMs;
   }
 
-  /** The receiver has refused one of `unsent`. It may never accept that one, but all others. */
+  /**
+   * Records that the receiver refused an alert returned by `unsent`, which moves it to the back.
+   * The receiver may never accept this alert, and that must not block the others.
+   */
   postpone(refused: Alert, now: Moment): void {
     const entry = this.#entries.get(keyOf(refused));
     if (entry) entry.refusedMs = now.monotonicMs;
   }
 
-  /** A problem that gets worse is a new alert; one that eases keeps the alert that fires. */
+  /**
+   * Finds the entry for a problem. A problem whose severity rises becomes a new alert. If the
+   * severity falls, the more severe alert that is already firing is kept.
+   */
   #find(content: AlertContent): Entry | undefined {
     const { labels } = content;
     const worse = ALERT_SEVERITIES.slice(rankOf(labels['severity']) + 1)
@@ -159,7 +178,10 @@ export class Ledger {
 export const keyOf = ({ labels }: Pick<Alert, 'labels'>): string =>
   JSON.stringify(labels, Object.keys(labels).sort());
 
-/** Updates the entry of a present problem. It fires after the hold time, and again once another cause has lasted. */
+/**
+ * Updates the entry of a problem that still exists. Its alert fires after the hold time. It fires
+ * again if the cause changes and the new cause lasts (see `UPDATE_HOLDS_MAX`).
+ */
 function refresh(
   entry: Entry,
   { annotations }: AlertContent,
@@ -186,7 +208,10 @@ function refresh(
 const causeOf = ({ summary }: Alert['annotations']): string | undefined =>
   summary?.replace(/(?<![\w-])(\d[\w.:%-]*( [a-z]+)? ?)+/g, '#');
 
-/** Adds a default summary: a new leader may have read the alert from a group, without annotations. */
+/**
+ * The alert with its latest annotations. A default summary is needed because a new leader may have
+ * loaded the alert from `status.furtherAlerts`, which stores no annotations.
+ */
 function toSend({ alert, latest = alert.annotations }: Entry): TrackedAlert {
   const { kind, name, alertname } = alert.labels;
   return { ...alert, annotations: { summary: `${kind} ${name}: ${alertname}`, ...latest } };

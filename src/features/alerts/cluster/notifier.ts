@@ -23,23 +23,31 @@ export type NotifierOptions = {
   readonly onSent?: (alert: Alert) => void;
 };
 
-/** Requests to a webhook in one round; also the most that a new leader repeats. */
+/**
+ * The most requests to a webhook in one round. The status is saved after each round, so this is
+ * also the most messages that a new leader sends twice.
+ */
 const MESSAGES_MAX = 100;
-/** A slow webhook must not hold up the heartbeat, or a worse problem. */
+/** Limits a round, so that a slow webhook cannot delay the heartbeat or a more severe alert. */
 const ROUND_MS_MAX = 10_000;
-/** Alerts in one request to Alertmanager. A proxy before it often takes only 1 MB. */
+/**
+ * The most alerts in one request to Alertmanager. A proxy in front of it often allows only 1 MB.
+ */
 const BATCH_MAX = 200;
-/** The header Date has whole seconds, and takes time to arrive. */
+/** Smaller clock differences are ignored: the Date header has whole seconds, and arrives late. */
 const OFFSET_TOLERANCE_MS = 5_000;
 const REPEAT_MS = 60_000;
-/** Alertmanager drops an alert that ends within its `group_interval`, by default 5 minutes. */
+/**
+ * The least time between sending a late start and its end. Alertmanager notifies nobody of an alert
+ * that ends within its `group_interval`, by default 5 minutes.
+ */
 const LINGER_MS = 360_000;
 const MISSED_HEARTBEATS_MAX = 3;
 const BACKOFF = { initialMs: 1000, maxMs: 60_000 };
 
 /** Calls must not overlap. */
 export class Notifier {
-  /** That of the last request; undefined before the first call of `deliver`. */
+  /** The outcome of the last request; undefined before the first call of `deliver`. */
   outcome: Failure | 'delivered' | 'untried' | undefined;
   readonly #context: NotifierContext;
   readonly #options: NotifierOptions;
@@ -49,9 +57,11 @@ export class Notifier {
   #failures = 0;
   /** By how much Alertmanager's clock is ahead of this one. */
   #offsetMs = 0;
-  /** Wall time minus monotonic time when that was measured. */
+  /**
+   * Wall time minus monotonic time when `#offsetMs` was measured, to detect a jump of the clock.
+   */
   #epochMs = Infinity;
-  /** Monotonic. */
+  /** When the next retry, repeat and heartbeat are due, in monotonic time. */
   #dueMs = { retry: 0, repeat: 0, heartbeat: 0 };
 
   constructor(context: NotifierContext, options: NotifierOptions) {
@@ -69,7 +79,10 @@ export class Notifier {
     return runYielding(this.#ledger.observe(findings, spec, this.#now()), this.#context.clock);
   }
 
-  /** Sends what is due. The heartbeat comes last, so that it vouches for the delivery of alerts. */
+  /**
+   * Sends what is due. The heartbeat is sent last, and only if the alerts were accepted, so a
+   * heartbeat shows that alerts are being delivered.
+   */
   async deliver(receiver: AlertReceiver): Promise<void> {
     const { client, clock, random } = this.#context;
     const endpoints = endpointsOf(receiver.spec, client);
@@ -133,8 +146,11 @@ export class Notifier {
   }
 
   /**
-   * After a step of the clock it first posts nothing, to learn the time: Alertmanager never shortens
-   * the life of a firing alert, so one heartbeat dated ahead would hide the death of the site.
+   * Posts alerts to Alertmanager, with times converted to its clock.
+   *
+   * At first, and after the local clock has jumped, an empty list is posted to learn Alertmanager's
+   * time. Alertmanager never shortens the life of a firing alert, so a single heartbeat dated in
+   * the future would keep firing after the site has died.
    */
   async #postAlerts(
     endpoint: Endpoint,

@@ -3,7 +3,7 @@
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import type { Alert } from '../kinds/alert-receiver.ts';
 
-/** The site's time, and by how much the receiver's is later. */
+/** The local wall time, and how far the receiver's clock is ahead of it. */
 export type Clocks = { readonly wallMs: number; readonly offsetMs: number };
 
 /** Go's zero time. */
@@ -12,8 +12,9 @@ const FNV = { offset: 0xcbf29ce484222325n, prime: 0x100000001b3n };
 const SEPARATOR = 0xff;
 
 /**
- * A message of version 4, as from a route with `group_by: ['...']`. A message describes its whole
- * group, so in larger groups each alert would be repeated with every change of another.
+ * A message in version 4 of Alertmanager's webhook format, with a single alert, as from a route
+ * with `group_by: ['...']`. A message lists its whole group, so with larger groups every alert
+ * would be sent again whenever another alert of the group changed.
  */
 export function webhookMessage(receiver: string, alert: Alert): object {
   const { labels, annotations, startsAt } = alert;
@@ -37,8 +38,9 @@ export function webhookMessage(receiver: string, alert: Alert): object {
 }
 
 /**
- * An item for `POST /api/v2/alerts`, in Alertmanager's time: an alert fires there until its end has
- * passed. Unless it is repeated, a firing one ends after `lifetimeMs`.
+ * An item for `POST /api/v2/alerts`. Times are converted to Alertmanager's clock, because it treats
+ * an alert as firing until `endsAt` has passed. A firing alert expires after `lifetimeMs` unless it
+ * is posted again.
  */
 export function postableAlert(
   alert: Alert,
@@ -46,7 +48,7 @@ export function postableAlert(
   { wallMs, offsetMs }: Clocks,
 ): object {
   const { labels, annotations } = alert;
-  // A time is in the future if the site's clock has been set back since.
+  // Clamp the times: they can be in the future if the local clock has been set back since.
   const endMs = alert.endsAt ? Math.min(Date.parse(alert.endsAt), wallMs) : wallMs + lifetimeMs;
   const startMs = Math.min(Date.parse(alert.startsAt) || wallMs, wallMs, endMs);
   const [startsAt, endsAt] = [startMs, endMs].map((ms) => isoSeconds(ms + offsetMs));

@@ -1,4 +1,7 @@
-/** Runs a notifier for each AlertReceiver: on the leader for problems, everywhere for the quorum. */
+/**
+ * Runs a notifier for each AlertReceiver. The leader reports the cluster's problems, and every
+ * replica reports a lost quorum.
+ */
 
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
@@ -19,15 +22,21 @@ type Rounds = {
   round(receiver: AlertReceiver, notifier: Notifier): Promise<void>;
 };
 
-/** Without an outcome the condition stays as it is. */
+/** What is saved in the status. Without an `outcome`, the Healthy condition stays unchanged. */
 type Progress = Pick<Notifier, 'alerts' | 'outcome'>;
 
 const ROUND_SECONDS = { min: 1, max: 10 };
-/** So many receivers may stall before the others have to wait. */
+/** How many receivers are served at once. The others wait only if this many are stalled. */
 const CONCURRENCY = 8;
-/** Long, so that a lost uplink does not look like the end of all problems. */
+/**
+ * How long Alertmanager keeps a problem's alert that is not repeated. It is long, so that a lost
+ * uplink does not look as if all problems were resolved.
+ */
 const PROBLEM_LIFETIME_MS = 24 * 3_600_000;
-/** Short, since a node that restarts does not remember to end it. */
+/**
+ * The same for the alert about a lost quorum. It is short, because that alert is tracked only in
+ * memory, and a node that restarts never sends its end.
+ */
 const QUORUM_LIFETIME_MS = 300_000;
 
 /** The body of the controller. */
@@ -36,7 +45,8 @@ export function reportProblems(
   findings: Answers['findings'],
 ): Promise<void> {
   const { events, logger, signal } = context;
-  // A store that refuses writes is among the problems to send. The next round writes again.
+  // A failed write is only logged: a store that refuses writes is itself a problem that must be
+  // sent. The next round writes again.
   const save = (receiver: AlertReceiver, progress: Progress) =>
     patchStatus(context, receiver, progress).catch((error: unknown) => {
       const facts = { receiver: receiver.metadata.name, error: messageOf(error) };
@@ -48,7 +58,8 @@ export function reportProblems(
       alerts: fromStored(receiver.status),
       hasHeartbeat: true,
       lifetimeMs: PROBLEM_LIFETIME_MS,
-      // Without the summary: readers of events may lack the right to read the object that it is about.
+      // The event omits the alert's summary, because those who may read events may not be allowed
+      // to read the object that the alert is about.
       onSent: ({ labels, endsAt }) =>
         events.event(
           receiver,
@@ -61,8 +72,9 @@ export function reportProblems(
       const found = await findings(signal);
       if (found === undefined) return;
       await notifier.observe(receiver, found);
-      // Saved before the delivery too: the next leader must know of every start, or it sends no end.
-      // The last outcome is left out, since it may be that of another spec.
+      // Save before delivering too: the next leader must know of every alert whose start was sent,
+      // or it would never send the end. The last outcome is left out, since it may belong to an
+      // earlier version of the spec.
       await save(receiver, { alerts: notifier.alerts, outcome: undefined });
       await notifier.deliver(receiver);
       await save(receiver, notifier);
@@ -70,7 +82,9 @@ export function reportProblems(
   });
 }
 
-/** Runs until the signal fires. It only reads the local replica. */
+/**
+ * Reports a lost quorum until the signal fires. Reads only the local replica, and writes nothing.
+ */
 export function reportQuorum(
   context: NotifierContext,
   findings: Answers['quorumFindings'],
@@ -93,7 +107,7 @@ async function runRounds(context: NotifierContext, rounds: Rounds): Promise<void
     name: rounds.name,
     concurrency: CONCURRENCY,
     timeoutMs: 'none',
-    // The reconciler would wait for a watch to sync, which takes a quorum.
+    // Subscribe below instead: the reconciler would wait for a watch to sync, which needs a quorum.
     watches: [],
     async reconcile(name) {
       const receiver = receivers.get({ name });
@@ -118,7 +132,10 @@ async function runRounds(context: NotifierContext, rounds: Rounds): Promise<void
   await reconciler.stopped.finally(unsubscribe);
 }
 
-/** Patches without a resourceVersion, so that a change of the spec loses no record of a delivery. */
+/**
+ * Patches the status without a resourceVersion, so that a concurrent change of the spec cannot
+ * cause a conflict and lose the record of a delivery.
+ */
 async function patchStatus(
   context: ControllerContext,
   { metadata }: AlertReceiver,

@@ -23,7 +23,10 @@ export function createAlertsController(
   return controller(deps, { name: 'alerts', component: 'alerts-controller' }, run);
 }
 
-/** Reports a lost quorum from this replica, since no controller runs then. Returns the stop function. */
+/**
+ * Reports a lost quorum directly from this replica, since no controller runs without a quorum.
+ * Returns the function that stops it.
+ */
 export function startQuorumAlerts(
   deps: ControllerDeps,
   findings: Answers['quorumFindings'],

@@ -1,4 +1,7 @@
-/** A ledger in the status of its receiver, which must stay small when a whole fleet fails. Pure. */
+/**
+ * Converts tracked alerts to and from an AlertReceiver's status. The status must stay small even
+ * when a whole fleet of sites fails. Pure.
+ */
 
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { AlertGroup, AlertReceiver, TrackedAlert } from '../kinds/alert-receiver.ts';
@@ -6,10 +9,16 @@ import { ALERTS_MAX, isUnlimited, keyOf } from './ledger.ts';
 
 type StoredAlerts = Pick<NonNullable<AlertReceiver['status']>, 'alerts' | 'furtherAlerts'>;
 
-/** About 15,000 sites. Further ones are sent too, and once more by the next leader. */
+/**
+ * Room for about 15,000 sites. Alerts beyond that are sent but not stored, so the next leader sends
+ * them again.
+ */
 const FURTHER_CHARACTERS_MAX = 512 * 1024;
 
-/** Of Sites and Nodes only the first alerts keep their annotations. */
+/**
+ * Only the first `ALERTS_MAX` alerts about Sites and Nodes are stored in full. The rest go into
+ * `furtherAlerts`, one line each and without annotations.
+ */
 export function* toStored(all: readonly TrackedAlert[]): Steps<StoredAlerts> {
   const further = new Set(all.filter(isUnlimited).slice(ALERTS_MAX));
   const groups = new Map<string, AlertGroup>();
@@ -31,7 +40,10 @@ export function* toStored(all: readonly TrackedAlert[]): Steps<StoredAlerts> {
   return { alerts, ...(groups.size > 0 && { furtherAlerts: [...groups.values()] }) };
 }
 
-/** The next observation gives the further alerts their annotations again. */
+/**
+ * The inverse of `toStored`. Alerts from `furtherAlerts` have no annotations until the next
+ * `Ledger.observe`.
+ */
 export function fromStored({ alerts = [], furtherAlerts = [] }: StoredAlerts = {}): TrackedAlert[] {
   const further = furtherAlerts.flatMap(({ labels, state, members }) =>
     members

@@ -1,4 +1,4 @@
-/** The kind AlertReceiver: a server outside the site that is told of the cluster's problems. */
+/** The kind AlertReceiver: a server outside the site that is notified of the cluster's problems. */
 
 import * as v from 'valibot';
 import type { Infer } from '../../../lib/schema.ts';
@@ -105,7 +105,7 @@ const SPEC = checked(
 
 const STATE = about('Of its start.', choice('Pending', 'Unsent', 'Sent'));
 
-/** Its labels are its identity. Once its end has been sent, it is forgotten. */
+/** An alert, which its labels identify. It is removed once its end has been sent. */
 const ALERT = object({
   'labels!': map(text()),
   'annotations!': map(text()),
