@@ -1,9 +1,10 @@
-/** The RBAC rules of this feature's controllers, by their accounts. */
+/** The RBAC rules of this feature's controllers, by service account name. */
 
 import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
 
 export const ROLES = {
-  // Repeats the ingress controller's translation. Deployments and bindings show a cert-manager.
+  // The controller repeats the ingress controller's routing translation, and so reads the same
+  // kinds. It reads Deployments and ClusterRoleBindings to detect an installed cert-manager.
   'tls-certificate-controller': `
     list,watch core configmaps,endpoints,namespaces,nodes,resourcequotas,services
     list,watch,create,delete,update core secrets

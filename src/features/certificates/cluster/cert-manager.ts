@@ -1,4 +1,7 @@
-/** Tells which Secrets are cert-manager's to fill. Two controllers would replace each other's certificates. */
+/**
+ * Detects the Secrets that cert-manager fills. Skein leaves them alone, because two controllers
+ * would keep replacing each other's certificates.
+ */
 
 import { TLS_ACME_ANNOTATION } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
@@ -10,11 +13,14 @@ import type { KubeObject } from '../../../resources/types.ts';
 
 const THEIR_CERTIFICATES = kindNamed('certificates.cert-manager.io');
 const ANNOTATIONS = ['cert-manager.io/issuer', 'cert-manager.io/cluster-issuer'];
-/** Without it cert-manager has no issuer for `kubernetes.io/tls-acme`. */
+/** cert-manager has an issuer for `kubernetes.io/tls-acme` only if it runs with this flag. */
 const FLAG = '--default-issuer-name';
 const INDEX = 'tls-certificates/cert-manager';
 
-/** Registers the indexes of `whyCertManager`. The watches enqueue keys of Secrets, or `all` of them. */
+/**
+ * Registers the indexes that `whyCertManager` needs, and returns the watches that requeue Secrets:
+ * a cert-manager Certificate requeues its Secret, and a Deployment with `FLAG` requeues `all`.
+ */
 export function watchCertManager(client: Client, all: () => string[]): ReconcilerWatch[] {
   client.informer('Deployment').addIndex(INDEX, flagsOf, ['args']);
   client.informer(THEIR_CERTIFICATES).addIndex(INDEX, secretKeysOf);
@@ -44,7 +50,11 @@ export function whyCertManager(
   return installed && `Deployment ${keyOf(installed)} has ${FLAG}`;
 }
 
-/** Any tenant can create a Deployment with the flag, but not bind its account across the cluster. */
+/**
+ * True if the Deployment's service account is bound to cert-manager's ingress-shim ClusterRole. The
+ * flag alone proves nothing: any tenant can create such a Deployment, but no tenant can create a
+ * ClusterRoleBinding.
+ */
 function hasClusterRole(client: Client, { metadata, spec }: KindMap['Deployment']): boolean {
   const account = spec.template.spec?.serviceAccountName;
   return client

@@ -24,13 +24,16 @@ type HostInputs = {
   readonly granted: readonly string[];
 };
 
-/** About half a minute of backoff. */
+/** This many transient errors in a row, about half a minute of backoff, leave Healthy True. */
 const QUIET_ERRORS_MAX = 4;
 /** While this share of a certificate's lifetime is left, a lost uplink is not reported as a fault. */
 const AMPLE_SHARE = 0.25;
 const TRANSIENT_REASONS = ['Ordering', 'WaitingForProxies', 'ServerUnreachable'];
 
-/** The sorted hosts, and why the first of the others is left out. One bad host does not stop the rest. */
+/**
+ * Returns the permitted hosts, sorted, and why the first refused host was refused. A refused host
+ * does not keep the others from getting a certificate.
+ */
 export function decideHosts(
   requests: readonly SecretRequest[],
   inputs: HostInputs,
@@ -97,7 +100,8 @@ export function dueInMs(
   },
 ): number {
   if (!covers(stored, hosts) || stored.issuedBy !== setup.identity) return 0;
-  // Either this clock is wrong, or the one with which the cluster's CA signed. An ACME server's clock is trusted.
+  // A certificate from the cluster's CA that is not valid yet is replaced: either this clock is
+  // wrong, or the clock of the node that signed it was. An ACME server's clock is trusted.
   if (setup.kind === 'ca' && nowMs < stored.notBeforeMs) return 0;
   return Math.max(0, stored.renewAtMs - nowMs);
 }
@@ -128,7 +132,8 @@ export function decideProgress(
 ): Verdict | undefined {
   if (pause === undefined) return undefined;
   if (!TRANSIENT_REASONS.includes(pause.reason)) return verdictOf(false, pause);
-  // Otherwise the problem would end and begin again with each attempt.
+  // Keep reporting the last failed order while the next is in progress. Otherwise Healthy would
+  // flap with each attempt.
   if (lastFailure) return verdictOf(false, lastFailure);
   const isAmple =
     serving !== undefined &&

@@ -16,9 +16,9 @@ import { digestOf, type Issued, secretWith, storedIn } from './common/tls-secret
 import { type Tracked, trackIssuer } from './common/tracked.ts';
 import { covers, dueInMs, namesToOrder } from './decide-certificate.ts';
 
-/** What the routing translation says of one Secret. */
+/** What Ingresses and Gateways request for one Secret, according to the routing translation. */
 export type Demand = Pick<OrderContext, 'httpServiceOf'> & {
-  /** The oldest first, which chooses the issuer. */
+  /** Oldest first. The first request chooses the issuer. */
   readonly requests: readonly SecretRequest[];
 };
 
@@ -28,7 +28,10 @@ export type Work = ControllerContext &
     readonly certificate: Tracked<TlsCertificate>;
     readonly issuer: CertificateIssuer | undefined;
     readonly setup: IssuerSetup | undefined;
-    /** As it was when it was found to be ours, so that a write after somebody else's fails. */
+    /**
+     * The Secret as it was when its ownership was checked. Updates use this resourceVersion, so
+     * they fail if somebody else has written the Secret since.
+     */
     readonly secret: Secret | undefined;
   };
 
@@ -37,7 +40,10 @@ type Filling = Work & { readonly setup: IssuerSetup };
 const CA_LIFETIME_MS = 90 * 86_400_000;
 /** Apple's clients refuse more than 825 days. */
 const CA_LIFETIME_MS_MAX = 820 * 86_400_000;
-/** Without this pause the first check of the proxies would always fail, and blame a node. */
+/**
+ * Gives the proxies time to see a new `status.http01`. Without this pause the first check of the
+ * proxies would always fail, and blame a node.
+ */
 const PREPARING_MS = 1_500;
 const PREPARING = { reason: 'Ordering', message: 'The proxies are preparing to answer challenges' };
 const NO_FAULTS = {
@@ -47,7 +53,10 @@ const NO_FAULTS = {
   pause: undefined,
 };
 
-/** Takes the step that is due, if any. Resolves with the time until the next. */
+/**
+ * Takes the next step toward a valid certificate, if one is due. Resolves with the delay until the
+ * following step.
+ */
 export async function keepFilled(work: Filling): Promise<number> {
   const { certificate, clock, random, setup } = work;
   const { hosts, issuer } = certificate.object.spec;
@@ -80,7 +89,11 @@ export async function keepFilled(work: Filling): Promise<number> {
   return remainingMs(certificate.status.pause, clock.nowMs());
 }
 
-/** A change of the hosts or the server drops the order. That, or a deleted Secret, costs budget again. */
+/**
+ * Records the current request and certificate in the status. If the hosts or the issuer's server
+ * have changed, the order in flight is dropped. After such a change, or if the Secret was deleted,
+ * the next order is not a renewal, and is charged to the namespace's budget.
+ */
 async function noteChanges(work: Filling, certificateDigest: string | undefined): Promise<void> {
   const { certificate, setup } = work;
   const { hosts } = certificate.object.spec;
@@ -109,9 +122,10 @@ async function obtain(work: Filling): Promise<Issued | undefined> {
     const pair = await advanceOrder({ ...work, setup });
     return pair && { ...pair, issuedBy: setup.identity };
   }
-  // A host may be too long for a common name, which clients do not read.
+  // The common name is fixed: a host may be too long for that field, and clients ignore it.
   const server = { commonName: 'Skein application', names: certificate.object.spec.hosts };
-  // It ends no earlier than the old one: by a clock that is behind, it could have expired already.
+  // The new certificate expires no earlier than the old one. If this clock is behind, a certificate
+  // with the usual lifetime could already have expired for clients.
   const leftMs = (storedIn(work.secret)?.notAfterMs ?? 0) - clock.nowMs();
   const lifetimeMs = Math.min(CA_LIFETIME_MS_MAX, Math.max(CA_LIFETIME_MS, leftMs));
   const pair = await issueForServer(setup.authority, server, { lifetimeMs, clock });
@@ -134,7 +148,9 @@ async function store(work: Work, issued: Issued): Promise<void> {
     events.event(object, 'Normal', 'CertificateIssued', message);
   const isDue = stored.renewAtMs <= clock.nowMs();
   await certificate.save({ certificateDigest: stored.digest, ...(!isDue && NO_FAULTS) });
-  // The first may just have been fetched late. Further ones would use up the server's limit on duplicates.
+  // A new certificate that is already due suggests that this clock is ahead. The first time, it may
+  // just have been fetched late. If it happens again, wait much longer, because further orders
+  // would exhaust the server's limit on duplicate certificates.
   const isRepeated = certificate.status.lastFailure?.reason === 'ClockAhead';
   if (isDue)
     throw new Fault(
@@ -145,7 +161,10 @@ async function store(work: Work, issued: Issued): Promise<void> {
   await dropOrder(work);
 }
 
-/** Removes what an order has left. A DNS server that is down must not hold up what follows. */
+/**
+ * Removes an order's TXT records, key and status. A failure to remove the records only causes an
+ * event, so that an unreachable DNS server does not block the next step.
+ */
 export async function dropOrder(
   work: ControllerContext & Pick<Work, 'certificate' | 'setup'>,
 ): Promise<void> {

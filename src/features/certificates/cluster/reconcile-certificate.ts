@@ -1,4 +1,6 @@
-/** Keeps the TLSCertificate of one Secret, and decides whether that Secret is ours to fill. */
+/**
+ * Maintains the TLSCertificate of one Secret, and decides whether Skein should fill that Secret.
+ */
 
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
 import { issuerAskedBy } from '../../../../agents/common/routing/issuance/names.ts';
@@ -16,12 +18,14 @@ import { RECHECK_MS, Tracked, trackIssuer, type Verdict, verdictOf } from './com
 import { decideHosts, decideProgress, decideReady } from './decide-certificate.ts';
 import { type Demand, dropOrder, keepFilled, type Work } from './fill-secret.ts';
 
-/** Bounds the renewals and retries of a namespace, which no budget counts. */
+/** Bounds a namespace's renewals and retries, which its weekly budget does not count. */
 const CERTIFICATES_PER_NAMESPACE_MAX = 100;
-/** A machine without a clock battery learns the time soon after each start. */
+/** Short, because a machine without a clock battery learns the time soon after it boots. */
 const UNSET_CLOCK_RECHECK_MS = 10_000;
 
-/** `key` is that of the Secret and of its TLSCertificate. */
+/**
+ * Reconciles one Secret. `key` is the namespace and name that it shares with its TLSCertificate.
+ */
 export async function reconcileCertificate(
   context: ControllerContext,
   key: ObjectKey,
@@ -101,7 +105,7 @@ async function writeSpec(
   return await client.create(TLS_CERTIFICATES.name, wanted);
 }
 
-/** Why the Secret is somebody else's to fill. */
+/** Why Skein must not write the Secret; undefined if it may. */
 function whyLeftToOthers({ client, requests, secret, issuer }: Work): Verdict | undefined {
   const why = requests
     .values()
@@ -116,7 +120,8 @@ function whyLeftToOthers({ client, requests, secret, issuer }: Work): Verdict | 
   if (secret === undefined || isOurs(secret)) return undefined;
   const remedy = 'delete it to have one issued, or remove the annotation that asks for one';
   const message = `Skein has not made the contents of Secret ${secret.metadata.name}, and will not renew them; ${remedy}`;
-  // Charts set the annotation unasked. Without an issuer nobody expects a renewal.
+  // Helm charts often set the annotation by default. If there is no issuer, nobody expects Skein to
+  // renew the Secret, so this is not reported as unhealthy.
   return { holds: issuer === undefined, reason: 'ForeignSecret', message };
 }
 

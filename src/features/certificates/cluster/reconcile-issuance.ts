@@ -24,9 +24,9 @@ import { reconcileCertificate } from './reconcile-certificate.ts';
 import { reconcileIssuer } from './reconcile-issuer.ts';
 
 const TRANSLATE = 'translate';
-/** The pause after a translation, in which further changes gather. */
+/** The pause after each routing translation, so that further changes are handled in one batch. */
 const PAUSE_MS = 500;
-/** Read before they have synced, these would make certificates look unwanted, or missing. */
+/** These informers must sync first, or certificates would look unwanted or missing. */
 const DECISIVE_KINDS: readonly KindName[] = [
   'Ingress',
   'IngressClass',
@@ -47,14 +47,16 @@ class Issuance {
   readonly #context: ControllerContext;
   /** By the key of the Secret. Undefined before the first translation. */
   #requests: ReadonlyMap<string, readonly SecretRequest[]> | undefined;
-  /** Those with port 80, by key. */
+  /** The ingress Services that serve HTTP on port 80, by key. */
   #httpServices: ReadonlyMap<string, IngressService> = new Map();
 
   constructor(context: ControllerContext) {
     this.#context = context;
   }
 
-  /** The queues are separate, so that a server that stalls holds up no translation. */
+  /**
+   * Runs three separate reconcilers, so that a stalled ACME server cannot delay the translation.
+   */
   async run(): Promise<void> {
     const context = this.#context;
     const issuers = runReconciler({

@@ -24,7 +24,9 @@ const UNREGISTERED = {
   pause: undefined,
 };
 
-/** Brings the issuer of this name up to date. A registered account costs no further request. */
+/**
+ * Reconciles the issuer of this name. Once its account is registered, the server is not contacted.
+ */
 export async function reconcileIssuer(
   context: ControllerContext,
   name: string,
@@ -35,7 +37,7 @@ export async function reconcileIssuer(
     verdictOf(false, faultOf(error)),
   );
   await issuer.report({ Healthy: verdict });
-  // A CA ends without any change to an object.
+  // A healthy ACME issuer needs no timer. A CA does, because it expires without any watch event.
   if (verdict.holds && issuer.object.spec.acme) return { kind: 'done' };
   const { pause } = issuer.status;
   const waitMs =
@@ -91,7 +93,8 @@ async function maybeRegister(
     });
   } catch (error) {
     const { errors = 0 } = issuer.status;
-    // A refused account waits as long as a refused order.
+    // Passing `errors` as `failedOrders` gives a refused registration the backoff of a failed
+    // order.
     const { pause } = afterFault({ errors, failedOrders: errors }, faultOf(error), {
       nowMs: clock.nowMs(),
       random,
@@ -102,7 +105,8 @@ async function maybeRegister(
 
 async function newKeys({ metadata, spec }: CertificateIssuer): Promise<Record<string, string>> {
   if (spec.acme) return { 'tls.key': newKeyPem() };
-  // A client may trust the CAs of many sites, and tells them apart by name.
+  // The name includes the issuer's uid: a client may trust the CAs of many sites, and tells them
+  // apart by name.
   const { certificatePem, keyPem } = await createAuthority({
     commonName: `Skein applications ${metadata.uid}`,
   });

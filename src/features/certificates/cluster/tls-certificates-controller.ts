@@ -25,7 +25,6 @@ const TRIGGERS: readonly Trigger[] = [
   { kind: GATEWAY_KINDS.ListenerSet, ...ASKING },
 ];
 
-/** Creates the controller. */
 export function createTlsCertificatesController(deps: ControllerDeps): Controller {
   const names = { name: 'tls-certificates', component: 'tls-certificate-controller' };
   const run = onFirstUse(TRIGGERS, async (context) =>

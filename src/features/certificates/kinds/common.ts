@@ -9,14 +9,14 @@ import {
 import { AGE_COLUMN } from '../../../resources/declared/kind.ts';
 import { about, dateTime, int32, object, text } from '../../../resources/declared/schema.ts';
 
-/** A time in which the server is asked nothing, and why. */
+/** A period in which no request is sent to the ACME server, and the reason for it. */
 export type Pause = Infer<typeof PROGRESS.pause>;
 
 export const TIME = dateTime();
 export const DNS_NAME = text(1, 253, '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$');
 export const NOTE = { 'reason!': text(), 'message!': text() };
 
-/** Fields of both statuses. */
+/** The status fields that CertificateIssuer and TLSCertificate share. */
 export const PROGRESS = {
   conditions: CONDITIONS,
   errors: about('The attempts in a row that have failed.', int32(0)),

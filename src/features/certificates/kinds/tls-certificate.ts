@@ -16,7 +16,7 @@ declare module '../../../resources/declared/kind.ts' {
   }
 }
 
-/** Of one certificate, as at Let's Encrypt. */
+/** The most hosts in one certificate, which is also the limit of Let's Encrypt. */
 export const HOSTS_MAX = 100;
 
 const HOSTS = list(text(1, 253), HOSTS_MAX);
@@ -26,7 +26,7 @@ const SPEC = object({
   'hosts!': about('Those asked for that are permitted.', HOSTS),
 });
 
-/** The TXT record that proves a host, which has no `*.`. */
+/** The TXT record of a DNS-01 challenge. For a wildcard, `host` is the name without `*.`. */
 const RECORD = object({ 'host!': DNS_NAME, 'value!': text(1, 64) });
 
 const ORDER = object({

@@ -1,13 +1,16 @@
 /**
- * Limits the new certificates of each namespace, since all share the limits of one account. Pure.
- * A budget is a leaky bucket that holds a week's certificates.
+ * Limits how many new certificates each namespace may order, since all namespaces share the rate
+ * limits of one ACME account. A budget is a leaky bucket that holds a week's certificates. Pure.
  */
 
 import type { Budgets } from '../../kinds/certificate-issuer.ts';
 
 const WEEK_MS = 7 * 86_400_000;
 
-/** The budgets with one certificate taken from the namespace's; if `waitMs` is positive, none was left. */
+/**
+ * Charges one certificate to the namespace, and returns the new budgets. If its budget is used up,
+ * nothing is charged, and `waitMs` is the positive time until it allows another certificate.
+ */
 export function spendBudget(
   before: Budgets,
   namespace: string,
@@ -16,7 +19,7 @@ export function spendBudget(
   const eachMs = WEEK_MS / weekly;
   const budgets = new Map<string, Budgets[string]>();
   for (const [name, { spent, since }] of Object.entries(before)) {
-    // A time in the future is of a clock that was ahead.
+    // A time in the future was written by a clock that was ahead, and counts as now.
     const sinceMs = Math.min(nowMs, Date.parse(since));
     const regained = Math.floor((nowMs - sinceMs) / eachMs);
     if (regained < spent)

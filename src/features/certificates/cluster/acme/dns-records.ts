@@ -1,4 +1,7 @@
-/** Adds and removes the TXT records of DNS-01 challenges, by RFC 2136. Other values of their names stay. */
+/**
+ * Adds and removes the TXT records of DNS-01 challenges with DNS updates (RFC 2136). Other TXT
+ * records of the same name are left alone.
+ */
 
 import { txtData } from '../../../../../agents/cluster/common/rfc2136/message.ts';
 import {
@@ -53,7 +56,8 @@ function updateOf(change: 'add' | 'remove', records: readonly ChallengeRecord[])
   if (change === 'remove')
     return { prerequisites: [], updates: texts.map((one) => ({ ...one, class: 'NONE' })) };
   return {
-    // Beside a CNAME the server would drop the record and report success (RFC 2136, 3.4.2.2).
+    // Require that the name has no CNAME. If it had one, the server would ignore the new record and
+    // still report success (RFC 2136, 3.4.2.2).
     prerequisites: texts.map(({ name }) => ({ name, type: 'CNAME', class: 'NONE' })),
     updates: texts.map((one) => ({ ...one, ttl: TTL_SECONDS })),
   };

@@ -1,4 +1,4 @@
-/** Takes the order of one certificate a step further (RFC 8555, 7.4). Every step may be repeated. */
+/** Advances the ACME order of one certificate (RFC 8555, 7.4). Every step is safe to repeat. */
 
 import 'reflect-metadata';
 import acme from 'acme-client';
@@ -36,11 +36,17 @@ const POLL_MS_MIN = 2_000;
 /** Polls become rarer as an order ages. */
 const POLL_SHARE_OF_AGE = 0.2;
 const ORDER_MS_MAX = 24 * 3_600_000;
-/** Also for an order that cannot be read, or whose certificate cannot be fetched or stored. */
+/**
+ * An order is dropped at this age in any case. Unlike `ORDER_MS_MAX`, this also covers an order
+ * that cannot be read, or whose certificate cannot be fetched or stored.
+ */
 const ORDER_KEPT_MS_MAX = 7 * ORDER_MS_MAX;
 const COMMON_NAME_CHARACTERS_MAX = 64;
 
-/** Resolves with the certificate, or with nothing after it has saved a pause. Rejects with a Fault. */
+/**
+ * Resolves with the certificate, or with undefined after saving in `status.pause` when to continue.
+ * Rejects with a Fault.
+ */
 export function advanceOrder(context: OrderContext): Promise<KeyPair | undefined> {
   return withSession(context.setup, context, async (session) => {
     const limited = { ...context, signal: session.signal };
@@ -56,7 +62,8 @@ async function place(context: OrderContext, session: Session): Promise<undefined
   for (const host of certificate.status.http01?.hosts ?? []) await checkHost(context, host);
   await createOrderKey(context.client, certificate.object);
   if (!certificate.status.isCounted) await chargeBudget(context);
-  // Written first, so that a leader that is deposed, or cannot write, does not place order after order.
+  // Save a pause before placing the order. Otherwise a leader that is deposed, or cannot write the
+  // status, would place order after order without recording any.
   const placing = new Fault('Ordering', 'An order is being placed');
   await certificate.save({
     ...afterFault(certificate.status, placing, { nowMs: clock.nowMs(), random }),
@@ -134,7 +141,9 @@ async function resume(step: Step): Promise<KeyPair | undefined> {
   );
 }
 
-/** Has the server validate the challenges, once all can be met. */
+/**
+ * Asks the ACME server to validate the challenges, once the proxies and DNS can answer them all.
+ */
 async function prove(
   step: Step,
   authorizations: readonly acme.Authorization[],
@@ -213,7 +222,7 @@ const checkHost = (context: OrderContext, host: string): Promise<void> =>
     isUrgent: isUrgent(context),
   });
 
-/** True in the second half of the time for a renewal, and after it. */
+/** True once more than half of the time between `renewAt` and the expiry has passed. */
 function isUrgent({ certificate, clock }: OrderContext): boolean {
   const { renewAt = '', notAfter = '' } = certificate.status;
   return clock.nowMs() > (Date.parse(renewAt) + Date.parse(notAfter)) / 2;

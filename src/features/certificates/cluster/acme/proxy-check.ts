@@ -1,6 +1,7 @@
 /**
- * Asks the nodes' proxies what the ACME server will ask, since it counts failed validations. They are
- * asked directly: many sites cannot reach their own public address.
+ * Sends each node's proxy a test HTTP-01 challenge before the ACME server is asked to validate,
+ * because the server rate-limits failed validations. The proxies are contacted directly, since many
+ * sites cannot reach their own public address.
  */
 
 import { once } from 'node:events';
@@ -25,7 +26,10 @@ type Deps = Pick<ControllerContext, 'client' | 'clock' | 'signal'>;
 type Challenge = {
   readonly host: string;
   readonly thumbprint: string;
-  /** One proxy that answers is enough: a validation that may fail beats a certain expiry. */
+  /**
+   * If true, one proxy that answers is enough. Close to expiry, a validation that may fail is
+   * better than not trying.
+   */
   readonly isUrgent: boolean;
 };
 type Target = { readonly address: string; readonly port: number; readonly service: IngressService };
@@ -102,7 +106,7 @@ async function ask(
     );
     if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
     const expected = `${TOKEN}.${thumbprint}`;
-    // The body may be an application's, of any length.
+    // Check the length before reading: an application may have answered, with a body of any size.
     const fits = Number(response.headers['content-length']) === expected.length;
     if (!fits || (await text(response)) !== expected)
       throw new Error('an application or another issuer answers');

@@ -1,8 +1,10 @@
 /**
- * Calls of acme-client, with the issuer's CAs, a deadline, and faults that keep what the server said.
+ * Wraps calls of acme-client with the issuer's CA bundle and a deadline, and turns errors into
+ * Faults that keep the server's explanation.
  *
- * The library has one axios instance for all its clients. Left alone, that sleeps through Retry-After
- * in memory, where no successor learns of it, and reduces a problem document to its text.
+ * The library shares one axios instance among all its clients, whose interceptors are replaced
+ * here. The default ones sleep through Retry-After in memory, so the next leader would not know of
+ * the wait, and they reduce a problem document to its text.
  */
 
 import 'reflect-metadata';
@@ -24,17 +26,17 @@ export type Session = {
   retryAfterMs: number;
 };
 
-/** RFC 8555, 6.7. */
+/** An ACME problem document (RFC 8555, 6.7). */
 export type Problem = { readonly type?: unknown; readonly detail?: unknown };
 
 type Deps = { readonly clock: Clock; readonly signal: AbortSignal };
 type Scope = Session & { readonly clock: Clock; readonly origin: string; readonly agent: Agent };
 
-/** Less than the deadline of a reconciliation, which has to record the fault. */
+/** Shorter than a reconciliation's deadline, which leaves time to record the fault. */
 const SESSION_MS_MAX = 90_000;
 const RESPONSE_BYTES_MAX = 256 * 1024;
 const CONNECTIONS_MAX = 4;
-/** For a rate limit that names no end. */
+/** The wait after a rate-limit error without a Retry-After header. */
 const RATE_LIMIT_MS = 3_600_000;
 const DETAIL_CHARACTERS_MAX = 500;
 const ERROR_PREFIX = 'urn:ietf:params:acme:error:';
@@ -50,7 +52,7 @@ request.use((config) => {
     const message = `The ACME server refers to ${config.url}, which is not at ${origin}; set spec.acme.server to the name that the server uses for itself`;
     throw new Fault('ServerRefused', message, { endsOrder: true });
   }
-  // The agent obeys the variables for proxies.
+  // axios's own proxy support is off, because the agent already honors HTTPS_PROXY and NO_PROXY.
   return {
     ...config,
     httpsAgent,
@@ -69,7 +71,7 @@ response.use((answer) => {
     Date.parse(headers['date']) || scope.clock.nowMs(),
   );
   scope.retryAfterMs = Math.max(scope.retryAfterMs, waitMs);
-  // The library repeats a request with a fresh nonce.
+  // badNonce is passed through, because the library then retries with a fresh nonce.
   if (status < 300 || data?.type === `${ERROR_PREFIX}badNonce`) return answer;
   throw refusalOf(status, data ?? {}, waitMs);
 });
@@ -135,7 +137,7 @@ export function register(setup: AcmeSetup, deps: Deps): Promise<string> {
   });
 }
 
-/** `connection: Timeout during connect`. */
+/** Formats a problem document, for example as `connection: Timeout during connect`. */
 export function describeProblem({ type, detail }: Problem = {}): string {
   const texts = [type, detail].filter((text) => typeof text === 'string');
   return (

@@ -6,11 +6,14 @@ import { hasCode, SkeinError } from '../../../../lib/errors.ts';
 import type { Random } from '../../../../lib/random.ts';
 import type { Pause } from '../../kinds/common.ts';
 
-/** Of a condition or an event. */
+/** The reason and message of a condition or an event. */
 export type Note = { readonly reason: string; readonly message: string };
 
 export type FaultOptions = {
-  /** Only a new order can succeed, and the server counts those. Default false. */
+  /**
+   * The current order cannot succeed any more. The backoff is then longer, because the server
+   * rate-limits new orders. Default false.
+   */
   readonly endsOrder?: boolean;
   /** The shortest wait. Default 0. */
   readonly retryAfterMs?: number;
@@ -20,15 +23,15 @@ type Counts = { readonly errors?: number | undefined; readonly failedOrders?: nu
 
 const MINUTE_MS = 60_000;
 const ERROR_BACKOFF = { initialMs: 2_000, maxMs: 10 * MINUTE_MS };
-/** Four orders in the first hour: Let's Encrypt allows five failed validations. */
+/** Allows four orders in the first hour. Let's Encrypt allows five failed validations an hour. */
 const ORDER_BACKOFF = { initialMs: MINUTE_MS, factor: 4, maxMs: 6 * 60 * MINUTE_MS };
-/** The longest period of known rate limits is a week. */
+/** Caps every pause. No known rate limit has a period of more than a week. */
 const PAUSE_MS_MAX = 8 * 24 * 60 * MINUTE_MS;
 const CLOCK_SKEW_MS_MAX = 10 * MINUTE_MS;
-/** A part of a message may be the server's. */
+/** Messages are truncated, because they may quote text from the server. */
 const MESSAGE_CHARACTERS_MAX = 1000;
 
-/** Its message names the remedy. */
+/** An error that is reported in the status. Its message says what the operator should do. */
 export class Fault extends SkeinError {
   readonly reason: string;
   readonly options: FaultOptions;
@@ -40,7 +43,10 @@ export class Fault extends SkeinError {
   }
 }
 
-/** The error as a fault for the status. Throws those that the reconciler's own retry is for. */
+/**
+ * Converts an error into a Fault for the status. Rethrows errors that the reconciler should simply
+ * retry, such as conflicts and transient API errors.
+ */
 export function faultOf(error: unknown): Fault {
   if (error instanceof Fault) return error;
   if (hasCode(error, 'deadline-exceeded'))
@@ -80,7 +86,10 @@ export function pauseOf({ reason, message }: Note, nowMs: number, lengthMs: numb
   return { since: new Date(nowMs).toISOString(), until, reason, message };
 }
 
-/** What is left of a pause. One that has not begun yet was written by a wrong clock, and is over. */
+/**
+ * The time left of a pause. A pause that begins in the future was written by a clock that was
+ * ahead, and counts as over.
+ */
 export function remainingMs(pause: Pause | undefined, nowMs: number): number {
   if (pause === undefined || Date.parse(pause.since) > nowMs + CLOCK_SKEW_MS_MAX) return 0;
   return Math.max(0, Date.parse(pause.until) - nowMs);

@@ -21,17 +21,20 @@ export type DnsSetup = { readonly server: ServerSettings; readonly zones: readon
 
 export type AcmeSetup = {
   readonly kind: 'acme';
-  /** A certificate of another identity is replaced at once. */
+  /**
+   * Identifies who signs: the ACME server's URL. A certificate that was issued under another
+   * identity is replaced at once.
+   */
   readonly identity: string;
   readonly spec: AcmeSpec;
   readonly keyPem: string;
-  /** Of the account's key (RFC 7638). */
+  /** The thumbprint of the account's key (RFC 7638). */
   readonly thumbprint: string;
   readonly binding: { readonly kid: string; readonly hmacKey: string } | undefined;
   readonly dns: DnsSetup | undefined;
   /** Changes when the account has to be registered again. */
   readonly digest: string;
-  /** Its URL, once it is registered with these settings. */
+  /** The account's URL, once the account is registered with these settings. */
   readonly account: string | undefined;
 };
 
@@ -41,7 +44,7 @@ export type IssuerSetup =
 
 type Secrets = Pick<Informer<Secret>, 'get'>;
 
-/** Of all Secrets of issuers. */
+/** The namespace of all Secrets that issuers use. */
 export const SECRETS_NAMESPACE = 'kube-system';
 
 /** The Secret with the issuer's key. It outlives the issuer, since clients may trust that key. */
@@ -131,7 +134,10 @@ function readAuthority(secret: Secret): IssuerSetup | Fault {
   return { kind: 'ca', identity: `cluster CA ${digestOf(authority.certificatePem)}`, authority };
 }
 
-/** Other keys are allowed, so that the Secret of external DNS can be named. */
+/**
+ * Reads the DNS-01 settings. Unknown keys are allowed, so that an issuer can share the Secret that
+ * configures external DNS.
+ */
 function readDns(secret: Secret): DnsSetup | Fault {
   const { server, zones, validity } = readServerKeys((key) => textOf(secret, key));
   const bad = (Object.keys(validity) as ServerKey[]).filter((key) => !validity[key]);

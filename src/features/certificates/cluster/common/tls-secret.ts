@@ -7,10 +7,10 @@ import type { ObjectKey } from '../../../../client/types.ts';
 import { decodeBase64Text } from '../../../../lib/decode-text.ts';
 import type { KeyPair } from '../../../../lib/x509.ts';
 
-/** A usable certificate in a Secret of ours. Times are wall times. */
+/** A usable certificate in a Secret that this controller wrote. Times are wall-clock times. */
 export type StoredCertificate = {
   readonly digest: string;
-  /** As `IssuerSetup.identity`. */
+  /** The `IssuerSetup.identity` of the certificate's issuer. */
   readonly issuedBy: string | undefined;
   readonly names: readonly string[];
   readonly notBeforeMs: number;
@@ -22,10 +22,16 @@ export type Issued = KeyPair & { readonly issuedBy: string; readonly authorityPe
 
 const DIGEST_ANNOTATION = 'skein.io/certificate-digest';
 const ISSUED_BY_ANNOTATION = 'skein.io/issued-by';
-/** Shares of the lifetime. Certificates that were issued together are renewed apart. */
+/**
+ * A certificate is renewed between these fractions of its lifetime. The range spreads out the
+ * renewals of certificates that were issued together.
+ */
 const RENEWAL = { from: 0.6, to: 2 / 3 };
 
-/** False also for a Secret of ours into which somebody has put another certificate. */
+/**
+ * True if this controller wrote the Secret's certificate. False once somebody else has replaced
+ * `tls.crt`, because the digest in the annotation then no longer matches.
+ */
 export function isOurs({ metadata, data }: Secret): boolean {
   return metadata.annotations?.[DIGEST_ANNOTATION] === digestOf(data?.['tls.crt']);
 }
@@ -46,7 +52,9 @@ export function storedIn(secret: Secret | undefined): StoredCertificate | undefi
   return { digest, issuedBy, names: parsed.names, notBeforeMs, notAfterMs, renewAtMs };
 }
 
-/** The Secret with a new certificate. What others have added to the `present` one stays. */
+/**
+ * Builds the Secret for a new certificate. Keeps what others have added to the `present` Secret.
+ */
 export function secretWith(
   { namespace = '', name }: ObjectKey,
   issued: Issued,

@@ -1,4 +1,7 @@
-/** An issuer or a certificate during one reconciliation, with the writes of its status. */
+/**
+ * Holds the latest version of an issuer or a certificate during one reconciliation, and writes its
+ * status.
+ */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
@@ -13,7 +16,7 @@ import type { Note } from './faults.ts';
 export type Verdict = Note & { readonly holds: boolean };
 export type Verdicts = { readonly Healthy: Verdict; readonly Ready?: Verdict };
 
-/** The longest timer, since timers do not follow a step of the wall clock. */
+/** The longest time between reconciliations. Timers do not follow a jump of the wall clock. */
 export const RECHECK_MS = 600_000;
 
 export class Tracked<T extends CertificateIssuer | TlsCertificate> {
@@ -33,7 +36,10 @@ export class Tracked<T extends CertificateIssuer | TlsCertificate> {
     return this.#object.status ?? {};
   }
 
-  /** Writes these fields, unless they have these values. Rejects with a conflict if the object has changed. */
+  /**
+   * Writes these status fields, unless they are unchanged. Rejects with a conflict if somebody else
+   * has modified the object.
+   */
   async save(fields: NonNullable<T['status']>): Promise<void> {
     const status = { ...this.status, ...fields };
     if (sameStatus(status, this.status)) return;
