@@ -1,4 +1,7 @@
-/** Gathers what one machine says of itself. It runs in a node, or in the command if none answers. */
+/**
+ * Collects the status, logs and system information of one machine. It runs in the node's process,
+ * or in the command itself if the machine has no running replica.
+ */
 
 import { readFile, readlink } from 'node:fs/promises';
 import { readControl } from '../../control/client.ts';
@@ -12,7 +15,10 @@ const FILE_BYTES_MAX = 3 * 1024 * 1024;
 const PROGRAM_DEADLINE_MS = 20_000;
 const DOCTOR_DEADLINE_MS = 60_000;
 const JOURNAL = 'journalctl --no-pager --quiet --output short-iso-precise';
-/** The first line of a log may be cut, and the rest of a secret in it would not be recognized. */
+/**
+ * Keeps the end of a log, and drops the first line of that. The line may be cut, and the redactor
+ * would not recognize the remainder of a secret in it.
+ */
 const LAST_BYTES = `tail -c ${FILE_BYTES_MAX} | tail -n +2`;
 
 /** Shell commands by file. None prints the arguments or the environment of a process. */
@@ -37,7 +43,7 @@ const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   'kernel.log': [`dmesg --ctime --level emerg,alert,crit,err,warn | tail -n ${HOST_LOG_LINES_MAX}`],
 };
 
-/** Never rejects: the file of what has failed has the error. One program runs at a time. */
+/** Runs the programs one at a time. Never rejects: if a program fails, its file holds the error. */
 export async function collectMachine(dataDir: string, signal: AbortSignal): Promise<MachineReport> {
   const shell = (script: string, args: readonly string[] = [], deadlineMs = PROGRAM_DEADLINE_MS) =>
     runCommand('sh', ['-c', `{ ${script}; } 2>&1 | head -c ${FILE_BYTES_MAX}`, 'sh', ...args], {
@@ -74,7 +80,7 @@ export async function collectMachine(dataDir: string, signal: AbortSignal): Prom
 /** The file to which the node's standard error goes, unless that is the journal or a terminal. */
 async function logFileOf(dataDir: string): Promise<string | undefined> {
   const pid = Number(await readFile(`${dataDir}/lock`, 'utf8').catch(() => ''));
-  // The process of that id may be another one by now.
+  // Trust the pid only if the node answers. Otherwise another process may have that pid by now.
   const isNode = await readControl(dataDir, '/status').then(Boolean, () => false);
   const target = isNode ? await readlink(`/proc/${pid}/fd/2`).catch(() => '') : '';
   return /^\/(?!dev\/)/.test(target) ? target : undefined;

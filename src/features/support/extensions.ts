@@ -1,4 +1,4 @@
-/** What a node adds for the command. The code is loaded with the first request. */
+/** The node's side of `skein support-bundle`. Its code is loaded with the first request. */
 
 import type { ReplicaExtension, WorkerExtension } from '../../extension/feature.ts';
 import type { NodeHost } from '../../extension/host.ts';

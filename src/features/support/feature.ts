@@ -1,4 +1,4 @@
-/** One archive that tells somebody else what state the cluster is in. */
+/** The support bundle: one archive that shows somebody else what state the cluster is in. */
 
 import type { Feature } from '../../extension/feature.ts';
 

@@ -1,13 +1,17 @@
-/** What the command asks of its replica, and that of other nodes. */
+/**
+ * The requests that `skein support-bundle` sends to its replica, and the replica to other nodes.
+ */
 
-/** The answer is a `MachineReport` as JSON in gzip. Only replicas may ask. */
+/** A mesh protocol that returns a `MachineReport` as gzipped JSON. Only replicas may open it. */
 export const REPORT_PROTOCOL = '/skein/support/1';
-/** Takes `{ node }`, and answers as that node does. */
+/** A control socket route that takes `{ node }`, and relays that node's report. */
 export const REPORT_PATH = '/support/report';
-/** Answers with a line for each object, its key as JSON and a tab before the object. */
+/**
+ * A control socket route that returns a line for each object: its key as JSON, a tab, the object.
+ */
 export const OBJECTS_PATH = '/support/objects';
 
-/** Texts by the name of their file. */
+/** The contents of a machine's files in the bundle, by file name. */
 export type MachineReport = Readonly<Record<string, string>>;
 
 /** Time for the slowest program, and for a megabyte over a bad link. */

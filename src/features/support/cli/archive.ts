@@ -1,4 +1,6 @@
-/** Writes a tar.gz that only its owner reads. It gets its name when it is whole. */
+/**
+ * Writes a tar.gz file that only its owner can read. It has a temporary name until it is complete.
+ */
 
 import { existsSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
@@ -11,7 +13,10 @@ import { SkeinError } from '../../../lib/errors.ts';
 
 export type AddFile = (name: string, text: string) => Promise<void>;
 
-/** The files lie in a folder with the archive's name. Rejects with config-invalid if `path` is unfit. */
+/**
+ * Writes the files that `fill` adds, inside a folder named after the archive. Rejects with
+ * config-invalid if `path` is `-`, already exists, or cannot be written.
+ */
 export function writeArchive<T>(path: string, fill: (add: AddFile) => Promise<T>): Promise<T> {
   return deferSignals((signal) => write(path, fill, signal));
 }

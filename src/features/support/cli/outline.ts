@@ -1,11 +1,17 @@
-/** The part of an object, or of `skein why`, that a stranger may read. Pure. */
+/**
+ * Reduces objects, and the output of `skein why`, to outlines: the fields that are safe to share
+ * with outsiders. Pure.
+ */
 
 import type { Overview } from '../../../contracts/diagnostics.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The kinds whose fields are all known, by the start of their keys. */
+/**
+ * The kinds for which it is known which fields can hold secrets, as patterns for the start of their
+ * store keys. Other kinds keep little more than their metadata and conditions.
+ */
 const KNOWN_KINDS = [
   '/core/(nodes|pods|services|events|namespaces|persistentvolume(claim)?s|replicationcontrollers)',
   '/core/(resourcequotas|limitranges)',
@@ -14,18 +20,21 @@ const KNOWN_KINDS = [
   '/skein\\.io/(replicatedvolumes|podranges|addresspools|rebootpolicies|manifests)',
 ];
 const KNOWN_KEY = new RegExp(`^(${KNOWN_KINDS.join('|')})/`);
-/** Fields of those kinds, at any depth, in which users write whatever a program needs. */
+/** Free-form fields, in which users may have put secrets. They are left out at any depth. */
 const FREE_FIELDS = new Set([
   ...['annotations', 'managedFields', 'args', 'command', 'httpHeaders', 'httpGet'],
   ...['options', 'mountOptions', 'parameters', 'volumeAttributes', 'attachmentMetadata'],
 ]);
-/** By the name of the field that holds them. The last is a container's output. */
+/**
+ * Fields that are left out only below a certain parent, as `parent: field`. `terminated.message` is
+ * a container's output.
+ */
 const FREE_BELOW: Readonly<Record<string, string>> = { env: 'value', terminated: 'message' };
 /** Events that quote a container's command or output. */
 const QUOTING_REASON = /^(Unhealthy|ProbeWarning|Failed\w+Hook)$/;
 const LEFT_OUT = '[left out]';
 const SECRET_NAME = /pass|secret|token|credential|(key|pwd?)$/i;
-/** What Kubernetes puts beside a token or a private key. */
+/** Secret keys whose values are public. Kubernetes stores them beside a token or a private key. */
 const PUBLIC_ENTRIES = ['namespace', 'ca.crt', 'tls.crt'];
 
 export function outlineOf(key: string, object: Fields): unknown {
@@ -47,7 +56,10 @@ export function outlineOf(key: string, object: Fields): unknown {
   };
 }
 
-/** The values of a Secret, or of the variables in an object that are named like one. */
+/**
+ * The values to redact: the data of a Secret, or in any other object the values of variables whose
+ * names suggest a secret (`SECRET_NAME`).
+ */
 export function secretsIn(key: string, object: Fields): string[] {
   if (!key.startsWith('/core/secrets/')) return [...secretVariablesIn(object)];
   return Object.entries(isRecord(object['data']) ? object['data'] : {})
@@ -61,7 +73,10 @@ export function namesIn({ metadata }: Fields): string[] {
   return [name, ...Object.values(isRecord(labels) ? labels : {})].map(String);
 }
 
-/** The cause of an application's problem may quote its output, and a remedy its settings. */
+/**
+ * The problems without their remedies, which may quote an application's settings. The cause of a
+ * problem in a namespace is left out too, because it may quote the application's output.
+ */
 export function outlineProblems({ problems, problemCount, unobserved }: Overview): object {
   const outlines = problems.map(({ subject, severity, reason, cause, affected }) => ({
     ...{ subject, severity, reason, affected },

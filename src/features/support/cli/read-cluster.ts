@@ -16,17 +16,22 @@ import {
 import { namesIn, outlineOf, secretsIn } from './outline.ts';
 import type { Redactor } from './redactor.ts';
 
-/** Of one kind: how many objects there are, and the outlines of the first, as JSON. */
+/**
+ * For one kind: the number of objects, and the JSON outlines of the first `OBJECTS_OF_KIND_MAX`.
+ */
 export type Outlines = { count: number; readonly lines: string[] };
 
 export const OBJECTS_OF_KIND_MAX = 10_000;
-/** A worker is not trusted with the names of files. */
+/** Restricts a report's file names, which become paths in the archive: workers are not trusted. */
 const REPORT = v.pipe(
   v.record(matching(/^[a-z]{1,20}\.[a-z]{1,4}$/), v.string()),
   v.maxEntries(32),
 );
 
-/** Returns the outlines by `<resource>.<group>`, and tells `redactor` of all secrets and names. */
+/**
+ * Returns the outlines by `<resource>.<group>`. Also passes every secret value to `redactor.learn`,
+ * and every name to `redactor.spare`.
+ */
 export async function readObjects(
   dataDir: string,
   redactor: Redactor,
@@ -49,7 +54,9 @@ export async function readObjects(
   return kinds;
 }
 
-/** Rejects with the reason why there is no whole report. */
+/**
+ * Fetches a node's report. Rejects if the report is missing, incomplete, too large or malformed.
+ */
 export async function readReport(dataDir: string, node: string): Promise<MachineReport> {
   const packed = await streamControl(controlSocketPath(dataDir), {
     method: 'POST',
@@ -70,7 +77,7 @@ export async function readReport(dataDir: string, node: string): Promise<Machine
   return v.parse(REPORT, JSON.parse(Buffer.concat(chunks).toString()));
 }
 
-/** Not `node:readline`, which also ends a line at U+2028, as any object may hold it. */
+/** Splits at `\n` only. `node:readline` also splits at U+2028, which any object may contain. */
 async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncIterable<string> {
   const decoder = new TextDecoder();
   let rest = '';

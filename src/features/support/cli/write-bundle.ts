@@ -74,7 +74,7 @@ function chooseNodes({ members }: NodeStatusReport, wanted?: readonly string[]):
 
 async function addCluster(bundle: Bundle, nodes: readonly string[]): Promise<void> {
   const { dataDir, redactor, add, missing } = bundle;
-  // First, since the redactor learns from the objects what to remove from all else.
+  // Read the objects first: from them the redactor learns which values to remove from all files.
   for (const [name, { count, lines }] of await readObjects(dataDir, redactor)) {
     await add(`objects/${name}.jsonl`, `${lines.join('\n')}\n`);
     if (count > lines.length) missing.push(`all but ${OBJECTS_OF_KIND_MAX} of ${count} ${name}`);

@@ -1,4 +1,4 @@
-/** A node's answers to the command, and to the replica that asks for it. */
+/** Answers `skein support-bundle`, and the replica that requests reports on its behalf. */
 
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
@@ -44,7 +44,8 @@ export async function reportOf(host: ReplicaHost, node: string): Promise<Control
       throw new SkeinError('peer-unreachable', text);
     });
   await stream.closeWrite();
-  // The control socket gives up a stream that is silent for long, as this is while the node collects.
+  // Wait for the first frame before responding. The control socket aborts a stream that stays
+  // silent for long, and this stream is silent while the other node collects its report.
   const frames = stream.frames[Symbol.asyncIterator]();
   const timer = host.shared.clock.after(REPORT_DEADLINE_MS, () => stream.abort());
   const first = await frames.next().finally(() => timer.cancel());
