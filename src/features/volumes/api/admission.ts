@@ -56,7 +56,10 @@ const volumes: AdmissionPlugin = {
   },
 };
 
-/** `kubectl delete crd --all` would delete the data of every volume. */
+/**
+ * Refuses to delete the CRD while volumes exist. Otherwise `kubectl delete crd --all` would delete
+ * the data of every volume.
+ */
 const definition: AdmissionPlugin = {
   name: 'ReplicatedVolumeDefinition',
   handles: writing('apiextensions.k8s.io', 'CustomResourceDefinition', 'delete'),
@@ -78,7 +81,8 @@ const classes: AdmissionPlugin = {
     const given = request.object as StorageClass;
     const old = request.old as StorageClass | undefined;
     if (given.provisioner !== REPLICATED_DRIVER) return;
-    // Parameters are immutable, and a class that was stored unchecked must remain editable.
+    // Parameters are immutable, so an update is validated only if it changes mountOptions. A class
+    // that was stored without validation (by release 0.3.0) must remain editable.
     if (old && sameMeaning(given.mountOptions, old.mountOptions)) return;
     refuseInvalid(request, classErrors(given));
   },
@@ -107,22 +111,27 @@ const claimTemplates: AdmissionPlugin = {
   },
 };
 
-/** The plugins, which always run. */
+/** The admission plugins of this feature. They are always enabled. */
 export const REPLICATED_VOLUME_PLUGINS = [volumes, definition, classes, claims, claimTemplates];
 
-/** A worker is not trusted with the other copies, nor with the disks and networks of their nodes. */
+/**
+ * Restricts the status that a node may write. A worker is not trusted with the other copies, nor
+ * with the disks and networks of their nodes.
+ */
 function checkNodeWrite(request: AdmissionRequest, node: string, next: VolumeStatus): void {
   const { spec, status: old } = request.old as ReplicatedVolume;
   const { store, settings } = request.verbs;
   const { clusterId, isUntrusted } = settings;
-  // A node that reports a file of a volume in doubt gets a copy, and later all the data.
+  // While a volume is in doubt, a node can add itself to the copies by reporting a file, and would
+  // later receive all the data. An untrusted node must not get a copy that way.
   if (old === undefined || (copyOn(old, node) === undefined && isUntrusted(node))) {
     refuse(request, `node "${node}" has no copy of this volume`);
   }
   if (!isTransitionOf({ node, cluster: clusterId || old.cluster }, old, next)) {
     refuse(request, `node "${node}" can only make one transition of its own copy or session`);
   }
-  // The other nodes extend their copies to this size. A source may have grown since the spec was made.
+  // The other nodes extend their copies to `deviceBytes`, so an untrusted node must not raise it
+  // freely. A clone may exceed its own spec, because its source may have grown in the meantime.
   const source = store.get(objectKey({ ...VOLUMES, name: spec.source ?? '' }))?.object as
     | ReplicatedVolume
     | undefined;
@@ -138,7 +147,10 @@ function checkNodeWrite(request: AdmissionRequest, node: string, next: VolumeSta
   refuse(request, `node "${node}" can only announce an address in its podCIDRs, not ${address}`);
 }
 
-/** It does not refuse, since the claim may bind a volume that exists. */
+/**
+ * Warns if no volume can be provisioned for the claim. The claim is not refused, because it may
+ * still bind an existing volume.
+ */
 function warnOfClaim(request: AdmissionRequest, claim: PersistentVolumeClaim): void {
   const storageClass = replicatedClassOf(request, claim);
   if (storageClass === undefined || claim.spec.volumeName) return;

@@ -1,4 +1,4 @@
-/** The node's side of `skein volume`. */
+/** The control routes through which a node serves `skein volume`. */
 
 import { isConflict } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';
@@ -66,7 +66,8 @@ async function choose(
   await store.readBarrier();
   const volume = findVolume(components, name);
   if (volume.metadata.resourceVersion !== request['resourceVersion']) throw changed;
-  // A node may have come back meanwhile, which does not change the volume.
+  // Check again although the resourceVersion matches: a node may have come back since the report
+  // was shown, and that does not change the volume object.
   const force = request['force'] === true;
   const refusal = refuseChoice(reportVolume(volume, context), node, { force });
   if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
@@ -79,7 +80,7 @@ async function choose(
   return reportVolume(written, context);
 }
 
-/** A scrub that waits or runs already serves this request too. */
+/** Requests a scrub. If a scrub is already queued or running, no second one is started. */
 async function requestScrub(components: Components, name: string): Promise<VolumeReport> {
   const { store, client, clock } = components;
   const { refuseScrub, reportVolume } = await loadReport();
@@ -106,7 +107,10 @@ async function requestScrub(components: Components, name: string): Promise<Volum
   }
 }
 
-/** `name` is that of a volume, or `namespace/claim`. Throws config-invalid if there is none. */
+/**
+ * `name` is a volume's name or `namespace/claim`. Throws config-invalid if there is no such volume,
+ * or if it is deleted.
+ */
 function findVolume({ store, cluster }: VolumeReader, name: string): ReplicatedVolume {
   const isClaim = name.includes('/');
   const found = store.get(`${REPLICATED_VOLUMES_PREFIX}/${isClaim ? volumeOf(store, name) : name}`);
@@ -123,7 +127,10 @@ function findVolume({ store, cluster }: VolumeReader, name: string): ReplicatedV
   );
 }
 
-/** Not by `spec.owner`: a retained volume names a claim that is gone, and may serve another. */
+/**
+ * Returns the name of the ReplicatedVolume of the claim `namespace/name`. It does not search by
+ * `spec.owner`: a retained volume still names its deleted claim there, and may serve another claim.
+ */
 function volumeOf(store: StoreReader, claimKey: string): string {
   const key = `${resourcePrefix('', 'persistentvolumeclaims')}${claimKey}`;
   const claim = store.get(key)?.object as PersistentVolumeClaim | undefined;

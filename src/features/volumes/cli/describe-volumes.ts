@@ -34,7 +34,7 @@ export function describeVolumes(volumes: readonly Listed[]): string {
   return formatTable(COLUMNS, rows);
 }
 
-/** Each copy with what is known of it, and what choosing it would lose. */
+/** Lists each copy with its state, and the data that choosing that copy would lose. */
 export function describeChoices({ name, owner, health, copies, scrub }: VolumeReport): string {
   const title = `${name}, made for ${owner.kind} ${owner.namespace}/${owner.name}, is ${health}`;
   return [title, ...(scrub ? [describeScrub(scrub)] : []), ...copies.flatMap(copyLines)]
@@ -42,7 +42,7 @@ export function describeChoices({ name, owner, health, copies, scrub }: VolumeRe
     .join('\n');
 }
 
-/** What to do next. */
+/** Tells the operator whether a copy has to be chosen, and how to pick it. */
 export function adviseChoice(report: VolumeReport): string {
   const { name, copies } = report;
   if (!needsChoice(report)) return 'The volume needs no choice.';

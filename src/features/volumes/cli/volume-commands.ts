@@ -16,7 +16,7 @@ type OutputFlags = { readonly output: 'text' | 'json' };
 type ChooseFlags = OutputFlags & { readonly yes?: true; readonly force?: true };
 type ScrubFlags = OutputFlags & { readonly wait: boolean };
 
-/** A change waits for a quorum. */
+/** The deadline of a request. It is long because a change has to wait for a quorum. */
 const DEADLINE_MS = 30_000;
 const SCRUB_POLL_MS = 1000;
 
@@ -122,7 +122,8 @@ async function choose(
       'A pod that still has the volume mounted loses that mount, as in a power cut.',
     ]);
   }
-  // A volume in use gets a new version with each generation, which changes nothing that was shown.
+  // The server refuses an outdated resourceVersion, but a volume in use gets a new one with each
+  // generation. So send the current version if the text shown to the user would still be the same.
   const current = await post(access, '/volumes/find', { name: shown.name });
   const { name, resourceVersion } =
     describeChoices(current) === describeChoices(shown) ? current : shown;

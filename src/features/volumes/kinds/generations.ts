@@ -1,4 +1,7 @@
-/** Tells from the generation in a copy's image whether the copy or the status went back in time. Pure. */
+/**
+ * Uses the generation in a copy's image to detect that the image, or the volume's status, was
+ * reverted to an older state. See "Generations" in README.md. Pure.
+ */
 
 import { BRANCHES_MAX } from '../../../resources/storage/replicated/limits.ts';
 import type {
@@ -27,7 +30,7 @@ export function withBranch(generations: Generations, branch: Branch): Generation
   return { ...generations, branches, ...(forgotten && { fromEpoch: forgotten.epoch + 1 }) };
 }
 
-/** True if `one` came before `other`. Having no generation comes before all. */
+/** True if `one` came before `other`. A missing generation counts as older than any other. */
 export function isOlder(one: Generation | undefined, other: Generation): boolean {
   return one === undefined || (one.epoch - other.epoch || one.count - other.count) < 0;
 }
@@ -35,12 +38,16 @@ export function isOlder(one: Generation | undefined, other: Generation): boolean
 /** True if an image with the generation `held` lacks writes that every copy in sync has had. */
 export function isBehind(status: VolumeStatus, held: Generation | undefined): boolean {
   const current = status.generations?.current;
-  // resize2fs may move the block, whose new place is recorded before the new size is.
+  // While the file system grows, resize2fs may move the generation block, so a missing generation
+  // proves nothing. The block's new offset is recorded before the new size is.
   if (held === undefined && status.fileSystemBytes < status.deviceBytes) return false;
   return current !== undefined && isOlder(held, current);
 }
 
-/** True if an image with the generation `held` was written in a history that the status has lost. */
+/**
+ * True if the generation `held` belongs to a branch that the status should list but does not. The
+ * status has then lost transitions that the image has seen.
+ */
 export function isUnrecorded({ generations }: VolumeStatus, held: Generation | undefined): boolean {
   if (generations === undefined || held === undefined) return false;
   return held.epoch >= generations.fromEpoch && !hasBranch(generations, held);

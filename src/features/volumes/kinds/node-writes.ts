@@ -1,6 +1,7 @@
 /**
- * Tells whether a node may write a status. It reads from the new status which transitions the node
- * may have meant, and replays them, so that `transitions.ts` alone says what each allows. Pure.
+ * Decides whether a node may write a status. From the new status it derives the transitions that
+ * the node may have made, replays each on the old status, and compares the results. So
+ * `transitions.ts` alone defines what each transition may change. Pure.
  */
 
 import { sameJson } from '../../../resources/common/equality.ts';

@@ -31,7 +31,9 @@ export function nextScrub(
   const { scrub = {}, generations, primary } = status;
   const { requestedAt, digested = [], last } = scrub;
   if (change.kind === 'request-scrub') {
-    // It might compare a damaged copy with its clone, or leave out the chunks that differ.
+    // Allow no new scrub while a difference is unresolved. It could wrongly find the copies equal,
+    // by comparing a damaged copy with a copy filled from it, or by skipping the chunks that
+    // differ.
     if (copiesDiffer(status)) return undefined;
     return generations && !requestedAt ? { ...scrub, requestedAt: now } : undefined;
   }
@@ -58,7 +60,10 @@ export function nextScrub(
   }
 }
 
-/** True if there are copies in sync beside the primary's, and all have been read for the current run. */
+/**
+ * True if there are in-sync copies other than the primary's, and all of them have computed their
+ * digests for the current scrub run.
+ */
 export function isDigested(status: VolumeStatus): boolean {
   const peers = copiesInSync(status).filter(({ node }) => node !== status.primary?.node);
   return peers.length > 0 && peers.every(({ node }) => status.scrub?.digested?.includes(node));

@@ -23,7 +23,7 @@ import { SNAPSHOT_KINDS } from '../../../resources/storage/volume-snapshot.ts';
 type Column = readonly [name: string, jsonPath: string, type?: string];
 
 const APPROVAL = 'https://github.com/kubernetes-csi/external-snapshotter/pull/814';
-/** A group under k8s.io needs the annotation. */
+/** A CRD in a group under k8s.io needs the annotation `api-approved.kubernetes.io`. */
 const AS_UPSTREAM = {
   annotations: { 'api-approved.kubernetes.io': APPROVAL },
   hasEmptySubresources: true,

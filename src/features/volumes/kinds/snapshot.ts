@@ -30,7 +30,10 @@ export function contentNameOf({ metadata, spec }: VolumeSnapshot): string {
   return spec.source.volumeSnapshotContentName ?? `snapcontent-${metadata.uid}`;
 }
 
-/** True if the content names this very snapshot. Only administrators can write that reference. */
+/**
+ * True if the content's `volumeSnapshotRef` names this snapshot, including its uid. Only
+ * administrators can write that reference.
+ */
 export function isBoundTo({ spec }: VolumeSnapshotContent, { metadata }: VolumeSnapshot): boolean {
   const { namespace, name, uid } = spec.volumeSnapshotRef;
   return namespace === metadata.namespace && name === metadata.name && uid === metadata.uid;

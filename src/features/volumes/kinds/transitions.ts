@@ -30,7 +30,10 @@ export type ControllerTransition =
   | { readonly kind: 'release' }
   | { readonly kind: 'track-generations' };
 
-/** The operator's transition: it gives up whatever only the other copies have. */
+/**
+ * The operator's transition. It keeps the copy on `node`, and discards any data that only the other
+ * copies have.
+ */
 export type Choice = { readonly kind: 'choose'; readonly node: string };
 
 /** A node's transitions, about its own copy. */
@@ -190,7 +193,8 @@ function byNode(
     }
     case 'open': {
       if (primary?.node !== node || primary.isClosing) return undefined;
-      // To open it would put the sound copy out of date before the controller can promote that.
+      // Opening a failed copy would mark the healthy copy out of date before the controller could
+      // promote the healthy one.
       if (copy.failedAt && hasSoundCopyBeside(status, node)) return undefined;
       const why = 'the volume was not unmounted in order';
       const compared = status.isDirty ? onlyInSync(status, node, outOfDate(why, now)) : status;
@@ -204,7 +208,8 @@ function byNode(
       if (copy.link !== link || primary?.key === undefined) return undefined;
       if (copy.state === 'InSync' && copy.diskId !== diskId) return undefined;
       if (copy.state === 'OutOfDate' && isDisputed(status, copy)) return undefined;
-      // A new file holds only zeros. An operator must not take it for an older file system.
+      // A new file holds only zeros. Mark it as 0% caught up, so that an operator does not mistake
+      // it for an older but complete file system.
       const blank = copy.diskId === diskId ? {} : { progress: 0 };
       return edit(status, node, { diskId, receiver, ...blank });
     }
@@ -228,7 +233,8 @@ function bySession(
     case 'mounted':
       return { ...status, primary: { ...primary, isMounted: true } };
     case 'close':
-      // A write that failed on its own disk may have reached the others.
+      // After a failure of the primary's copy the volume stays dirty: a write that failed on the
+      // primary's disk may have reached the other copies.
       if (copyOn(status, primary.node)?.failedAt) return withoutSession(status);
       return { ...withoutSession(status), isDirty: undefined };
     case 'drop':

@@ -1,6 +1,7 @@
 /**
- * The rules of a ReplicatedVolume beyond its schema. Nodes build paths and command lines from these
- * fields, so the rules are code, which holds even if somebody edits the definition. Pure.
+ * The validation rules of a ReplicatedVolume beyond its schema. Nodes build paths and command lines
+ * from these fields. So the rules are in code, where they apply even if somebody edits the CRD.
+ * Pure.
  */
 
 import { parseIp } from '../../../lib/ip.ts';
@@ -17,7 +18,7 @@ const NAME_RULE = 'must be "pvc-" or "snapshot-" and a uid';
 const RUN = /^[0-9a-f]{1,16}$/;
 const KEY = /^[\w-]{1,43}$/;
 
-/** The faults in the name and the spec. `old` is the stored object of an update. */
+/** The validation errors of the name and the spec. `old` is the stored object of an update. */
 export function volumeErrors(
   { metadata, spec }: ReplicatedVolume,
   old?: ReplicatedVolume,
@@ -39,7 +40,7 @@ export function volumeErrors(
   return errors;
 }
 
-/** The faults in a status that fits the schema. */
+/** The validation errors of a status that has already passed the schema. */
 export function statusErrors(status: VolumeStatus): FieldError[] {
   const { primary, copies } = status;
   const errors = keyErrors('status.primary.key', primary?.key);

@@ -9,26 +9,34 @@ export type Connection = {
   readonly exportName: string;
 };
 
-/** A receiver's exports of its image. The last two answer a write only when it is durable. */
+/**
+ * The NBD exports under which a receiver offers its image. `catch-up` and `write-through`
+ * acknowledge a write only when it is durable.
+ */
 export const EXPORT_USES = ['live', 'catch-up', 'write-through'] as const;
 export type ExportUse = (typeof EXPORT_USES)[number];
 
-/** The node under the FUSE export, whose child is replaced. */
+/**
+ * The block node directly under the FUSE export. A new graph is installed by replacing its child.
+ */
 const TOP = 'top';
 export const DIGESTS_EXPORT = 'digests';
-/** Followed by the name of a run, it names the export with the digests for that scrub. */
+/** The prefix of the export with a scrub's digests. The id of the scrub run follows it. */
 export const SCRUB_EXPORT = 'scrub-';
 /** No volume is larger. */
 export const SIZE_BYTES_MAX = 2 ** 44;
 
-/** Requests wait this long for a connection, which is for ever: 136 years. */
+/** How long NBD requests wait for a lost connection to return: 136 years, in effect forever. */
 const RECONNECT_SECONDS = 2 ** 32 - 1;
 const ENOSYS = 38;
 
-/** An export's size is fixed, so a copy that has grown has new ones. */
+/** The name includes the size: an export cannot be resized, so a grown copy gets new exports. */
 export const exportName = (use: ExportUse, sizeBytes: number): string => `${use}-${sizeBytes}`;
 
-/** A file in the copy's directory. Two nodes have it open while a graph is replaced. */
+/**
+ * The block node for a file in the copy's directory. Locking is off because two block nodes have
+ * the file open while a graph is replaced.
+ */
 export function fileNode(file: string, isDirect: boolean): object {
   const access = isDirect ? { cache: { direct: true }, aio: 'native' } : {};
   return { driver: 'file', filename: `/copy/${file}`, locking: 'off', ...access };
@@ -44,9 +52,10 @@ export function topNode(child: string): object {
 }
 
 /**
- * Serves `top` at `mountpoint`. The export runs its thread's event loop inside each request. A job
- * that ends there drains the graph, which since QEMU 8.1 waits for that very request, for ever.
- * So there the export gets a thread of its own.
+ * The options that serve `top` at `mountpoint`. The FUSE export runs its thread's event loop while
+ * it handles a request. A block job that ends inside that loop drains the graph. Since QEMU 8.1 the
+ * drain waits for that same request, which deadlocks. So on QEMU 8 and later the export gets an I/O
+ * thread of its own.
  */
 export function fuseExport(mountpoint: string, qemuVersion: number): DaemonOptions {
   const access = { writable: true, 'allow-other': 'off' };
@@ -59,8 +68,10 @@ export function fuseExport(mountpoint: string, qemuVersion: number): DaemonOptio
 }
 
 /**
- * The first child of `top`, without data. It answers every form of fallocate(2) with ENOSYS, and
- * with `refusesFlush` also the first flush. QEMU's own flush, when it replaces the node, succeeds.
+ * A block node without data, which is the child of `top` when a session starts. It answers every
+ * form of fallocate(2) with ENOSYS, and with `refusesFlush` also the first flush. That makes the
+ * kernel stop sending these requests (see device.ts). QEMU's own flush, when it replaces this node,
+ * succeeds.
  */
 export function emptyNode(name: string, size: number, refusesFlush = false): object {
   const refuse = (iotype: string, once = false) => ({ event: 'none', iotype, errno: ENOSYS, once });
@@ -80,7 +91,10 @@ export function nbdNode({ name, link, exportName }: Connection): object {
   };
 }
 
-/** Writes to all children and needs them all. Its children are `<name>-own` and `<name>-<link>`. */
+/**
+ * The block node that writes to all copies, and fails a write unless all of them succeed. Its
+ * children are named `<name>-own` and `<name>-<link>`.
+ */
 export function quorumNode(
   name: string,
   own: { readonly file: object; readonly sizeBytes: number },
@@ -98,12 +112,15 @@ export function quorumNode(
   };
 }
 
-/** A read that fails on the own disk goes to the next child, which may be out of date or a sink. */
+/**
+ * Makes all reads from `image` fail. The quorum driver retries a read that fails on the local disk
+ * on its next child, and that child may be an out-of-date copy or a sink without data.
+ */
 function writeOnly(image: object): object {
   return { driver: 'blkdebug', image, 'inject-error': [{ event: 'none', iotype: 'read' }] };
 }
 
-/** The key in the directory `link-<link>`. */
+/** QEMU's TLS credentials object for the pre-shared key in the directory `link-<link>`. */
 export function credentials(link: number, endpoint: 'client' | 'server'): object {
   return { 'qom-type': 'tls-creds-psk', id: `link-${link}`, dir: `/run/link-${link}`, endpoint };
 }

@@ -33,15 +33,26 @@ type BlockNode = {
 /** Where a session's own NBD server listens, below its directory. */
 export const MARKS_SOCKET = 'sockets/marks';
 const BITMAP = 'marked';
-/** The chunks written since a scrub began. It outlasts jobs, and ends with its graph. */
+/**
+ * The bitmap of the chunks written since a scrub began. It is kept across jobs, and is deleted with
+ * its graph.
+ */
 const WRITTEN = 'written';
 const POLL_MS = 100;
-/** Longer than the link monitor takes to give up a disk that hangs, which ends the job. */
+/**
+ * How long a cancelled job may take to end. It is longer than the link monitor takes to give up on
+ * a hanging disk, which also ends the job.
+ */
 const END_JOB_MS_MAX = 120_000;
-/** The nodes that a session adds, without their children. */
+/**
+ * Matches the names of the block nodes that a session adds, but not the names of their children.
+ */
 const ADDED_NODE = /^(graph|target|marks)\d+$/;
 
-/** Resolves with QEMU's message if reading or writing failed. `endJob` ends one that was aborted. */
+/**
+ * Runs the job. Resolves with QEMU's error message if reading or writing failed. If `signal`
+ * aborts, the job keeps running in QEMU until `endJob` is called.
+ */
 export async function runBackup(daemon: StorageDaemon, job: Backup): Promise<string | undefined> {
   const { source, target, signal } = job;
   await daemon.execute('blockdev-backup', {
@@ -93,7 +104,7 @@ export async function markChunks(
     throw new Error(`${bytes} bytes are to be copied, but ${marked} are marked`);
 }
 
-/** Begins anew to track the writes to `node`, for `unwrittenBytes`. */
+/** Starts to track the writes to `node` for `unwrittenBytes`, discarding any earlier tracking. */
 export async function trackWrites(daemon: StorageDaemon, node: string): Promise<void> {
   const bitmap = { node, name: WRITTEN };
   if (markedBytes(await blockNodes(daemon), node, WRITTEN) !== undefined) {
@@ -102,9 +113,13 @@ export async function trackWrites(daemon: StorageDaemon, node: string): Promise<
   await daemon.execute('block-dirty-bitmap-add', { ...bitmap, granularity: CHUNK_BYTES });
 }
 
-/** The bytes of the marked chunks of `node` that have not been written since `trackWrites`. Ends the tracking. */
+/**
+ * The size in bytes of the marked chunks of `node` that have not been written since `trackWrites`.
+ * Ends the tracking.
+ */
 export async function unwrittenBytes(daemon: StorageDaemon, node: string): Promise<number> {
-  // A write marks its chunks only when all copies have it. A transaction waits for those in flight.
+  // A write marks its chunks only once all copies have completed it. A transaction waits for the
+  // writes in flight, so that none of them is missed.
   const merge = { node, target: BITMAP, bitmaps: [WRITTEN] };
   await daemon.execute('transaction', {
     actions: [
@@ -120,9 +135,10 @@ export async function unwrittenBytes(daemon: StorageDaemon, node: string): Promi
 }
 
 /**
- * Ends the job, if there is one. A graph cannot be replaced under it. Rejects if the job outlasts
- * `limitMs` of polling, and leaves it and the daemon running: it may only be waiting for a quorum.
- * Then the caller must keep the job's nodes, links and files, and call this again before the next job.
+ * Cancels and dismisses the block job, if there is one. A graph cannot be replaced while a job
+ * runs. Rejects if the job still runs after `limitMs` of polling. The job and the daemon are left
+ * running then, because the job may only be waiting for a quorum. The caller must keep the job's
+ * block nodes, links and files, and call this again before the next job.
  */
 export async function endJob(
   daemon: Pick<StorageDaemon, 'execute'>,
@@ -138,13 +154,16 @@ export async function endJob(
         `a job that copies data has not ended ${limitMs / 1000} s after it was cancelled`,
       );
     }
-    // It is refused if the job has ended meanwhile.
+    // The cancellation fails if the job has ended in the meantime.
     await daemon.execute('block-job-cancel', { device: id }).catch(() => {});
     await delay(POLL_MS);
   }
 }
 
-/** Removes all that earlier graphs and ended jobs have left, also those of the node's former process. */
+/**
+ * Removes the exports, bitmap and block nodes that earlier graphs and finished jobs have left in
+ * the daemon, including any from before a restart of the Skein process.
+ */
 export async function tidy(daemon: StorageDaemon, graph: string): Promise<void> {
   for (const { id } of await daemon.execute<{ id: string }[]>('query-block-exports')) {
     if (ADDED_NODE.test(id)) await daemon.execute('block-export-del', { id, mode: 'hard' });

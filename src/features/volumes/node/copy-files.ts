@@ -1,4 +1,7 @@
-/** A copy on this node's disk: the file `image`, and `copy.json`, without which it is incomplete. */
+/**
+ * The files of a copy on this node's disk: `image` and `copy.json`. A copy counts as complete only
+ * once `copy.json` has been filled in.
+ */
 
 import { randomUUID } from 'node:crypto';
 import type { Stats } from 'node:fs';
@@ -29,7 +32,7 @@ export class CopyFiles {
   readonly image: string;
   readonly #disk: VolumeDisk;
   readonly #directory: string;
-  /** Saves reading an image that has not changed. */
+  /** A cache, so that the generation is not read again from an image that has not changed. */
   #lastRead: { readonly version: string; readonly generation: Generation } | undefined;
 
   constructor(directory: string, disk: VolumeDisk) {
@@ -38,7 +41,10 @@ export class CopyFiles {
     this.image = join(directory, IMAGE);
   }
 
-  /** Undefined unless there is a whole copy on a disk that works. Without `expected` it has no generation. */
+  /**
+   * Reads the state of the copy. Undefined if the copy is incomplete or its disk returns EIO. The
+   * generation is read only if `expected` is given.
+   */
   async observe(expected?: Expected): Promise<Disk | undefined> {
     const [record, file] = await Promise.all([this.#read(), stat(this.image)]).catch(
       (error: NodeJS.ErrnoException) => (error.code === 'EIO' ? [] : ifMissing([])(error)),
@@ -49,8 +55,9 @@ export class CopyFiles {
   }
 
   /**
-   * Makes a new copy. `fill` gets the path of its image, puts contents there, and resolves with
-   * their time. What it leaves out is zeros. No deleted volume gives way to one that `isTemporary`.
+   * Creates a new copy. `fill` gets the path of the image, writes the contents, and resolves with
+   * the time as of which they were taken. Whatever it does not write reads as zeros. The kept data
+   * of deleted volumes is discarded to make room, unless the copy `isTemporary`.
    */
   async create(
     facts: Pick<Disk, 'volumeUid' | 'cluster' | 'sizeBytes'>,
@@ -62,7 +69,8 @@ export class CopyFiles {
     await shareDirectory(this.#directory);
     await syncDirectory(dirname(this.#directory));
     await syncDirectory(dirname(dirname(this.#directory)));
-    // This record tells what a crash leaves from a copy whose record is damaged.
+    // The empty record marks the copy as unfinished. After a crash, it distinguishes leftovers that
+    // may be removed from a real copy whose record is damaged.
     await this.#write({});
     try {
       await this.reserveMountPoint();
@@ -90,9 +98,12 @@ export class CopyFiles {
     await this.reserveMountPoint();
   }
 
-  /** A directory takes a block, which a full disk would not have at the time of the mount. */
+  /**
+   * Creates the mount point in advance. A directory needs a disk block, and the disk may be full by
+   * the time of the mount.
+   */
   async reserveMountPoint(): Promise<void> {
-    // With `recursive` it would look into what is mounted there, which may be stalled.
+    // With `recursive`, mkdir would access the file system mounted there, which may be stalled.
     await mkdir(join(this.#directory, MOUNT_POINT), 0o700).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
@@ -103,7 +114,10 @@ export class CopyFiles {
     if ((await this.#text()) === '{}') await this.remove();
   }
 
-  /** Durable, since a copy that came back after the end of its registration would be an orphan. */
+  /**
+   * Deletes the copy durably. If the files reappeared after a power cut, when the copy's
+   * registration is already gone, they would be kept as an orphan.
+   */
   async remove(): Promise<void> {
     await runScript('delete the copy', 'rm -f "$1" && rm -rf --one-file-system "$2"', [
       this.image,
@@ -145,12 +159,15 @@ export class CopyFiles {
   }
 }
 
-/** Tells a file from one that has taken its path, for as long as the first is open. */
+/**
+ * Identifies a file by device and inode. As long as the file is open, this distinguishes it from
+ * another file that has replaced it at the same path.
+ */
 export function inodeOf({ dev, ino }: Stats): string {
   return `${dev}:${ino}`;
 }
 
-/** Gives an image to USER. Resolves with false if its file system has no O_DIRECT. */
+/** Makes USER the owner of an image. Resolves with false if its file system has no O_DIRECT. */
 export async function prepareImage(image: string): Promise<boolean> {
   await shareDirectory(dirname(image));
   await chown(image, USER, USER);

@@ -15,7 +15,10 @@ import { maybeRestoreSynchronous } from './write-through.ts';
 type WatchDeps = MonitorDeps & { readonly wake: () => void };
 
 export const CHECK_INTERVAL_MS = 5000;
-/** Each generation costs a write to Raft. An image from within the last one passes for current. */
+/**
+ * A new generation is written at most once in this many checks, because each costs a Raft write. An
+ * image that is reverted to a moment within the latest generation is therefore not detected.
+ */
 const CHECKS_PER_GENERATION = 2;
 
 export class CopyWatch {
@@ -23,7 +26,10 @@ export class CopyWatch {
   readonly #files: CopyFiles;
   /** What the keeper's last step has seen. */
   #seen: { readonly verdict: string; hasChanged: boolean } | undefined;
-  /** Infinity during a check, so that checks do not pile up on a disk that hangs. */
+  /**
+   * When the next check is due. Infinity during a check, so that checks do not pile up on a hanging
+   * disk.
+   */
   #dueMs = 0;
   #checks = 0;
 
@@ -32,7 +38,7 @@ export class CopyWatch {
     this.#files = files;
   }
 
-  /** True if the files are no longer those of the last `observe`. */
+  /** True if a check has found that the copy's files changed since the last `observe`. */
   get hasChanged(): boolean {
     return this.#seen?.hasChanged ?? false;
   }
@@ -44,7 +50,7 @@ export class CopyWatch {
     return disk;
   }
 
-  /** Begins a check if one is due. It wakes the keeper if it has something to do. */
+  /** Starts a check if one is due. The check wakes the keeper if it finds work for the keeper. */
   check(session: Session | undefined): void {
     const { clock, log } = this.#deps;
     if (clock.monotonicMs() < this.#dueMs) return;
@@ -68,7 +74,8 @@ export class CopyWatch {
     await session.checkFileSystem();
     if (++this.#checks % CHECKS_PER_GENERATION !== 0 || !session.maybeOutdateGeneration()) return;
     wake();
-    // Only after writes, so that an idle volume starts no program.
+    // Check the image's attribute only after writes, so that an idle volume spawns no process for
+    // it.
     const { image, writesThrough } = session;
     if (writesThrough && (await maybeRestoreSynchronous(image))) {
       log.warn(

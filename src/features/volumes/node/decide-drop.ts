@@ -1,4 +1,7 @@
-/** Decides when the primary gives up waiting for another copy. Any answer is safe; these keep pauses short. Pure. */
+/**
+ * Decides when the primary stops waiting for another copy. No answer can lose a write; the limits
+ * only keep write stalls short. Pure.
+ */
 
 import { backoffMs } from '../../../lib/backoff.ts';
 
@@ -10,20 +13,26 @@ export type LinkFacts = {
   readonly silentMs: number;
   /** For how long no request has ended although this node's disk works. */
   readonly hungMs: number;
-  /** What the cluster thinks of the copy's machine, and of this one. */
+  /** Whether the cluster considers the copy's machine (peer) and this machine (self) to be up. */
   readonly isPeerUp: boolean;
   readonly isSelfUp: boolean;
 };
 
 const SILENT_MS_MAX = 2000;
-/** Longer than the leader needs to find that it is this node that is cut off. */
+/**
+ * The limit while the cluster still considers the peer up. It is longer than the leader needs to
+ * detect that this node, and not the peer, is cut off.
+ */
 const SILENT_WHILE_UP_MS_MAX = 3250;
 const UNCONNECTED_MS_MAX = 10_000;
-/** A flush on a memory card can take many seconds. */
+/** The limit for a copy that completes no write. A flush on a memory card can take many seconds. */
 export const HUNG_MS_MAX = 30_000;
 export const HUNG = `it took no write for ${HUNG_MS_MAX / 1000} s`;
 
-/** For how long a copy is left out after it has hung `count` times. Each new attempt may stall writes again. */
+/**
+ * How long a copy is excluded after it has hung `count` times. The time grows because each new
+ * attempt may stall writes again.
+ */
 export function exclusionMs(count: number): number {
   return count < 2 ? 0 : backoffMs(count - 2, { initialMs: 5 * 60_000, maxMs: 3_600_000 });
 }
@@ -36,7 +45,8 @@ export function decideDrop(facts: LinkFacts): string | undefined {
   if (facts.unconnectedMs > (isPeerUp ? UNCONNECTED_MS_MAX : 0)) {
     return 'no connection to it could be made';
   }
-  // The cluster is about to move the pod to that copy.
+  // The cluster considers this node down and is about to move the pod to the peer, so the peer's
+  // copy must stay in sync.
   if (isPeerUp && !isSelfUp) return undefined;
   const limitMs = isPeerUp ? SILENT_WHILE_UP_MS_MAX : SILENT_MS_MAX;
   return facts.silentMs >= limitMs ? 'its node does not answer' : undefined;

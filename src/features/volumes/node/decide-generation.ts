@@ -12,7 +12,11 @@ type Situation = Pick<Local, 'postponed'> & {
   readonly status: VolumeStatus;
 };
 
-/** With this a block reaches its place long after fsync, and a replay may put an older one there. */
+/**
+ * Matches the ext4 option `data=journal`, with which no generations are written. With that option,
+ * fsync writes data only to the journal. The block on disk is updated later, and a journal replay
+ * can overwrite it with older data.
+ */
 const JOURNALS_DATA = /(^|,)data=journal(,|$)/;
 
 /**

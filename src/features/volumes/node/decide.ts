@@ -47,13 +47,15 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
     return reportFound(status, isOther ? { ...local, disk: undefined } : local);
   }
   if (status && disk && !isOther && isUnrecorded(status, disk.generation)) {
-    // If the branch is only newer than `volume`, this write conflicts.
+    // The image has a generation that the status does not list, so put the volume in doubt. If
+    // `volume` is merely outdated and the branch was recorded since, this write conflicts.
     return write({ kind: 'doubt', node: local.node, found: foundOf(disk) });
   }
   if (!volume || !status || !copy || isOther) {
     if (local.session) return { kind: 'stop-session' };
     if (local.receiver) return { kind: 'stop-receiver' };
-    // What a cluster that was restored or went back in time does not know of may be the newest data.
+    // Keep a file that the cluster does not know of. The cluster may have been restored or
+    // reverted, and the file may hold the newest data.
     if (disk?.cluster !== local.cluster || (isOther && local.absence !== 'deleted')) {
       return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
     }
@@ -68,8 +70,8 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
 }
 
 /**
- * True if the session with `key` may stop waiting for `link`. Any committed status will do, however
- * old, since a link that has ended never returns.
+ * True if the session with `key` may stop waiting for `link`. `status` may be any committed status,
+ * however old, because a link that has ended is never reused.
  */
 export function mayRelease(status: VolumeStatus | undefined, key: string, link: number): boolean {
   if (status?.primary?.key !== key || status.epoch < link) return false;
@@ -101,20 +103,24 @@ function problemOf({ status, copy, disk, session }: Situation): string | undefin
   const isSameFile = disk?.id === copy.diskId;
   if (copy.state !== 'InSync') {
     if (!isDisputed(status, copy)) return undefined;
-    // Its disk may only be mounted late.
+    // A missing file is reported and not allocated again, because its disk may just not be mounted
+    // yet.
     return isSameFile ? DISPUTED : MISSING;
   }
   if (!isSameFile || hasLostFile(session, disk)) return MISSING;
   return isBehind(status, disk?.generation) ? WENT_BACK : undefined;
 }
 
-/** Gives up a volume that is to be closed but has lost its session, and perhaps its file. */
+/**
+ * Gives up the primary role if the volume is to be closed but its session is lost, and perhaps its
+ * file too.
+ */
 function abandon({ status: { primary }, session, node }: Situation): Step | undefined {
   const isLost = primary?.node === node && primary.isClosing && session?.key !== primary.key;
   return isLost ? write({ kind: 'abandon', node }) : undefined;
 }
 
-/** Undefined once the copy has a file that may be used. */
+/** The next step that prepares the copy's file. Undefined once the file is ready for use. */
 function prepareDisk(situation: Situation): Step | undefined {
   const { spec, status, copy, disk, node, cluster } = situation;
   const wasInSync = copy.state === 'InSync';
@@ -126,7 +132,8 @@ function prepareDisk(situation: Situation): Step | undefined {
     const { id: diskId, sizeBytes, createdAt: at } = disk;
     return write({ kind: 'seed', node, diskId, sizeBytes, at });
   }
-  // What is left of a damaged file stays until another copy has proven usable.
+  // Do not replace what is left of a damaged file until the primary has mounted another copy, which
+  // proves that copy usable.
   if (disk === undefined && copy.diskId !== undefined && !status.primary?.isMounted) return IDLE;
   if (disk === undefined || disk.sizeBytes < status.deviceBytes) {
     return { kind: 'allocate', sizeBytes: status.deviceBytes };
@@ -175,7 +182,10 @@ function asPrimary(situation: Situation): Step {
   return primary.isMounted ? catchUp(situation, session) : write({ kind: 'mounted', key });
 }
 
-/** Undefined once the graph has every copy in sync, and those that can catch up. */
+/**
+ * The next step that connects the session to the other copies. Undefined once the graph contains
+ * every in-sync copy, and every out-of-date copy that can catch up.
+ */
 function connect(situation: Situation, session: SessionState): Step | undefined {
   const { status, node, unreachable } = situation;
   const { key, graph } = session;
@@ -192,12 +202,13 @@ function connect(situation: Situation, session: SessionState): Step | undefined 
       if (copy.failure !== undefined && status.primary?.isMounted) {
         return write({ kind: 'drop', key, link, reason: REJECTED });
       }
-      // The link monitor drops a copy that takes too long.
+      // Wait for the copy's receiver. The link monitor drops the copy if that takes too long.
       if (receiver === undefined) return IDLE;
     } else {
       if (receiver === undefined || receiver.sizeBytes < sizeBytes) continue;
       if (!connected && (unreachable.includes(link) || session.phase !== 'mounted')) continue;
-      // An older copy that is whole may be worth more than this one.
+      // If the primary's file system has failed, do not start to overwrite the other copy. An older
+      // but intact copy may be worth more than the primary's.
       if (copy.progress === undefined && situation.copy.failure === FILE_SYSTEM_FAILED) continue;
       if (copy.progress === undefined) return write({ kind: 'progress', key, link, percent: 0 });
     }
@@ -216,7 +227,8 @@ function grow(situation: Situation, { key, grownBytes }: SessionState): Step | u
     if (grownBytes === sizeBytes) return write({ kind: 'grown', key, sizeBytes });
     if (!postponed.includes('grow-file-system')) return { kind: 'grow-file-system', sizeBytes };
   }
-  // After a restore this file may be larger than the others will ever be.
+  // After a restore, the local file may be larger than `spec.sizeBytes`, and the other copies will
+  // not grow beyond the spec.
   const wantedBytes = Math.min(disk?.sizeBytes ?? 0, spec.sizeBytes);
   return maybeWrite(situation, { kind: 'grow-device', key, sizeBytes: wantedBytes });
 }
@@ -231,13 +243,16 @@ function catchUp({ status }: Situation, { key, graph, caughtUp }: SessionState):
   return write({ kind: 'caught-up', key, link, receiverKey: receiver.key });
 }
 
-/** Also on a node that the status does not list: the copy may have moved there after the backup. */
+/**
+ * Reports what is on this node's disk while the volume is in doubt. A node that the status does not
+ * list reports too, because a copy may have moved there after the backup.
+ */
 function reportFound(status: VolumeStatus, { node, cluster, disk }: Local): Step {
   const copy = copyOn(status, node);
   const report = copy && reportProblem(copy, disk ? undefined : MISSING);
   if (report) return report;
   const found = disk && foundOf(disk);
-  // The time is left out, since a session that still runs keeps changing it.
+  // `modifiedAt` is not compared, since a session that is still running keeps changing it.
   const compared = ['diskId', 'epoch', 'wasInSync', 'sizeBytes'] as const;
   if (compared.every((field) => copy?.found?.[field] === found?.[field])) return IDLE;
   return maybeWrite({ status, cluster }, { kind: 'report', node, facts: { found } }) ?? IDLE;

@@ -20,7 +20,7 @@ type Options = {
   readonly disk: Pick<VolumeDisk, 'changed'>;
 };
 
-/** An eviction waits this long for a quorum that allows giving up a copy. */
+/** Giving up a copy needs a quorum. An eviction waits this long for it. */
 const QUORUM_WAIT_MS = 3_000;
 const CONFLICTS_MAX = 5;
 
@@ -52,7 +52,11 @@ export function watchDeletedCopies(
   return async () => (await Promise.all([...dormant].map(keptOf))).flat();
 }
 
-/** The report comes first: it conflicts if the volume has been brought back meanwhile. */
+/**
+ * Deletes the local copy of a deleted volume, and resolves with true if it did. The status is
+ * written before the files are removed, so that a concurrent undelete causes a conflict and the
+ * data is kept.
+ */
 async function giveUpCopy(
   context: NodeAgentContext,
   { clusterId, root }: Options,

@@ -1,4 +1,7 @@
-/** The kernel's side of a session: the FUSE file, its loop device, and the mount. Only subprocesses touch them. */
+/**
+ * The kernel's side of a session: the FUSE file, its loop device, and the mount. Only subprocesses
+ * access them, never the Skein process itself.
+ */
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -16,7 +19,7 @@ import type {
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { type Owner, writeGeneration } from './generation-block.ts';
 
-/** Requests: those that wait, all that have ended, and the writes among those. */
+/** Counts of the device's I/O requests: in flight, completed, and completed writes. */
 export type Activity = {
   readonly inFlight: number;
   readonly completed: number;
@@ -27,12 +30,14 @@ const RELEASE_POLL_MS = 50;
 const RELEASE_POLLS_MAX = 400;
 
 /**
- * Avoids two faults of the FUSE export of QEMU 7.2, each of which corrupts data:
- * - It reads the next request into the buffer of a running write. So the kernel sends one at a time.
- * - It ignores the punched holes by which a loop device zeroes blocks. After one ENOSYS the kernel
- *   sends no fallocate again, and writes zeros instead.
+ * Works around two bugs in the FUSE export of QEMU 7.2, each of which corrupts data:
+ * - The export reads the next request into the buffer of a write that is still running. So the
+ *   script limits the kernel to one request at a time.
+ * - The export ignores hole punching, which a loop device uses to zero blocks. So the script
+ *   provokes one ENOSYS. The kernel then never sends fallocate again, and writes zeros instead.
  *
- * fusectl names a connection by its minor device number, whose bits stat(2) splits around the major.
+ * fusectl names a connection by its minor device number. In the number from stat(2), the bits of
+ * the minor lie on both sides of the major.
  */
 const PREPARE_SCRIPT = `
 set -e
@@ -47,12 +52,15 @@ if fallocate --punch-hole -l 4096 "$1" 2> /dev/null; then
   exit 1
 fi`;
 
-/** After one ENOSYS the kernel sends no fsync again, and lets each succeed. QEMU flushes only after a write. */
+/**
+ * Provokes ENOSYS for one fsync. The kernel then sends no further fsync to the FUSE daemon, and
+ * reports success for each. The script writes first, because QEMU flushes only after a write.
+ */
 const END_FLUSHES_SCRIPT =
   'dd if=/dev/zero of="$1" bs=4096 count=1 oflag=direct conv=notrunc,fsync';
 
 export class Device {
-  /** Its path is unique to the session, and so identifies the loop device. */
+  /** The FUSE file. Its path is unique to the session, and so identifies the loop device. */
   readonly file: string;
   readonly mountPoint: string;
   #loop: string | undefined;
@@ -67,7 +75,10 @@ export class Device {
     return last?.source === `/dev/${this.#findLoop()}`;
   }
 
-  /** It never blocks. FUSE counts what waits, since older kernels omit a loop device's flushes. */
+  /**
+   * Reads the request counters without blocking. Requests in flight are taken from FUSE, because
+   * older kernels omit flushes from the statistics of a loop device.
+   */
   activity(): Activity {
     const fields = readText(`/sys/block/${this.#findLoop()}/stat`).split(/\s+/).map(Number);
     const [reads = 0, , , , writes = 0] = fields;
@@ -94,14 +105,15 @@ export class Device {
     return writeGeneration({ ...owner, ...place }, generation);
   }
 
-  /** Only while the daemon serves its `emptyNode`. */
+  /** Runs PREPARE_SCRIPT. Call it only while the daemon serves its `emptyNode`. */
   prepare(): Promise<void> {
     return runScript('set up FUSE', PREPARE_SCRIPT, [this.file]);
   }
 
   /**
-   * For good, and only while the daemon serves an `emptyNode` that refuses a flush. It comes before
-   * `prepare`: QEMU 7.2 flushes at the close after its fallocate, which would use up the refusal.
+   * Permanently stops the kernel from sending flushes to this device. Call it only while the daemon
+   * serves an `emptyNode` that refuses one flush, and before `prepare`. QEMU 7.2 flushes when
+   * `prepare` closes the file after its fallocate, which would use up the one refusal.
    */
   endFlushes(): Promise<void> {
     return runScript('set up FUSE', END_FLUSHES_SCRIPT, [this.file]);
@@ -120,7 +132,10 @@ export class Device {
     return growFileSystem({ fsType, image: this.file, mountPoint: this.mountPoint }, sizeBytes);
   }
 
-  /** Resolves when the file system has ended and all is flushed. Rejects if something keeps it in use. */
+  /**
+   * Resolves when the kernel has released the file system and everything is flushed. Rejects if a
+   * process keeps the file system in use.
+   */
   async unmount(signal: AbortSignal): Promise<void> {
     await this.#detachFileSystem();
     for (let polls = 0; this.#findLoop() !== undefined; polls++) {
@@ -139,8 +154,9 @@ export class Device {
 
   async #detachFileSystem(): Promise<void> {
     await detach(this.mountPoint);
-    // This also unmounts it in other mount namespaces, as in a container that has the host's root.
-    // The new directory keeps the room for the next mount.
+    // Removing the mount point also unmounts it in other mount namespaces, as in a container that
+    // mounts the host's root. It is created again at once, to keep its disk block for the next
+    // mount.
     await runScript('unmount', 'rmdir "$1" && mkdir -m 700 "$1" || true', [this.mountPoint]);
   }
 

@@ -1,7 +1,10 @@
-/** A file of digests has one for each chunk of an image. That of a chunk of zeros is zeros. */
+/**
+ * The format of a digest file: one digest for each chunk of an image. The digest of an all-zero
+ * chunk is all zeros.
+ */
 
 export const CHUNK_BYTES = 256 * 1024;
-/** The first bytes of the chunk's SHA-256. */
+/** A digest consists of this many leading bytes of the chunk's SHA-256. */
 export const DIGEST_BYTES = 16;
 
 /** The size of the digests of an image, in whole sectors. */

@@ -5,8 +5,8 @@
  *     digest-worker compare <image> <bytes> <rate> <commands> <digests>   lists the chunks that differ
  *     digest-worker used <image> <bytes> <rate> <commands>                lists the chunks ever written
  *
- * A list is a command of qemu-io for each run of chunks. The sum of their bytes is printed.
- * The rate limits the bytes a second. Chunks of zeros do not count, since most are not on the disk.
+ * A list has one qemu-io command for each run of adjacent chunks. Their total size is printed.
+ * <rate> is in bytes per second. All-zero chunks do not count, since most need no disk read.
  */
 
 import { hash } from 'node:crypto';
@@ -33,7 +33,7 @@ if (task === 'digest') writeDigests(openSync(output, 'r+'));
 else list(task === 'used' ? used() : differing(openSync(theirDigests, 'r')));
 
 function writeDigests(digests: number): void {
-  // A chunk that is found equal is not sent, so it must be durable already.
+  // Flush the image first. A chunk that is found equal is not sent, so it must already be durable.
   fdatasyncSync(image);
   for (const { index, digest } of chunks()) {
     if (digest !== OF_ZEROS) writeSync(digests, digest, 0, DIGEST_BYTES, index * DIGEST_BYTES);
@@ -80,7 +80,7 @@ function* chunks(): Generator<{ readonly index: number; readonly digest: Buffer 
   const aligned = memory.subarray(page - Number(koffi.address(memory) % BigInt(page)));
   for (let start = 0; start < sizeBytes; start += READ_BYTES) {
     const part = aligned.subarray(0, Math.min(READ_BYTES, sizeBytes - start));
-    // Nobody waits for the result once the node's process has ended.
+    // Exit if the parent Skein process has ended, because nobody is waiting for the result.
     if (process.ppid !== parent) process.exit(1);
     let dueMs = performance.now();
     readAll(image, part, start);
@@ -96,7 +96,10 @@ function* chunks(): Generator<{ readonly index: number; readonly digest: Buffer 
   }
 }
 
-/** Beside the daemon's direct writes the page cache could keep old data. */
+/**
+ * Opens the image with O_DIRECT if possible. The storage daemon's writes bypass the page cache, so
+ * a buffered read could return old data.
+ */
 function openImage(): number {
   try {
     return openSync(imagePath, constants.O_RDONLY | constants.O_DIRECT);

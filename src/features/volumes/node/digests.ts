@@ -16,22 +16,25 @@ import type { Peer } from './steps.ts';
 export type Scan = {
   readonly image: string;
   readonly sizeBytes: number;
-  /** That of the session or receiver. */
+  /** The run directory of the session or receiver. */
   readonly directory: string;
   readonly signal: AbortSignal;
-  /** Default: it is for a catch-up, and reads as fast as it can. */
+  /** Set for a scrub. Without it the scan is for a catch-up, and reads as fast as it can. */
   readonly scrub?: ScrubScan;
 };
 
 export type ScrubScan = { readonly run: string; readonly bytesPerSecond: number };
 
-/** `commands` is a file for qemu-io that writes to each of them. The caller removes it. */
+/**
+ * A set of chunks. `commands` is the path of a file of qemu-io commands that write to each chunk.
+ * The caller removes that file.
+ */
 export type Chunks = { readonly commands: string; readonly bytes: number };
 
 const WORKER = fileURLToPath(new URL('./digest-worker.ts', import.meta.url));
 const FETCH_DEADLINE_MS = 600_000;
 
-/** Limits the scans: a node that returns has to read all its copies from one disk. */
+/** Limits concurrent scans. A node that returns has to read all its copies, from a single disk. */
 const scans = new Slots(systemClock, { slotsMax: 2, heldMsMax: 600_000 });
 /** Scrubs have their own queue, so that no catch-up waits for one. */
 const scrubs = new Slots(systemClock, { slotsMax: 1, heldMsMax: 6 * 3_600_000 });
@@ -41,7 +44,10 @@ export function exportOf({ scrub }: Scan): string {
   return scrub ? SCRUB_EXPORT + scrub.run : DIGESTS_EXPORT;
 }
 
-/** Resolves with the name of a file in `directory`. It is sparse, and stays right if the image grows. */
+/**
+ * Computes the digests of the image, and resolves with the name of their file in `directory`. The
+ * file is sparse and sized for the largest volume, so it stays valid if the image grows.
+ */
 export async function writeDigests(scan: Scan): Promise<string> {
   const name = await newDigestFile(scan.directory, SIZE_BYTES_MAX);
   const path = join(scan.directory, name);
@@ -66,7 +72,10 @@ export async function findDifferences(scan: Scan, peer: Peer): Promise<Chunks> {
   }
 }
 
-/** The chunks that may hold other data than zeros. It asks the file system, and reads nothing. */
+/**
+ * The chunks that may hold data other than zeros. It asks the file system (SEEK_DATA), and does not
+ * read the image.
+ */
 export function findUsed(scan: Scan): Promise<Chunks> {
   return listChunks(scan, 'used');
 }
@@ -75,7 +84,10 @@ function inTurn<T>({ scrub, signal }: Scan, work: () => Promise<T>): Promise<T> 
   return (scrub ? scrubs : scans).run(work, signal);
 }
 
-/** Its name is new, since a worker of the node's former process may still write. */
+/**
+ * Creates an empty digest file with a unique name. A digest worker from before a restart of the
+ * Skein process may still be writing to an older file.
+ */
 async function newDigestFile(directory: string, imageBytes: number): Promise<string> {
   const name = `digests-${randomUUID()}`;
   await shareFile(join(directory, name), '');

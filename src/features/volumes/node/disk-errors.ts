@@ -1,4 +1,7 @@
-/** A second QMP monitor that writes to a file, so that no disk error is missed while the node's process is down. */
+/**
+ * Collects QEMU's disk errors through a second QMP monitor that writes its events to a file. So no
+ * error is missed while the Skein process is down.
+ */
 
 import { closeSync, constants, openSync, readSync, statSync } from 'node:fs';
 import { chown, writeFile } from 'node:fs/promises';
@@ -7,7 +10,10 @@ import { runCommand } from '../../../lib/linux/command.ts';
 import { shareFile, USER } from './run-files.ts';
 import type { DaemonOptions } from './storage-daemon.ts';
 
-/** The disk behind a link, this node's, or the file system, which reads only from this node's. */
+/**
+ * What has failed: the disk behind the link with this number, this node's disk (`own`), or the
+ * mounted file system, which reads only from this node's disk.
+ */
 export type FailedDisk = number | 'own' | 'file-system';
 
 const READ_BYTES = 1024 * 1024;
@@ -17,7 +23,7 @@ export class DiskErrors {
   #offset = 0;
   #first: FailedDisk | undefined;
 
-  /** @param directory that of the session. */
+  /** @param directory the session's run directory. */
   constructor(directory: string) {
     this.#path = join(directory, 'events');
   }
@@ -33,7 +39,7 @@ export class DiskErrors {
     ];
   }
 
-  /** Once the daemon runs: a monitor sends events only after this command. */
+  /** Call this once the daemon runs. A QMP monitor sends events only after `qmp_capabilities`. */
   enable(): Promise<void> {
     const flag = constants.O_WRONLY | constants.O_NONBLOCK;
     return writeFile(`${this.#path}.in`, '{"execute":"qmp_capabilities"}\n', { flag });
@@ -59,6 +65,6 @@ function failedDiskOf(line: string): FailedDisk | undefined {
   const { data } = JSON.parse(line);
   const child = String(data['node-name']).split('-')[1];
   if (child === 'own') return child;
-  // Reads of other copies always fail: see `writeOnly`.
+  // Reads from other copies always fail by design: see `writeOnly` in block-graph.ts.
   return data.type === 'read' ? undefined : Number(child);
 }

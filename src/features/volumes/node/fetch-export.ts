@@ -5,7 +5,7 @@ import { AS_USER } from './run-files.ts';
 import type { Peer } from './steps.ts';
 
 export type Fetch = Pick<CommandOptions, 'signal' | 'deadlineMs'> & {
-  /** That of the session, which has the key of the link. */
+  /** The session's run directory, which has the key of the link. */
   readonly directory: string;
   readonly exportName: string;
   /** In bytes. */

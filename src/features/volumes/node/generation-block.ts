@@ -1,6 +1,7 @@
 /**
- * The block with a volume's generation. It belongs to the file `generation` beside the directory for
- * pods, so it is replicated and restored with the data, and is read from an image without a mount.
+ * Reads and writes the disk block that holds a volume's generation. The block belongs to the file
+ * `generation` in the volume's file system, next to the directory that pods see. So it is
+ * replicated and restored with the data, and can be read from an image without mounting it.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -17,7 +18,10 @@ import { fetchExport } from './fetch-export.ts';
 import { shareFile } from './run-files.ts';
 import type { Peer } from './steps.ts';
 
-/** A clone has the block of its source, and a restored cluster counts epochs anew. */
+/**
+ * Identifies whose generation a block holds. Both fields are needed: a clone inherits the block of
+ * its source, and a restored cluster may reuse epoch numbers.
+ */
 export type Owner = { readonly volumeUid: string; readonly cluster: string };
 
 /** Where to look for a generation of this owner in another node's copy. */
@@ -27,7 +31,10 @@ type Target = Owner & { readonly mountPoint: string; readonly device: string };
 
 const MAGIC = 'skein-generation';
 
-/** Beside the daemon's direct writes the page cache could keep old data. */
+/**
+ * Reads with O_DIRECT if possible. The storage daemon's writes bypass the page cache, so a buffered
+ * read could return old data.
+ */
 const READ_BLOCK = `
 read_block() {
   set -- if="$1" bs=${GENERATION_BYTES} skip=$2 count=1 status=none
@@ -35,9 +42,10 @@ read_block() {
 }`;
 
 /**
- * Arguments: the file, the loop device, the line. Prints the number of the block. Once the block is
- * known to be the file's, it is written on the device, if the kernel allows that: a write to the file
- * causes later writes of metadata, which would cause the next generation, and so on for ever.
+ * Arguments: the file, the loop device, and the line to write. Prints the number of the block. Once
+ * the block is known to belong to the file, the script writes it directly on the device, if the
+ * kernel allows that. A write through the file causes delayed metadata writes. These would count as
+ * activity and trigger the next generation, and so on forever.
  */
 const WRITE_SCRIPT = `${READ_BLOCK}
 set -e
@@ -77,7 +85,10 @@ export async function readGeneration(
   return parse(text, owner);
 }
 
-/** What the copy of `peer` holds; rejects if it cannot be read. `directory` is the session's. */
+/**
+ * The generation in the copy of `peer`. Rejects if the copy cannot be read. `directory` is the
+ * session's run directory.
+ */
 export async function fetchGeneration(
   peer: Peer,
   directory: string,

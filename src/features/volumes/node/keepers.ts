@@ -21,9 +21,9 @@ export type KeepersOptions = {
   readonly clusterId: string;
   /** The parent directory of copies. */
   readonly root: string;
-  /** On a tmpfs. */
+  /** The parent of the volumes' run directories. It must be on a tmpfs. */
   readonly runDirectory: string;
-  /** Default: the directory of all daemons. */
+  /** The parent of the daemons' state directories. Default: the directory that all daemons use. */
   readonly daemons?: string | undefined;
   /** The volumes that have files on this node. */
   readonly present: readonly string[];
@@ -34,10 +34,13 @@ export type KeepersOptions = {
   readonly noteOrphan: NoteOrphan;
 };
 
-/** A step may wait for as long as a quorum is missing, and must not delay those of other volumes. */
+/**
+ * The concurrency of the reconcilers. It is high because a step may wait for as long as there is no
+ * quorum, and must not delay the steps of other volumes.
+ */
 const VOLUMES_MAX = 256;
 const LATER_MS = 3000;
-/** A stop waits this long for the steps, of which some cannot be interrupted. */
+/** When the agent stops, it waits this long for running steps. Some cannot be interrupted. */
 const STOP_MS = 3000;
 
 /** Resolves with the keepers by the name of their volume, without waiting for the cluster. */
@@ -46,7 +49,7 @@ export async function runKeepers(
   options: KeepersOptions,
 ): Promise<ReadonlyMap<string, VolumeKeeper>> {
   await mkdir(options.root, { recursive: true, mode: 0o700 });
-  // The mount table has no symbolic links.
+  // Resolve symbolic links, because paths are compared with the mount table, which has real paths.
   const root = await realpath(options.root);
   const keepers = new Map<string, VolumeKeeper>();
   const underWay = new Set<Promise<unknown>>();

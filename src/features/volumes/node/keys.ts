@@ -15,7 +15,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { shareDirectory, shareFile } from './run-files.ts';
 
-/** Both in base64url. */
+/** The public key (`key`) and the private key (`secret`), both in base64url. */
 export type KeyPair = { readonly key: string; readonly secret: string };
 
 const CURVE = { kty: 'OKP', crv: 'X25519' };
@@ -41,7 +41,7 @@ export async function writeCredentials(
   await shareFile(join(directory, 'dh-params.pem'), groupParameters());
 }
 
-/** The client's GnuTLS priorities. With the default cipher a volume takes data half as fast. */
+/** The client's GnuTLS priority string. With the default cipher, writes are only half as fast. */
 export async function cipherPriority(): Promise<string> {
   const hasAes = /\baes\b/.test(await readFile('/proc/cpuinfo', 'utf8'));
   return `NORMAL:-CIPHER-ALL:+${hasAes ? 'AES-128-GCM' : 'CHACHA20-POLY1305'}`;

@@ -1,6 +1,7 @@
 /**
- * Watches a session beside its steps, any of which may be stalled by a link. It drops copies that
- * hold writes up, releases the links that Raft has ended, and kills a session that cannot go on.
+ * Monitors a session concurrently with the keeper's steps, because any step may be stalled by a
+ * link. It drops copies that hold up writes, releases the links that the committed status has
+ * ended, and kills a session that cannot continue.
  */
 
 import { connect } from 'node:net';
@@ -25,16 +26,19 @@ type Waits = { silentMs: number; unconnectedMs: number };
 
 export const IDLE_CHECK_MS = 1000;
 const BUSY_CHECK_MS = 250;
-/** After its own disk has hung this long, the pod is better off with the other copy. */
+/** After the local disk has hung for this long, the pod is better off with the other copy. */
 const OWN_HUNG_MS_MAX = 60_000;
 const PROBE_MS = 3000;
-/** A request to a leader that has just died is not waited for. */
+/**
+ * The deadline for writing a drop. It is short, so that a request to a leader that has just died
+ * does not hold up the next attempt.
+ */
 const REQUEST_MS = 1000;
 
 export class LinkMonitor {
   readonly session: Session;
   readonly #deps: MonitorDeps;
-  /** By node. */
+  /** For each node, how often its copy has hung, and until when the copy is excluded. */
   readonly #hangs = new Map<string, { readonly count: number; readonly untilMs: number }>();
   #waits = new Map<number, Waits>();
   #last: {
@@ -42,7 +46,10 @@ export class LinkMonitor {
     readonly completed: number;
     readonly command?: string | undefined;
   };
-  /** Undefined while requests end. */
+  /**
+   * How long I/O has been stalled, and the state of the probe of the local disk. Undefined while
+   * requests complete.
+   */
   #stall: { ms: number; ownDisk?: 'asked' | 'works' } | undefined;
 
   constructor(deps: MonitorDeps, session: Session) {
@@ -62,7 +69,7 @@ export class LinkMonitor {
     }
     await this.#releaseEnded();
     if (session.failed !== undefined) {
-      // The file system has got the error too, and only a new mount repairs that.
+      // The file system has seen the error too, and only mounting it again clears that.
       if (await this.recordFailure(volume)) await session.daemon.kill();
       return BUSY_CHECK_MS;
     }
@@ -71,10 +78,11 @@ export class LinkMonitor {
     const hangs = this.#stall?.ownDisk === 'asked' && this.#stall.ms > OWN_HUNG_MS_MAX;
     if (hangs && others.some(({ state }) => state === 'InSync')) session.noteFailure('own');
     this.#waits = new Map(others.map(({ link }) => [link, this.#waitsOf(link)]));
-    // A hang cannot be traced to a link, so a copy that is out of date anyway goes first.
+    // A hang cannot be attributed to a particular link, so try dropping out-of-date copies first.
     for (const copy of others.toSorted((a, b) => b.state.localeCompare(a.state))) {
       const reason = this.#whyDrop(copy, elapsedMs, isBusy);
-      // The end of its own daemon breaks every link, and says nothing against the other copies.
+      // The death of the session's own daemon breaks every link, which is no fault of the other
+      // copies.
       if (reason !== undefined && session.phase !== 'dead') await this.#drop(copy, reason);
     }
     return isActive || isBusy ? BUSY_CHECK_MS : IDLE_CHECK_MS;
@@ -85,7 +93,10 @@ export class LinkMonitor {
     return (this.#hangs.get(node)?.untilMs ?? 0) > this.#deps.clock.monotonicMs();
   }
 
-  /** Writes which disk has failed, if one has. False if `volume` was not the newest version. */
+  /**
+   * Records in the status which disk has failed, if any. Resolves with false if `volume` was not
+   * the newest version.
+   */
   async recordFailure(volume: ReplicatedVolume | undefined): Promise<boolean> {
     const { api, log } = this.#deps;
     const { key, failed } = this.session;
@@ -107,7 +118,8 @@ export class LinkMonitor {
     const { inFlight, completed } = device.activity();
     const [last, command] = [this.#last, daemon.waitingFor];
     this.#last = { atMs: this.#deps.clock.monotonicMs(), completed, command };
-    // Time in which this process did not run says nothing about the others.
+    // Cap the elapsed time: a period in which this process did not run must not count against the
+    // other copies.
     const elapsedMs = Math.min(this.#last.atMs - last.atMs, 2 * BUSY_CHECK_MS);
     const hasMoved = completed !== last.completed;
     if ((inFlight > 0 && !hasMoved) || (command !== undefined && command === last.command)) {
@@ -193,7 +205,10 @@ export class LinkMonitor {
   }
 }
 
-/** True if the receiver sends NBD's greeting. The kernel alone would also accept for a frozen one. */
+/**
+ * True if the receiver sends the NBD greeting. A successful connect would prove nothing, because
+ * the kernel also accepts connections for a frozen process.
+ */
 export function answers({ address, port }: Receiver): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port, timeout: PROBE_MS }).unref();

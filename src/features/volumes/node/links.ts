@@ -1,6 +1,8 @@
 /**
- * A session's connections to receivers. QEMU waits for ever for a connection that broke, which is
- * what fences it. Each goes through a relay, so that a link that Raft has ended can be led to a sink.
+ * A session's connections to receivers. QEMU waits forever for a broken connection, which is what
+ * fences a replaced primary. Each connection goes through a relay (socat). Once the committed
+ * status has ended a link, its connections are redirected to a sink, an NBD server that discards
+ * writes, so that the waiting writes complete.
  */
 
 import { existsSync } from 'node:fs';
@@ -23,16 +25,18 @@ import { daemonOf, StorageDaemon, untilListening } from './storage-daemon.ts';
 
 type Relayed = Connection &
   Peer & {
-    /** The block node that uses it. */
+    /** The block node that uses the connection. */
     readonly owner: string;
-    /** Its end means nothing while it is `starting` or `closing`. */
+    /** A relay that exits counts as a broken link only in the phase `open`. */
     readonly phase: 'starting' | 'open' | 'closing' | 'released';
   };
 
 /**
- * Arguments: the directory of sockets, the connection's name, the receiver. It reaches the receiver
- * only once: requests of a first connection could overtake those of a second. Then it accepts QEMU's
- * next attempt and holds it until there is a sink, since QEMU would back off for up to 16 s.
+ * Arguments: the directory of sockets, the connection's name, the receiver's address. The relay
+ * connects to the receiver only once, because delayed requests of a first connection could be
+ * reordered with the requests of a second. After that connection breaks, the relay accepts QEMU's
+ * next attempt and holds it until a sink exists. If the attempt failed, QEMU would back off for up
+ * to 16 s.
  */
 const RELAY_SCRIPT = `
 cd "$1" || exit
@@ -44,10 +48,12 @@ export class Links {
   readonly #paths: VolumePaths;
   readonly #directory: string;
   readonly #saved: Saved<{ readonly connections: readonly Relayed[] }>;
-  /** The link monitor releases while a step opens or closes. */
+  /**
+   * Needed because the link monitor may release a link while a step opens or closes connections.
+   */
   readonly #mutex = new KeyedMutex();
 
-  /** @param directory that of the session. */
+  /** @param directory the session's run directory. */
   constructor(paths: VolumePaths, directory: string) {
     this.#paths = paths;
     this.#directory = directory;
@@ -78,7 +84,9 @@ export class Links {
     );
   }
 
-  /** Starts a relay for the block node `owner`, whose name is new. */
+  /**
+   * Starts a relay to `peer` for the block node `owner`. That name must not have been used before.
+   */
   open(peer: Peer, owner: string, use: ExportUse): Promise<Connection> {
     const { address, port, sizeBytes } = peer.receiver;
     const name = `${owner}-${peer.link}`;
@@ -101,7 +109,10 @@ export class Links {
     this.#setPhase((one) => one.owner === owner && one.phase === 'starting', 'open');
   }
 
-  /** From now on the link's writes are acknowledged and discarded. Only if `mayRelease` says so. */
+  /**
+   * Redirects the link to a sink, so that its writes are acknowledged and discarded from now on.
+   * Call it only if `mayRelease` in decide.ts returns true.
+   */
   release(link: number): Promise<void> {
     return this.#locked(async () => {
       const awaited = this.#all().filter((one) => one.link === link && !this.#isReleased(one));
@@ -146,7 +157,8 @@ export class Links {
     await redirect();
     if (!existsSync(this.#socket(connection, '.broken'))) {
       await this.#relay(connection).kill();
-      // The relay may have broken, and taken the path back, just before it was killed.
+      // Just before it was killed, the relay may have lost its connection and replaced the symlink
+      // with its own socket. So redirect again.
       await redirect();
     }
     this.#setPhase((one) => one.name === name, 'released');

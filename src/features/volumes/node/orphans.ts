@@ -8,13 +8,19 @@ import {
 } from '../../../../agents/node/common/standing-condition.ts';
 import { shellQuote } from '../../../lib/shell-quote.ts';
 
-/** Takes the latest verdict on the copy of the volume `name`. */
+/** Records whether the local copy of the volume `name` is currently an orphan. */
 export type NoteOrphan = (name: string, isOrphan: boolean) => void;
 
-/** A longer message would be cut within its command. */
+/**
+ * At most this many copies are named. A longer message would be truncated in the middle of the `rm`
+ * command that it suggests.
+ */
 const NAMED_MAX = 5;
 
-/** The report of a previous process is withdrawn only when all of `present` have a verdict. */
+/**
+ * Maintains the node condition about orphaned copies. A condition from before a restart of the
+ * Skein process is cleared only after every volume in `present` has been checked.
+ */
 export function reportOrphans(
   agent: NodeAgentContext,
   root: string,

@@ -37,7 +37,7 @@ export class Qmp {
     return this.#socket.destroyed;
   }
 
-  /** Names the oldest command without a reply. */
+  /** The id of the oldest command that has no reply yet. */
   get waitingFor(): string | undefined {
     return this.#pending.keys().next().value;
   }
@@ -45,7 +45,7 @@ export class Qmp {
   /** Has no deadline: the daemon answers nothing while a write is stalled. */
   async execute<T = unknown>(command: string, args: object = {}): Promise<T> {
     if (this.isClosed) throw new Error(`${command}: no connection`);
-    // The reply to a command of an earlier connection may arrive on this one.
+    // Use a random id, because the reply to a command of an earlier connection may arrive here.
     const id = crypto.randomUUID();
     const reply = await new Promise<Message>((resolve) => {
       this.#pending.set(id, resolve);

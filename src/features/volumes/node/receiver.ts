@@ -30,7 +30,7 @@ export type ReceiverOptions = Extract<Step, { kind: 'start-receiver' }> & {
 
 type ReceiverRecord = Omit<ReceiverState, 'isRunning'>;
 
-/** What a start that was interrupted looks like. No link has this number. */
+/** The record of a receiver whose start was interrupted. No real link has the number 0. */
 const UNFINISHED: ReceiverRecord = {
   link: 0,
   primaryKey: '',
@@ -48,14 +48,14 @@ export class ReceiverDaemon {
     this.#daemon = new StorageDaemon(paths, this.#directory, 'receiver');
   }
 
-  /** Undefined only if no process of it can be left. */
+  /** The receiver's state. Undefined only if no receiver process can still be running. */
   observe(): ReceiverState | undefined {
     const isRunning = this.#daemon.isAlive();
     if (!isRunning && !existsSync(this.#directory)) return undefined;
     return { ...this.#saved().value, isRunning };
   }
 
-  /** Rejects if the port that it has drawn is taken. `stop` cleans up after that. */
+  /** Starts the receiver on a random port. Rejects if that port is taken; `stop` then cleans up. */
   async start(options: ReceiverOptions, signal: AbortSignal): Promise<void> {
     const { link, primaryKey, address, sizeBytes, withDigests } = options;
     const directory = this.#directory;
@@ -69,7 +69,8 @@ export class ReceiverDaemon {
     await writeCredentials(join(directory, `link-${link}`), keys, primaryKey);
     await this.#daemon.start(nbdServer(link, { type: 'inet', host: address, port: String(port) }));
     if (withDigests) await this.#offerDigests({ image, sizeBytes, directory, signal });
-    // An image that is still being put back would undo its repair.
+    // If another program is still writing the image, for example to restore an older version, it
+    // would overwrite what the catch-up repairs.
     if ((await stat(image)).mtimeMs !== before.mtimeMs) {
       throw new Error(`another program writes to ${image}: end it, or let it finish`);
     }
@@ -82,14 +83,17 @@ export class ReceiverDaemon {
     });
   }
 
-  /** Also offers the image at its new size. */
+  /** Exports the image at its new size. The exports with the old size remain. */
   async grow(sizeBytes: number): Promise<void> {
     await this.#export(sizeBytes);
     const saved = this.#saved();
     saved.update({ receiver: { ...saved.value.receiver, sizeBytes } });
   }
 
-  /** Reads the copy while writes go on, and offers its digests in place of those of an earlier scrub. */
+  /**
+   * Computes the digests of the copy while writes continue, and exports them in place of the
+   * digests of any earlier scrub.
+   */
   async digest(scrub: ScrubScan, signal: AbortSignal): Promise<void> {
     const daemon = this.#daemon;
     for (const { id } of await daemon.execute<{ id: string }[]>('query-block-exports')) {
@@ -102,7 +106,7 @@ export class ReceiverDaemon {
     await this.#offerDigests({ image, sizeBytes, directory: this.#directory, signal, scrub });
   }
 
-  /** When this resolves, the session that it served is fenced. */
+  /** Kills the receiver. Once this resolves, the session that wrote to it is fenced. */
   async stop(): Promise<void> {
     await this.#daemon.kill();
     await rm(this.#directory, { recursive: true, force: true });
@@ -116,7 +120,8 @@ export class ReceiverDaemon {
   async #offerDigests(scan: Scan): Promise<void> {
     const [name, file] = [exportOf(scan), await writeDigests(scan)];
     const node = { driver: 'file', 'node-name': name, filename: `/run/${file}`, 'read-only': true };
-    // The daemon keeps the file open, so its memory is freed with the block node.
+    // Unlink the file at once. The daemon keeps it open, so its tmpfs memory is freed when the
+    // block node is deleted.
     await this.#daemon
       .execute('blockdev-add', node)
       .finally(() => rm(join(scan.directory, file), { force: true }));
@@ -131,10 +136,11 @@ export class ReceiverDaemon {
       const name = exportName(use, sizeBytes);
       if (present.some(({ id }) => id === name)) continue;
       const node = `image-${randomInt(2 ** 40)}`;
-      // Directly on a file, QEMU 7.2 flushes before it has counted the write. So it takes the file
-      // for clean, and skips the flush, at the first write and at concurrent ones.
+      // Put a `raw` node between the export and the file. On an export directly on a file, QEMU 7.2
+      // flushes before it has counted the write. It then considers the file clean and skips the
+      // flush, at the first write and at concurrent writes.
       await daemon.execute('blockdev-add', sized(node, file, sizeBytes));
-      // The data of a catch-up was acknowledged long ago, and no flush will follow it either.
+      // `catch-up` writes through too: its data was acknowledged long ago, so no flush will follow.
       const writethrough = use !== 'live';
       await daemon.execute('block-export-add', nbdExport(name, node, { writethrough }));
     }

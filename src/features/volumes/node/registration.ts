@@ -1,6 +1,7 @@
 /**
- * Registers a copy in an annotation of its Node, which outlives the volume. A history that has the
- * annotation has had the volume, so that the volume's absence from it proves a deletion.
+ * Registers a copy in an annotation of its Node, which outlives the volume. Any cluster state that
+ * has the annotation once had the volume too. So if the annotation exists and the volume does not,
+ * the volume was deleted, and not lost by reverting the cluster's state.
  */
 
 import { getIfPresent, ifFound } from '../../../../agents/common/writes.ts';
@@ -24,19 +25,26 @@ export class Registration {
     this.#key = REGISTRATION_PREFIX + volumeName;
   }
 
-  /** A linearizable read, since the cache may still be of a history that was lost. */
+  /**
+   * True if the copy is registered for the volume `uid`. This is a linearizable read, because the
+   * informer's cache may still hold state that the cluster has lost.
+   */
   async has(uid: string): Promise<boolean> {
     const node = await getIfPresent(this.#deps.client, 'Node', this.#node);
     return node?.metadata.annotations?.[this.#key] === uid;
   }
 
-  /** Resolves with false if it has to be repeated. The volume works meanwhile. */
+  /**
+   * Registers the copy unless it is registered already. Resolves with false if the call has to be
+   * repeated. The volume can be used in the meantime.
+   */
   async maybeAdd(uid: string): Promise<boolean> {
     const { client, api, log } = this.#deps;
     const node = client.informer('Node').get(this.#node);
     if (node?.metadata.annotations?.[this.#key] === uid) return true;
     try {
-      // The annotation may be missing because the history has changed since the caller's read.
+      // Check that the volume still exists. The annotation may be missing because the cluster's
+      // state was reverted after the caller read the volume.
       if ((await api.read())?.metadata.uid === uid) await this.#set(uid);
       return true;
     } catch (error) {

@@ -1,4 +1,4 @@
-/** The agent of replicated volumes. Until the node has a copy it only watches. */
+/** The node agent of replicated volumes. Until the node has a copy, it only watches the volumes. */
 
 import { readdir } from 'node:fs/promises';
 import type {
@@ -28,7 +28,7 @@ export type ReplicatedOptions = Pick<
 
 const NO_COPY: ManagedMount = { kind: 'waiting', why: 'this node has no copy of it yet' };
 
-/** Creates the agent, and what the core's agents ask of it. */
+/** Creates the agent, and the VolumeDriver through which the core's agents use it. */
 export function createReplicatedAgent(
   deps: NodeAgentDeps,
   options: ReplicatedOptions,

@@ -1,4 +1,7 @@
-/** The files of a session or receiver. They are on a tmpfs, and so last exactly as long as its processes can. */
+/**
+ * The runtime files of a session or receiver. They are on a tmpfs, so like the daemons they survive
+ * a restart of Skein but not a reboot.
+ */
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { chmod, chown, mkdir, writeFile } from 'node:fs/promises';
@@ -11,7 +14,7 @@ export type VolumePaths = {
   readonly copy: string;
   /** Its directory on the tmpfs. */
   readonly run: string;
-  /** The parent of its daemons' directories. Default: that of all daemons. */
+  /** The parent of its daemons' state directories. Default: the directory that all daemons use. */
   readonly daemons?: string | undefined;
 };
 
@@ -43,7 +46,10 @@ export async function shareFile(path: string, content: string): Promise<void> {
   await chown(path, USER, USER);
 }
 
-/** A value that the node's next process finds again. Synchronous, so that changes never interleave. */
+/**
+ * A value in a JSON file, which survives a restart of the Skein process. All I/O is synchronous, so
+ * that updates never interleave.
+ */
 export class Saved<T> {
   readonly #path: string;
   #value: T;

@@ -22,7 +22,10 @@ type Task = { readonly epoch: number } & (
   | { readonly kind: 'compare'; readonly scan: ScrubScan; readonly peers: readonly Peer[] }
 );
 
-/** A task also fails when the other node has just gone, which the status shows a little later. */
+/**
+ * A task is tried several times before the scrub fails. An attempt also fails when the other node
+ * has just gone down, which the status shows only a little later.
+ */
 const ATTEMPTS_MAX = 3;
 const RETRY_MS = 10_000;
 const CONFLICTS_MAX = 10;
@@ -33,7 +36,10 @@ export class Scrubber {
   readonly #receiver: ReceiverDaemon;
   #running: { readonly task: Task; readonly abort: AbortController } | undefined;
   #failures = { count: 0, untilMs: 0 };
-  /** The last run that this node has compared or tried to. Its writes may no longer be tracked. */
+  /**
+   * The last scrub run that this node has compared or tried to compare. Comparing ends the tracking
+   * of writes, so another attempt needs a new run.
+   */
   #spentRun: string | undefined;
 
   constructor(deps: MonitorDeps, receiver: ReceiverDaemon) {
@@ -41,7 +47,7 @@ export class Scrubber {
     this.#receiver = receiver;
   }
 
-  /** Starts the task that the status asks for, or abandons one that it no longer does. */
+  /** Starts the task that the status asks for, and aborts a task that it no longer asks for. */
   check(session: Session | undefined): void {
     const { clock, log } = this.#deps;
     const task = this.#nextTask(session);
@@ -113,7 +119,10 @@ export class Scrubber {
     return { kind: 'scrub-failed', node: api.node, run: task.scan.run, error };
   }
 
-  /** A result counts only for the links with which its task began. */
+  /**
+   * Writes a task's result to the status. The result is discarded if the epoch, and so the set of
+   * links, has changed since the task began.
+   */
   async #record({ kind, epoch }: Task, change: ScrubProgress): Promise<void> {
     const { api } = this.#deps;
     if (kind !== 'begin') this.#failures = { count: 0, untilMs: 0 };

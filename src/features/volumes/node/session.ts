@@ -50,17 +50,18 @@ type Phase = 'new' | 'started' | 'flushed' | 'dead';
 
 type SessionRecord = KeyPair & {
   readonly phase: Phase;
-  /** Undefined while it is being replaced. */
+  /** The current block graph. Undefined while it is being replaced. */
   readonly graph?: NamedGraph | undefined;
   /** The number in the name of the newest block node. */
   readonly serial: number;
   readonly failed?: FailedDisk;
   readonly inode?: string;
-  /** Its daemon gets no flush, so every graph must make each write durable. */
+  /** The session's daemon receives no flushes, so every graph must make each write durable. */
   readonly writesThrough?: boolean;
   /**
-   * The phase of a session that writes through. Its `phase` stays `dead`, so that a worker that
-   * returns to release 0.4.0 ends it: that release's graphs rely on flushes.
+   * The real phase of a session that writes through. The field `phase` of such a session stays
+   * `dead`, so that a worker that returns to release 0.4.0 ends the session. The graphs of that
+   * release rely on flushes, and would not make writes durable.
    */
   readonly throughPhase?: Phase;
 };
@@ -82,11 +83,14 @@ export class Session {
   #jobs = new AbortController();
   #caughtUp: readonly number[] = [];
   #grownBytes = 0;
-  /** With the device's count of writes just after it. */
+  /** The generation that was written last, with the device's write count just after it. */
   #advanced: (Advanced & { readonly writes: number }) | undefined;
   #scrubRun: string | undefined;
 
-  /** Starts a daemon that serves no data yet. So a node that could not serve the volume never opens it. */
+  /**
+   * Starts a daemon that serves no data yet. This happens before the `open` transition, so that a
+   * node that cannot run the daemon never opens the volume.
+   */
   static async create(
     paths: VolumePaths,
     sizeBytes: number,
@@ -100,7 +104,7 @@ export class Session {
     return session;
   }
 
-  /** The session that the node's former process has left. */
+  /** Takes over the session left from before a restart of the Skein process, if there is one. */
   static adopt(paths: VolumePaths): Session | undefined {
     const session = new Session(paths);
     return existsSync(session.#directory) || session.daemon.isAlive() ? session : undefined;
@@ -138,7 +142,7 @@ export class Session {
     return this.daemon.isAlive() && !this.daemon.hasExited() ? phase : 'dead';
   }
 
-  /** The scrub since whose beginning the current graph tracks writes. */
+  /** The scrub run for which the current graph tracks writes. */
   get scrubRun(): string | undefined {
     return this.#scrubRun;
   }
@@ -163,7 +167,7 @@ export class Session {
     };
   }
 
-  /** Sends the copies all that the file system has buffered. */
+  /** Sends all data that the file system has buffered to the copies. */
   flush(): Promise<void> {
     return runScript('flush the volume', 'file_call syncfs "$1"', [this.device.mountPoint]);
   }
@@ -182,7 +186,10 @@ export class Session {
     this.#advanced = { generation, isLast, isOutdated: false, writes: device.activity().writes };
   }
 
-  /** Asks for a new generation if the volume was written since the last, and then returns true. */
+  /**
+   * If the volume was written since the last generation, marks that generation as outdated and
+   * returns true.
+   */
   maybeOutdateGeneration(): boolean {
     if (!this.#advanced || this.#advanced.writes === this.device.activity().writes) return false;
     this.#advanced = { ...this.#advanced, isOutdated: true };
@@ -192,7 +199,8 @@ export class Session {
   /** Notes the failure of a file system that has stopped working although its daemon runs. */
   async checkFileSystem(): Promise<void> {
     if (!(await this.device.hasFailed())) return;
-    // A daemon that is just ending fails requests too, which says nothing against the copy.
+    // Requests also fail while the daemon is exiting, which is no fault of the copy. In that case
+    // this command rejects, and no failure is recorded.
     await this.daemon.execute('query-version');
     this.noteFailure('file-system');
   }
@@ -209,7 +217,7 @@ export class Session {
       const node = this.#newName('graph');
       const own = { file: fileNode(IMAGE, await prepareImage(this.image)), sizeBytes };
       const { writesThrough } = this;
-      // Each graph opens the image anew.
+      // Set the attribute before each graph, because each graph opens the image again.
       if (writesThrough) await makeSynchronous(this.image);
       const use = writesThrough ? 'write-through' : 'live';
       for (const peer of peers) await this.#addCredentials(peer);
@@ -231,7 +239,10 @@ export class Session {
     }
   }
 
-  /** Sends a copy that is in the graph the chunks that differ, and resolves with their bytes. */
+  /**
+   * Sends the chunks that differ to `peer`, which must already be in the graph. Resolves with the
+   * number of bytes sent.
+   */
   async catchUp(peer: Peer, options: JobOptions): Promise<number> {
     const { image, daemon } = this;
     const { sizeBytes } = this.#graph();
@@ -249,7 +260,8 @@ export class Session {
     }).finally(() => rm(differences.commands, { force: true }));
     this.#assertSound();
     this.#caughtUp = [...this.#caughtUp, peer.link];
-    // An image of the copy from the middle of the catch-up has the current generation.
+    // Force a new generation. An image of the copy taken in the middle of the catch-up already has
+    // the current generation, and would pass as up to date.
     this.#advanced = undefined;
     return differences.bytes;
   }
@@ -262,7 +274,10 @@ export class Session {
     });
   }
 
-  /** The bytes of the chunks that differ from the digests of `peers`, and were not written during the run. */
+  /**
+   * The size in bytes of the chunks that differ from the digests of `peers`, and that were not
+   * written during the scrub run.
+   */
   async compare(peers: readonly Peer[], scrub: ScrubScan, signal: AbortSignal): Promise<number> {
     const { image, daemon } = this;
     const where = { directory: this.#directory, sizeBytes: this.#graph().sizeBytes };
@@ -291,7 +306,8 @@ export class Session {
       await allocate(clone, sizeBytes);
       const file = fileNode(CLONE, await prepareImage(clone));
       await this.daemon.execute('blockdev-add', sized(target, file, sizeBytes));
-      // First the bitmap, which gets the chunks that are first written during the search.
+      // Add the bitmap before searching for used chunks, so that it catches the chunks that are
+      // first written during the search.
       await addBitmap(this.daemon, source);
       const where = { directory: this.#directory, sizeBytes };
       const used = await findUsed({ ...where, image: this.image, signal });
@@ -310,7 +326,10 @@ export class Session {
     });
   }
 
-  /** After `adopt`: frees the room that the next attempt needs. */
+  /**
+   * Removes the file of a clone that a restart interrupted, to free the space for the next attempt.
+   * Call it after `adopt`.
+   */
   async dropUnfinishedClone(): Promise<void> {
     if (!(await exists(join(this.#paths.copy, CLONE)))) return;
     await this.#runJob(this.#jobs.signal, async () => {});
@@ -321,7 +340,10 @@ export class Session {
     this.#grownBytes = sizeBytes;
   }
 
-  /** Afterwards all copies in the graph are equal. If that is not certain, the session is dead instead. */
+  /**
+   * Unmounts and flushes the volume, after which all copies in the graph are equal. If that cannot
+   * be ensured, it kills the daemon (unless `signal` has fired) and rejects.
+   */
   async unmount(signal: AbortSignal): Promise<void> {
     try {
       await this.checkFileSystem();
@@ -334,13 +356,13 @@ export class Session {
     }
   }
 
-  /** Ends it at once. Writes that wait fail. */
+  /** Ends the session at once. Pending writes fail. */
   async stop(): Promise<void> {
     this.#jobs.abort();
     await this.daemon.kill();
     await this.links.close();
     await this.device.remove();
-    // The disk may be broken. The next session tries again.
+    // Ignore an error, since the disk may be broken. The next session tries the removal again.
     await rm(join(this.#paths.copy, CLONE), { force: true }).catch(() => {});
     await rm(this.#directory, { recursive: true, force: true });
     this.daemon.handOver();
@@ -356,7 +378,7 @@ export class Session {
       [
         ['blockdev', emptyNode(empty, size, writesThrough)],
         ['blockdev', topNode(empty)],
-        // Only to see that the image opens for writing.
+        // This block node is not used. It only checks that the image can be opened for writing.
         ['blockdev', sized(this.#newName('graph'), file, size)],
         ...(await this.#errors.prepare()),
         ...fuseExport(FUSE_DESCRIPTOR, await qemuVersion()),
@@ -375,7 +397,10 @@ export class Session {
     this.#saved.update(this.writesThrough ? { throughPhase: phase } : { phase });
   }
 
-  /** A link keeps the key of its first receiver, so it can never reach a second one. */
+  /**
+   * Gives the daemon the TLS key of a link, unless it has one. A link keeps the key for its first
+   * receiver, so it can never connect to a second receiver.
+   */
   async #addCredentials({ link, receiver }: Peer): Promise<void> {
     const id = `link-${link}`;
     if (await this.daemon.execute('qom-list', { path: `/objects/${id}` }).catch(() => false))
@@ -400,7 +425,10 @@ export class Session {
     }
   }
 
-  /** If the job does not end, this rejects before it has removed anything that the job uses. */
+  /**
+   * Ends the block job, and removes everything that does not belong to `graph`. If the job does not
+   * end, this rejects before it has removed anything that the job uses.
+   */
   async #tidy(graph: string): Promise<void> {
     await endJob(this.daemon);
     this.links.expectClose(graph);

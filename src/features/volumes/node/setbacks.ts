@@ -10,7 +10,10 @@ type Setback = { readonly message: string; readonly untilMs: number; readonly co
 /** The volume works without these steps. */
 const OPTIONAL: readonly Subject[] = ['stamp', 'advance', 'extend', 'grow-file-system'];
 const POSTPONED_MS = { step: 30_000, link: 3000 };
-/** Other steps fail now and then because another node was not ready. */
+/**
+ * A required step or a link can fail now and then just because another node was not ready. This
+ * many failures are tolerated before they become a warning.
+ */
 const QUIET_FAILURES = 2;
 const MESSAGE_LENGTH_MAX = 500;
 
@@ -24,14 +27,18 @@ export class Setbacks {
     this.#clock = clock;
   }
 
-  /** Returns true if `subject` is left out for a while; otherwise the caller retries it. */
+  /**
+   * Records a failure. Returns true if `subject` is postponed for a while; otherwise the caller
+   * retries it.
+   */
   failed(subject: Subject, message: string): boolean {
     const stepMs = OPTIONAL.includes(subject) ? POSTPONED_MS.step : 0;
     const forMs = typeof subject === 'number' ? POSTPONED_MS.link : stepMs;
     const earlier = this.#all.get(subject);
     const count = (earlier?.count ?? 0) + 1;
     this.#all.set(subject, {
-      // A message that changed with each attempt would be written with each, and cause the next.
+      // Freeze the message after a few failures. A message that changed with each attempt would be
+      // written to the status each time, and that write would trigger the next attempt.
       message: earlier && count > QUIET_FAILURES + 1 ? earlier.message : message,
       untilMs: this.#clock.monotonicMs() + forMs,
       count,
@@ -43,7 +50,7 @@ export class Setbacks {
     this.#all.delete(subject);
   }
 
-  /** True if `subject` has failed so often that no passing cause explains it. */
+  /** True if `subject` has failed too often for the cause to be transient. */
   keepsFailing(subject: Subject): boolean {
     return (this.#all.get(subject)?.count ?? 0) > QUIET_FAILURES;
   }

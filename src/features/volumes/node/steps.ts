@@ -7,7 +7,7 @@ import type {
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import type { CopyTransition, SessionTransition } from '../kinds/transitions.ts';
 
-/** What a copy's node last knew of it. */
+/** What the node last knew of a copy's status. It is stored on disk with the copy. */
 export type Stamp = {
   readonly cluster: string;
   readonly epoch: number;
@@ -23,16 +23,16 @@ export type Disk = Stamp & {
   readonly sizeBytes: number;
   /** The device and inode of its image. */
   readonly inode?: string | undefined;
-  /** What its image holds at the place that the status names. */
+  /** The generation in the image, at the offset that the status records. */
   readonly generation?: Generation | undefined;
 };
 
 /** The generation that a session wrote last. */
 export type Advanced = {
   readonly generation: PlacedGeneration;
-  /** It followed the last write of the pods. */
+  /** The generation was written for closing the volume, after the pods' last write. */
   readonly isLast: boolean;
-  /** It is time for the next. */
+  /** The volume has been written since, and the next generation is due. */
   readonly isOutdated: boolean;
 };
 
@@ -46,7 +46,10 @@ export type Graph = { readonly sizeBytes: number; readonly links: readonly numbe
 
 export type SessionState = Opened & {
   readonly key: string;
-  /** `new` has not touched the data. `flushed` is unmounted, and all its writes are durable on all links. */
+  /**
+   * In the phase `new` the session has not touched the data. In `flushed` the volume is unmounted,
+   * and all writes are durable on all linked copies.
+   */
   readonly phase: 'new' | 'running' | 'mounted' | 'flushed' | 'dead';
   readonly graph: Graph | undefined;
   /** Every link that has a connection, with the receiver that it was made to. */
@@ -65,7 +68,10 @@ export type Local = {
   readonly node: string;
   readonly cluster: string;
   readonly disk: Disk | undefined;
-  /** Set if the volume of `disk` does not exist: whether the cluster has deleted it, or never knew it. */
+  /**
+   * Set if the volume that `disk` belongs to does not exist: `deleted` if the cluster has deleted
+   * it, `unknown` if the cluster has no record of it.
+   */
   readonly absence?: 'deleted' | 'unknown' | undefined;
   readonly session: SessionState | undefined;
   readonly receiver: ReceiverState | undefined;
@@ -78,7 +84,10 @@ export type Local = {
 export type Step =
   | { readonly kind: 'idle' }
   | { readonly kind: 'write'; readonly change: CopyTransition | SessionTransition }
-  /** `seed` makes the first copy. `allocate` makes a file of zeros, or extends one, as `extend` does. */
+  /**
+   * `seed` creates the first copy. `allocate` creates a file of zeros, or grows a file to the size
+   * of the device. `extend` grows a file to a larger size in the spec.
+   */
   | { readonly kind: 'seed' | 'allocate' | 'extend'; readonly sizeBytes: number }
   | { readonly kind: 'stamp'; readonly stamp: Stamp }
   | { readonly kind: 'delete' | 'stop-receiver' | 'stop-session' | 'new-session' }
@@ -89,7 +98,7 @@ export type Step =
       readonly withDigests: boolean;
     }
   | { readonly kind: 'grow-receiver' | 'grow-file-system'; readonly sizeBytes: number }
-  /** Waits for the writes in flight, flushes, and replaces the graph. It ends a catch-up. */
+  /** Waits for the writes in flight, flushes, and replaces the graph. This aborts a catch-up. */
   | { readonly kind: 'connect'; readonly sizeBytes: number; readonly peers: readonly Peer[] }
   | { readonly kind: 'mount' | 'unmount' }
   /** Writes a generation into the volume, and flushes it to all copies. */

@@ -1,4 +1,7 @@
-/** One run of qemu-storage-daemon, without privileges, and with nothing in sight but /usr and its volume. */
+/**
+ * One run of qemu-storage-daemon. It has no privileges, and sees only /usr and the files of its
+ * volume.
+ */
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -14,7 +17,10 @@ import { AS_USER, shareDirectory, type VolumePaths } from './run-files.ts';
 /** Options of the command line, each with its value. */
 export type DaemonOptions = readonly (readonly [option: string, value: object | string])[];
 
-/** As a FUSE mount point it makes libfuse use that descriptor. QEMU wants a regular file there. */
+/**
+ * Given this path as its mount point, libfuse uses the already mounted descriptor 3. QEMU requires
+ * a regular file at the path, so CONFINE_SCRIPT creates one.
+ */
 export const FUSE_DESCRIPTOR = '/dev/fd/3';
 
 const START_POLL_MS = 10;
@@ -33,8 +39,9 @@ shift
 exec "$@"`;
 
 /**
- * Arguments: the directories for /run and /copy, and the command. The daemon must hold no other
- * mount: if its exit unmounted the file system that it serves, it would wait for itself for ever.
+ * Arguments: the directories for /run and /copy, and the command. The daemon's mount namespace must
+ * hold no other mount. If it held the last reference to the file system that the daemon serves, the
+ * daemon's exit would unmount that file system and deadlock waiting for the daemon.
  */
 const CONFINE_SCRIPT = `
 set -e
@@ -73,7 +80,10 @@ export class StorageDaemon {
     this.#socket = `sockets/${role}.qmp`;
   }
 
-  /** Resolves when all options are in effect. With `device`, FUSE_DESCRIPTOR leads to that file. */
+  /**
+   * Resolves when all options are in effect. If `device` is given, FUSE is mounted on that file,
+   * and the daemon serves it through FUSE_DESCRIPTOR.
+   */
   async start(options: DaemonOptions, device = ''): Promise<void> {
     const socket = join(this.#directory, this.#socket);
     await rm(socket, { force: true });
@@ -111,7 +121,7 @@ export class StorageDaemon {
     return this.#daemon.lastOutput();
   }
 
-  /** Names the oldest command without a reply. */
+  /** The id of the oldest QMP command that has no reply yet. */
   get waitingFor(): string | undefined {
     return this.#qmp?.waitingFor;
   }
@@ -129,15 +139,15 @@ export class StorageDaemon {
   }
 
   /**
-   * Leaves the daemon, its name and its one QMP connection to a successor. What is still under way
-   * here can no longer command or kill it.
+   * Leaves the daemon running for a successor of this object, which takes over its name and its
+   * only QMP connection. Work that is still running here can then neither command nor kill it.
    */
   handOver(): void {
     this.#isHandedOver = true;
     this.#qmp?.close();
   }
 
-  /** Resolves when it can write no more. */
+  /** Kills the daemon, and resolves once it can no longer write. */
   async kill(): Promise<void> {
     if (this.#isHandedOver) throw new Error('the daemon belongs to a successor');
     this.#qmp?.close();
@@ -145,7 +155,7 @@ export class StorageDaemon {
   }
 }
 
-/** The major version that is installed now. */
+/** The major version of the installed qemu-storage-daemon. */
 export async function qemuVersion(): Promise<number> {
   const output = await runCommand(findProgram(STORAGE_DAEMON), ['--version']);
   return Number(/version (\d+)/.exec(output)?.[1]);

@@ -6,7 +6,10 @@ import type { FileSystemType } from '../../../resources/storage/replicated/repli
 
 export type Trial = {
   readonly fsType: FileSystemType;
-  /** Replays the journal, which changes the image. Only the copies of a dirty volume may differ. */
+  /**
+   * Mounts read-write, which replays the journal and changes the image. Set it only for a dirty
+   * volume, because the copies of a clean volume must stay equal.
+   */
   readonly mayWrite: boolean;
 };
 
@@ -35,7 +38,7 @@ export function tryMount(image: string, { fsType, mayWrite }: Trial): Promise<vo
   return runScript('mount its file system', TRIAL_SCRIPT, args);
 }
 
-/** Waits for a trial that has outlived the node's former process. */
+/** Waits for the end of a trial mount that is left from before a restart of the Skein process. */
 export function trialEnded(image: string): Promise<void> {
   return runScript('wait for a mount', 'flock "$1" true', [dirname(image)]);
 }

@@ -42,7 +42,8 @@ export class VolumeApi {
     try {
       return await this.#deps.client.get(REPLICATED_VOLUMES, this.#key);
     } catch (error) {
-      // A kind that is not served just now is NotFound too, and must not cost the data.
+      // The API also answers NotFound while the kind is not served. Only a NotFound that names this
+      // volume means that it is gone; anything else must not lead to deleting the data.
       const isGone =
         isNotFound(error) && (error as ApiError).status.details?.name === this.#key.name;
       if (isGone) return undefined;
@@ -76,13 +77,19 @@ export class VolumeApi {
     return node !== undefined && isHostUp(node);
   }
 
-  /** False while a node of release 0.4 may get a copy. The feature level does not wait for workers. */
+  /**
+   * False while a node of release 0.4, which lacks the export `write-through`, could get a copy.
+   * The feature level cannot tell, because it rises regardless of the workers' versions.
+   */
   doAllReceiversWriteThrough(): boolean {
     const spaces = this.#deps.client.informer('Node').scan().map(volumeSpaceOf);
     return spaces.every((space) => space === undefined || space.writesThrough);
   }
 
-  /** This node's address in the pod network, which passes NAT and outlasts a DHCP lease. */
+  /**
+   * This node's address in the pod network. Unlike the host's address, it is reachable through NAT
+   * and does not change with a DHCP lease.
+   */
   address(): string {
     const cidr = this.#deps.client.informer('Node').get({ name: this.node })?.spec?.podCIDR;
     if (!cidr) throw new Error('the node has no podCIDR yet');

@@ -36,7 +36,7 @@ import { FLUSH_MS_MAX, measureFlushMs } from './write-through.ts';
 
 export type KeeperDeps = MonitorDeps & {
   readonly disk: VolumeDisk;
-  /** Sessions write through on a disk that flushes faster. Default FLUSH_MS_MAX. */
+  /** Sessions write through if a flush on the disk takes less than this. Default FLUSH_MS_MAX. */
   readonly flushMsMax?: number | undefined;
   readonly registration: Registration;
   readonly noteOrphan: (isOrphan: boolean) => void;
@@ -61,12 +61,14 @@ export class VolumeKeeper {
   readonly #setbacks: Setbacks;
   readonly #watch: CopyWatch;
   readonly #scrubber: Scrubber;
-  /** Pods get a new mount only when its first generation is recorded. */
+  /**
+   * True while a new mount is hidden from pods, which is until its first generation is recorded.
+   */
   #isWithheld = false;
   #monitor: LinkMonitor | undefined;
   #running: Running | undefined;
 
-  /** Adopts what runs already. */
+  /** Adopts the volume's daemons that are already running. */
   constructor(deps: KeeperDeps, paths: VolumePaths) {
     this.#deps = deps;
     this.#paths = paths;
@@ -130,7 +132,8 @@ export class VolumeKeeper {
       if (isDead || hasLostFile || !isDeepStrictEqual(next, running.step)) running.abort.abort();
     }
     if (running?.step.kind === 'advance') {
-      // It may wait for an answer from a copy that has been dropped.
+      // The step may be waiting for an answer from a copy that has since been dropped, so abort it
+      // when the epoch changes.
       const { epoch = 0 } = this.#deps.api.cached()?.status ?? {};
       if (isDead || epoch > running.step.generation.epoch) running.abort.abort();
     }
@@ -206,7 +209,8 @@ export class VolumeKeeper {
     }
     await this.#reportWarning();
     if (local.absence === 'unknown') return 'idle';
-    // A worker gets no events of a volume once its copy is removed, but still has the file to delete.
+    // A worker gets no more watch events for a volume once its copy is removed from the status. It
+    // still has to delete the file, so it polls.
     const isLeftOver = local.disk?.cluster === local.cluster && !copyOn(volume?.status, local.node);
     return isLeftOver || local.postponed.length + local.unreachable.length > 0 ? 'later' : 'idle';
   }
@@ -281,7 +285,8 @@ export class VolumeKeeper {
     const { fileSystemBytes = 0, deviceBytes = 0 } = status ?? {};
     this.#isWithheld = true;
     await session.device.mount(spec, fileSystemBytes < deviceBytes).catch((error: unknown) => {
-      // After the trial mount, options are the likelier cause, and the other copy has the same.
+      // Blame the copy only if there are no mount options. The trial mount has succeeded, so
+      // options are the likelier cause, and the other copy would be mounted with the same options.
       const isOfCopy = this.#setbacks.keepsFailing('mount') && !spec.mountOptions?.length;
       if (isOfCopy) session.noteFailure('file-system');
       throw error;
@@ -291,7 +296,10 @@ export class VolumeKeeper {
     if (status?.primary?.isMounted) this.#offerMount();
   }
 
-  /** A new generation would make an older image pass for current, so each copy must show the last. */
+  /**
+   * Writes the next generation. That would make a reverted image look current, so first check that
+   * each in-sync copy holds the last generation.
+   */
   async #advance(
     volume: ReplicatedVolume,
     step: Extract<Step, { kind: 'advance' }>,
@@ -303,7 +311,7 @@ export class VolumeKeeper {
     const owner = { volumeUid: volume.metadata.uid ?? '', cluster: api.cluster };
     const offset = status?.generations?.current?.offset;
     if (step.isLast) await session.flush();
-    // Before the first generation of a session, each node has just checked its own copy.
+    // The first generation of a session needs no check: each node has just checked its own copy.
     if (offset === undefined || !status?.primary?.isMounted) return session.advance(owner, step);
     for (const { node, link, receiver } of copiesInSync(status)) {
       if (receiver === undefined) continue;
@@ -318,7 +326,7 @@ export class VolumeKeeper {
       await api.write(volume, { kind: 'drop', key: session.key, link, reason: WENT_BACK });
       return;
     }
-    // If the own copy went back meanwhile, the next step reports that.
+    // If the local copy was reverted in the meantime, write nothing. The next step reports it.
     const own = await this.#watch.observe(volume);
     if (!isBehind(status, own?.generation)) await session.advance(owner, step);
   }
@@ -330,7 +338,10 @@ export class VolumeKeeper {
     this.#deps.notify('mounted');
   }
 
-  /** Resolves with the time of the contents. */
+  /**
+   * Fills the first copy with a new file system or a clone of the source. Resolves with the time as
+   * of which the contents were taken.
+   */
   async #seed({ spec }: ReplicatedVolume, image: string, signal: AbortSignal): Promise<string> {
     const { api, keeperOf } = this.#deps;
     let at = api.now();
@@ -348,7 +359,10 @@ export class VolumeKeeper {
     return at;
   }
 
-  /** A new copy that cannot be reached would only hold writes up, and is left out for a while. */
+  /**
+   * Replaces the session's graph. A joining copy is probed first. If it is unreachable it is
+   * postponed, because it would only stall writes.
+   */
   async #connect(
     { status }: ReplicatedVolume,
     { sizeBytes, peers }: Extract<Step, { kind: 'connect' }>,
@@ -414,7 +428,8 @@ export class VolumeKeeper {
       );
       this.#monitor = new LinkMonitor(this.#deps, session);
     } catch (error) {
-      // With the key of its former session the node would pass for a primary that works.
+      // Give up the primary role if the status still has the key of the previous session. With that
+      // key, the controller would consider this node a working primary.
       if (volume.status?.primary?.key) await api.write(volume, { kind: 'abandon', node: api.node });
       throw error;
     }
@@ -422,7 +437,8 @@ export class VolumeKeeper {
 
   async #mayWriteThrough({ status }: ReplicatedVolume): Promise<boolean> {
     const { api, log, flushMsMax = FLUSH_MS_MAX } = this.#deps;
-    // Generations prove feature level 5, after which only a worker can still return to release 0.4.0.
+    // A volume has generations only from feature level 5 on. At that level only workers can still
+    // return to release 0.4.0, which cannot write through.
     if (!status?.generations || !api.doAllReceiversWriteThrough()) return false;
     const flushMs = await measureFlushMs(this.#paths.copy);
     const writesThrough = flushMs < flushMsMax;

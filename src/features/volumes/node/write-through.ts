@@ -7,13 +7,22 @@ import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runScript, scriptOutput } from '../../../../agents/node/volumes/file-system.ts';
 
-/** About the time of a request to the volume, so writes without an fsync keep half of their rate. */
+/**
+ * The slowest flush with which a session writes through. It is about the time that one request to
+ * the volume takes, so writes without an fsync keep half of their rate.
+ */
 export const FLUSH_MS_MAX = 0.5;
 
-/** The magic numbers of ext4 and XFS. Other file systems may accept the attribute and ignore it. */
+/**
+ * The statfs magic numbers of ext4 and XFS. Other file systems may accept the synchronous attribute
+ * (`chattr +S`) and ignore it.
+ */
 const OBEY_SYNC_ATTRIBUTE = [0xef53, 0x58465342];
 const PROBE_WRITES = 12;
-/** A plain write that takes longer was held up, and would hide a slow flush. */
+/**
+ * The cap on the time of a plain write, which is subtracted from that of a synchronous write. A
+ * plain write that takes longer was delayed, and would hide a slow flush.
+ */
 const PLAIN_MS_MAX = 1;
 
 /** Prints dd's summaries of single plain writes, and then of synchronous ones. */
@@ -29,7 +38,10 @@ echo synchronous
 chattr +S "$file"
 for n in $(seq ${PROBE_WRITES}); do overwrite; done`;
 
-/** The first word of lsattr has the attributes. The fsync covers the writes made without it. */
+/**
+ * Sets the synchronous attribute if it is missing. The first word of lsattr's output lists the
+ * attributes. The fsync makes the writes durable that were made while the attribute was missing.
+ */
 const RESTORE_SCRIPT = `
 set -e
 attributes=$(lsattr -d "$1")
@@ -39,8 +51,8 @@ file_call fsync "$1"
 echo restored`;
 
 /**
- * What the attribute adds to a write in `directory`, in ms. Infinity if it cannot be relied on
- * there, or if the disk is too full to tell.
+ * How many ms the synchronous attribute adds to a write in `directory`. Infinity if the file system
+ * may ignore the attribute, or if the disk is too full for the measurement.
  */
 export async function measureFlushMs(directory: string): Promise<number> {
   if (!OBEY_SYNC_ATTRIBUTE.includes((await statfs(directory)).type)) return Infinity;
@@ -68,8 +80,9 @@ export async function maybeRestoreSynchronous(image: string): Promise<boolean> {
 }
 
 /**
- * Before a daemon opens `image`: removes the attribute that an earlier session has left, and flushes
- * what a killed one has not. A synchronous write need not flush those before it.
+ * Call this before a daemon opens `image`. It removes the synchronous attribute that an earlier
+ * session may have left, and flushes the writes that a killed session left unflushed. A later
+ * synchronous write would not necessarily flush those earlier writes.
  */
 export function settleImage(image: string): Promise<void> {
   return runScript('flush the image', 'chattr -S "$1" 2> /dev/null; file_call fsync "$1"', [image]);

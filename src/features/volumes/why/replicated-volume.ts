@@ -54,7 +54,10 @@ export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
   },
 };
 
-/** With one copy to choose from, the command is complete. It shows what would be lost, and asks. */
+/**
+ * The remedies for a volume in doubt. If only one copy can be chosen, the suggested command names
+ * it. That is safe, because the command shows what would be lost and asks for confirmation.
+ */
 function remediesInDoubt({ name, copies }: VolumeReport): Remedy[] {
   const choose = (...node: string[]) => shell('skein', 'volume', 'choose', name, ...node);
   const [only, ...others] = copies.filter(({ prospect }) => prospect?.kind !== 'impossible');

@@ -1,4 +1,7 @@
-/** Explains a VolumeSnapshot. It has no conditions, and stays `readyToUse` when its copies are lost. */
+/**
+ * Explains a VolumeSnapshot. A snapshot has no conditions, and stays `readyToUse` even when its
+ * copies are lost.
+ */
 
 import { explainCopies } from '../../../diagnostics/why/cluster/copies.ts';
 import { kubectl } from '../../../diagnostics/why/common/commands.ts';
@@ -15,7 +18,7 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { VolumeSnapshot } from '../kinds/snapshot.ts';
 
 export const snapshotExplainer: Explainer<VolumeSnapshot> = {
-  // The overview has the ReplicatedVolume of one that was taken.
+  // Once a snapshot is taken, the overview reports its problems through its ReplicatedVolume.
   mayHaveProblem: ({ status }) => status?.error !== undefined,
   *explain(snapshot, world) {
     return diagnose(snapshot, yield* evaluate(snapshot, world));

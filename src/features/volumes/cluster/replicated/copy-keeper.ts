@@ -54,11 +54,16 @@ export type Outcome = {
   readonly againMs: number;
   /** The decision depends on nodes that have no copy. */
   readonly isWaiting?: boolean;
-  /** One for each copy on a metered link, which any other node may relieve. */
+  /**
+   * An event for each copy on a metered link. A change of any node may allow such a copy to move.
+   */
   readonly metered?: readonly Note[];
 };
 
-/** What a leader remembers of a volume, in monotonic time. Without it every wait begins anew. */
+/**
+ * What a leader remembers of a volume, in monotonic time. A new leader starts without it, so all
+ * timeouts start again.
+ */
 type Memory = {
   mark: string;
   markedMs: number;
@@ -70,14 +75,17 @@ type Memory = {
 
 type Subject = ReplicatedVolume & { readonly status: VolumeStatus };
 
-/** The pause of a volume that waits for the placement of another. */
+/**
+ * The delay before a volume is reconciled again if its action could not be performed, as when a
+ * copy of another volume was being placed.
+ */
 const PLACING_MS = 20;
 
 /** Keeps the copies and the primary of each volume as `decideVolume` wants them. */
 export class CopyKeeper {
   readonly #context: Context;
   readonly #memories = new Map<string, Memory>();
-  /** Copies are placed one at a time, so that each decision counts those before it. */
+  /** Copies are placed one at a time, so that each placement accounts for the earlier ones. */
   #isPlacing = false;
 
   constructor(context: Context) {
@@ -89,7 +97,8 @@ export class CopyKeeper {
     const context = this.#context;
     const { metadata, status } = volume;
     if (status === undefined) {
-      // A session writes through only if it starts with generations, so the first one gets them too.
+      // A session can write through (see node/README.md) only if the volume tracks generations when
+      // the session starts. So enable them in the initial status, before the first session.
       const tracked = context.hasIntegrityLevel?.() && { generations: NO_GENERATIONS_YET };
       await this.#writeStatus(volume, { ...initialStatus(context.clusterId), ...tracked });
       return { obstacles: [], againMs: Infinity };
@@ -116,7 +125,10 @@ export class CopyKeeper {
     return isDone ? { ...outcome, done: action.note } : { ...outcome, againMs: PLACING_MS };
   }
 
-  /** Drops what is remembered of a deleted volume, unless it starts over. */
+  /**
+   * Forgets a deleted volume. The memory is kept if a claim still waits for the volume, because the
+   * volume is then created again and should avoid the nodes that failed.
+   */
   forget(name: string): void {
     if (!pendingClaimOf(this.#context.client, name)) this.#memories.delete(name);
   }
@@ -183,7 +195,8 @@ export class CopyKeeper {
       hasIntegrityLevel: this.#context.hasIntegrityLevel?.(),
       isBeingCloned: unseededClonesOf(client, name).length > 0,
       isHeld: isHeld(volume, 'backup') || isHeld(volume, 'restore'),
-      // After a restore, a volume that looks new may have been in use for long.
+      // Only the cluster that created the volume may discard it. After a restore the cluster has a
+      // new id, and a volume that looks new in the backup may have been in use for a long time.
       mayStartOver: hasSource && metadata.annotations?.[PROVISIONING] === clusterId,
     };
   }
@@ -245,7 +258,10 @@ export class CopyKeeper {
     await this.#context.client.updateStatus(REPLICATED_VOLUMES, { ...volume, status });
   }
 
-  /** Conflicts if the pod has changed: its node may have armed a fencing lease. */
+  /**
+   * Rejects with a conflict if the pod has changed since the decision, because its node may have
+   * armed a fencing lease in the meantime.
+   */
   async #deletePod({ pod }: User, force: boolean): Promise<void> {
     const { client, journal } = this.#context;
     const { name, resourceVersion = '' } = pod.metadata;

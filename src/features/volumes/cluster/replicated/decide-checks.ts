@@ -1,15 +1,21 @@
-/** Decides when a volume begins to have generations, and when it is scrubbed. Pure. */
+/** Decides when a volume starts to track generations, and when it is scrubbed. Pure. */
 
 import { COPIES_WANTED } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { copiesDiffer } from '../../../../resources/storage/replicated/scrub.ts';
 import { SCRUB_INTERVAL_SECONDS } from '../../kinds/scrub.ts';
 import { type Action, isGood, msSince, type Situation, type VolumeFacts, write } from './facts.ts';
 
-/** No watch reports a new feature level, or that the definition has got the fields of that level. */
+/**
+ * The feature level is polled: no watch reports that the level has risen, or that the CRD has
+ * gained the fields of that level.
+ */
 const LEVEL_POLL_MS = 30_000;
 /** A node scrubs one volume at a time, so a scrub may wait long for its turn. */
 const QUEUED_MS_MAX = 86_400_000;
-/** Both nodes read their copies in turn, and may reach only half of the permitted rate. */
+/**
+ * A scrub may take this many times as long as reading the volume once at the permitted rate. The
+ * two nodes read their copies one after the other, and each may reach only half of that rate.
+ */
 const READS_MAX = 4;
 /** A scrub that failed is repeated after this long, unless the interval is shorter. */
 const REPEAT_MS = 86_400_000;

@@ -26,20 +26,35 @@ import {
 } from './facts.ts';
 import { candidates, chooseNode, describeShortage, rankBeside, whyUnfit } from './placement.ts';
 
-/** How long a node is left alone after a failure. Each further one restarts the volume's pods. */
+/**
+ * The backoff before a node whose copy failed is tried again. It is long because each further
+ * failure restarts the volume's pods.
+ */
 const RETRY = { initialMs: 600_000, factor: 6, maxMs: 86_400_000 };
-/** The pause before a copy is repaired whose disk returned no error. */
+/**
+ * The backoff before a failed copy is repaired if its disk returned no error: the copy could not be
+ * opened, or its file system failed.
+ */
 const REPAIR = { initialMs: 15_000, factor: 4, maxMs: RETRY.initialMs };
-/** A failed copy that had to serve counts as sound again when it has been mounted for this long. */
+/**
+ * A failed copy that had to become the primary counts as healthy again once it has stayed mounted
+ * for this long.
+ */
 const PROBATION_MS = 120_000;
 /** No rebuild begins on or from a node that takes part in this many catch-ups. */
 const REBUILDS_MAX = 2;
 const REBUILD_POLL_MS = 2000;
-/** A node has this long to overcome a problem, as by allocating a missing file again. */
+/**
+ * A node has this long to fix a problem of its copy, for example by allocating a missing file
+ * again.
+ */
 const PROBLEM_MS = 15_000;
-/** A catch-up has at least this long for each percent, beyond what its throttle takes. */
+/**
+ * A catch-up may take at least this long for each percent, on top of the time that its rate limit
+ * requires.
+ */
 const PERCENT_MS = 60_000;
-/** The rate at which a busy memory card is read. */
+/** The assumed rate at which a node reads its copy. It is the rate of a busy memory card. */
 const SCAN_BYTES_PER_SECOND = 10 * 1024 ** 2;
 
 /** The next change to the set of copies. The volume must have a usable copy. */
@@ -60,7 +75,10 @@ export function decideCopies(situation: Situation): Action | undefined {
   return (room && remove(situation, room)) ?? decideRetry(situation);
 }
 
-/** Any machine, also an untrusted one, may join under a removed node's name, and would get its copy. */
+/**
+ * Removes an out-of-date copy whose node was removed from the cluster. Otherwise any machine, even
+ * an untrusted one, could join under that node's name and receive the volume's data.
+ */
 export function decideOrphan(situation: Situation): Action | undefined {
   const { status, nodes } = situation;
   const orphan = status.copies.find(({ node, state }) => state === 'OutOfDate' && !nodes.get(node));
@@ -76,8 +94,9 @@ export function decideRetry(situation: Situation): Action | undefined {
 }
 
 /**
- * The pause after a failure `failedMs` ago on a node that has been ready for `readyMs`. One that was
- * down in between may have been repaired.
+ * The delay before a failed copy is tried again. The copy failed `failedMs` ago, and its node has
+ * been ready for `readyMs`. A node that was down after the failure may have been repaired, so it
+ * gets the shortest delay.
  */
 export function retryDelayMs(retries: number, failedMs: number, readyMs: number): number {
   return backoffMs(readyMs < failedMs ? 0 : retries, RETRY);
@@ -116,7 +135,8 @@ function isRetryDue(situation: Situation, copy: Copy): boolean {
     return primary.isMounted === true && isDue(Math.min(failedMs, unchangedMs), PROBATION_MS);
   }
   if (isDiskSound && state === 'OutOfDate') {
-    // A pod that has not moved may come back to this node, and fail there again.
+    // Unless a pod has moved to the primary's node, the pod may return to this node and fail there
+    // again. So the delay grows with each retry until a pod has moved.
     const hasMoved = primary !== undefined && pods.some((pod) => pod.node === primary.node);
     return isDue(failedMs, backoffMs(hasMoved ? 0 : retries, REPAIR));
   }
@@ -125,7 +145,7 @@ function isRetryDue(situation: Situation, copy: Copy): boolean {
   return isDue(failedMs, retryDelayMs(isLastResort ? 0 : retries, failedMs, node.stateMs));
 }
 
-/** For how long a catch-up that works may show no progress. */
+/** How long a working catch-up may show no progress before it counts as stalled. */
 function stallMsMax(situation: Situation, copy: Copy): number {
   const { spec, status, nodes } = situation;
   const isTrying = (one: Copy) =>
@@ -134,10 +154,12 @@ function stallMsMax(situation: Situation, copy: Copy): number {
     isReady(situation, one.node) &&
     (one.receiver !== undefined || one.warning === undefined);
   if (!isTrying(copy)) return PERCENT_MS;
-  // With two that are slow the cause is the primary, and each new copy makes it begin again.
+  // If two copies are both slow to catch up, the cause is the primary. Replacing them would not
+  // help, because each new copy makes the primary restart its catch-up.
   if (status.copies.filter(isTrying).length > 1) return Infinity;
   const throttleSeconds = spec.sizeBytes / 100 / spec.rebuildBytesPerSecond;
-  // First one node reads its whole copy, then the other, also when a catch-up resumes.
+  // Before data is sent, one node reads its whole copy and then the other does. This also happens
+  // when an interrupted catch-up resumes.
   const scanSeconds = (2 * spec.sizeBytes) / SCAN_BYTES_PER_SECOND;
   const others = Math.max(...status.copies.map(({ node }) => nodes.get(node)?.rebuilds ?? 0));
   return (PERCENT_MS + (throttleSeconds + scanSeconds) * 1000) * (1 + others);
@@ -155,8 +177,9 @@ function whyLeaves(situation: Situation, copy: Copy, home: string | undefined): 
 }
 
 /**
- * True if the volume can do without any metered link. One without a pod stays where it is: its next
- * pod may need the metered node, and would fetch the whole volume again.
+ * True if the volume can keep all its copies on unmetered nodes. The copies of a volume without a
+ * pod stay where they are: the next pod may need the metered node, and the whole volume would have
+ * to be sent there again.
  */
 function canAvoidMetered(situation: Situation, home: string | undefined): boolean {
   const { status, nodes } = situation;
@@ -226,7 +249,10 @@ function add(situation: Situation, { node, why, isUrgent }: Wish): Action | unde
   return write({ kind: 'add', node }, note);
 }
 
-/** Undefined while the state machine refuses it, as for the primary's copy. */
+/**
+ * The action that removes `copy`. Undefined if the state machine refuses the removal, as it does
+ * for the primary's copy, or if the copy is kept because a scrub found a difference.
+ */
 function remove({ status, cluster, nodes }: Situation, copy: Copy): Action | undefined {
   const { node } = copy;
   if (isDisputed(status, copy) && nodes.get(node)) return undefined;

@@ -1,4 +1,7 @@
-/** Decides where a volume begins, and what follows if that node fails before it is provisioned. Pure. */
+/**
+ * Decides which node gets the first copy of a new volume, and what happens if that node fails
+ * before the volume is provisioned. Pure.
+ */
 
 import {
   COPIES_WANTED,
@@ -26,7 +29,7 @@ export function decideSelectedNode(situation: Situation): Action | undefined {
   const why = copy ? whyLost(situation, copy) : whyUnfit(situation, node);
   if (why === undefined) return undefined;
   const others = candidates(situation).length + status.copies.length - (copy ? 1 : 0);
-  // No other choice would do either.
+  // With too few other nodes for two copies, another choice by the scheduler would not help.
   if (isReady(situation, node) && others < COPIES_WANTED) return undefined;
   const message = `The selected node ${node} cannot take the volume (${why}). The scheduler chooses again`;
   return { kind: 'reschedule', note: warning('ProvisioningFailed', message) };
@@ -46,7 +49,10 @@ export function decideFirstCopy(situation: Situation): Action | undefined {
   return node === undefined ? undefined : write({ kind: 'add', node });
 }
 
-/** Discards a volume that lost its first copy before it had a second one. Nobody has used it. */
+/**
+ * Discards a volume that lost its first copy before it had a second copy. No pod has used such a
+ * volume, so no data is lost.
+ */
 export function decideStartOver(situation: Situation): Action | undefined {
   const { spec, status, mayStartOver } = situation;
   const [first] = copiesInSync(status);
@@ -54,7 +60,8 @@ export function decideStartOver(situation: Situation): Action | undefined {
   const isUsable = usableNodes(situation).length > 0;
   const why = isUsable ? whyNotOpened(situation) : (first.problem ?? whyLost(situation, first));
   if (why === undefined) return undefined;
-  // A clone would begin on the same node again.
+  // A clone's first copy must be on the node that has the source open, so starting over would pick
+  // the same node again.
   const others = spec.source ? 0 : candidates(situation).length + status.copies.length - 1;
   if (isUsable && others < COPIES_WANTED) return undefined;
   const message = `The first copy is lost (${why}). Provisioning starts again`;

@@ -24,15 +24,27 @@ import {
   write,
 } from './facts.ts';
 
-/** Longer than a restart or an upgrade of the Skein process takes. */
+/**
+ * How long a fail-over waits if only the Skein process of a node is down. It is longer than a
+ * restart or an upgrade of that process takes.
+ */
 const SKEIN_DOWN_MS = 15_000;
 /** A volume stays open this long for the next pod. */
 const LINGER_MS = 10_000;
-/** An unmount may have much to write, which is lost when another copy is promoted. */
+/**
+ * How long the primary may take to close the volume. It is long because an unmount may have much
+ * buffered data to write, which is lost if another copy is promoted.
+ */
 const CLOSE_MS_MAX = 60_000;
-/** The least time between two mounts for the sake of a file system that cannot grow online. */
+/**
+ * A file system that cannot grow while mounted is mounted again to grow it. This is the shortest
+ * time between two such mounts.
+ */
 const REMOUNT_MS = 15_000;
-/** A pod that has not started waits this long beside a failed copy. Its successor may be bound there too. */
+/**
+ * A pod that has not started, on a node whose copy has failed, is deleted only at this age. Its
+ * replacement may be bound to the same node, so deleting at once could loop.
+ */
 const START_MS_MAX = 30_000;
 /** The scheduler may bind a pod this long after a node's Ready condition has changed. */
 const BINDING_LAG_MS = 2000;
@@ -55,14 +67,16 @@ export function decidePrimary(situation: Situation): Action | undefined {
     if (next === undefined || !isNeeded || mustWaitForPods(situation)) return undefined;
     return write({ kind: 'promote', node: next });
   }
-  // Without a need both copies stay in sync, whichever node returns.
+  // Fail over only if something needs the volume. Otherwise nothing is written, so both copies stay
+  // in sync and either node can serve when it returns.
   if (next !== undefined && (isNeeded || pods.length > 0)) {
     const why = whyFailOver(situation, primary);
     if (why !== undefined) {
       const note = warning('FailedOver', `The copy on ${next} takes over, because ${why}`);
       return write({ kind: 'promote', node: next }, note);
     }
-    // Its warning ends when it is no longer the primary, so that would not keep pods away.
+    // The primary cannot open the volume, so mark its copy as failed. The copy's warning alone
+    // would not keep pods away, because the warning ends once the node is no longer the primary.
     if (!copyOn(status, primary.node)?.failedAt && whyNotOpened(situation)) {
       return write({ kind: 'reject', node: primary.node });
     }
@@ -134,7 +148,8 @@ function isGivenUp(situation: Situation, name: string, pods: readonly PodFacts[]
   const whyStays = (pod: PodFacts) => {
     if (pod.heldBy !== undefined || pod.isTerminating) return pod.heldBy;
     if (isHostUp) return 'only the Skein process is down, and the pod has not been evicted';
-    // Its successor would be bound there too, and be deleted in turn.
+    // A pod that was bound after the node became unreachable is not deleted: its replacement would
+    // be bound to the same node, and be deleted in turn.
     const cameLate = !pod.hasStarted && pod.ageMs + BINDING_LAG_MS < node.stateMs;
     if (cameLate) return 'it was bound to an unreachable node';
     return isDue(node.stateMs, pod.toleratesMs ?? 0) ? undefined : 'its tolerations say so';
@@ -146,7 +161,10 @@ function isGivenUp(situation: Situation, name: string, pods: readonly PodFacts[]
   });
 }
 
-/** To open the volume elsewhere would put the copy out of date for which the pods wait. */
+/**
+ * True if no primary should be named yet, because the volume's pods are on a node that is not ready
+ * but not given up. Opening the volume elsewhere would make the copy on that node out of date.
+ */
 function mustWaitForPods(situation: Situation): boolean {
   if (nodeOfPods(situation) !== undefined || hasCopyingToDo(situation)) return false;
   return podsByNode(situation)
@@ -154,7 +172,11 @@ function mustWaitForPods(situation: Situation): boolean {
     .some(([node, pods]) => !isSilent(situation, node) || !isGivenUp(situation, node, pods));
 }
 
-/** A copy in sync that is damaged or gone needs a primary too: only that can put it out of date. */
+/**
+ * True if the volume needs a primary for a catch-up, a clone, a backup or a restore. It also needs
+ * a primary if an in-sync copy is damaged or its node was removed, because only a primary can mark
+ * that copy out of date.
+ */
 function hasCopyingToDo(facts: VolumeFacts): boolean {
   const canCatchUp = facts.status.copies.some(
     (copy) =>

@@ -28,10 +28,13 @@ export type Decision = {
   readonly isNeeded: boolean;
 };
 
-/** After an election, node-lifecycle takes 2.5 s and a write to correct the Ready conditions. */
+/**
+ * A new leader changes nothing for this long. After an election, the node lifecycle controller
+ * needs 2.5 s and one write to correct stale Ready conditions.
+ */
 export const ELECTION_GRACE_MS = 4000;
 
-/** One action at most. Decide again after it. */
+/** Returns at most one action. The caller must decide again after performing it. */
 export function decideVolume(facts: VolumeFacts): Decision {
   const obstacles: Note[] = [];
   let againMs = Infinity;

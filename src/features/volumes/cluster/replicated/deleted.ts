@@ -1,4 +1,7 @@
-/** Closes deleted volumes, and removes them when their retention ends. Nothing repairs them. */
+/**
+ * Closes deleted volumes, and removes them when their retention ends. Their copies are not repaired
+ * in the meantime.
+ */
 
 import type { Countdown } from '../../../../../agents/common/countdown.ts';
 import { getIfPresent } from '../../../../../agents/common/writes.ts';
@@ -26,7 +29,10 @@ import { deleteUnchanged } from './reclaim.ts';
 
 const AGAIN: ReconcileResult = { kind: 'again', afterMs: 0 };
 
-/** Undefined unless the volume `name` is deleted and nothing else is to be done about it. */
+/**
+ * Handles the volume `name` if it is marked as deleted. Resolves to undefined if the volume needs
+ * the normal reconciliation instead.
+ */
 export async function reconcileDeleted(
   { client, clusterId, clock }: Context,
   countdown: Countdown,
@@ -53,7 +59,8 @@ export async function reconcileDeleted(
   }
   const { primary } = volume.status;
   if (primary) {
-    // Only a fail-over can close it.
+    // A primary that is not ready cannot close the volume. The normal reconciliation has to fail
+    // over first.
     if (!isNamedNodeReady(client, primary.node)) return undefined;
     const at = { cluster: clusterId, now: new Date(clock.nowMs()).toISOString() };
     const status = transition(volume.status, { kind: 'release' }, at);

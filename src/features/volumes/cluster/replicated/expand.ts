@@ -1,4 +1,7 @@
-/** Carries a claim's larger request to its volume, and the file system's new size back. */
+/**
+ * Volume expansion: passes a claim's increased request on to its volume, and reports the new size
+ * of the file system in the claim.
+ */
 
 import type {
   PersistentVolume,
@@ -68,7 +71,10 @@ export async function expand(
   return normal('Resizing', message);
 }
 
-/** It is checked beforehand, because a request can be lowered again and `spec.sizeBytes` cannot. */
+/**
+ * Why the volume cannot grow to `sizeBytes`; undefined if it can. This is checked before
+ * `spec.sizeBytes` is raised, because a claim's request can be lowered again but that field cannot.
+ */
 function whyNoRoom(
   context: Context,
   volume: ReplicatedVolume,

@@ -13,28 +13,31 @@ import type { ControllerTransition } from '../../kinds/transitions.ts';
 /** A node as one volume sees it. Flags default to false. */
 export type NodeFacts = {
   readonly name: string;
-  /** `not-ready` still runs its agents. `skein-down` is silent, but its host answers. */
+  /**
+   * `not-ready`: the node is NotReady, but still runs its agents. `skein-down`: its Skein process
+   * does not answer, but its host does.
+   */
   readonly state: 'ready' | 'not-ready' | 'skein-down' | 'unreachable';
   /** The time since its Ready condition changed. */
   readonly stateMs: number;
   /** Its free space, less what other volumes are about to allocate. */
   readonly freeBytes: number;
   readonly zone?: string | undefined;
-  /** Why it cannot take a copy. */
+  /** Why the node cannot take a copy. */
   readonly lacks?: string | undefined;
   readonly isCordoned?: boolean;
-  /** Its cordon ends in minutes, so its copies are not rebuilt elsewhere. */
+  /** The node is cordoned for a reboot. That ends in minutes, so its copies are not replaced. */
   readonly isRebooting?: boolean;
   readonly isUntrusted?: boolean;
-  /** It pays for its traffic, and a copy there gets every write. */
+  /** The node pays for its traffic. This matters because a copy receives every write. */
   readonly isMetered?: boolean;
-  /** The allowedTopologies of the volume's class exclude it. */
+  /** The allowedTopologies of the volume's StorageClass exclude the node. */
   readonly isExcluded?: boolean;
   /** The volume's pod could not run there. */
   readonly repelsPod?: boolean;
-  /** It has a copy of another volume of the same pod. */
+  /** The node has a copy of another volume of the same pod. */
   readonly hasSibling?: boolean;
-  /** The catch-ups of other volumes that it sends or receives. Default 0. */
+  /** The number of other volumes' catch-ups that the node sends or receives. Default 0. */
   readonly rebuilds?: number;
 };
 
@@ -46,11 +49,14 @@ export type PodFacts = {
   readonly ageMs: number;
   readonly hasStarted?: boolean;
   readonly isTerminating?: boolean;
-  /** For how long it asks to stay on an unreachable node; may be Infinity. Default: it does not ask. */
+  /**
+   * How long the pod tolerates an unreachable node; may be Infinity. Undefined if the pod only has
+   * the cluster's default toleration.
+   */
   readonly toleratesMs?: number | undefined;
-  /** Why it must not be taken from a silent node, even if it is terminating. */
+  /** Why the pod must not be taken from a node that does not answer, even if it is terminating. */
   readonly heldBy?: string | undefined;
-  /** Its node may still write to another of its replicated volumes. */
+  /** The pod's node may still be able to write to another replicated volume of the pod. */
   readonly writesElsewhere?: boolean;
 };
 
@@ -64,9 +70,9 @@ export type VolumeFacts = {
   readonly leadingMs: number;
   /** The time since `progressMark` of the status changed. */
   readonly unchangedMs: number;
-  /** The time since a decision last had `isNeeded`. */
+  /** The time since the volume last needed a primary (`Decision.isNeeded`). */
   readonly idleMs: number;
-  /** A Map will do. A node that is absent has been removed. */
+  /** The nodes by name; a Map fits this type. A node that is absent has been removed. */
   readonly nodes: { get(name: string): NodeFacts | undefined; values(): Iterable<NodeFacts> };
   readonly pods: readonly PodFacts[];
   /** The scheduler's choice for a claim that is being provisioned. */
@@ -75,13 +81,19 @@ export type VolumeFacts = {
   readonly wantedNode?: string | undefined;
   /** The primary of `spec.source`, unless it is closing. */
   readonly sourceNode?: string | undefined;
-  /** It is the source of a volume that is not seeded yet. Default false. */
+  /** The volume is the source of a clone that is not seeded yet. Default false. */
   readonly isBeingCloned?: boolean;
-  /** A backup or a restore needs its files. Default false. */
+  /** A backup or a restore needs the volume's files. Default false. */
   readonly isHeld?: boolean;
-  /** Until it is provisioned, it has nothing that could not be made again. Default false. */
+  /**
+   * The volume may be deleted and created again as long as it is not provisioned, because it has no
+   * data that could not be recreated. Default false.
+   */
   readonly mayStartOver?: boolean;
-  /** The cluster has reached the feature level of generations. Default: it never will. */
+  /**
+   * Whether the cluster has reached the feature level that generations and scrubs need. Undefined
+   * means that it never will, so the level is not polled.
+   */
   readonly hasIntegrityLevel?: boolean | undefined;
 };
 
@@ -99,11 +111,14 @@ export type Action = { readonly note?: Note | undefined } & (
   | { readonly kind: 'reschedule' | 'start-over' }
 );
 
-/** The facts, and the means by which a decision says what it waits for. */
+/** The facts, plus callbacks through which a decision reports what it is waiting for. */
 export type Situation = VolumeFacts & {
-  /** True once `elapsedMs` has reached `limitMs`. Otherwise the volume is decided again then. */
+  /**
+   * True once `elapsedMs` has reached `limitMs`. Otherwise it schedules another decision for the
+   * moment when the limit is reached.
+   */
   isDue(elapsedMs: number, limitMs: number): boolean;
-  /** Reports an obstacle that lasts. */
+  /** Reports a lasting obstacle, which becomes a Warning event. */
   warn(reason: string, message: string): undefined;
 };
 
@@ -118,12 +133,18 @@ export function progressMark({ primary, copies }: VolumeStatus): string {
   return JSON.stringify([primary, states]);
 }
 
-/** True if `node` can complete no write: another has opened the volume, or it was closed in order. */
+/**
+ * True if `node` can no longer complete a write: another node has opened the volume, or the volume
+ * was closed cleanly.
+ */
 export function isFencedFrom({ primary, isDirty }: VolumeStatus, node: string): boolean {
   return primary?.node !== node && (primary?.key !== undefined || !isDirty);
 }
 
-/** The time since `stamp`. One from a clock that is ahead counts from the volume's last change. */
+/**
+ * The time since `stamp`. If the stamp is in the future, because its writer's clock is ahead,
+ * returns the time since the volume last changed instead.
+ */
 export function msSince({ nowMs, unchangedMs }: Situation, stamp: string): number {
   const ms = nowMs - Date.parse(stamp);
   return ms >= 0 ? ms : unchangedMs;
@@ -152,7 +173,7 @@ export function usableNodes(facts: VolumeFacts): readonly string[] {
     .filter((node) => isReady(facts, node));
 }
 
-/** The warning of a primary that keeps failing to open the volume; undefined for any other. */
+/** The warning of a primary that keeps failing to open the volume; otherwise undefined. */
 export function whyNotOpened({ status, nodes, unchangedMs, isDue }: Situation): string | undefined {
   const node = status.primary && nodes.get(status.primary.node);
   if (node?.state !== 'ready' || status.primary?.key !== undefined) return undefined;
@@ -160,7 +181,7 @@ export function whyNotOpened({ status, nodes, unchangedMs, isDue }: Situation): 
   return why && isDue(Math.min(unchangedMs, node.stateMs), OPEN_MS_MAX) ? why : undefined;
 }
 
-/** The node whose pods get the volume: the primary as long as it has any. */
+/** The node whose pods should get the volume. This is the primary as long as it has such a pod. */
 export function nodeOfPods(facts: VolumeFacts): string | undefined {
   const primary = facts.status.primary?.node;
   if (primary !== undefined && facts.pods.some(({ node }) => node === primary)) return primary;

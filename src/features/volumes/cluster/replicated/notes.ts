@@ -8,7 +8,7 @@ import {
 import { failureOf } from '../../../../resources/storage/replicated/summary.ts';
 import { type Note, normal, type VolumeFacts, warning } from './facts.ts';
 
-/** What the nodes report of their copies, for as long as it lasts. */
+/** Warning events for the problems and warnings that nodes currently report for their copies. */
 export function troublesOf({ copies, isProvisioned }: VolumeStatus): readonly Note[] {
   return copies.flatMap((copy) => {
     const problem = copy.problem ?? failureOf(copy);
@@ -21,7 +21,7 @@ export function troublesOf({ copies, isProvisioned }: VolumeStatus): readonly No
   });
 }
 
-/** Names the copies whose traffic is paid for. */
+/** An event for each copy on a node with a metered link. */
 export function meteredCopiesOf({ status, nodes }: VolumeFacts): readonly Note[] {
   return status.copies
     .filter(({ node }) => nodes.get(node)?.isMetered)
@@ -33,7 +33,10 @@ export function meteredCopiesOf({ status, nodes }: VolumeFacts): readonly Note[]
     );
 }
 
-/** The drops and catch-ups between two statuses. A new leader has no `before`, and tells all drops. */
+/**
+ * Events for the copies that went out of date, began to catch up or caught up between two statuses.
+ * A new leader has no `before`, and reports every copy that is out of date.
+ */
 export function changesBetween(
   before: VolumeStatus | undefined,
   after: VolumeStatus,

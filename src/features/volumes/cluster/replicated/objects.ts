@@ -51,7 +51,7 @@ export function volumesOn(client: Client, node: string): readonly ReplicatedVolu
   return volumesOf(client).byIndex(INDEX, `on ${node}`);
 }
 
-/** Those of `volumesOn` that grow, or have a copy that is out of date. */
+/** The volumes with a copy on `node` that are growing, or have any copy that is out of date. */
 export function changingVolumesOn(client: Client, node: string): readonly ReplicatedVolume[] {
   return volumesOf(client).byIndex(INDEX, `changing on ${node}`);
 }
@@ -61,7 +61,10 @@ export function unseededClonesOf(client: Client, name: string): readonly Replica
   return volumesOf(client).byIndex(INDEX, `clone of ${name}`);
 }
 
-/** The PersistentVolumes whose handle is `name`. Only an administrator can make a second one. */
+/**
+ * The PersistentVolumes whose `volumeHandle` is `name`. There is more than one only if an
+ * administrator has created another.
+ */
 export function persistentVolumesOf(client: Client, name: string): readonly PersistentVolume[] {
   return client.informer('PersistentVolume').byIndex(INDEX, name);
 }
@@ -90,7 +93,10 @@ export function boundClaimOf(
     : undefined;
 }
 
-/** The PersistentVolume of a claim. Anybody can name one in a claim, so it must name the claim too. */
+/**
+ * The PersistentVolume that is bound to a claim. Anybody can put any volume's name into a claim, so
+ * the volume's `claimRef` must name the claim too.
+ */
 export function boundVolumeOf(
   client: Client,
   { metadata, spec }: PersistentVolumeClaim,

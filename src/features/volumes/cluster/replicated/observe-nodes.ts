@@ -109,7 +109,10 @@ function unallocatedBytes({ spec, status }: ReplicatedVolume, node: string): num
   return Math.max(0, spec.sizeBytes - (copy.receiver?.sizeBytes ?? status.deviceBytes));
 }
 
-/** A catch-up that cannot go on must not hold up others. */
+/**
+ * True if the volume has a catch-up that can make progress. A stuck catch-up does not count, so
+ * that it does not block the rebuilds of other volumes.
+ */
 function isRebuilding({ client, clusterId }: Context, { status }: ReplicatedVolume): boolean {
   if (status?.cluster !== clusterId) return false;
   const working = status.copies.filter(

@@ -120,9 +120,9 @@ function factsOf(context: Context, pod: Pod, volumeName: string): PodFacts {
   };
 }
 
-/** True if the pod's successor could do without the pod's node, as far as this claim goes. */
+/** True if, as far as this claim is concerned, the pod's replacement could run on another node. */
 function canMove({ client, clusterId }: Context, pod: Pod, { claim, volume }: Storage): boolean {
-  // The successor gets an ephemeral volume of its own.
+  // A claim that the pod controls is ephemeral, so the replacement pod gets a new volume.
   if (volume === undefined)
     return !isForOneNode(claim) || controllerOf(claim)?.uid === pod.metadata.uid;
   if (volume.status?.cluster !== clusterId) return false;

@@ -7,7 +7,10 @@ import { best, type NodeFacts, type VolumeFacts } from './facts.ts';
 /** An event names this many nodes for each cause, and this many causes. */
 const NAMED_MAX = 5;
 
-/** Why a node cannot hold `sizeBytes` more, whatever the policy; undefined if it can. */
+/**
+ * Why a node cannot hold `sizeBytes` more; undefined if it can. Unlike `whyUnfit`, this ignores
+ * placement policy such as cordons and allowedTopologies.
+ */
 export function whyUnable(node: NodeFacts | undefined, sizeBytes: number): string | undefined {
   if (node === undefined) return 'it is not in the cluster';
   if (node.state !== 'ready') return 'it is not ready';
@@ -45,13 +48,13 @@ export function rankBeside(
   return [!node?.isMetered, !node?.repelsPod, isOtherZone, node?.hasSibling];
 }
 
-/** The best candidate for a copy beside those on the nodes `beside`. */
+/** The best node for a new copy, given that the nodes `beside` keep their copies. */
 export function chooseNode(facts: VolumeFacts, beside: readonly string[]): string | undefined {
   const rankOf = (node: NodeFacts) => [...rankBeside(facts, node, beside), node.freeBytes];
   return best(candidates(facts), rankOf)?.name;
 }
 
-/** Says what each node without a copy lacks. Nodes that lack the same are named together. */
+/** Says why each node without a copy cannot take one. Nodes with the same reason are grouped. */
 export function describeShortage(facts: VolumeFacts): string {
   const names = Array.from(facts.nodes.values(), ({ name }) => name);
   const others = names.filter((name) => !copyOn(facts.status, name)).sort();

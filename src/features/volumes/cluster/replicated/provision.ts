@@ -45,7 +45,8 @@ export async function provision(context: Context, name: string): Promise<Note | 
       `failed to provision volume with StorageClass "${storageClassOf(claim) ?? ''}": ${why}`,
     );
   const storageClass = classOf(client, name);
-  // The claim's author can set the annotation, whatever the class and its quota.
+  // The claim's author can set the provisioner annotation on a claim of any class. So check the
+  // class itself, or the claim could bypass the quota of the replicated class.
   if (storageClass?.provisioner !== REPLICATED_DRIVER) {
     return refusal(`no StorageClass of this name has the provisioner ${REPLICATED_DRIVER}`);
   }

@@ -1,4 +1,7 @@
-/** Applies reclaim policies, collects volumes that no claim waits for, and keeps the finalizers. */
+/**
+ * Applies reclaim policies, deletes unfinished volumes that no claim waits for, and manages the
+ * finalizers.
+ */
 
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
 import { localVolumesOf } from '../../../../../agents/common/local-volume-report.ts';
@@ -78,7 +81,9 @@ function stepOfVolume(client: Client, volume: ReplicatedVolume, nowMs: number): 
   const isDiscarded = (one: PersistentVolume) => deletesData(one) && awaitsRemoval(client, one);
   const mark = (text: string | null) => patch({ annotations: { [DELETED_ANNOTATION]: text } });
   const isMarked = annotations[DELETED_ANNOTATION] !== undefined;
-  // Another finalizer may still hold the PersistentVolume whose deletion set the mark.
+  // The deletion mark is removed if a PersistentVolume wants the data again. A terminating
+  // PersistentVolume does not count: it may be the very object whose deletion set the mark, still
+  // held by another finalizer.
   const isWanted = (one: PersistentVolume) => !isDiscarded(one) && !one.metadata.deletionTimestamp;
   if (isMarked) return handles.some(isWanted) ? mark(null) : undefined;
   const [handle] = handles;
@@ -87,14 +92,17 @@ function stepOfVolume(client: Client, volume: ReplicatedVolume, nowMs: number): 
   return deletion && canBeKept(client, volume) ? mark(JSON.stringify(deletion)) : deleteVolume;
 }
 
-/** A node of release 0.4.0 would evict pods rather than give up its copy. */
+/**
+ * True if the data of a deleted volume may be kept, which needs nodes that give up such copies when
+ * their disk fills. A node of release 0.4.0 would evict pods instead.
+ */
 function canBeKept(client: Client, { status }: ReplicatedVolume): boolean {
   const nodes =
     status?.copies.flatMap(({ node: name }) => client.informer('Node').get({ name }) ?? []) ?? [];
   return nodes.length > 0 && nodes.every((node) => localVolumesOf(node) !== undefined);
 }
 
-/** True if the claim for which the volume was made is gone, or has got another one. */
+/** True if the claim for which the volume was created is gone, or is bound to another volume. */
 function isAbandoned(client: Client, { metadata, spec: { owner } }: ReplicatedVolume): boolean {
   const claim = client.informer('PersistentVolumeClaim').get(owner);
   if (claim?.metadata.uid !== owner.uid) return true;
@@ -107,7 +115,8 @@ function awaitsRemoval(client: Client, one: PersistentVolume): boolean {
   if (status?.phase === 'Bound' || boundClaimOf(client, one)) return false;
   if (metadata.deletionTimestamp)
     return metadata.finalizers?.includes(PROVISIONER_FINALIZER) ?? false;
-  // The phase lags when an administrator offers a released volume to another claim.
+  // An administrator may have offered a released volume to another claim by editing `claimRef`. The
+  // phase still says Released for a while then, so check the reference too.
   const { namespace, name = '', uid } = spec.claimRef ?? {};
   const claim = client.informer('PersistentVolumeClaim').get({ namespace, name });
   const isOffered = !uid || (claim?.metadata.uid === uid && !claim.spec.volumeName);

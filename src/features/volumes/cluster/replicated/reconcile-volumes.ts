@@ -42,13 +42,13 @@ import { provision } from './provision.ts';
 import { reclaim } from './reclaim.ts';
 import { watchesOf } from './watches.ts';
 
-/** A volume that waits is looked at this often, for causes that no watch reports. */
+/** A waiting volume is reconciled this often, to notice changes that no watch reports. */
 const POLL_MS = 10_000;
 /** An event whose cause lasts is repeated before it expires. */
 const REPEAT_MS = 1_800_000;
-/** `replaceAfterSeconds` may be longer than a timer can wait. */
+/** The longest requeue delay. `replaceAfterSeconds` may be longer than a timer can wait. */
 const WAIT_MS_MAX = 3_600_000;
-/** A fail-over must not wait for the backoff of an unrelated failure. */
+/** The backoff is capped, so that an unrelated error in a reconcile does not delay a fail-over. */
 const BACKOFF = { ...RETRY_BACKOFF, maxMs: 2000 };
 
 /** Runs until the context's signal fires. */
@@ -73,9 +73,9 @@ class VolumeReconciler {
   readonly #keeper: CopyKeeper;
   readonly #retention: Countdown;
   readonly #summary: SummaryContext;
-  /** The last status of each volume whose changes have become events. */
+  /** For each volume, the last status for whose changes events were emitted. */
   readonly #seen = new Map<string, VolumeStatus>();
-  /** When each lasting message of a volume last became an event. */
+  /** For each volume, when each message about a lasting condition was last emitted as an event. */
   readonly #emittedMs = new Map<string, ReadonlyMap<string, number>>();
 
   constructor(context: Context) {
@@ -97,7 +97,7 @@ class VolumeReconciler {
     this.#emitChanges(name, volume?.status);
     const outcome = volume && (await this.#keeper.reconcile(volume));
     if (outcome?.done) this.#emit(name, outcome.done);
-    // The rest waits for the next round, which the change has queued.
+    // If the volume has changed, its watch has queued another reconcile, which does the rest.
     const current = volumesOf(client).get({ name });
     if (current?.metadata.resourceVersion !== volume?.metadata.resourceVersion)
       return { kind: 'done' };
@@ -121,7 +121,9 @@ class VolumeReconciler {
     return { kind: 'again', afterMs: Math.ceil(Math.min(afterMs, WAIT_MS_MAX)) };
   }
 
-  /** A refusal by admission is the user's to see. */
+  /**
+   * Provisions the volume. A refusal by the API, as from admission, becomes an event for the user.
+   */
   async #provision(name: string): Promise<Note | undefined> {
     try {
       return await provision(this.#context, name);
@@ -214,7 +216,10 @@ class VolumeReconciler {
     if (subject) this.#context.events.event(subject, type, reason, message);
   }
 
-  /** The claim, or for want of one the PersistentVolume, the snapshot or the volume itself. */
+  /**
+   * The object that gets the volume's events: the first that exists of its claim, its
+   * PersistentVolume, its snapshot and the volume itself.
+   */
   #subjectOf(name: string): EventSubject | undefined {
     const { client } = this.#context;
     const [claim] = claimsOfVolume(client, name);

@@ -1,4 +1,6 @@
-/** The controller of replicated volumes, which loads its code with the first of them. */
+/**
+ * The controller of replicated volumes. Its code is loaded when the first volume or claim appears.
+ */
 
 import {
   type Controller,

@@ -1,4 +1,4 @@
-/** Finds the node at which the volumes of an unschedulable pod should meet. */
+/** Finds the node to which all volumes of an unschedulable pod should move. */
 
 import { podsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isNodeReady } from '../../../../../agents/common/host-state.ts';
@@ -15,7 +15,10 @@ import { observeNodes } from './observe-nodes.ts';
 import { couldRunOn, storageOf } from './observe-pods.ts';
 import { whyUnable } from './placement.ts';
 
-/** The pods of this many nodes are added up in the search for room. */
+/**
+ * At most this many nodes are checked for room, since each check sums the requests of all pods on
+ * the node.
+ */
 const SEARCHED_MAX = 50;
 
 /** True if the scheduler has found no node for the pod, not even by preemption. */
@@ -25,9 +28,9 @@ export function isUnschedulable({ metadata, spec, status }: Pod): boolean {
 }
 
 /**
- * Of the nodes that could run `pod`, the one that lacks the fewest of its volumes. All of these get
- * the same answer, and a copy that is added there does not change it. `lacksOf` adds what the caller
- * holds against a node for a volume.
+ * Among the nodes that could run `pod`, returns the node that lacks copies of the fewest of its
+ * volumes. All volumes of the pod get the same answer, and adding a copy on that node does not
+ * change the answer. `lacksOf` lets the caller rule out a node for a volume.
  */
 export function* wantedNode(
   context: Context,
@@ -66,7 +69,10 @@ export function* wantedNode(
   return undefined;
 }
 
-/** Keeping data from an untrusted worker is worth the traffic. */
+/**
+ * An untrusted worker is penalized more than a metered node: keeping the data off an untrusted
+ * worker is worth the cost of the traffic.
+ */
 const penaltyOf = (node: NodeFacts | undefined): number =>
   (node?.isUntrusted ? 2 : 0) + (node?.isMetered ? 1 : 0);
 

@@ -13,7 +13,10 @@ import { handlesOf, unseededClonesOf, volumeNameOf, volumesOf, volumesOn } from 
 import { nodeMark } from './observe-nodes.ts';
 import { storageOf } from './observe-pods.ts';
 
-/** `waiting` has the volumes that any node, class or snapshot may help. */
+/**
+ * `waiting` holds the volumes that a change of any Node, StorageClass or snapshot may unblock. They
+ * are requeued on each such change.
+ */
 export function watchesOf(
   client: Client,
   waiting: ReadonlySet<string>,

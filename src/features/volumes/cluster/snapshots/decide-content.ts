@@ -34,7 +34,8 @@ export function decideContent(content: VolumeSnapshotContent, world: World): Ste
     return metadata.deletionTimestamp ? NOTHING : setFinalizer(content, FINALIZER, true);
   const isNeeded = snapshot && !snapshot.metadata.deletionTimestamp;
   if (metadata.deletionTimestamp && !isNeeded) {
-    // One that was never bound may be a mistaken attempt to import the data.
+    // Delete the data only if the content was bound to a snapshot (it has a uid). A content that
+    // was never bound may be a mistaken attempt to import existing data.
     if (deletes && volume && uid) return { write: ['delete', volume] };
     return setFinalizer(content, FINALIZER, false);
   }
@@ -94,7 +95,7 @@ function statusOf(volume: ReplicatedVolume, before: Status | undefined, world: W
     error: problem === undefined ? undefined : errorOf(problem, before?.error, world),
     ...(seededAt && {
       creationTime: toInt64(BigInt(Date.parse(seededAt)) * 1_000_000n),
-      // The source may grow until it is copied.
+      // The source may have grown between the creation of this spec and the copy.
       restoreSize: Math.max(volume.spec.sizeBytes, deviceBytes),
     }),
   };

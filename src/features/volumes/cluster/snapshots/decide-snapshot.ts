@@ -23,7 +23,7 @@ import {
 } from './step.ts';
 
 const FINALIZER = 'skein.io/volume-snapshot';
-/** Tells our errors from those of upstream's snapshot-controller. */
+/** Distinguishes our errors from the errors of upstream's snapshot-controller. */
 const ERROR_PREFIX = 'skein: ';
 
 /** The next step for a snapshot of any driver. */
@@ -87,7 +87,10 @@ function take(snapshot: VolumeSnapshot, world: World): Step {
   };
 }
 
-/** A reference without a uid is to the first snapshot of that name. */
+/**
+ * Returns the content with the snapshot's uid filled in. A `volumeSnapshotRef` without a uid binds
+ * to the first snapshot that has its name.
+ */
 function boundTo(
   content: VolumeSnapshotContent,
   { metadata }: VolumeSnapshot,
@@ -155,7 +158,10 @@ function fail(
   return { write: ['updateStatus', { ...snapshot, status }], notes: [['Warning', reason, why]] };
 }
 
-/** Withdraws what was said while the snapshot's driver was unknown. */
+/**
+ * Leaves the snapshot to another driver. Removes any error that we set while the snapshot's driver
+ * was still unknown.
+ */
 function leaveTo(driver: string, snapshot: VolumeSnapshot): Step {
   const { metadata, status } = snapshot;
   if (hasOurError(snapshot))

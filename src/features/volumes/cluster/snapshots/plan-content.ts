@@ -1,4 +1,4 @@
-/** From a VolumeSnapshot of a claim to the volume and the class of its content. Pure. */
+/** Finds the source volume and the VolumeSnapshotClass for the content of a new snapshot. Pure. */
 
 import {
   isFullyBound,
@@ -22,7 +22,7 @@ export type ContentPlan =
   | { readonly kind: 'foreign'; readonly driver: string }
   | { readonly kind: 'refused'; readonly why: string };
 
-/** Decides whose snapshot it is, and whether it can be taken now. */
+/** Decides which driver the snapshot belongs to, and whether it can be taken now. */
 export function planContent({ metadata, spec }: VolumeSnapshot, world: World): ContentPlan {
   const { persistentVolumeClaimName: name = '' } = spec.source;
   const className = spec.volumeSnapshotClassName;
@@ -39,7 +39,7 @@ export function planContent({ metadata, spec }: VolumeSnapshot, world: World): C
     return refused(
       `the claim "${name}" has no replicated volume; for built-in snapshots, use a claim with storageClassName: replicated`,
     );
-  // A claim's own word is not enough: its author can name any volume.
+  // A claim's author can put any name into `volumeName`, so the volume must name the claim too.
   if (csi === undefined || volume?.spec.claimRef?.uid !== claim.metadata.uid)
     return refused(`the claim "${name}" is not bound yet; the snapshot is taken when it is`);
 

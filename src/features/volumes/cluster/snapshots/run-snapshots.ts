@@ -115,7 +115,7 @@ async function perform(client: Client, [verb, object]: NonNullable<Step['write']
     kind: object.kind,
   });
   if (verb === 'delete') {
-    // The policy of a content may just have become Retain.
+    // Delete only the version that was decided on: a content's policy may just have become Retain.
     const { resourceVersion = '' } = object.metadata;
     await deleteIfPresent(client, kind, object, { preconditions: { resourceVersion } });
     return;

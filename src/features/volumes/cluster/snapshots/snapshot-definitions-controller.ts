@@ -1,6 +1,7 @@
 /**
- * Installs the definitions of snapshots and the VolumeSnapshotClass `replicated` once the cluster
- * uses replicated volumes. Before that they would only be in the way of charts that bring their own.
+ * Installs the snapshot CRDs and the VolumeSnapshotClass `replicated` once the cluster uses
+ * replicated volumes. Before that, the CRDs would only conflict with Helm charts that bring their
+ * own.
  */
 
 import {
@@ -39,7 +40,7 @@ import {
 export const REVISION = 1;
 
 const NAME = 'snapshot-definitions';
-/** Of the built-in StorageClass too. */
+/** The name of the VolumeSnapshotClass, and also of the built-in StorageClass. */
 const CLASS_NAME = 'replicated';
 
 const load = () => import('../../kinds/snapshot-definitions.ts');
@@ -73,7 +74,10 @@ export function createSnapshotDefinitionsController(
   });
 }
 
-/** A volume, a user's class of the driver, or a claim of the built-in class, even one without a pod. */
+/**
+ * What counts as using replicated volumes: a ReplicatedVolume, a user's own StorageClass with this
+ * driver, or a claim of the built-in class, even if the claim has no pod.
+ */
 function firstUse(client: Client): Trigger[] {
   const isOurs = (name: string) =>
     client.informer('StorageClass').get({ name })?.provisioner === REPLICATED_DRIVER;

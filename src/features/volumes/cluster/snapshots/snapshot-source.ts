@@ -10,8 +10,9 @@ export type SnapshotSource =
 
 /**
  * The name of the ReplicatedVolume from which a claim in `namespace` may be restored, or why there
- * is none. It becomes ready only with a change of the VolumeSnapshot. One that is being deleted
- * still serves, since it waits for the pending claims that name it.
+ * is none. The result becomes `ready` only when the VolumeSnapshot changes. A snapshot that is
+ * being deleted can still be restored, since its deletion waits for the pending claims that name
+ * it.
  */
 export function sourceOfSnapshot(
   client: Pick<Client, 'informer'>,

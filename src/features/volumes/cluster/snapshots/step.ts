@@ -56,7 +56,10 @@ export function setFinalizer(object: Written, finalizer: string, isWanted: boole
   return { write: ['update', { ...object, metadata: { ...object.metadata, finalizers } }] };
 }
 
-/** The error with this message. It keeps the time of `present` if that says the same. */
+/**
+ * Returns a status error with this message. If `present` has the same message, it is returned
+ * unchanged, so that its time is kept.
+ */
 export function errorOf(
   message: string,
   present: SnapshotError | undefined,

@@ -1,4 +1,4 @@
-/** The controller of snapshots, which loads its code with the first of them. */
+/** The controller of snapshots. Its code is loaded when the first snapshot or content appears. */
 
 import {
   type Controller,
