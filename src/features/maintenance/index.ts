@@ -1,4 +1,7 @@
-/** What other features may use of upgrades. It loads schemas, so import it only on first use. */
+/**
+ * The parts of upgrades that other features may use. This module loads schemas, so import it only
+ * on first use.
+ */
 
 export { checkPackages, namePrefixOf, uploadPackages } from './cli/package-files.ts';
 export {

@@ -1,4 +1,4 @@
-/** The RBAC rules of this feature's controllers, by their accounts. */
+/** The RBAC rules of this feature's controllers, keyed by service account. */
 
 import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
 import { LEASE_RULES } from '../../extension/disruption/rules.ts';

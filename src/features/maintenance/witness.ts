@@ -1,4 +1,4 @@
-/** What upgrades add to a witness: it passes their orders to its machine's installer. */
+/** What upgrades add to a witness: it relays the clusters' orders to its machine's installer. */
 
 import type { WitnessExtension } from '../../extension/feature.ts';
 import { FAULTS_MAX, HEALTH_ORDER } from './protocol/health.ts';
@@ -8,7 +8,7 @@ import type { UpgradeRelay } from './witness/relay.ts';
 export const witness: WitnessExtension = {
   start({ root, clock, sites }) {
     let relay: UpgradeRelay | undefined;
-    // A new version fails its trial if it adds to these.
+    // A new version fails its trial if this list gains an entry that it lacked before the upgrade.
     const faults = () =>
       sites()
         .filter(({ state }) => state === 'failing' || state === 'starting')

@@ -34,7 +34,7 @@ export async function listKeys(node: NodeAccess, output: string): Promise<void> 
   say(formatTable(['NAME', 'FINGERPRINT'], rows));
 }
 
-/** Removes the key under all its names. */
+/** Removes every UpgradeKey that holds the key, which is given by name or fingerprint. */
 export async function removeKey(given: string, node: NodeAccess): Promise<void> {
   const keys = keysAt(node);
   const all = await keys.list();

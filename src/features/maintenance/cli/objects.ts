@@ -4,7 +4,7 @@ import type { NodeAccess } from '../../../cli/node-access.ts';
 import type { ControlRequest } from '../../../control/client.ts';
 import type { Upgrade, UpgradeKey } from '../kinds/upgrade.ts';
 
-/** A request waits for a quorum. */
+/** The deadline of a request. It is long because a request has to wait for a quorum. */
 const DEADLINE_MS = 30_000;
 
 export const upgradesAt = (node: NodeAccess) => objects<Upgrade>(node, 'Upgrade', '/upgrades');

@@ -11,11 +11,14 @@ import { keysAt } from './objects.ts';
 
 type PackageFile = PackageFields & { readonly path: string };
 
-/** How the name of an Upgrade to this version begins. */
+/** The name prefix of an Upgrade to this version. */
 export const namePrefixOf = (version: string): string =>
   `to-${version.replace(/[^a-z0-9]+/g, '-')}-`;
 
-/** Rejects with config-invalid unless the cluster trusts the files, and they make one upgrade. */
+/**
+ * Rejects with config-invalid unless all files are signed by a key that the cluster trusts, have
+ * the same version, and are for different architectures.
+ */
 export async function checkPackages(
   paths: readonly string[],
   dataDir: string,

@@ -16,7 +16,10 @@ import type { Upgrade } from '../kinds/upgrade.ts';
 import { upgradesAt } from './objects.ts';
 
 const LOOK_MS = 500;
-/** Beyond the trial of a version that hangs: the time for its installation and its return. */
+/**
+ * How long the node may stay unreachable in addition to its trial time. This covers installing a
+ * version that hangs, and rolling it back.
+ */
 const SILENCE_SECONDS_MAX = 600;
 
 /** Prints the Upgrades that have not ended, or else the last one. */
@@ -27,7 +30,10 @@ export async function showStatus(node: NodeAccess, output: string): Promise<void
   else sayVerbatim(shown.map(describe).join('\n\n') || 'there is no Upgrade');
 }
 
-/** Resolves when the Upgrade reaches one of `goals`. Rejects if it ends otherwise, or needs a person. */
+/**
+ * Follows the Upgrade, and resolves when it reaches one of the phases `goals`. Rejects if it ends
+ * in another phase, or needs an operator's action.
+ */
 export async function follow(
   node: NodeAccess,
   started: Upgrade,

@@ -1,4 +1,7 @@
-/** `skein upgrade`. It loads no code later on, since the upgrade replaces the command's own files. */
+/**
+ * `skein upgrade`. It must not import code lazily, because the upgrade replaces the command's own
+ * files while it runs.
+ */
 
 import { localNode, type NodeAccess } from '../../../cli/node-access.ts';
 import { say } from '../../../cli/output.ts';

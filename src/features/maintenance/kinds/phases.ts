@@ -28,11 +28,16 @@ export const isInPhase = ({ status }: WithStatus, ...phases: readonly Phase[]): 
 
 export const hasEnded = (upgrade: WithStatus): boolean => isInPhase(upgrade, ...END_PHASES);
 
-/** True while a node may return to its old version, so that the feature level must not rise. */
+/**
+ * True while a node may return to its old version. The feature level must not rise during that
+ * time.
+ */
 export const holdsLevel = (upgrade: WithStatus): boolean =>
   !hasEnded(upgrade) && !isInPhase(upgrade, 'Pending', 'Staging');
 
-/** True from the first node's turn to the last one's, also between turns. */
+/**
+ * True while the Upgrade installs on nodes or undoes that, including the time between two nodes.
+ */
 export const isChangingNodes = (upgrade: WithStatus): boolean =>
   isInPhase(upgrade, 'Upgrading', 'Undoing');
 
@@ -43,5 +48,8 @@ export function byCreation(a: KubeObject, b: KubeObject): number {
   return key(a) < key(b) ? -1 : 1;
 }
 
-/** On the Upgrade of a Bundle: the hub has asked for its undo, and not a person at the site. */
+/**
+ * An annotation on the Upgrade of a Bundle. It says that the hub requested the undo, and not an
+ * operator at the site.
+ */
 export const HUB_UNDO_ANNOTATION = 'skein.io/undone-by-hub';

@@ -1,4 +1,4 @@
-/** The health of an Upgrade, as the gate of a roll-out sees it. Pure. */
+/** The health of an Upgrade, by which a roll-out decides whether to continue. Pure. */
 
 import type { ReadinessRules } from '../../../extension/releases/health.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
@@ -11,7 +11,7 @@ type Health = {
   readonly message: string;
 };
 
-/** What a Bundle or a chart checks beyond the kinds that health.ts knows. */
+/** The readiness rule for Upgrades, which Bundles and charts use in addition to health.ts. */
 export const UPGRADE_RULES: ReadinessRules = {
   '/skein.io/upgrades/'(upgrade: Upgrade) {
     const { state, ...why } = upgradeHealth(upgrade);
@@ -19,22 +19,26 @@ export const UPGRADE_RULES: ReadinessRules = {
   },
 };
 
-/** It is Ready from the start of its soak time, so that early waves can still be undone. */
+/**
+ * An Upgrade counts as Ready from the start of its soak time. So a roll-out continues while the
+ * sites of its early waves can still be undone.
+ */
 export function upgradeHealth(upgrade: Upgrade): Health {
   const healthy = findCondition(upgrade, 'Healthy');
-  // The status of one that has ended is never written again.
+  // The status of an ended Upgrade is never written again, so its observedGeneration may lag.
   const isCurrent =
     hasEnded(upgrade) || healthy?.observedGeneration === upgrade.metadata.generation;
   if (healthy === undefined || !isCurrent)
     return { state: 'Progressing', message: 'it has not begun' };
   const { message } = healthy;
-  // It goes on when the other holder of the disruption lease has ended.
+  // The Upgrade continues by itself once the other holder of the disruption lease has finished.
   if (healthy.reason === 'NodeBusy' || healthy.reason === 'AnotherUpgrade')
     return { state: 'Progressing', message };
-  // No node has run the version, so a dead node or a missing key does not stop other sites.
+  // No node has run the new version yet, so this failure (such as a dead node or a missing key)
+  // says nothing about the version, and must not stop other sites.
   if (healthy.status === 'False' && isInPhase(upgrade, 'Pending', 'Staging'))
     return { state: 'Failed', reason: 'NotApplicable', message };
-  // A witness that was left out says nothing against the version. `omissionOf` reports it.
+  // A skipped witness does not mean that the version is faulty. `omissionOf` reports the witness.
   if (healthy.reason === WITNESS_NOT_UPGRADED) return { state: 'Ready', message };
   if (healthy.status === 'False') return { state: 'Failed', message };
   if (isInPhase(upgrade, 'Undone') && !upgrade.metadata.annotations?.[HUB_UNDO_ANNOTATION]) {

@@ -166,6 +166,6 @@ export const UPGRADE_KEYS = declareCustomKind({
   schema: KEY,
 });
 
-/** The one node whose package may be changing. */
+/** The node whose turn it is: the only node that may be installing or undoing a package now. */
 export const nodeInTurn = ({ status }: Pick<Upgrade, 'status'>): NodeProgress | undefined =>
   status?.nodes.find(({ state }) => state === 'Installing' || state === 'Undoing');

@@ -1,4 +1,4 @@
-/** The leader's question for a node's health, before and after its upgrade. */
+/** The order by which the leader asks for a node's health, before and after the node's upgrade. */
 
 import * as v from 'valibot';
 import { declareOrder } from '../../../extension/orders/order.ts';

@@ -27,9 +27,11 @@ export interface Installers {
 
 const DIGESTS_MAX = 64;
 
-/** Names one attempt, such as the uid of an Upgrade. A node installs once for each. */
+/**
+ * Identifies one attempt, such as by the uid of an Upgrade. A node installs only once for each id.
+ */
 const id = matching(/^[a-z0-9-]{1,64}$/);
-/** Of the whole signed file. */
+/** The SHA-256 of the whole signed package file. */
 const digest = matching(/^sha256:[0-9a-f]{64}$/);
 const digests = listOf(digest, DIGESTS_MAX);
 const word = matching(/^[!-~]{1,128}$/);
@@ -54,11 +56,12 @@ const SOURCES = v.object({
 
 const ORDER = v.variant('action', [
   v.object({ action: v.literal('report') }),
-  // Only gets the file, for other nodes: it may be of another architecture.
+  // Only fetches the file, so that other nodes can get it. It may be for another architecture.
   v.object({ action: v.literal('fetch'), digest, ...SOURCES.entries }),
   // Gets the file, verifies it and checks the machine. Changes nothing.
   v.object({ action: v.literal('prepare'), ...TERMS.entries, ...SOURCES.entries }),
-  // Checks again and installs. Unless confirmed so long after its start, the new version is undone.
+  // Checks again and installs. The new version is rolled back unless it is confirmed within
+  // `confirmSeconds` of its start.
   v.object({ action: v.literal('install'), confirmSeconds: amount, ...TERMS.entries }),
   v.object({ action: v.literal('confirm'), id }),
   // Returns to the version before, or cancels an `install` that has not begun.
@@ -67,7 +70,7 @@ const ORDER = v.variant('action', [
   v.object({ action: v.literal('release'), id, digests }),
 ]);
 
-/** What a verified package says of itself. */
+/** The metadata of a verified package. */
 const FACTS = v.object({
   version: word,
   /** amd64 or arm64 for a Debian package, x86_64 or aarch64 for an rpm. */
@@ -87,7 +90,7 @@ const PREPARATION = v.variant('phase', [
 /** The node's last attempt, which is durable. */
 const INSTALLATION = v.object({
   id,
-  /** `Confirmed`, `RolledBack` and `Aborted` (nothing was changed) are its ends. */
+  /** The final phases are `Confirmed`, `RolledBack` and `Aborted` (nothing was changed). */
   phase: v.picklist(['Installing', 'Trial', 'Confirmed', 'RollingBack', 'RolledBack', 'Aborted']),
   fromVersion: word,
   toVersion: word,
@@ -97,12 +100,15 @@ const INSTALLATION = v.object({
 });
 
 const REPORT = v.object({
-  /** Of the running process. */
+  /** The version of the running process. */
   version: word,
   architecture: word,
-  /** The whole packages that the node holds. */
+  /** The digests of the complete packages that the node holds. */
   packages: digests,
-  /** Of the order that this report answers; absent once its installation has begun. */
+  /**
+   * The state of the work on the order that this report answers. Absent once that order's
+   * installation has begun.
+   */
   preparation: v.optional(PREPARATION),
   installation: v.optional(INSTALLATION),
 });
@@ -116,6 +122,6 @@ export const INSTALLER_ORDER = declareOrder({
   formerly: { method: 'installer.order' },
 });
 
-/** True until the attempt has reached one of its ends. */
+/** True until the attempt has reached a final phase. */
 export const isUnderWay = (installation: Installation | undefined): boolean =>
   ['Installing', 'Trial', 'RollingBack'].includes(installation?.phase ?? '');

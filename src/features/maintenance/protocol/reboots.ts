@@ -11,7 +11,10 @@ export const REFUSAL_CHARACTERS_MAX = 500;
 
 const shortText = v.pipe(v.string(), v.maxLength(REFUSAL_CHARACTERS_MAX));
 
-/** Only asks for the report, unless the machine is still in the boot `endBoot`. It may be repeated. */
+/**
+ * Asks a node for its report. If `endBoot` is the machine's current boot ID, it also asks the node
+ * to reboot. The order is safe to repeat.
+ */
 export const REBOOT_ORDER = declareOrder({
   actor: 'rebooter',
   message: v.object({ endBoot: v.optional(shortText) }),

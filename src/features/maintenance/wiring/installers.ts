@@ -1,4 +1,4 @@
-/** Connects the leader with the installers of all nodes, and each of those with its node. */
+/** Connects the leader with the installers of all nodes, and each installer with its own node. */
 
 import type { BlobSource } from '../../../contracts/blobs.ts';
 import { type ControlRoutes, ControlUpload } from '../../../control/server.ts';
@@ -53,7 +53,10 @@ export function serveInstaller(host: NodeBasics & Pick<NodeHost, 'orders'>): Con
   };
 }
 
-/** The end of a hub's own Upgrade must not delete a package that its sites have yet to fetch. */
+/**
+ * Removes the packages that Bundles refer to from a `release` order. The end of a hub's own Upgrade
+ * must not delete a package that its sites have yet to fetch.
+ */
 function sparingBundles(order: InstallerOrder, store: StoreReader): InstallerOrder {
   if (order.action !== 'release') return order;
   const bundles = listNewest(store, BUNDLES_PREFIX);

@@ -1,4 +1,7 @@
-/** Connects the controllers of upgrades and reboots with consensus and the nodes, for one leadership. */
+/**
+ * Connects the controllers of upgrades and reboots with consensus and the nodes, for one leader
+ * term.
+ */
 
 import { WITNESS_LEVEL } from '../../../consensus/versions.ts';
 import { observeVoters } from '../../../extension/disruption/observe-voters.ts';

@@ -1,4 +1,7 @@
-/** The orders of upgrades and reboots that a replica or worker takes. Their code is loaded at first use. */
+/**
+ * Serves the upgrade and reboot orders on a replica or worker. The code that executes them is
+ * loaded at first use.
+ */
 
 import type { NodeHost } from '../../../extension/host.ts';
 import type { Rebooter } from '../node/reboots/rebooter.ts';
@@ -6,10 +9,16 @@ import { HEALTH_ORDER } from '../protocol/health.ts';
 import { REBOOT_ORDER } from '../protocol/reboots.ts';
 import { serveInstaller } from './installers.ts';
 
-/** These do not fail a trial: a sound release may warn of an obsolete setting, for example. */
+/**
+ * The health checks that do not fail a trial. A working release may warn of an obsolete setting,
+ * for example.
+ */
 const ADVISORY_CHECKS = ['priority', 'settings'];
 
-/** Reboots and health are served from `onStarted` on, so that an answer means a complete start. */
+/**
+ * Reboot and health orders are served only from `onStarted` on, so that an answer proves that the
+ * node has started completely.
+ */
 export function serveMaintenance(host: NodeHost) {
   return {
     packageRoutes: serveInstaller(host),

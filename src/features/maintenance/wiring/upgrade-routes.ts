@@ -1,4 +1,7 @@
-/** The node's side of `skein upgrade`: the API's verbs for its two kinds, without a kubeconfig. */
+/**
+ * The control routes for `skein upgrade`. They offer the API's verbs for Upgrades and UpgradeKeys
+ * without a kubeconfig.
+ */
 
 import type { Client, KindMap, KindName } from '../../../client/types.ts';
 import type { ControlHandler, ControlRoutes } from '../../../control/server.ts';

@@ -22,11 +22,17 @@ type Components = { readonly log: Logger; readonly packagesOf: (source: string) 
 
 /** The first descriptor that systemd passes: sd_listen_fds(3). */
 const LISTEN_FD = 3;
-/** A leader asks at least once a minute while it waits. */
+/**
+ * The service exits after this long without an order. A leader that is waiting for it sends an
+ * order at least once a minute.
+ */
 const IDLE_MS = 300_000;
 const ORDER_DEADLINE_MS = 15_000;
 const OPEN_DEADLINE_MS = 60_000;
-/** More than an Upgrade can ask for. A trial holds the feature level of every cluster. */
+/**
+ * The cap on the trial time, which is more than an Upgrade can ask for. It is capped because no
+ * cluster of the witness can raise its feature level during a trial.
+ */
 const CONFIRM_SECONDS_MAX = 3600;
 
 /** Serves the socket that systemd has passed, and ends the process when it is idle. */
@@ -44,7 +50,7 @@ export async function runInstallerService(): Promise<void> {
   await serveControl({ fd: LISTEN_FD }, { 'POST /orders': onOrder }, log);
 }
 
-/** Returns the function that carries out an order on the terms of the machine. */
+/** Returns a function that executes an order, restricted to the machine's own keys and rules. */
 export function witnessInstaller(
   components: Components,
   machine: Machine,
@@ -103,7 +109,10 @@ async function checkMachine({ run }: Machine): Promise<void> {
   }
 }
 
-/** An old package keeps its signature, and its security holes. */
+/**
+ * Refuses a version that is not later than the running one. An old package still has a valid
+ * signature, but may have security holes.
+ */
 async function refuseUnlessLater(machine: Machine, version: string): Promise<void> {
   await managerOf(machine)
     .requireLater(machine, version)
@@ -116,7 +125,10 @@ async function refuseUnlessLater(machine: Machine, version: string): Promise<voi
     });
 }
 
-/** The bytes come through the witness. Their size is unknown, and their digest is checked. */
+/**
+ * Fetches packages through the witness' control socket. Their size is not known in advance, and the
+ * package store checks their digest.
+ */
 export function packagesThrough(dataDir: string, source: string): BlobSource {
   return {
     async open({ digest, offset }, signal) {
@@ -133,7 +145,10 @@ export function packagesThrough(dataDir: string, source: string): BlobSource {
   };
 }
 
-/** The witness owns the directory, and could link to a socket that only root may use. */
+/**
+ * Opens the witness' control socket without following a symlink. The witness owns the directory,
+ * and could otherwise point the path at a socket that only root may use.
+ */
 async function openSocket(dataDir: string): Promise<FileHandle> {
   const path = controlSocketPath(dataDir);
   const { uid } = await stat(dataDir);

@@ -30,7 +30,9 @@ type Components = {
 
 type PackageOrder = Extract<InstallerOrder, { action: 'prepare' | 'install' }>;
 
-/** Longer than a leader's pause between two orders. */
+/**
+ * How long the lease lasts after an order. It is longer than a leader's pause between two orders.
+ */
 const LEASE_MS = 120_000;
 const BUSY: Preparation = { phase: 'Working', message: 'another cluster upgrades it' };
 const NEEDED = failed(
@@ -41,7 +43,10 @@ const NEEDED = failed(
 export class UpgradeRelay {
   readonly #components: Components;
   readonly #mutex = new KeyedMutex();
-  /** The orders of two sites for one package would each restart the other's work. */
+  /**
+   * The site that may use the installer now. Without this lease, the orders of two sites for the
+   * same package would keep restarting each other's work.
+   */
   #lease: { readonly site: string; readonly endMs: number } | undefined;
 
   constructor(components: Components) {
@@ -88,7 +93,8 @@ export class UpgradeRelay {
 
   async #prepare(site: string, order: PackageOrder): Promise<InstallerReport> {
     const { installer, clock, sites } = this.#components;
-    // A later version understands the highest level of all clusters, but perhaps not the lowest.
+    // Check the package against the lowest feature level of all sites. A later version understands
+    // the highest level in use, but may no longer support the lowest.
     const level = Math.min(order.level, ...sites().flatMap((one) => one.level ?? []));
     const sources = order.action === 'prepare' && {
       from: order.from.map((peer) => `${site}/${peer}`),
@@ -99,7 +105,10 @@ export class UpgradeRelay {
     return report;
   }
 
-  /** Of another cluster's attempt a site sees only that it is under way, and the version before it. */
+  /**
+   * Filters the report for `site`. If the attempt belongs to another cluster, the site sees it only
+   * while it is under way, without its id or message, and with the old version as the running one.
+   */
   #seenBy(site: string, { installation, ...report }: InstallerReport): InstallerReport {
     if (installation?.id.startsWith(`${site}-`)) {
       const canUndo = installation.canUndo && this.#others(site).length === 0;
@@ -131,7 +140,10 @@ export function packagedInstaller(root: string): InstallerAccess {
   };
 }
 
-/** A cluster that does not reach the witness at all loses nothing by its restart. */
+/**
+ * True if the cluster needs the witness' vote, because some of its replicas are not connected. A
+ * cluster with no connected replica at all loses nothing when the witness restarts.
+ */
 const needsVote = ({ voter = false, connected = 0, replicas = 0 }: SiteReport): boolean =>
   voter && connected > 0 && connected < replicas;
 

@@ -10,7 +10,7 @@ import { TRUSTED_KEYS_DIR } from '../../../witness/service-paths.ts';
 
 export const TRUST_REMEDY = 'run "skein witness trust <signing.pub>" there';
 
-/** Needs no privileges. `root` precedes the paths. */
+/** Lists the key files, which needs no privileges. `root` is prepended to the paths. */
 export async function trustedKeyFiles(root = ''): Promise<string[]> {
   const names = await readdir(root + TRUSTED_KEYS_DIR).catch(ifMissing([]));
   return names
@@ -18,7 +18,7 @@ export async function trustedKeyFiles(root = ''): Promise<string[]> {
     .map((name) => `${root}${TRUSTED_KEYS_DIR}/${name}`);
 }
 
-/** As PEM. Leaves out, with a warning, each file that holds no key. */
+/** Returns the trusted keys as PEM. Skips, with a warning, each file that holds no valid key. */
 export async function readTrustedKeys(root: string, log: Logger): Promise<string[]> {
   const keys: string[] = [];
   for (const path of await trustedKeyFiles(root)) {
@@ -38,7 +38,7 @@ export async function trustKey(pem: string, root = ''): Promise<string> {
   const directory = root + TRUSTED_KEYS_DIR;
   const path = `${directory}/${fingerprintOf(pem)}.pub`;
   await mkdir(directory, { recursive: true });
-  // Whatever the umask is, the witness has to list it.
+  // The unprivileged witness must be able to list the directory, whatever the umask is.
   await chmod(directory, 0o755);
   await writePrivateFile(path, pem);
   return path;

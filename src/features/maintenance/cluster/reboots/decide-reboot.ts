@@ -10,7 +10,7 @@ export type Step = { readonly node: NodeFacts; readonly message: string } & (
   | { readonly kind: 'wait' | 'evict' }
   | { readonly kind: 'order'; readonly endBoot: string }
   | { readonly kind: 'note'; readonly note: Omit<RebootNote, 'since'> }
-  /** Removes the note and its cordon, and records the result. */
+  /** Ends the attempt: removes the reboot annotation and its cordon, and records the result. */
   | { readonly kind: 'end'; readonly reason: RebootResult['reason'] }
 );
 
@@ -21,7 +21,10 @@ type Attempt = {
 };
 
 const HOUR_MS = 3_600_000;
-/** How long a node is left alone after an attempt. It bounds any loop, and fits a nightly window. */
+/**
+ * How long a node is skipped after an attempt, by result. This limits any reboot loop, and still
+ * allows a new attempt in the next nightly window.
+ */
 const REST_MS: Readonly<Record<RebootResult['reason'], number>> = {
   Rebooted: 12 * HOUR_MS,
   RebootStillRequired: 12 * HOUR_MS,
@@ -31,7 +34,7 @@ const REST_MS: Readonly<Record<RebootResult['reason'], number>> = {
 };
 const NAMES_SHOWN_MAX = 3;
 
-/** Undefined if no node is under way or may begin. */
+/** The next step. Undefined if no node is being drained or rebooted, and no node is queued. */
 export function decideReboot(world: World): Step | undefined {
   const steps = world.nodes.flatMap((node) => continueAttempt(node, world) ?? []);
   return steps.find(({ kind }) => kind === 'end') ?? steps[0] ?? beginAttempt(world);
@@ -58,7 +61,10 @@ export function isOverdue({ note, policy }: NodeFacts): boolean {
   return note?.phase === 'Rebooting' && note.ageMs >= (policy?.returnTimeoutSeconds ?? 0) * 1000;
 }
 
-/** What a node's reboot asks of the disruption lease. It stays with the policy that began it. */
+/**
+ * The node's claim on the disruption lease. Once a reboot has begun, the holder remains the policy
+ * that began it.
+ */
 export function claimOf({ name, note, policy }: NodeFacts): Claim {
   const holder = note ? { name: note.policy } : { name: policy?.name ?? '', uid: policy?.uid };
   return {
@@ -135,7 +141,10 @@ function drain({ node, policy, note: { ageMs, ...note } }: Attempt, world: World
   return { kind: unsafe ? 'wait' : 'evict', node, message };
 }
 
-/** The order may have arrived, so only the node's report or the timeout ends this phase. */
+/**
+ * The step in the phase Rebooting. The node may already have received the order, so only its report
+ * or the timeout ends this phase.
+ */
 function reboot({ node, note }: Attempt, world: World): Step {
   const { name, report, isHealthy } = node;
   const waiting = { kind: 'wait', node, message: `Node ${name} is rebooting` } as const;
@@ -155,9 +164,13 @@ function reboot({ node, note }: Attempt, world: World): Step {
   );
 }
 
-/** A reason to cancel a drain: it may last long, or other nodes' pods may need this node. */
+/**
+ * A reason to cancel a drain instead of waiting. These obstacles may last long, or mean that the
+ * pods of other nodes may need this node.
+ */
 function whyUnwanted(node: NodeFacts, world: World): string | undefined {
-  // An Upgrade waits for a node that may have got its order, which therefore goes on.
+  // A node in the phase Rebooting may already have its order. So its reboot continues, and an
+  // Upgrade waits for it.
   const upgrade = node.note?.phase === 'Rebooting' ? undefined : world.rollOut;
   const refusal = decideClaim(claimOf(node), world);
   const other = world.nodes.find((one) => one !== node && !one.isHealthy);
@@ -169,7 +182,7 @@ function whyUnwanted(node: NodeFacts, world: World): string | undefined {
   );
 }
 
-/** What a drain waits for. */
+/** Why the disruption lease refuses this reboot now. A drain waits until that reason is gone. */
 const whyUnsafe = (node: NodeFacts, world: World) => decideClaim(claimOf(node), world)?.message;
 
 function end(node: NodeFacts, reason: RebootResult['reason'], message: string): Step {

@@ -1,4 +1,4 @@
-/** Says where a RebootPolicy stands. Pure. */
+/** Computes the status of a RebootPolicy. Pure. */
 
 import { isOverdue, type Step, standingResult, whyPassedOver } from './decide-reboot.ts';
 import type { NodeFacts, PolicyFacts, World } from './facts.ts';
@@ -13,7 +13,7 @@ export type Standing = {
   readonly healthy: Verdict & { readonly status: 'True' | 'False' | 'Unknown' };
 };
 
-/** For the results that a person should know of. */
+/** Advice for the results that need an operator's attention. */
 export const REMEDIES: Partial<Record<RebootResult['reason'], string>> = {
   DrainTimedOut:
     'make room for its pods, relax their PodDisruptionBudget or raise spec.drainTimeoutSeconds',
@@ -22,7 +22,7 @@ export const REMEDIES: Partial<Record<RebootResult['reason'], string>> = {
     'find what creates /run/reboot-required at its boot, or see "dnf needs-restarting -r"',
 };
 
-/** `step` is that of the whole cluster. */
+/** `step` is the next step of the whole cluster, which may concern a node of another policy. */
 export function decideStatus(policy: PolicyFacts, world: World, step: Step | undefined): Standing {
   const own = world.nodes.filter((node) => node.policy === policy);
   const pending = own.filter(({ report, note }) => report?.isRequired || note);

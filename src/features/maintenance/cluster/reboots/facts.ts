@@ -16,24 +16,24 @@ export type RebootPorts = {
 export type PolicyFacts = RebootPolicySpec & {
   readonly name: string;
   readonly uid: string | undefined;
-  /** Why it allows no reboot now. */
+  /** Why the policy allows no reboot now: it is suspended, or its window is closed. */
   readonly closed: string | undefined;
 };
 
 export type NodeFacts = {
   readonly name: string;
-  /** The first, by name, that selects it. */
+  /** The first policy, by name, that selects the node. */
   readonly policy: PolicyFacts | undefined;
-  /** Ready, and with its pod network. */
+  /** The node is Ready, and its pod network is available. */
   readonly isHealthy: boolean;
   readonly isCordoned: boolean;
-  /** Undefined if it has not answered, or has no policy. */
+  /** Undefined if the node has not answered, or has no policy. */
   readonly report: RebootReport | undefined;
   readonly note: (RebootNote & { readonly ageMs: number }) | undefined;
   readonly result: (RebootResult & { readonly ageMs: number }) | undefined;
-  /** Those that its drain waits for, as namespace/name. */
+  /** The pods that the node's drain waits for, as namespace/name. */
   readonly pods: readonly string[];
-  /** The PodDisruptionBudgets that keep any of those, as namespace/name. */
+  /** The PodDisruptionBudgets that block the eviction of any of these pods, as namespace/name. */
   readonly budgets: readonly string[];
 };
 

@@ -19,7 +19,7 @@ import { rebootResultOf } from './reboot-result.ts';
 
 type Answers = { readonly situation: Situation; reportOf(node: string): RebootReport | undefined };
 
-/** The world, and each policy with its facts there. */
+/** Returns the facts about the cluster, and a map from each policy object to its facts. */
 export function observe(
   { client, clock }: ControllerContext,
   { situation, reportOf }: Answers,
@@ -32,7 +32,8 @@ export function observe(
     const { name } = node.metadata;
     const [policy, note, result] = [policyOf(node, all), rebootNoteOf(node), rebootResultOf(node)];
     const ageOf = (stamp: string) => Math.max(0, nowMs - sinceMs(node, stamp, nowMs));
-    // The pods of the only node have nowhere to go. Its shutdown stops them in order.
+    // A single-node cluster is not drained, because its pods have nowhere to go. The node's
+    // shutdown stops them gracefully.
     const isDrained = note?.phase === 'Draining' && nodes.length > 1;
     const pods = isDrained ? podsToDrain(client, node) : [];
     return {
@@ -50,7 +51,7 @@ export function observe(
   return { world: { ...situation, nodes: nodes.map(factsOf) }, policies };
 }
 
-/** Those in force, sorted by name. */
+/** The RebootPolicies that are not being deleted, sorted by name. */
 export function readPolicies(client: Client): RebootPolicy[] {
   return client
     .informer(REBOOT_POLICIES.name)
@@ -59,7 +60,7 @@ export function readPolicies(client: Client): RebootPolicy[] {
     .sort(byName);
 }
 
-/** The first that selects the node. */
+/** The first of `policies` that selects the node. */
 export function policyOf(node: Node, policies: readonly RebootPolicy[]): RebootPolicy | undefined {
   return policies.find(({ spec }) =>
     matchesLabelSelector({ matchLabels: spec.nodeSelector ?? {} }, node.metadata.labels),

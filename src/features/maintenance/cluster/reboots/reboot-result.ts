@@ -19,7 +19,7 @@ const RESULT = v.object({
   ]),
   message: v.string(),
   time: timestamp,
-  /** The boot that the node was in then. */
+  /** The node's boot ID when the attempt ended. */
   bootId: v.string(),
 });
 

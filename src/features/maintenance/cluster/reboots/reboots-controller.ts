@@ -1,4 +1,4 @@
-/** The controller of RebootPolicies, which loads its code with the first of them. */
+/** The controller of RebootPolicies. Its code is loaded when the first policy appears. */
 
 import {
   type Controller,
@@ -12,7 +12,8 @@ import type { RebootPorts } from './facts.ts';
 
 const FIRST_USE: readonly Trigger[] = [
   ...anyOf('rebootpolicies.skein.io'),
-  // The last leader may have left the cordon of a policy that was deleted.
+  // Also start without a policy: the previous leader may have left a node cordoned for a policy
+  // that has since been deleted.
   {
     kind: 'Node',
     prefilter: [REBOOT_ANNOTATION],

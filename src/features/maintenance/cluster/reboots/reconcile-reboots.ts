@@ -26,7 +26,9 @@ import { Reports } from './reports.ts';
 type Context = ControllerContext & { readonly reports: Reports; readonly ports: RebootPorts };
 
 const KEY = 'all';
-/** While a node is under way, and while one waits. */
+/**
+ * The requeue delays: `active` while a node drains or reboots, `waiting` while a node is queued.
+ */
 const AGAIN_MS = { active: 2_000, waiting: 10_000 };
 
 /** Runs until the context's signal fires. */
@@ -71,7 +73,8 @@ async function advance(context: Context): Promise<number> {
   const step = decideReboot(world);
   const node = step && client.informer('Node').get({ name: step.node.name });
   if (step?.kind === 'note' && step.node.note === undefined) {
-    // The report may be a period old, and a person may have rebooted the machine since.
+    // Ask the node again before draining it. Its report may be `periodSeconds` old, and somebody
+    // may have rebooted the machine since.
     await reports.order(step.node.name, {});
     const isCurrent = sameStatus(reports.of(step.node.name), step.node.report);
     if (!isCurrent) return 0;
@@ -169,7 +172,7 @@ async function recordStanding(
   );
   if (!(await writeStatus(client, REBOOT_POLICIES.name, policy, status))) return;
   const { reason, message } = healthy;
-  // `perform` has recorded the end of an attempt already.
+  // For the reasons in REMEDIES, `perform` has already recorded an event at the end of the attempt.
   const isNews = reason !== findCondition(policy, 'Healthy')?.reason && !(reason in REMEDIES);
   if (healthy.status === 'False' && isNews) events.event(policy, 'Warning', reason, message);
 }

@@ -13,7 +13,7 @@ import { policyOf, readPolicies } from './observe.ts';
 /** `askedMs` is monotonic. */
 type Answer = { readonly report: RebootReport | undefined; readonly askedMs: number };
 
-/** For a node that has not answered. */
+/** The delay before a node that did not answer is asked again. */
 const RETRY_MS = 10_000;
 
 export class Reports {
@@ -26,12 +26,15 @@ export class Reports {
     this.#ports = ports;
   }
 
-  /** Undefined if the node's last answer is missing. */
+  /** The node's latest report. Undefined if it did not answer the last request. */
   of(name: string): RebootReport | undefined {
     return this.#answers.get(name)?.report;
   }
 
-  /** Asks the nodes that are due; one that drains or reboots always is. Returns the time until the next call. */
+  /**
+   * Asks each node whose report is due. A node that is draining or rebooting is always due. Returns
+   * the time until the next call.
+   */
   async refresh(): Promise<number> {
     const { client, clock } = this.#context;
     const policies = readPolicies(client);
@@ -48,7 +51,7 @@ export class Reports {
       return answer.askedMs + (answer.report ? periodMs : RETRY_MS) - clock.monotonicMs();
     };
     const due = nodes.filter((node) => dueInMs(node) <= 0);
-    // One time for all, so that they are due together again.
+    // Use one timestamp for all these nodes, so that they become due together again.
     const askedMs = clock.monotonicMs();
     await inBatches(due, ({ metadata }) => this.order(metadata.name, {}, askedMs));
     const periodsMs = policies.map(({ spec }) => spec.periodSeconds * 1000);

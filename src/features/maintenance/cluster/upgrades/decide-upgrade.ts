@@ -1,4 +1,4 @@
-/** The phases of an Upgrade: one round's status and orders. Pure. */
+/** The state machine of an Upgrade: decides the status and the orders of one round. Pure. */
 
 import { deadlineStartMs } from '../../../../../agents/common/times.ts';
 import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
@@ -42,7 +42,10 @@ export type Decision = {
   readonly memory: Omit<Memory, 'answers'>;
 };
 
-/** Not for an Upgrade that has ended, or that is being deleted and has no node in turn. */
+/**
+ * Decides one round. Do not call it for an Upgrade that has ended, or that is being deleted while
+ * no node is installing or undoing.
+ */
 export function decideUpgrade(input: Omit<Round, 'status'>): Decision {
   const { upgrade, memory, monotonicMs, nowMs } = input;
   const before = upgrade.status ?? { phase: 'Pending', nodes: [] };
@@ -58,7 +61,8 @@ export function decideUpgrade(input: Omit<Round, 'status'>): Decision {
   const fault = note.remedy === undefined ? undefined : lasting(subject, memory.fault, monotonicMs);
   const former = findCondition(upgrade, 'Healthy');
   const message = `${note.message}; ${note.remedy}`;
-  // A fault that the former leader has reported stays one, although the new leader's timer restarts.
+  // A new leader's fault timer starts from zero. A fault that the status already reports stays a
+  // fault, without waiting for `patienceMs` again.
   const isKnown =
     former?.message === message && nodeInTurn(upgrade)?.name === nodeInTurn({ status })?.name;
   const isFault =
@@ -112,7 +116,11 @@ function decideStep(round: Round): Step {
   return status.phase === 'Soaking' ? soak(round) : rollOut(round);
 }
 
-/** A Bundle deletes its old Upgrade only after the new one, and nobody is there to cancel it. */
+/**
+ * True if `next` replaces `old`, an Upgrade of the same Bundle that is still staging. A Bundle
+ * deletes its old Upgrade only after the new one is ready, and no operator is at the site to cancel
+ * the old one.
+ */
 function replaces(next: Upgrade, old: Upgrade): boolean {
   const bundleOf = ({ metadata }: Upgrade) => metadata.annotations?.[BUNDLE_ANNOTATION];
   const isSameBundle = bundleOf(old) !== undefined && bundleOf(old) === bundleOf(next);
@@ -129,14 +137,15 @@ function rollOut(round: Round): Step {
   const [next] = inOrder(round, inState(status, 'Staged'));
   const time = isoSeconds(round.nowMs);
   if (next === undefined) {
-    // A failed Upgrade would hold the level for good, although no node is left to change.
+    // No node is left to change. Still pass through Upgrading, which supersedes the failed Upgrade.
+    // Otherwise that Upgrade would keep the feature level from rising forever.
     if (round.others.some((other) => isInPhase(other, 'Failed')))
       return enter(status, 'Upgrading', 'it takes over from the Upgrade that has failed');
     return endRollOut({ ...round, status });
   }
   const obstacle = obstacleToInstall(round, next.name);
   if (obstacle) return { status, note: obstacle };
-  // This holds the level, and supersedes the Upgrade before.
+  // Entering Upgrading keeps the feature level from rising, and supersedes the previous Upgrade.
   if (status.phase === 'Staging')
     return enter(status, 'Upgrading', 'all nodes have verified the package');
   const waiting = obstacleOfOthers(round);
@@ -200,7 +209,8 @@ function complete(round: Round): Step {
 }
 
 function undo(round: Round): Step {
-  // A person may have installed another version.
+  // A node that no longer runs this Upgrade's version counts as undone. An operator may have
+  // installed another version there.
   const nodes = round.status.nodes.map((one): NodeProgress => {
     const runs = viewOf(round, one.name)?.report?.version ?? round.status.version;
     return one.state === 'Upgraded' && runs !== round.status.version

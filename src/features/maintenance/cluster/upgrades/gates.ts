@@ -19,7 +19,7 @@ import {
   type World,
 } from './round.ts';
 
-/** What a turn asks of the disruption lease. */
+/** The claim on the disruption lease for one node's installation or undo. */
 export function claimOf(
   { metadata: { name, uid } }: Upgrade,
   turn: Pick<NodeProgress, 'name' | 'state'>,
@@ -36,7 +36,8 @@ export function obstacleToInstall(round: Round, name: string): Note | undefined 
   }
   const refusal = decideClaim(claimOf(round.upgrade, { name, state: 'Installing' }), round);
   if (refusal?.holder) return noteOf(refusal);
-  // Only a witness that votes is believed: it could hold the upgrade up anyway, by being down.
+  // Wait for a witness that another cluster is upgrading. Only a voting witness's report is trusted
+  // for this, because a voter could block the upgrade anyway by being down.
   const changing = round.witnesses.find(
     ({ name, report }) =>
       isUnderWay(report?.installation) && round.voters.groups.flat().includes(name),
@@ -53,17 +54,17 @@ export function obstacleToInstall(round: Round, name: string): Note | undefined 
   return sick ? unavailable(sick.name) : refusal && noteOf(refusal);
 }
 
-/** Why `name` may not return now. */
+/** Why the node `name` may not return to its old version now; undefined if it may. */
 export function obstacleToUndo(round: Round, name: string): Note | undefined {
   const refusal = decideClaim(claimOf(round.upgrade, { name, state: 'Undoing' }), round);
   if (refusal?.node === undefined || !round.down.has(refusal.node))
     return refusal && noteOf(refusal);
-  // A node that stays down needs a person, whoever holds it.
+  // A node that stays down needs an operator, so report a fault whoever holds its lease.
   const fault = unavailable(refusal.node);
   return refusal.holder ? { ...fault, message: noteOf(refusal).message } : fault;
 }
 
-/** The wait for another Upgrade whose nodes may still return. */
+/** The note that this Upgrade waits for another Upgrade, whose nodes may still be rolled back. */
 export function obstacleOfOthers({ others }: Round): Note | undefined {
   const holder = others.find(holdsLevel);
   return holder && waitingFor(holder);
@@ -83,7 +84,10 @@ export function unavailable(name: string): Note {
   };
 }
 
-/** Those whose loss costs the least come first: sick nodes, witnesses, workers, learners, voters, the leader. */
+/**
+ * Sorts the machines so that the cheapest to lose come first: unhealthy machines, witnesses,
+ * workers, learners, voters, and last the leader.
+ */
 export function inOrder(
   { nodes, witnesses, voters }: World,
   chosen: readonly NodeProgress[],

@@ -1,4 +1,4 @@
-/** Reads the world for one round, and asks only the nodes whose answers the round needs. */
+/** Gathers the facts for one round. It queries only the nodes whose answers the round needs. */
 
 import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
@@ -65,7 +65,7 @@ export const recipientsOf = (ports: UpgradePorts): { readonly name: string }[] =
   ...ports.witnesses().filter(({ isTooOld }) => !isTooOld),
 ];
 
-/** Returns the answers that came. */
+/** Sends the orders, and returns the answers of the nodes that replied. */
 export async function send(context: Context, orders: readonly Order[]): Promise<Answer[]> {
   const { ports, signal } = context;
   const answers: Answer[] = [];
@@ -85,7 +85,7 @@ async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string,
   if (turn) {
     const own = await ask(context, turn.name, turn.baseline?.time);
     said.set(turn.name, own);
-    // The others matter only until its installation has begun.
+    // The other nodes' reports are needed only until this node's installation has begun.
     if (own.report === undefined || own.report.installation?.id === idOf(upgrade)) return said;
   }
   const others = recipientsOf(context.ports).filter(({ name }) => !said.has(name));
@@ -93,7 +93,10 @@ async function askNodes(context: Context, upgrade: Upgrade): Promise<Map<string,
   return said;
 }
 
-/** Pods that were created after `until` do not count. */
+/**
+ * Asks a node for its installer report and its health. Pods that were created after `until` do not
+ * count as unready.
+ */
 async function ask(context: Context, name: string, until?: string): Promise<Replies> {
   const { client, ports, signal } = context;
   const [[answer], own] = await Promise.all([
@@ -111,7 +114,10 @@ async function ask(context: Context, name: string, until?: string): Promise<Repl
   return { report: answer?.report, health: { incarnation: own.incarnation, faults, unreadyPods } };
 }
 
-/** Each node is silent for a while in its turn. The decision reports a silence that lasts. */
+/**
+ * Logs at debug level only, because every node is unreachable for a while during its upgrade.
+ * `decideUpgrade` reports a node that stays unreachable.
+ */
 function logSilence({ logger }: Context, node: string): (error: unknown) => undefined {
   return (error) => void logger.debug({ node, reason: messageOf(error) }, 'a node did not answer');
 }

@@ -8,15 +8,17 @@ export type Member = { readonly name: string; readonly isReplica: boolean };
 
 export type WitnessMember = {
   readonly name: string;
-  /** Undefined unless it is connected, and past its trial. */
+  /**
+   * The witness's version. Undefined unless it is connected and the trial of that version is over.
+   */
   readonly version: string | undefined;
-  /** Its release takes no orders. */
+  /** The witness runs a release that does not accept upgrade orders. */
   readonly isTooOld: boolean;
 };
 
 export type UpgradePorts = {
   readonly installers: Installers;
-  /** Without witnesses. */
+  /** The replicas and workers, but not the witnesses. */
   members(): readonly Member[];
   witnesses(): readonly WitnessMember[];
   level(): number;

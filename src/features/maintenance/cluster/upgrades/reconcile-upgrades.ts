@@ -18,7 +18,10 @@ import { idOf, type Memory, type World } from './round.ts';
 
 const FINALIZER = 'skein.io/upgrade';
 const ROUND_MS = 1000;
-/** Between turns, the pause is this share of the time without a change: the link may be metered. */
+/**
+ * While no node is being changed, the delay between rounds is this fraction of the time since the
+ * status last changed. Polling slows down because the link may be metered.
+ */
 const PAUSE_SHARE = 0.1;
 const PAUSE_MS_MAX = 50_000;
 
@@ -56,7 +59,8 @@ class Rounds {
   async run(): Promise<ReconcileResult> {
     const { client, clock } = this.#context;
     const all = (await client.list(UPGRADES.name)).items.toSorted(byCreation);
-    // A turn is written in one round and gets its first order in the next, so this comes between.
+    // A node's turn is written to the status in one round, and its first order is sent in the next.
+    // Annotating the node here ensures that the annotation precedes the order.
     await this.#markNodes(all);
     for (const id of this.#memories.keys()) {
       if (!all.some((one) => idOf(one) === id)) this.#memories.delete(id);
@@ -67,7 +71,8 @@ class Rounds {
       else if (hasFinalizer(upgrade)) all[index] = await this.#advance(upgrade, others);
       else await this.#setFinalizers(upgrade, [...(upgrade.metadata.finalizers ?? []), FINALIZER]);
     }
-    // An Upgrade outlasts its turn, unless somebody removes its finalizer.
+    // An Upgrade exists until its node's turn is over, unless somebody removes its finalizer. So if
+    // the Upgrade still exists, its order has run its course and the lease can be released.
     const isHolding = await release(this.#context, 'Upgrade', ({ holder }) =>
       all.some((one) => idOf(one) === holder.uid),
     );
@@ -83,7 +88,8 @@ class Rounds {
     const context = this.#context;
     const world = await observe(context, upgrade);
     const remembered = this.#memories.get(idOf(upgrade)) ?? { answers: [] };
-    // If this round fails, the next must not count it as a healthy one.
+    // Drop the memory first. If this round fails, the next round must not count the gap as time in
+    // which the node was healthy.
     this.#memories.delete(idOf(upgrade));
     const { status, orders, memory } = decideUpgrade({
       ...world,
@@ -107,7 +113,10 @@ class Rounds {
     return next;
   }
 
-  /** Once only, since leadership may come back. The node tries again when it stops. */
+  /**
+   * Transfers leadership before the leader's own upgrade. This is tried only once, because
+   * leadership may come back. The node tries again when it shuts down.
+   */
   async #handOver({ nodes, voters: { leader, groups } }: World): Promise<void> {
     const { ports, logger, events } = this.#context;
     if (!nodes.some(({ name }) => name !== leader && groups.flat().includes(name))) return;
@@ -129,7 +138,10 @@ class Rounds {
     this.#context.events.event(after, type, healthy.reason, healthy.message);
   }
 
-  /** The mark outlasts the turn until the node is Ready, or its pods would be evicted in between. */
+  /**
+   * Sets the upgrading annotation on the node whose turn it is. After the turn the annotation stays
+   * until the node is Ready, because the node's pods would otherwise be evicted in between.
+   */
   async #markNodes(upgrades: readonly Upgrade[]): Promise<void> {
     const { client } = this.#context;
     const turns = new Map(upgrades.map((one) => [nodeInTurn(one)?.name, one.metadata.name]));
@@ -143,7 +155,10 @@ class Rounds {
     }
   }
 
-  /** Frees the nodes' disks, except of packages that another Upgrade needs. */
+  /**
+   * Tells the nodes to delete the Upgrade's files, except for packages that another Upgrade needs.
+   * Then removes the finalizer.
+   */
   async #release(upgrade: Upgrade, others: readonly Upgrade[]): Promise<void> {
     if (!hasFinalizer(upgrade)) return;
     const digestsOf = ({ spec }: Upgrade): string[] => spec.packages.map(({ digest }) => digest);

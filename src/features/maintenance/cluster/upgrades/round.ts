@@ -13,7 +13,10 @@ export type NodeView = Member & {
   readonly isReady: boolean;
   /** Absent if the node was not asked, or did not answer. */
   readonly report?: InstallerReport | undefined;
-  /** Likewise. During its turn, `unreadyPods` counts only pods from before it. */
+  /**
+   * Absent in the same cases as `report`. During the node's turn, `unreadyPods` counts only pods
+   * that were created before the turn.
+   */
   readonly health?: (OwnHealth & { readonly unreadyPods: number }) | undefined;
 };
 
@@ -26,11 +29,14 @@ export type World = Situation & {
   readonly monotonicMs: number;
 };
 
-/** What a leader carries from round to round. Losing it costs only time. */
+/** What a leader carries from round to round. Losing it only restarts timers. */
 export type Memory = {
-  /** To the orders of the round before. */
+  /** The answers to the orders of the previous round. */
   readonly answers: readonly Answer[];
-  /** The process on trial that has been healthy in every round, or the unchanged wait for witnesses. */
+  /**
+   * Since when the process on trial has been healthy in every round, or since when the wait for
+   * witnesses has made no progress.
+   */
   readonly stable?: Lasting | undefined;
   readonly fault?: Lasting | undefined;
 };
@@ -40,19 +46,24 @@ type Lasting = { readonly what: string; readonly sinceMs: number };
 export type Round = World & {
   readonly upgrade: Upgrade;
   readonly others: readonly Upgrade[];
-  /** Without the nodes that have left. */
+  /** The Upgrade's status, without the nodes that have left the cluster (unless they failed). */
   readonly status: UpgradeStatus;
   readonly memory: Memory;
 };
 
-/** Where things stand, for the condition Healthy. */
+/** The reason and message for the condition Healthy. */
 export type Note = {
   readonly reason: string;
   readonly message: string;
-  /** Makes it a fault, once it has lasted for `patienceMs` (default 0). */
+  /**
+   * With a remedy, the note sets Healthy to False once it has lasted for `patienceMs` (default 0).
+   */
   readonly remedy?: string;
   readonly patienceMs?: number;
-  /** Makes Healthy Unknown. It is for a fault at the end, which no round could clear. Default: false. */
+  /**
+   * Sets Healthy to Unknown. Used for a fault that remains when the Upgrade ends, because no later
+   * round could clear a False. Default: false.
+   */
   readonly isUnknown?: boolean;
 };
 
@@ -63,13 +74,16 @@ export type Step = {
   readonly stable?: Lasting;
 };
 
-/** For what usually passes by itself, such as a node's restart. */
+/** How long a problem that is usually transient, such as a node's restart, is not yet a fault. */
 export const PATIENCE_MS = 60_000;
 
-/** For a witness, which may be busy with the upgrade of another cluster. */
+/** How long to wait for a witness, which may be busy with the upgrade of another cluster. */
 export const WITNESS_PATIENCE_MS = 600_000;
 
-/** Continues `before` if it is about the same thing. */
+/**
+ * Tracks since when `what` has been the case. Keeps the start time of `before` if that tracks the
+ * same thing.
+ */
 export const lasting = (what: string, before: Lasting | undefined, nowMs: number): Lasting =>
   before?.what === what ? before : { what, sinceMs: nowMs };
 
@@ -88,7 +102,7 @@ export function termsFor(
   return fitting && { id: idOf(upgrade), digest: fitting.digest, keys, level };
 }
 
-/** The node's answer to such an order of the round before. */
+/** The node's answer to the previous round's order with this action. */
 export function answerOf(
   { memory }: Round,
   node: string,
@@ -101,7 +115,7 @@ export function withNode(status: UpgradeStatus, node: NodeProgress): UpgradeStat
   return { ...status, nodes: status.nodes.map((one) => (one.name === node.name ? node : one)) };
 }
 
-/** A machine that the status lacks is Pending. */
+/** The progress that the status records for a machine. An unlisted machine is Pending. */
 export const recordedOf = ({ status }: Round, name: string): NodeProgress =>
   status.nodes.find((one) => one.name === name) ?? { name, state: 'Pending' };
 

@@ -1,4 +1,4 @@
-/** Brings each node its package and has it verified there, which changes nothing. Pure. */
+/** Staging: each node fetches and verifies its package. Nothing is installed yet. Pure. */
 
 import { formatOf } from '../../../../lib/package-architectures.ts';
 import type { NodeProgress, UpgradePackage, UpgradeStatus } from '../../kinds/upgrade.ts';
@@ -16,11 +16,11 @@ import {
   viewOf,
 } from './round.ts';
 
-/** It has a note until every node is staged. */
+/** `note` is set until every node is staged. */
 type Staging = { status: UpgradeStatus; orders: Order[]; note?: Note | undefined };
 type Failure = { readonly reason: string; readonly message: string };
 
-/** Failures that often end without a person. */
+/** The reasons of failures that often clear up without an operator. */
 export const TRANSIENT_REASONS = [
   'DpkgUnavailable',
   'InstallationUnderWay',
@@ -104,7 +104,7 @@ export function isOlder(version: string, other: string): boolean {
   return release(version).localeCompare(release(other), 'en', { numeric: true }) < 0;
 }
 
-/** The orders that bring one package to those of `pending` that need it. */
+/** The orders that deliver one package to the `pending` nodes that need it. */
 export function supply(
   round: Round,
   { digest, url }: UpgradePackage,
@@ -128,7 +128,10 @@ export function supply(
   return needsDownload ? download(round, replicas, { digest, url }) : { orders };
 }
 
-/** The uplink may be metered, so a replica downloads only if those before it cannot reach the URL. */
+/**
+ * Orders one replica to download the package. The uplink may be metered, so a replica downloads
+ * only if all replicas before it in the list cannot reach the URL.
+ */
 function download(
   round: Round,
   replicas: readonly NodeView[],

@@ -1,4 +1,6 @@
-/** The turn of one node: to the new version, or back. Pure. */
+/**
+ * A node's turn: the steps that install the new version on it, or return it to the old one. Pure.
+ */
 
 import { decideClaim } from '../../../../extension/disruption/decide-claim.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
@@ -17,7 +19,10 @@ import {
   withNode,
 } from './round.ts';
 
-/** For dpkg, twice, on a slow disk. A turn that also outlasts its trial is reported as a fault. */
+/**
+ * The time for two runs of dpkg (installation and rollback) on a slow disk. A turn that takes
+ * longer than this plus the trial time is reported as a fault.
+ */
 const TURN_SECONDS = 600;
 
 /** The node's installation for this Upgrade, if it has begun one. */
@@ -60,7 +65,8 @@ export function continueInstalling(round: Round, turn: NodeProgress, node: NodeV
       return evaluateTrial(round, turn, node);
     case 'RolledBack':
     case 'Aborted': {
-      // The installer answers before the old version has finished its start.
+      // Wait for the health report too: the installer answers before the old version has fully
+      // started.
       if (node.health === undefined) return turnStep(round, turn);
       const seen = turn.reason === 'Unhealthy' ? `${turn.message}, and ` : '';
       const message = seen + installation.message;
@@ -78,7 +84,7 @@ export function continueUndoing(round: Round, turn: NodeProgress, node: NodeView
   const { message: _, ...plain } = turn;
   if (phase === 'RollingBack') return turnStep(round, { ...plain, ...(message && { message }) });
   if (canUndo || phase === 'Installing' || phase === 'Trial') {
-    // Another holder may have been granted a node while the Lease was lost.
+    // Check the claim again. If the Lease was lost, another holder may have been granted a node.
     const refusal = decideClaim(claimOf(round.upgrade, turn), round);
     if (!refusal?.holder)
       return turnStep(round, plain, { action: 'undo', id: idOf(round.upgrade) });
@@ -94,8 +100,9 @@ const confirmSecondsOf = ({ upgrade: { spec } }: Round): number =>
   spec.healthTimeoutSeconds + spec.stableSeconds;
 
 /**
- * An `install` may be at work on the node unseen. So the turn is given back only after a `release`,
- * which cancels that work, has been answered without an installation.
+ * The step for a node that has its turn but has not begun to install. An earlier `install` order
+ * may still be running there without showing in the report. So the turn is given back only after
+ * the node has answered a `release`, which cancels that work, and still reports no installation.
  */
 function begin(round: Round, turn: NodeProgress, { name, report }: NodeView): Step {
   const { upgrade } = round;
@@ -110,7 +117,8 @@ function begin(round: Round, turn: NodeProgress, { name, report }: NodeView): St
   const install = { action: 'install', ...terms, confirmSeconds: confirmSecondsOf(round) } as const;
   const preparation = answerOf(round, name, 'install')?.preparation;
   if (preparation?.phase !== 'Failed') return turnStep(round, turn, install);
-  // Staging handles the failures that its checks find. It would miss any other, so that is retried here.
+  // A failed check sends the node back to staging, which repeats the checks and reports the
+  // failure. Staging would not reproduce any other error (PreparationFailed), so retry that here.
   if (preparation.reason !== 'PreparationFailed') return turnStep(round, turn, withdrawal);
   return turnStep(round, { ...turn, message: preparation.message }, install);
 }

@@ -1,4 +1,4 @@
-/** The controller of Upgrades, which loads its code with the first that has work left. */
+/** The controller of Upgrades. Its code is loaded once there is an Upgrade with work left. */
 
 import {
   type Controller,

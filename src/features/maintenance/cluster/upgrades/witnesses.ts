@@ -1,4 +1,7 @@
-/** Witnesses come after the nodes. One that cannot follow holds up nothing, and is named. Pure. */
+/**
+ * Upgrades the witnesses after the nodes. A witness that cannot be upgraded does not block the
+ * Upgrade, and is named in its Healthy condition. Pure.
+ */
 
 import { WITNESS_NOT_UPGRADED } from '../../kinds/phases.ts';
 import type { NodeProgress, UpgradeStatus } from '../../kinds/upgrade.ts';
@@ -46,7 +49,10 @@ export function stageWitnesses(round: Round): Outcome {
   return { status, orders, stable, note: { reason: 'WaitingForWitness', message } };
 }
 
-/** Records the witnesses that have got the version otherwise. The note names those that lack it. */
+/**
+ * Records the witnesses that got the version by other means, such as from another cluster. The note
+ * names the witnesses that still lack it.
+ */
 export function reviewWitnesses(round: Round): Outcome {
   const all = round.witnesses.map(({ name, report, version }): NodeProgress => {
     const before = recordedOf(round, name);
@@ -69,7 +75,7 @@ function progressOfWitness(round: Round, witness: World['witnesses'][number]): N
   if (before.state === 'Upgraded') return before;
   if (suffices(round, report?.version ?? version)) return { name, state: 'Current' };
   if (report === undefined) return { name, state: 'Pending', ...(isTooOld ? TOO_OLD : SILENT) };
-  // One without an installer says so unasked, and needs no package.
+  // A witness without an installer says so in every report, and needs no package.
   if (report.preparation?.phase === 'Failed') {
     const { reason, message } = report.preparation;
     return { name, state: 'Pending', fromVersion: report.version, reason, message };
@@ -77,7 +83,10 @@ function progressOfWitness(round: Round, witness: World['witnesses'][number]): N
   return progressOf(round, witness, { before, version: round.status.version });
 }
 
-/** A later release will do: another cluster of the witness may need it. */
+/**
+ * True if a witness that runs `version` needs no upgrade. A later release is accepted, because
+ * another cluster of the witness may need it.
+ */
 const suffices = (
   { status: { version: wanted = '' } }: Round,
   version: string | undefined,

@@ -1,18 +1,25 @@
-/** Whether the system asks for a reboot: by the file of Debian and Ubuntu, or as dnf tells it. */
+/**
+ * Detects whether the OS needs a reboot: from /run/reboot-required on Debian and Ubuntu, or by
+ * asking dnf.
+ */
 
 import { stat } from 'node:fs/promises';
 import type { System } from '../../../../host/upgrade-guard.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { exists, ifMissing } from '../../../../lib/missing-files.ts';
 
-/** That of Fedora and RHEL 10, and that of RHEL 9. */
+/** The paths of the rpm database: on Fedora and RHEL 10, and on RHEL 9. */
 const RPM_DATABASES = ['/usr/lib/sysimage/rpm/rpmdb.sqlite', '/var/lib/rpm/rpmdb.sqlite'];
-/** Without repositories it needs no network. Its exit code is 1 both for a reboot and for an error. */
+/**
+ * With all repositories disabled, dnf needs no network. Its exit code is 1 both when a reboot is
+ * needed and on an error, so the code is ignored and the output is parsed.
+ */
 const ASK_DNF = 'dnf --cacheonly --disablerepo="*" needs-restarting -r 2>&1 || :';
 
 /**
- * Returns the function that asks. It rejects if dnf gives no answer. dnf takes seconds on a small
- * machine, so it is asked again only after packages have changed; a late answer serves the next call.
+ * Returns a function that tells whether a reboot is needed, and that rejects if dnf gives no
+ * answer. dnf takes seconds on a small machine, so its answer is cached until the rpm database
+ * changes. An answer that comes too late for one call is used by the next.
  */
 export function rebootNeedOf(system: System): () => Promise<boolean> {
   const { root } = system;

@@ -14,11 +14,14 @@ export interface Machine {
   bootId(): Promise<string>;
   /** Rejects with the reason if the system cannot tell. */
   asksForReboot(): Promise<boolean>;
-  /** Returns the action that reboots it. Rejects with the reason if this node may not. */
+  /** Returns a function that reboots the machine. Rejects with the reason if this node may not. */
   prepare(): Promise<() => Promise<void>>;
 }
 
-/** It refuses unless this process is a service of systemd on a whole machine, or on a lab host. */
+/**
+ * The real machine. It refuses to reboot unless this process is a systemd service on a whole
+ * machine, or on a lab host.
+ */
 export const THIS_MACHINE: Machine = {
   bootId: readBootId,
   asksForReboot: rebootNeedOf(THIS_SYSTEM),
@@ -28,7 +31,10 @@ export const THIS_MACHINE: Machine = {
   },
 };
 
-/** The leader repeats its order every few seconds; the system is asked again only after this long. */
+/**
+ * The leader repeats its order every few seconds. The OS is asked to reboot again only after this
+ * long.
+ */
 const ATTEMPT_MS = 5 * 60_000;
 
 type Components = { readonly machine: Machine; readonly clock: Clock; readonly log: Logger };
@@ -41,14 +47,18 @@ export class Rebooter {
     this.#components = components;
   }
 
-  /** No order reboots a machine that does not ask for it, or one twice. */
+  /**
+   * Reports the machine's state, and reboots it if `endBoot` is the current boot ID and the OS
+   * needs a reboot. So a repeated order cannot reboot the machine twice.
+   */
   async obey({ endBoot }: RebootOrder): Promise<RebootReport> {
     const { machine, clock, log } = this.#components;
     const report = { bootId: await machine.bootId(), isRequired: false };
     try {
       report.isRequired = await machine.asksForReboot();
       if (clock.monotonicMs() >= (this.#attempt?.untilMs ?? 0)) this.#attempt = undefined;
-      // A system that is shutting down may fail the checks, which is no refusal.
+      // Skip the checks during an attempt. They may fail on a system that is already shutting down,
+      // and that must not be reported as a refusal.
       const reboot = this.#attempt === undefined ? await machine.prepare() : undefined;
       if (reboot && report.isRequired && endBoot === report.bootId && this.#attempt === undefined) {
         log.info({}, 'rebooting the machine for a RebootPolicy');

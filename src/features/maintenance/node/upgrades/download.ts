@@ -17,7 +17,9 @@ export type Download = OpenBlob & { readonly offset: number };
 type Options = {
   readonly offset: number;
   readonly clock: Clock;
-  /** Fire it in any case when the download is over: that frees the connection. */
+  /**
+   * Always abort this signal when the download is over, even on success, to free the connection.
+   */
   readonly signal: AbortSignal;
 };
 
@@ -54,7 +56,7 @@ export async function download(address: string, options: Options): Promise<Downl
   return { offset: start, sizeBytes: length ? start + Number(length) : 0, chunks: chunks() };
 }
 
-/** The login of a URL stays within its origin. */
+/** Follows redirects. The URL's username and password are passed on only within the same origin. */
 async function followRedirects(address: string, options: Options): Promise<IncomingMessage> {
   let url = new URL(address);
   const { origin, username, password } = url;
@@ -85,7 +87,10 @@ function get(url: URL, { offset, signal }: Options): Promise<IncomingMessage> {
   });
 }
 
-/** Node's own count too, since the package only recommends ca-certificates. */
+/**
+ * The trusted CAs. Node.js's bundled CAs are included, because Skein's package only recommends
+ * ca-certificates, so the system may have none.
+ */
 function authorities(): string[] {
   const all = [...getCACertificates('system'), ...getCACertificates('default')];
   return [...new Set(all.map((pem) => pem.trim()))];

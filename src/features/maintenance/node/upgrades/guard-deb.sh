@@ -22,7 +22,8 @@ rebuild_installed() {
   rm -rf stage
   mkdir -p stage/DEBIAN
   dpkg-query --listfiles skein >listed
-  # Only leaves: a directory of the package may be a link on this machine. dpkg's path-exclude leaves files out.
+  # Archive only the leaf paths, because a directory of the package may be a symlink on this
+  # machine. Skip missing files, which dpkg's path-exclude may have left out.
   awk '/^\/[^.]/ { all[$0]; sub(/\/[^\/]*$/, ""); parents[$0] }
     END { for (path in all) if (!(path in parents)) print path }' listed >leaves
   while IFS= read -r path; do
@@ -43,6 +44,7 @@ rebuild_installed() {
   rm -r stage listed leaves
 }
 
-# The triggers of other packages wait until the node runs: they are slow, and their failure is not ours.
+# The triggers of other packages are deferred until the node runs. They are slow, and their failure
+# must not fail the upgrade.
 install_file() { in_time dpkg --refuse-unsafe-io --force-confold --force-downgrade --no-triggers --install "$1"; }
 disable_installed_scripts() { rm -f /var/lib/dpkg/info/skein.prerm /var/lib/dpkg/info/skein.postrm; }

@@ -9,27 +9,29 @@ installed_version() { installed_versions | tail -n 1; }
 installed_state() { echo installed: $(installed_versions); }
 installed_bytes() { query '%{LONGSIZE}'; }
 is_installed() { [ "$(installed_versions)" = "$1" ]; }
-# It takes the lock of transactions, and leaves an existing database as it is.
+# `rpmdb --initdb` takes the transaction lock, and leaves an existing database unchanged.
 is_manager_free() { in_time rpmdb --initdb >log 2>&1; }
-# It exits with 1 also for an edited config.yaml.
+# The exit code is ignored: `rpm --verify` also exits with 1 for an edited config.yaml.
 list_changed_files() { rpm --verify --nodeps --noscripts --nomtime skein || :; }
 run_triggers() { :; }
 
 from_hex() { tr -d ' \n' | tr a-f A-F | basenc --base16 --decode; }
 pad() { case $(($1 % 4)) in 1) printf '\0\0\0' ;; 2) printf '\0\0' ;; 3) printf '\0' ;; esac; }
 
-# cpio_header <name> <mode> <size>: in the format "newc". rpm takes all other attributes from its own header.
+# cpio_header <name> <mode> <size>: prints a header in the format "newc". rpm takes all other file
+# attributes from the package header.
 cpio_header() {
   name_bytes=$((${#1} + 1))
   printf '070701%08x%08x%08x%08x%08x%08x%08x%032x%08x%08x%s\0' 0 "$2" 0 0 1 0 "$3" 0 $name_bytes 0 "$1"
   pad $((110 + name_bytes))
 }
 
-# rpm insists on each file, with its size. Empty lines stand in for a missing file and for edited settings,
-# and `stand-ins` lists their sizes, and where rpm may put them.
+# rpm requires every file in the payload, with its recorded size. A missing file, or a config file
+# whose size has changed, is replaced by a stand-in of that many newlines. The file `stand-ins`
+# lists their sizes and the paths at which rpm may install them.
 write_payload() {
   while read -r mode size flags path; do
-    # The highest bits are 4 for a directory, and 10 for a link.
+    # The top bits of the mode are the file type: 4 for a directory, and 10 for a symlink.
     type=$((mode >> 12))
     [ $type != 4 ] || { cpio_header ".$path" "$mode" 0; continue; }
     cpio_header ".$path" "$mode" "$size"
@@ -39,7 +41,7 @@ write_payload() {
     elif [ -e "$path" ] && [ "$(wc -c <"$path")" = "$size" ]; then
       cat "$path"
     else
-      # The lowest flag marks settings, which rpm does not replace.
+      # The lowest bit of the flags marks a config file, which rpm does not replace.
       [ ! -e "$path" ] || [ $((flags & 1)) = 1 ] || refuse_changed
       printf '%s %s\n' "$size" "$path" "$size" "$path.rpmnew" >>stand-ins
       head -c "$size" /dev/zero | tr '\0' '\n'
@@ -54,7 +56,8 @@ refuse_changed() {
   exit 1
 }
 
-# The database has the package's header. Before it go a lead, and a header of signatures with its SHA-256.
+# The rpm database has the package's header. An rpm file needs two parts before that header: a lead,
+# and a signature header, which here holds the package header's SHA-256.
 rebuild_installed() {
   mkdir -p stage
   : >stand-ins
@@ -74,7 +77,8 @@ rebuild_installed() {
   sync stand-ins
 }
 
-# Settings that an admin has written or emptied have more than empty lines, or another size, and stay.
+# Deletes the stand-ins that rpm has installed. A config file that an admin has written or emptied
+# is kept: it has content other than newlines, or a different size.
 remove_stand_ins() {
   while read -r size stand_in; do
     [ -f "$stand_in" ] && [ "$(wc -c <"$stand_in")" = "$size" ] || continue
@@ -82,14 +86,16 @@ remove_stand_ins() {
   done <stand-ins
 }
 
-# rpm unpacks to `<path>;<time>`, and fails if an interrupted transaction has left that name, as after a boot without a clock.
+# rpm unpacks each file to `<path>;<time>`, and fails if that name exists. An interrupted
+# transaction leaves such files, and the time can repeat after a boot without a clock.
 remove_half_unpacked() {
   find /usr/lib/skein/ -name '*;????????' -delete || :
   rpm --query --package --list --nodigest --nosignature "$1" | grep -v '^/usr/lib/skein/' |
     while read -r path; do rm -f -- "$path;"????????; done
 }
 
-# The cluster's key has been checked, and the machine need not know the OpenPGP key. The rebuilt payload has another digest.
+# --nosignature: the package was verified with the cluster's key, and the machine need not have the
+# OpenPGP key. Digests are not checked for the old package, whose payload was rebuilt.
 install_file() {
   options="--oldpackage --replacepkgs --nosignature $scripts"
   [ "$1" = $NEW ] || options="$options --nodigest --nofiledigest"

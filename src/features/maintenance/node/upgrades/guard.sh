@@ -9,14 +9,15 @@ cd /var/lib/skein-upgrade
 # guard-deb.sh or guard-rpm.sh.
 . ./format.sh
 
-# More mean that the upgrade itself may be what takes the machine down.
+# More interruptions than this suggest that the upgrade itself is taking the machine down.
 INTERRUPTIONS_MAX=3
 CRASHES_MAX=10
 MANAGER_SECONDS_MAX=900
 LOCK_SECONDS_MAX=120
 START_SECONDS_MAX=300
 PAUSE_SECONDS_MAX=900
-# Freed in steps when the disk is full, so that each later phase can be recorded.
+# The size of the file `spare`. When the disk is full, the file is shrunk in steps, so that each
+# later phase can still be recorded.
 SPARE_BYTES=1048576
 SPARE_STEP_BYTES=65536
 
@@ -52,7 +53,8 @@ repack() {
   sync $OLD reserve spare .
 }
 
-# install_package <file> <version>: the node runs on while the files are unpacked, until a script of the package stops it.
+# install_package <file> <version>: the node keeps running while the files are unpacked, until a
+# script of the package stops it.
 install_package() {
   (export SKEIN_UPGRADE_GUARD=1 SKEIN_UPGRADE_SERVICE="$service" && install_file "$1") >log 2>&1 || return
   # dpkg also exits with 0 when a setting of the machine makes it skip the package.
@@ -61,7 +63,8 @@ install_package() {
   return 1
 }
 
-# A node loads most of its files late, so a trial would not miss them. Manuals may be excluded on purpose.
+# Verifies the installed program files. A node loads most files lazily, so a trial would not notice
+# missing files. Only /usr/lib/skein is checked, since manuals may be excluded on purpose.
 is_program_whole() {
   found=$(list_changed_files 2>log) || return
   found=$(echo "$found" | grep -F ' /usr/lib/skein/') || return 0
@@ -69,7 +72,7 @@ is_program_whole() {
   return 1
 }
 
-# node_service <start or restart>: a failure shows in the trial.
+# node_service <start or restart>: errors are ignored here, because the trial detects them.
 node_service() {
   systemctl daemon-reload || :
   systemctl reset-failed "$service.service" || :
@@ -79,7 +82,8 @@ node_service() {
 start_installed() {
   node_service restart
   run_triggers
-  # Neither dpkg nor rpm syncs all that a package and its scripts write. A plain `sync` would wait for stalled volumes.
+  # Neither dpkg nor rpm syncs everything that a package and its scripts write. Sync only these file
+  # systems, because a plain `sync` would wait for stalled volumes.
   sync --file-system /usr/lib/skein /usr/share /etc "$DATABASE"
 }
 
@@ -116,7 +120,8 @@ install_new() {
   fi
 }
 
-# Counts its sleeps, so a jump of the clock changes nothing. Each boot grants the whole time again.
+# Waits for the confirmation. It counts sleeps instead of reading the clock, so a clock jump has no
+# effect. After a reboot the full time starts again.
 watch_trial() {
   timeout $START_SECONDS_MAX systemctl start "$service.service" || :
   waited=0
@@ -136,7 +141,7 @@ watch_trial() {
   done
 }
 
-# Tries for as long as it takes: there is nothing else to fall back on.
+# Reinstalls the old version, and retries forever, because there is nothing else to fall back on.
 restore_old() {
   rm -f $NEW reserve
   pause=5
@@ -158,9 +163,10 @@ restore_old() {
 
 install_old() {
   install_package $OLD "$from" && return
-  # The package manager has kept it, or a person has installed it from another file.
+  # The old version may be in place anyway: the package manager may have kept it, or an operator may
+  # have installed it from another file.
   is_installed "$from" && return
-  # The scripts of the broken package can veto its replacement.
+  # The prerm or postrm script of the broken package can block its replacement, so skip them.
   disable_installed_scripts
   install_package $OLD "$from"
 }
@@ -190,7 +196,8 @@ run() {
   rm -f $NEW
 }
 
-# At a boot, cancels the start of a node whose files may be of two versions.
+# Runs at boot. If an installation or rollback was interrupted, it cancels the start of the node,
+# whose files may be a mix of two versions.
 hold() {
   case $phase in
     Installing | RollingBack) systemctl --quiet is-active "$service.service" || systemctl stop "$service.service" ;;

@@ -1,4 +1,7 @@
-/** The node's side of guard.sh: it begins an attempt, and leaves requests. */
+/**
+ * The node's interface to guard.sh: it starts an installation attempt, and leaves confirm and undo
+ * requests as files.
+ */
 
 import { chmod, copyFile, mkdir, open, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -48,7 +51,7 @@ SyslogIdentifier=skein-upgrade-guard
 OOMScoreAdjust=-1000
 `;
 
-/** Make one call at a time. */
+/** Calls to this class must not overlap. */
 export class Guard {
   readonly #machine: Machine;
   readonly #dataDir: string;
@@ -74,7 +77,10 @@ export class Guard {
     };
   }
 
-  /** Replaces the attempt before, and its way back. Rejects if that has not ended. */
+  /**
+   * Starts an attempt. This deletes the previous attempt's files, including its rollback package.
+   * Rejects if the previous attempt has not ended.
+   */
   async begin({ id, path, version, confirmSeconds }: Attempt): Promise<void> {
     const { root, run, node, service = 'skein' } = this.#machine;
     await this.requireIdle();
@@ -104,7 +110,10 @@ export class Guard {
     if (isUnderWay(await this.read())) throw new Refusal('InstallationUnderWay', UNDER_WAY);
   }
 
-  /** Leaves a request. The guard decides, so a confirmation cannot race with its deadline. */
+  /**
+   * Leaves a request file. The guard alone decides on it, so a confirmation cannot race with the
+   * trial's deadline.
+   */
   async request(what: 'confirm' | 'undo'): Promise<void> {
     // Empty, so that it needs no room on a full disk.
     await writeFile(this.#files.path(what), '');
@@ -116,7 +125,10 @@ export class Guard {
     await this.#machine.run('systemctl', 'start', '--no-block', GUARD_UNIT);
   }
 
-  /** Deletes the way back and the unit. The record stays, so that the attempt is not made again. */
+  /**
+   * Deletes the packages, the reserved space and the systemd unit, so no rollback is possible
+   * afterwards. The record of the attempt stays, so that the same attempt is not made again.
+   */
   async release(): Promise<void> {
     const format = formatOf(this.#machine.architecture);
     for (const name of [`old.${format}`, `new.${format}`, 'reserve', 'spare']) {

@@ -24,7 +24,7 @@ type Deps = PackageStoreDeps &
     readonly checkConfigFile: () => Promise<void>;
     /** Rejects with a Refusal before a package is fetched. Default: `checkPackaged`. */
     readonly checkMachine?: (machine: Machine) => Promise<void>;
-    /** Rejects with a Refusal if a verified package is unwanted. Default: none is. */
+    /** Rejects with a Refusal if a verified package is unwanted. Default: accepts every package. */
     readonly checkFacts?: (facts: PackageFacts) => Promise<void>;
   };
 
@@ -54,7 +54,8 @@ export class Installer {
       const { node, architecture } = this.#machine;
       const preparation = await this.#carryOut(order, await this.#guard.read());
       const installation = await this.#guard.read();
-      // The guard ends after a confirmation, and the node may have died before it started it.
+      // The guard exits after a confirmation, and the node may have died before starting it. So
+      // make sure that the guard runs whenever an attempt is under way.
       if (isUnderWay(installation)) await this.#guard.wake();
       return {
         ...{ version: node.version, architecture, packages: await this.packages.list() },
@@ -64,7 +65,7 @@ export class Installer {
     });
   }
 
-  /** Ends transfers and checks. The guard goes on. */
+  /** Cancels transfers and checks. The guard keeps running. */
   stop(): Promise<void> {
     this.#isStopped = true;
     return this.#preparations.cancel(() => true);
@@ -111,7 +112,10 @@ export class Installer {
     return this.#preparations.advance(order);
   }
 
-  /** Does not wait: the work may be waiting for the mutex, which the caller holds. */
+  /**
+   * Cancels background work without waiting for its end. Waiting could deadlock, because the work
+   * may be waiting for the mutex that the caller holds.
+   */
   #cancel(id: string, digests: readonly string[] = []): void {
     void this.#preparations.cancel(
       (order) => ('id' in order && order.id === id) || digests.includes(order.digest),
@@ -124,7 +128,8 @@ export class Installer {
     if (order.action !== 'fetch') await checkMachine(this.#machine);
     const path = await this.packages.get(order.digest, { from: [], ...order }, progress);
     if (order.action === 'fetch') return undefined;
-    // The checks take the lock of dpkg or rpm, which would make a guard's installation fail.
+    // The checks below take the lock of dpkg or rpm, which would make a running installation by the
+    // guard fail. So make sure first that the guard is idle.
     await this.#exclusively(signal, () => this.#guard.requireIdle());
     await this.#deps.checkConfigFile().catch((error: unknown) => {
       const text = `this version could not start again: ${messageOf(error)}; correct the file, and add new settings only after the soak time`;

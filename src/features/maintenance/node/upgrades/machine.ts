@@ -9,7 +9,7 @@ import { RPM_MARKER } from '../../../../lib/package-architectures.ts';
 import { VERSION } from '../../../../lib/version.ts';
 
 export type Machine = System & {
-  /** As its package names it, which also says the package's format. */
+  /** The architecture as the installed package names it. The name also tells deb from rpm. */
   readonly architecture: string;
   /** The service that the guard restarts and watches. Default: skein. */
   readonly service?: string;

@@ -1,4 +1,7 @@
-/** What the installer asks of dpkg and apt, or of rpm. Nothing here changes a package, or needs a network. */
+/**
+ * The queries that the installer makes to dpkg and apt, or to rpm. None of them changes a package
+ * or needs a network.
+ */
 
 import { formatOf } from '../../../../lib/package-architectures.ts';
 import { type PackageFields, rpmVersionOf, versionOfRpm } from '../../../../lib/package-fields.ts';
@@ -13,7 +16,7 @@ type PackageManager = {
     machine: Machine,
     file: PackageFields & { readonly path: string },
   ): Promise<void>;
-  /** Rejects with command-failed unless `version` comes after the one that runs. */
+  /** Rejects with command-failed unless `version` is later than the running version. */
   requireLater(machine: Machine, version: string): Promise<unknown>;
 };
 
@@ -27,7 +30,7 @@ const APT_OFFLINE = [
 ].map((option) => `--option=${option}`);
 
 const DPKG: PackageManager = {
-  // With no input this only takes dpkg's locks, and writes its database as it is.
+  // With empty input, this command only takes dpkg's locks and rewrites its database unchanged.
   checkFree: ({ run }) =>
     run('dpkg', '--set-selections').catch(
       refuse('DpkgUnavailable', 'dpkg is in use or cannot write, and is tried again: '),
@@ -70,7 +73,7 @@ const DPKG: PackageManager = {
 };
 
 const RPM: PackageManager = {
-  // It takes the lock of transactions, and leaves an existing database as it is.
+  // This command takes rpm's transaction lock, and leaves an existing database unchanged.
   checkFree: ({ run }) =>
     run('rpmdb', '--initdb').catch(
       refuse('RpmUnavailable', 'rpm is in use or cannot write, and is tried again: '),
@@ -84,7 +87,8 @@ const RPM: PackageManager = {
   },
 
   async checkDependencies(machine, { version, path }) {
-    // The cluster's key has been checked, and the machine need not know the OpenPGP key.
+    // --nosignature: the package was verified with the cluster's key, and the machine need not have
+    // the OpenPGP key.
     const rpm = ['rpm', '--upgrade', '--test', '--oldpackage', '--replacepkgs', '--nosignature'];
     const said = await complaintOf(machine, [...rpm, path.slice(machine.root.length)]);
     if (said !== '') throw unfit(version, /Failed dependencies.*/s.exec(said)?.[0] ?? said, 'dnf');
@@ -99,7 +103,10 @@ const RPM: PackageManager = {
 export const managerOf = ({ architecture }: Machine): PackageManager =>
   formatOf(architecture) === 'rpm' ? RPM : DPKG;
 
-/** Returns all output of a command that fails, and else nothing. apt gives its reasons on standard output. */
+/**
+ * Returns the combined output of a command if it fails, and '' if it succeeds. Standard output is
+ * included because apt prints its reasons there.
+ */
 const complaintOf = ({ run }: Machine, command: readonly string[]): Promise<string> =>
   run('sh', '-c', 'said=$("$@" 2>&1) || echo "E: $said"', 'sh', ...command);
 

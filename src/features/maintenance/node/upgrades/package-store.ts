@@ -27,9 +27,15 @@ type Source = {
 
 const MIB = 1024 * 1024;
 const PACKAGE_BYTES_MAX = 512 * MIB;
-/** Two upgrades of four architectures. Beyond that, those that were unused for longest go. */
+/**
+ * Enough for two upgrades of four architectures. Beyond that, the least recently used packages are
+ * deleted.
+ */
 const PACKAGES_MAX = 8;
-/** The free space is checked once for so many bytes, since an upload does not say its size. */
+/**
+ * Free space is checked each time this many bytes have arrived, because the size of an upload is
+ * not known in advance.
+ */
 const SPACE_STEP_BYTES = 16 * MIB;
 
 export class PackageStore implements BlobSource {
@@ -84,7 +90,10 @@ export class PackageStore implements BlobSource {
     });
   }
 
-  /** A package may wait for weeks on an SD card. A damaged one is deleted. */
+  /**
+   * True if the stored file matches its digest; a damaged file is deleted. The file is hashed again
+   * because it may have been on an SD card for weeks.
+   */
   async #hasIntact(digest: string): Promise<boolean> {
     if ((await this.#blobs.sizeOf(digest)) === undefined) return false;
     const hash = createHash('sha256');
@@ -122,7 +131,8 @@ export class PackageStore implements BlobSource {
       try {
         const isResumed = writer.offset > 0;
         if (await this.#copy(source, writer, progress)) return;
-        // The fault may have been in the earlier bytes, as after a power cut.
+        // Retry from the start: the bytes from before the resumption may be damaged, as by a power
+        // cut.
         if (isResumed && (await this.#copy(source, writer, progress))) return;
         throw new Refusal('DigestMismatch', 'the file has another digest; check it with sha256sum');
       } catch (error) {
@@ -138,7 +148,9 @@ export class PackageStore implements BlobSource {
     throw new Refusal(reason, `the package could not be fetched ${why}`, cause);
   }
 
-  /** Returns false, and discards all bytes, if they end with another digest. */
+  /**
+   * Copies from `source`. If the complete file has the wrong digest, discards it and returns false.
+   */
   async #copy(source: Source, writer: BlobWriter, { signal, tell }: Progress): Promise<boolean> {
     const over = new AbortController();
     try {

@@ -11,13 +11,13 @@ import { managerOf } from './package-managers.ts';
 
 const PRODUCT = '/usr/lib/skein';
 const MIB = 1024 * 1024;
-/** Left for the node's log and for pods. */
+/** The disk space that must remain free for the node's log and for pods. */
 const FREE_BYTES_MIN = 256 * MIB;
 
-/** True if this process is the package's program. */
+/** True if this process runs from the installed Debian package or rpm. */
 export const isPackaged = ({ node }: Machine): boolean => resolve(node.directory) === PRODUCT;
 
-/** Checks that the node is the package's program, run by its service. */
+/** Checks that the node runs from the installed package, as the systemd service. */
 export async function checkPackaged(machine: Machine): Promise<void> {
   const { node } = machine;
   if (!isPackaged(machine)) {
@@ -55,7 +55,7 @@ export async function preflight(
   }
   await manager.checkDependencies(machine, { ...fields, path });
   await checkSpace([
-    // The guard's copy of the new package; the old files, and twice their archive.
+    // Room for the guard's copy of the new package, the old files, and twice their archive.
     { path: `${machine.root}/var/lib`, bytes: (await stat(path)).size + 2 * installed.bytes },
     { path: machine.root + PRODUCT, bytes: fields.installedBytes },
   ]);

@@ -1,4 +1,7 @@
-/** The background work of orders. It lives in memory: after a restart the repeated order starts it again. */
+/**
+ * Runs the background work of orders: fetching and checking packages. Its state is only in memory.
+ * After a restart, the leader's repeated order starts the work again.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../../../lib/backoff.ts';
@@ -23,11 +26,14 @@ type Job = {
   readonly order: PackageOrder;
   readonly cancel: AbortController;
   state: Preparation;
-  /** Counts by reason: a link that was down does not lengthen the wait after a wrong file. */
+  /**
+   * Failure counts by reason. They are separate so that a link that was down does not lengthen the
+   * backoff after a wrong file.
+   */
   readonly failures: Map<string, number>;
-  /** When it may run again, on the monotonic clock. */
+  /** When the job may run again, on the monotonic clock. */
   dueMs: number;
-  /** When bytes last arrived, likewise. */
+  /** When bytes last arrived, on the monotonic clock. */
   progressMs?: number;
   ended?: Promise<void>;
 };
@@ -35,10 +41,15 @@ type Job = {
 const JOBS_MAX = 16;
 const MESSAGE_CHARACTERS_MAX = 800;
 const BACKOFF = { initialMs: 2_000, maxMs: 60_000 };
-/** Each of these tries costs a whole download, perhaps over a metered link. */
+/**
+ * The backoff after a wrong file. Each retry costs a whole download, perhaps over a metered link.
+ */
 const WRONG_FILE_BACKOFF = { initialMs: 60_000, factor: 4, maxMs: 24 * 3_600_000 };
 const WRONG_FILE: readonly string[] = ['DigestMismatch', 'PackageTooLarge'];
-/** So long after its last bytes a transfer is only interrupted, and no other replica begins it anew. */
+/**
+ * A failed transfer that received bytes within this time is reported as TransferInterrupted instead
+ * of PackageUnavailable. The leader then does not start the download again on another replica.
+ */
 const INTERRUPTION_MS_MAX = 3_600_000;
 
 export class Preparations {
@@ -79,7 +90,10 @@ export class Preparations {
     this.#jobs.delete(key);
   }
 
-  /** A failure stays visible during the next try, unless that tells of progress. */
+  /**
+   * Runs one try. The previous failure stays in `job.state` until this try reports progress or
+   * ends.
+   */
   async #run(job: Job): Promise<void> {
     const { clock, random, log } = this.#deps;
     const { signal } = job.cancel;
@@ -115,7 +129,10 @@ function reasonOf(error: unknown, sinceProgressMs: number): string {
   return isInterrupted ? 'TransferInterrupted' : error.reason;
 }
 
-/** Other terms need new checks. Other sources matter only to work that has failed. */
+/**
+ * True if `order` needs a new job. Changed terms, such as the keys, need new checks. Changed
+ * sources matter only if the job has failed.
+ */
 function isOutdated(job: Job, order: PackageOrder): boolean {
   const ignored = job.state.phase === 'Failed' ? {} : { from: undefined, url: undefined };
   return !isDeepStrictEqual({ ...job.order, ...ignored }, { ...order, ...ignored });
