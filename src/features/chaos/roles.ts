@@ -1,4 +1,4 @@
-/** The RBAC rules of this feature's controllers, by their accounts. */
+/** The RBAC rules of this feature's controllers, by service account name. */
 
 import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
 import { LEASE_RULES } from '../../extension/disruption/rules.ts';
@@ -20,6 +20,7 @@ export const ROLES = {
     read policy poddisruptionbudgets
     ${LEASE_RULES}
     ${EVENTS}`,
-  // The companion that keeps the lease of a NodeChaos. Its token leaves the replicas.
+  // For the stand-in: the helper process on a target node that renews the lease of a NodeChaos
+  // fault. It has its own minimal account, because its token is sent to that node.
   'chaos-stand-in': 'get skein.io injections',
 };

@@ -49,10 +49,12 @@ export async function admitObject(request: AdmissionRequest): Promise<void> {
   warnOfUnknownSwitches(request);
   // The schema's validation reports a missing spec.
   if (object.spec === undefined) return;
-  // Whoever may update it can pause it, also after the namespace has opted out.
+  // The spec is reviewed only if it is new or if a user widens the experiment's reach. So anyone
+  // who may update the experiment can pause it, even after the namespace has opted out.
   if (!keepsSpec() || (!isSkein(request) && isUnleashed(object, old))) {
     const review = reviewSpec(kind, object.spec, object.metadata.namespace ?? '');
-    // A replaced object may have lacked only the defaults.
+    // Compare again, now that the review has set the defaults. A replaced object may have differed
+    // from the stored one only by lacking them.
     if (!keepsSpec()) return admitSpec(request, review);
     if (!isSkein(request) && isUnleashed(object, old)) await requireRights(request, review.needs);
   }
@@ -63,11 +65,12 @@ export async function admitObject(request: AdmissionRequest): Promise<void> {
 export async function admitStatus(request: AdmissionRequest): Promise<void> {
   if (!isOurs(request) || isSkein(request)) return;
   if (request.target.kind.kind === 'Injection') admitReport(request);
-  // A Workflow or GameDay whose status is cleared runs again, with the rights of its author.
+  // Only administrators may write other statuses. A Workflow or GameDay whose status is cleared
+  // would run again, with the rights of its author.
   else await requireRights(request, [asAdministrator('status', 'it says what has run already')]);
 }
 
-/** Admits the status of an Injection. */
+/** Admits a write to the status of an Injection: only by its own node, and only if well-formed. */
 function admitReport(request: AdmissionRequest): void {
   const { nodeName } = (request.old as Injection).spec;
   if (nodeOf(request.context.user) !== nodeName) {
@@ -92,7 +95,8 @@ async function admitSpec(
   if (schedulesGameDays && request.verbs.settings.featureLevel() < SCHEDULED_GAME_DAYS_LEVEL) {
     refuse(request, 'spec.type: GameDay needs feature level 5: upgrade every node to release 0.5');
   }
-  // What a controller creates was admitted with its parent, whose author it names.
+  // Skein's controllers skip the check of rights. What they create was already admitted as part of
+  // its parent, and carries the parent's author.
   if (!isSkein(request)) await requireRights(request, needs);
   await requireOptIn(request, namespaces);
   for (const warning of warnings) warnOnce(context, warning);
@@ -119,10 +123,11 @@ function isUnleashed(object: KubeObject, old: KubeObject | undefined): boolean {
   const owners = new Set(old.metadata.ownerReferences?.map(({ kind, uid }) => `${kind} ${uid}`));
   return (
     (isPaused(old) && !isPaused(object)) ||
-    // A Schedule resumes what has its mark.
+    // A Schedule resumes every run that has PAUSED_WITH_SCHEDULE, so setting it resumes the run.
     [PAUSED_WITH_SCHEDULE, IGNORE_BUDGETS_ANNOTATION, REPLACE_ANNOTATION].some(isSet) ||
     [GUARDS_ANNOTATION, SEED_ANNOTATION].some(isChanged) ||
-    // A StatusCheck leaves a child to its parent.
+    // A new owner loosens a guard: by default a StatusCheck does not abort an owned object, and
+    // leaves that to its parent.
     ownerReferences.some(({ kind, uid }) => !owners.has(`${kind} ${uid}`))
   );
 }

@@ -1,4 +1,4 @@
-/** The guards of an experiment: the rights of its author, and the consent of namespaces. */
+/** Admission checks for an experiment: the rights of its author, and the opt-in of namespaces. */
 
 import { type AdmissionRequest, refuse } from '../../../api/admission/types.ts';
 import { isAllowed } from '../../../api/auth/authorizer.ts';
@@ -24,13 +24,16 @@ export async function requireRights(
   }
 }
 
-/** Throws 403 for the first namespace that has not opted in. The values are the fields that name them. */
+/**
+ * Throws 403 for the first namespace that has not opted in. `namespaces` maps each namespace to the
+ * path of a field that names it.
+ */
 export async function requireOptIn(
   request: AdmissionRequest,
   namespaces: ReadonlyMap<string, string>,
 ): Promise<void> {
   if (namespaces.size === 0) return;
-  // The annotation may have been changed through another node a moment ago.
+  // Wait for a read barrier: the opt-in may have been changed through another node a moment ago.
   await barrier(request);
   for (const [name, field] of namespaces) {
     const key = objectKey({ group: '', plural: 'namespaces', name });

@@ -1,4 +1,7 @@
-/** Admission of the chaos kinds. Its code is loaded for the first of their objects. */
+/**
+ * The admission plugin for the chaos kinds. admit.ts is loaded when the first such object is
+ * written.
+ */
 
 import type { AdmissionPlugin } from '../../../api/admission/types.ts';
 import { CHAOS_KINDS } from '../kinds/kinds.ts';
@@ -6,8 +9,9 @@ import { CHAOS_KINDS } from '../kinds/kinds.ts';
 const DEFINITIONS: ReadonlySet<string | undefined> = new Set(Object.values(CHAOS_KINDS));
 
 /**
- * Does all its work before the schema's validation, so that a misspelt field is named, and not only
- * the required one that is missing. No plugin after it changes these objects.
+ * All checks run in `mutate`, before the schema is validated. That way the error for a misspelt
+ * field names that field, and not only the required field that is then missing. No later plugin
+ * changes these objects.
  */
 export const chaosExperiments: AdmissionPlugin = {
   name: 'ChaosExperiments',

@@ -1,4 +1,7 @@
-/** `skein chaos stop`: first this machine's faults, which needs no Skein process, then the cluster's. */
+/**
+ * `skein chaos stop`. It first ends this machine's faults, which works without a running Skein
+ * process, and then those of the cluster.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -11,9 +14,12 @@ import { hasCode, messageOf } from '../../../lib/errors.ts';
 import { stopFaults } from '../node/stop-faults.ts';
 import type { ChaosStopReport, StoppedObject } from '../protocol/chaos-stop.ts';
 
-/** Two rounds over all nodes, and two waits for a quorum. */
+/** Long enough for the node to ask all nodes twice, and to wait for a quorum twice. */
 const DEADLINE_MS = 60_000;
-/** For a Skein process that the end of a NodeChaos has started again. */
+/**
+ * How long to wait for the local Skein process, which the end of a NodeChaos may just have
+ * restarted.
+ */
 const RETURN_MS = 20_000;
 const RETURN_POLL_MS = 250;
 
@@ -57,7 +63,7 @@ export function describeStop({ ended, unreached, paused, notPaused }: ChaosStopR
       'A NodeChaos that has hit its nodes does not resume: to repeat it, create it again.',
     );
   }
-  // Untrusted workers have written some of them.
+  // Escape control characters, because some of this text comes from untrusted workers.
   return lines.map(escapeControls).join('\n');
 }
 
@@ -68,7 +74,7 @@ const nameOf = ({ kind, namespace, name }: StoppedObject): string =>
 
 async function stopFromHere(dataDir: string): Promise<ChaosStopReport> {
   const own = await stopFaults();
-  // The node may hang, or wait for others.
+  // Say this now, since the request to the local node may hang, or wait for other nodes.
   if (own.length > 0) sayAside('the faults of this node were told to end; asking the other nodes');
   const mayReturn = own.some(({ experiment }) => experiment.kind === 'NodeChaos');
   const report = await askNode(dataDir, mayReturn ? RETURN_MS : 0).catch(async (error: unknown) => {
@@ -79,7 +85,7 @@ async function stopFromHere(dataDir: string): Promise<ChaosStopReport> {
     const unreached = [...others.map(({ node }) => ({ node, why })), { node: 'any worker', why }];
     return { ended: [], unreached, paused: [], notPaused: messageOf(error) };
   });
-  // The node has tried again what could not be undone.
+  // If the node reports a fault too, it has retried what could not be undone. Keep only its entry.
   const isRepeated = (fault: (typeof own)[number]) =>
     report.ended.some(
       ({ node, experiment }) =>

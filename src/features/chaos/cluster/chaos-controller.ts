@@ -1,4 +1,7 @@
-/** The chaos controller: one part for each kind, which is loaded with the first object of that kind. */
+/**
+ * The chaos controller. It has one part per kind, whose code is loaded when the first object of
+ * that kind appears.
+ */
 
 import { inBatches } from '../../../../agents/cluster/common/batches.ts';
 import {
@@ -30,7 +33,7 @@ import type { NodeChaosPorts } from './nodes/ports.ts';
 import type { ReadLog } from './workflow/task-result.ts';
 
 export type ChaosOptions = {
-  /** Absent: a Workflow whose Task has a branch that reads stdout is aborted. */
+  /** Without this, a Workflow is aborted if one of its Tasks has a branch that reads stdout. */
   readonly readLog?: ReadLog | undefined;
   readonly gameDay?: GameDayPorts;
   /** Called at first use. Absent: no NodeChaos is carried out. */
@@ -39,9 +42,14 @@ export type ChaosOptions = {
 
 type Part = {
   readonly kind: ChaosKind;
-  /** A kind of which it may have left objects that the garbage collector cannot delete. */
+  /**
+   * A kind of experiment that this part creates and that the garbage collector cannot delete. The
+   * part also runs if such experiments exist, to clean them up.
+   */
   readonly leaves?: ChaosKind;
-  /** True if an earlier leader has left work for it of which no experiment tells. */
+  /**
+   * True if an earlier leader has left work for this part, even though no experiment may remain.
+   */
   readonly hasLeftovers?: (context: ControllerContext) => Promise<boolean>;
   readonly load: (options: ChaosOptions) => Promise<RunController>;
 };
@@ -84,7 +92,6 @@ const PARTS: readonly Part[] = [
   },
 ];
 
-/** Creates the chaos controller. */
 export function createChaosController(
   deps: ControllerDeps,
   options: ChaosOptions = {},
@@ -111,7 +118,10 @@ function experiments<Spec>(
   return { kind, load };
 }
 
-/** Runs the part whenever there is work for it, unless the real Chaos Mesh has taken its kind. */
+/**
+ * Runs the part once there is work for it. If the real Chaos Mesh takes the kind over, stops the
+ * part and deletes its Injections.
+ */
 async function runPart(
   context: ControllerContext,
   { kind, leaves, hasLeftovers, load }: Part,

@@ -50,7 +50,7 @@ export function ChaosPage() {
   );
 }
 
-/** The objects of all kinds that the user may list. Most may not list NodeChaos. */
+/** The objects of all kinds that the user may list. Most users may not list NodeChaos. */
 function useChaosObjects(): Live<KubeObject[]> & { readonly hidden: readonly string[] } {
   const lists = [...STARTER_KINDS, ...EXPERIMENT_KINDS].map((kind) => ({
     ...kind,
@@ -187,7 +187,7 @@ function Effect({ status }: { readonly status: ChaosStatus | undefined }) {
   );
 }
 
-/** It asks for no confirmation: who presses it may be in a hurry, and stopping breaks nothing. */
+/** Asks for no confirmation: the user may be in a hurry, and stopping breaks nothing. */
 function Stop({ row }: { readonly row: Row }) {
   const through = stoppedThrough(row);
   const { object } = through ?? row;

@@ -32,7 +32,9 @@ export function GameDays({ object }: { readonly object: KubeObject }) {
   );
 }
 
-/** The labels that a Schedule and `skein chaos` give their runs. */
+/**
+ * A label selector for related runs, from the labels that a Schedule or `skein chaos` puts on them.
+ */
 function selectorOfRuns({ kind, metadata }: KubeObject): string | undefined {
   const { name, labels = {}, ownerReferences = [] } = metadata;
   if (kind === 'Schedule') return `managed-by=${name.slice(0, 63).replace(/[.-]+$/, '')}`;

@@ -12,7 +12,7 @@ import './chaos.css';
 
 type Props = { readonly gameDay: GameDay; readonly status: GameDayStatus };
 
-/** It asks every node, so only once, when the GameDay has finished. */
+/** The request goes to every node, so it is made only once, when the GameDay has finished. */
 export function LastLines({ gameDay, status }: Props) {
   const pods = { apiVersion: 'v1', kind: 'Pod', namespace: gameDay.metadata.namespace };
   const isShown = useCan('get', pods, 'log') === true && status.phase === 'Finished';

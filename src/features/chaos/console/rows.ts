@@ -9,11 +9,14 @@ import type { Workflow } from '../kinds/workflow.ts';
 
 export type Row = {
   readonly object: KubeObject;
-  /** What started it, if that is a row too. It would start the next fault, so it is the one to stop. */
+  /**
+   * The row of the object that started this one, if it is listed. Stop acts on the owner, which
+   * would otherwise start the next fault.
+   */
   readonly owner?: Row;
   readonly state: string;
   readonly tone: Tone;
-  /** It holds a fault, or will start one. */
+  /** True if the object has a fault in progress, or will start one. */
   readonly isActive: boolean;
   readonly message: string | undefined;
 };
@@ -37,7 +40,10 @@ export const EXPERIMENT_KINDS = [
   ofSkein('NodeChaos'),
 ];
 
-/** The active ones first, then the newest. An owner must come before what it owns in `objects`. */
+/**
+ * Returns active rows first, and then sorts newest first. In `objects`, an owner must come before
+ * the objects that it owns.
+ */
 export function rowsOf(objects: readonly KubeObject[]): Row[] {
   const byKey = new Map<string, Row>();
   for (const object of objects) {
@@ -52,7 +58,10 @@ export function rowsOf(objects: readonly KubeObject[]): Row[] {
   );
 }
 
-/** The row to stop so that the fault of `row` ends and no other follows; undefined if it is stopping. */
+/**
+ * The row to stop so that the fault of `row` ends and no other follows. Undefined if `row` is
+ * inactive or already stopping.
+ */
 export function stoppedThrough(row: Row): Row | undefined {
   if (!row.isActive || isStopped(row.object)) return undefined;
   return (row.owner && stoppedThrough(row.owner)) ?? row;
@@ -103,7 +112,7 @@ function phaseOf(object: KubeObject): Omit<Row, 'object'> {
 function ofExperiment({ status }: Experiment): Omit<Row, 'object'> {
   const holds = (type: string) =>
     status?.conditions?.some((one) => one.type === type && one.status === 'True');
-  // The real Chaos Mesh writes only the conditions.
+  // The real Chaos Mesh writes no `status.phase`, so derive a phase from its conditions.
   const upstream = holds('AllInjected')
     ? 'Injected'
     : status?.experiment?.desiredPhase === 'Stop' && holds('AllRecovered')

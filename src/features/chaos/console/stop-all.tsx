@@ -9,7 +9,8 @@ import { toast } from '../../../console/ui/toast.tsx';
 import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
 
 export function StopAll() {
-  // It takes `patch` on every kind in every namespace, and this is the right that the fewest have.
+  // The request needs `patch` on every kind that it pauses, in every namespace. Check only
+  // NodeChaos, which the fewest users may patch.
   const may = useCan('patch', { apiVersion: 'skein.io/v1', kind: 'NodeChaos' });
   const task = useTask();
   if (!may) return null;

@@ -1,4 +1,7 @@
-/** The declarations of the chaos kinds. Their definitions leave the status opaque. */
+/**
+ * The declarations of the chaos kinds. Their CustomResourceDefinitions have no schema for the
+ * status.
+ */
 
 import {
   AGE_COLUMN,
@@ -46,9 +49,12 @@ declare module '../../../resources/declared/kind.ts' {
 type KindSchema = {
   readonly description: string;
   readonly spec: Schema;
-  /** JSON paths by heading. The age follows. */
+  /** The printer columns, as JSON paths by column heading. An Age column is appended. */
   readonly columns: Readonly<Record<string, string>>;
-  /** Chaos Mesh writes the status of its other kinds with the object. */
+  /**
+   * Of Chaos Mesh's kinds, only Workflow and StatusCheck have a status subresource. The status of
+   * the others is written together with the object.
+   */
   readonly hasStatusSubresource?: true;
   readonly isClusterScoped?: true;
   readonly selectableField?: string;
@@ -155,12 +161,11 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
   },
 };
 
-/** The schema of a kind's spec, in which fields that it does not name are unknown. */
+/** The strict schema of a kind's spec. Unlike the definition, it preserves no unknown fields. */
 export function specSchemaOf(kind: ChaosKind): JSONSchemaProps {
   return toOpenApi(KINDS[kind].spec);
 }
 
-/** Declares a kind. */
 export function declarationOf(kind: ChaosKind): DeclaredKind {
   const { description, spec, columns, selectableField, ...traits } = KINDS[kind];
   const printed = Object.entries(columns).map(([name, jsonPath]) => ({
@@ -185,7 +190,10 @@ export function declarationOf(kind: ChaosKind): DeclaredKind {
   });
 }
 
-/** Pruned, a misspelt selector would match every pod. Admission refuses what is unknown instead. */
+/**
+ * Marks every object in the schema to preserve unknown fields, so that admission can reject them.
+ * If they were pruned instead, a misspelt selector would silently match every pod.
+ */
 function keepingUnknown(schema: JSONSchemaProps): JSONSchemaProps {
   const { properties, items } = schema;
   if (items !== undefined) return { ...schema, items: keepingUnknown(items as JSONSchemaProps) };

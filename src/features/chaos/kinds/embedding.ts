@@ -1,4 +1,7 @@
-/** Specs inside a Schedule or a template of a Workflow: a type, and the one field that it names. */
+/**
+ * Specs that are embedded in a Schedule or in a Workflow template. The holder has a type, such as
+ * PodChaos, and the spec is in the field for that type, such as `podChaos`.
+ */
 
 import { forbidden, required } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
@@ -22,12 +25,14 @@ export const EMBEDDING_FIELDS = {
 
 export type EmbeddedKind = keyof typeof EMBEDDING_FIELDS;
 
-/** The spec of that kind in `holder`. */
+/** Returns the spec that `holder` embeds for `kind`. */
 export function specIn(holder: object, kind: EmbeddedKind): Record<string, unknown> | undefined {
   return (holder as Record<string, Record<string, unknown>>)[EMBEDDING_FIELDS[kind]];
 }
 
-/** Of the fields for `kinds`, that of `type` must be set, and no other. */
+/**
+ * Checks that `holder` sets the embedding field of `type`, and that of no other kind in `kinds`.
+ */
 export function validateEmbedding(
   holder: object,
   { type, kinds }: { readonly type: string; readonly kinds: readonly EmbeddedKind[] },
@@ -43,7 +48,7 @@ export function validateEmbedding(
   });
 }
 
-/** The spec of that kind in `holder` with its path, if it is there. */
+/** Returns the spec that `holder` embeds for `kind`, with its field path, or an empty list. */
 export function embeddedIn(holder: object, kind: EmbeddedKind, field: string): EmbeddedSpec[] {
   const spec = specIn(holder, kind);
   return spec === undefined ? [] : [{ kind, spec, field: `${field}.${EMBEDDING_FIELDS[kind]}` }];

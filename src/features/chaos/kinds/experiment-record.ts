@@ -6,7 +6,7 @@
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Counters, ExperimentReference, InjectionSpec, Target } from './injection.ts';
 
-/** A target with the node that carries out its fault. Without one, the leader does. */
+/** A target with the node that injects its fault. Without `nodeName`, the leader injects it. */
 export type ChosenTarget = Target & { readonly nodeName?: string };
 
 /** Why an experiment has no targets, or fewer than it asks for. */
@@ -17,11 +17,11 @@ export type Obstacle = {
   readonly message: string;
 };
 
-/** A target with what its ended Injections have reported. */
+/** A target, together with the results that ended Injections have reported for it. */
 export type RecordedTarget = ChosenTarget & {
   readonly injectedCount?: number;
   readonly failure?: string;
-  /** A fault that does not repeat has been tried. */
+  /** For a fault that runs only once: it has been tried on this target, successfully or not. */
   readonly done?: boolean;
 };
 
@@ -29,23 +29,32 @@ export type ExperimentRecordSpec = Pick<InjectionSpec, 'addresses'> & {
   readonly experiment: ExperimentReference;
   readonly startedAtMs?: number;
   readonly endsAtMs?: number;
-  /** When the choice of a fault that does not repeat became final. */
+  /** For a fault that runs only once: when its choice of targets became final. */
   readonly chosenAtMs?: number;
   /** Set once, so that a leader with a slower clock does not start the experiment again. */
   readonly endedAtMs?: number;
   readonly targets: readonly RecordedTarget[];
-  /** Targets that are gone, or that a guard has taken out of the choice. The latest come first. */
+  /**
+   * Earlier targets that are gone, or that a guard such as a PodDisruptionBudget has removed from
+   * the choice. The most recent come first.
+   */
   readonly former?: readonly RecordedTarget[];
-  /** By selector key, how many more pods a mode with a number may choose. It never rises. */
+  /**
+   * By selector key, how many more pods may be chosen, for every mode except `all`. The number
+   * never rises, so a chosen pod that is gone is not replaced.
+   */
   readonly vacancies?: Readonly<Record<string, number>>;
   readonly blocked?: Obstacle;
-  /** The sums of ended Injections. */
+  /** The summed counters of the Injections that have ended. */
   readonly counters: Counters;
-  /** The uids of ended Injections that are in these sums and may not be deleted yet. */
+  /**
+   * The uids of ended Injections that are already included in `counters`. Such an Injection may
+   * still exist, and must not be counted twice.
+   */
   readonly counted: readonly string[];
 };
 
-/** Its name is the experiment's uid. It has no namespace. */
+/** A record is cluster-scoped, and its name is the experiment's uid. */
 export type ExperimentRecord = KubeObject & {
   readonly spec: ExperimentRecordSpec;
 };

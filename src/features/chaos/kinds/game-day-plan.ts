@@ -8,9 +8,9 @@ import type { GameDayFault, GameDaySpec, SteadyProbe } from './schemas/game-day.
 export type PlannedProbe = Sampling & {
   readonly name: string;
   readonly source: SteadyProbe;
-  /** Absent for `ready` and `metric`, which the leader samples itself. */
+  /** Absent for `ready` and `metric` probes, which the leader samples itself. */
   readonly check?: Check;
-  /** The labels of the pods in which the check runs; absent for nodes. */
+  /** The labels of the pods in which the check runs. Absent if it runs on nodes. */
   readonly podLabels?: Readonly<Record<string, string>>;
   readonly isContinuous: boolean;
   readonly maxErrorPercent: number;
@@ -18,9 +18,9 @@ export type PlannedProbe = Sampling & {
 };
 
 export type PlannedStep = GameDayFault & {
-  /** For the choice of its targets. */
+  /** The seed with which the step's experiment chooses its targets. */
   readonly seed: number;
-  /** 0 for a fault that is over at once. */
+  /** 0 for a fault without a duration, such as pod-kill. */
   readonly durationMs: number;
   readonly recoveryMs: number;
 };
@@ -29,7 +29,7 @@ export type GameDayPlan = {
   readonly seed: number;
   readonly probes: readonly PlannedProbe[];
   readonly steps: readonly PlannedStep[];
-  /** Whole seconds. */
+  /** Rounded up to whole seconds. */
   readonly steadyForMs: number;
   readonly goesOnAfterFailure: boolean;
 };
@@ -40,7 +40,8 @@ export const SEED_MAX = 2 ** 31 - 1;
 export function planGameDay(spec: GameDaySpec, seed: number): GameDayPlan {
   const { faults, draw, recovery = '60s' } = spec;
   const random = seededRandom(seed);
-  // Each step takes its numbers in turn, so that a longer draw begins like a shorter one.
+  // Each step draws all its random numbers before the next step does. So with the same seed,
+  // raising `draw` adds steps and leaves the earlier ones unchanged.
   const steps = Array.from({ length: draw ?? faults.length }, (_, index) => {
     const fault = (draw === undefined ? faults[index] : undefined) ?? random.pick(faults);
     return {

@@ -170,7 +170,8 @@ function rightsForProbe(probe: SteadyProbe, field: string, namespace: string): A
     const [group, resource] = [ready.kind === 'Pod' ? '' : 'apps', `${ready.kind.toLowerCase()}s`];
     return [{ ...common, verb: 'get', group, resource, name: ready.name }];
   }
-  // As for an autoscaler, whose author can read any metric of the namespace in its status.
+  // Requires the right to create a HorizontalPodAutoscaler. Whoever has that right can already read
+  // any metric of the namespace from an autoscaler's status.
   const why = `the probe reads the metric ${metric?.name} as an autoscaler does`;
   const resource = 'horizontalpodautoscalers';
   return [{ ...common, verb: 'create', group: 'autoscaling', resource, why }];

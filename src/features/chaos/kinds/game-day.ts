@@ -1,6 +1,7 @@
 /**
- * GameDays: a steady state, faults, and the verdict on whether the one survived the others.
- * In the status, `...Time` is ISO 8601, and `...AtMs` counts milliseconds from `startTime`.
+ * GameDays: a steady state, a list of faults, and a verdict on whether the steady state survived
+ * the faults. In the status, `...Time` is ISO 8601, and `...AtMs` counts milliseconds from
+ * `startTime`.
  */
 
 import type { KubeObject } from '../../../resources/types.ts';
@@ -10,21 +11,22 @@ import type { GameDayFault, GameDaySpec } from './schemas/game-day.ts';
 /** With any value, this annotation ends a GameDay and its fault. The value may give the reason. */
 export const ABORT_ANNOTATION = 'skein.io/abort';
 
-/** `Baseline` verifies the steady state. Only `Finished` has a verdict. */
+/** `Baseline` verifies the steady state before any fault runs. Only `Finished` has a verdict. */
 export type GameDayPhase = 'Baseline' | 'Running' | 'Paused' | 'Finished';
 
 export type Tally = {
   readonly samples: number;
   readonly errors: number;
-  /** The successful samples above `maxLatency`. */
+  /** The number of successful samples that took longer than `maxLatency`. */
   readonly slow: number;
-  /** The errors that are also above `maxLatency`, since no answer came. Absent: none. */
+  /** The number of errors that were timeouts, and so also exceeded `maxLatency`. Absent means 0. */
   readonly timeouts?: number;
 };
 
 /**
- * How many seconds had each tally, whose key is `samples/errors/slow/timeouts`. With a fifth number
- * the key is the sum of that many similar seconds, and stands for their mean.
+ * Maps a one-second tally, written as `samples/errors/slow/timeouts`, to the number of seconds that
+ * had it. A key with a fifth number n merges n similar seconds: the first four numbers are their
+ * sums, and each of those seconds counts with the mean.
  */
 export type Histogram = Readonly<Record<string, number>>;
 
@@ -43,36 +45,39 @@ export type ProbeResult = Tally & {
   /** The longest time without a sample. */
   readonly gapMaxMs?: number;
   readonly lastSampleAtMs?: number;
-  /** A pod that its latest samples leave out, with the cause if that is known. */
+  /** A pod that is missing from the probe's latest samples, with the cause if that is known. */
   readonly unseenPod?: string;
-  /** Of a `Continuous` probe, until its step has ended. */
+  /** Only for a `Continuous` probe. It is removed when the step ends. */
   readonly histogram?: Histogram;
-  /** Its first sample that failed or was slow. */
+  /** The probe's first sample that failed or was slow. */
   readonly firstError?: { readonly atMs: number; readonly message: string };
-  /** What `skein why` said of the probe's Service or workload then; absent if it saw nothing wrong. */
+  /**
+   * What `skein why` said about the probe's Service or workload at the time of a bad sample. Absent
+   * if it found nothing wrong.
+   */
   readonly why?: Cause;
 };
 
 export type Outcome = 'Passed' | 'Failed' | 'Inconclusive' | 'Aborted';
 
 export type VerdictReason =
-  /** Passed. */
+  /** The reason for the outcome Passed. */
   | 'SteadyStateHeld'
-  /** Failed. */
+  /** Reasons for the outcome Failed. */
   | 'ErrorsAboveLimit'
   | 'LatencyAboveLimit'
   | 'NotRecovered'
-  /** Inconclusive. */
+  /** Reasons for the outcome Inconclusive. */
   | 'NotSteady'
   | 'FaultBlocked'
   | 'NoEffect'
   | 'SamplesMissing'
-  /** Aborted. */
+  /** The reason for the outcome Aborted. */
   | 'Aborted';
 
 export type Finding = {
   readonly reason: VerdictReason;
-  /** Whole sentences. */
+  /** One or more complete sentences. */
   readonly message: string;
   /** The probe that broke first, with the time of its first bad sample and the cause at that time. */
   readonly probe?: string;
@@ -81,7 +86,7 @@ export type Finding = {
 };
 
 export type StepStatus = Partial<Finding> & {
-  /** The name of its fault; with `draw` several steps may have the same. */
+  /** The name of the step's fault. With `spec.draw`, several steps may have the same name. */
   readonly name: string;
   readonly kind: GameDayFault['kind'];
   readonly action?: string;
@@ -95,7 +100,10 @@ export type StepStatus = Partial<Finding> & {
   readonly startedAtMs?: number;
   readonly injectedAtMs?: number;
   readonly faultEndedAtMs?: number;
-  /** From the end of the fault to the start of the steady state; absent if that did not come back. */
+  /**
+   * The time from the end of the fault until the steady state was back. Absent if it did not come
+   * back.
+   */
   readonly recoveryMs?: number;
   readonly endedAtMs?: number;
   readonly probes?: readonly ProbeResult[];
@@ -104,14 +112,16 @@ export type StepStatus = Partial<Finding> & {
 /** The samples that began in `[atMs, atMs + stepMs)`. A time without samples has no point. */
 export type SeriesPoint = Tally & {
   readonly atMs: number;
-  /** The mean and the maximum of the successful samples, for `http`, `tcp` and `exec`. */
+  /** The mean and maximum latency of the successful samples, for `http`, `tcp` and `exec`. */
   readonly latencyMs?: number;
   readonly latencyMaxMs?: number;
 };
 
 export type ProbeSeries = {
   readonly name: string;
-  /** 1000 at first. It doubles whenever the points would exceed their limit. */
+  /**
+   * The width of a point. It starts at 1000, and doubles whenever there would be too many points.
+   */
   readonly stepMs: number;
   readonly points: readonly SeriesPoint[];
 };
@@ -129,22 +139,30 @@ export type TimelineEntry = {
   readonly text: string;
 };
 
-/** The wait for the steady state, from which a new leader goes on. */
+/**
+ * The progress of the wait for the steady state. It is stored so that a new leader can continue it.
+ */
 export type Settling = {
-  /** The first second that counts. */
+  /** The first second that counts toward the steady state. */
   readonly fromMs: number;
-  /** The steady state must begin within this time. */
+  /** The steady state must begin within this time after `fromMs`. */
   readonly allowedMs: number;
   /** The latest seconds, up to `steadyFor`, each with a tally for each probe. */
   readonly seconds: readonly (readonly Tally[])[];
-  /** The seconds of a baseline, after `allowedMs`, in which a probe or a pod lacked a sample. */
+  /**
+   * The seconds of a baseline, after `allowedMs` has passed, in which a probe or one of its pods
+   * had no sample.
+   */
   readonly incomplete?: Settling['seconds'];
 };
 
 export type Verdict = Finding & {
   /** Only `Passed` is a success. */
   readonly outcome: Outcome;
-  /** The index of the step that decided it; absent for `Passed` and for the baseline. */
+  /**
+   * The index of the step that decided the verdict. Absent for `Passed`, and if the baseline
+   * decided it.
+   */
   readonly step?: number;
 };
 
@@ -156,12 +174,12 @@ export type GameDayStatus = {
   /** Samples before this time have been counted. It is a few seconds behind the present. */
   readonly countedUntilMs: number;
   readonly baseline?: readonly ProbeResult[];
-  /** All steps, from the start. */
+  /** All planned steps, including those that have not started. */
   readonly steps: readonly StepStatus[];
   readonly series: readonly ProbeSeries[];
-  /** The oldest first; at most 150 faults' entries, and 50 of each other topic. */
+  /** Oldest first. At most 150 entries of the topic `fault`, and 50 of each other topic. */
   readonly timeline: readonly TimelineEntry[];
-  /** Entries for which the timeline had no room. */
+  /** The number of entries for which the timeline had no room. */
   readonly timelineOmitted?: number;
   /** Present while the steady state is awaited. */
   readonly settling?: Settling;

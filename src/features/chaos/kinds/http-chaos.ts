@@ -20,7 +20,7 @@ const PATH_BYTES_MAX = 2048;
 const BODY_BYTES_MAX = 256 * 1024;
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const HEADER_VALUE = /^[\t -~]*$/;
-/** The proxy sets these to fit the body. */
+/** The proxy sets these headers to match the body, so a spec must not set them. */
 const FRAMING_HEADERS = ['content-length', 'transfer-encoding'];
 
 export const httpChaosRules: SpecRules<HttpChaosSpec> = {

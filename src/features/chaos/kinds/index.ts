@@ -1,4 +1,4 @@
-/** The chaos kinds, without their schemas. */
+/** Lazy loaders for the chaos kinds. A kind's schema is imported only when its loader is called. */
 
 import type { KindLoaders } from '../../../resources/declared/kind.ts';
 import { CHAOS_KINDS, type ChaosKind } from './kinds.ts';

@@ -1,6 +1,6 @@
 /**
- * The form of an Injection's status, which an untrusted worker may write. One that the controller
- * cannot read would keep it from pausing the experiment on the other nodes.
+ * Checks the structure of an Injection's status, which an untrusted worker may write. A status that
+ * the controller cannot read would keep it from pausing the experiment on the other nodes.
  */
 
 import * as v from 'valibot';
@@ -21,7 +21,7 @@ const text = v.string();
 const TARGET = v.object({ id: text, selectorKey: text, phase: text, message: v.optional(text) });
 const STATUS = v.partial(v.object({ targets: v.array(TARGET), counters: COUNTERS, ended: text }));
 
-/** The path of the first field that does not have its form; undefined if all have. */
+/** Returns the path of the first malformed field, or undefined if the status is well-formed. */
 export function malformedFieldOf(status: unknown = {}): string | undefined {
   if (!isRecord(status)) return 'status';
   const { issues } = v.safeParse(STATUS, status, { abortEarly: true });

@@ -20,20 +20,29 @@ export type ExperimentReference = {
 export type Target = {
   /** As in Chaos Mesh's records: `namespace/pod`, `namespace/pod/container`, or a node's name. */
   readonly id: string;
-  /** The selector that chose it: `.`, or `.Target` for the `target` of a NetworkChaos. */
+  /**
+   * The selector that chose the target: `.` for `spec.selector`, or `.Target` for the `target` of a
+   * NetworkChaos.
+   */
   readonly selectorKey: string;
   readonly pod?: { readonly namespace: string; readonly name: string; readonly uid: string };
   readonly container?: string;
 };
 
-/** For a NodeChaos, whose node may be unable to renew its lease: a companion asks the replicas. */
+/**
+ * Extra instructions for a NodeChaos. The fault may keep the node's agent from renewing the fault's
+ * lease. So a helper process, the stand-in, asks the replicas' APIs whether the Injection still
+ * exists, and renews the lease.
+ */
 export type NodeOrder = {
   /** `host:port` of each replica's API. */
   readonly servers: readonly string[];
   readonly authorityPem: string;
-  /** May only get Injections by name, and expires soon after the fault. */
+  /**
+   * A service account token that can only get Injections by name. It expires soon after the fault.
+   */
   readonly token: string;
-  /** The fault may cost the quorum, so it goes on while no API answers. */
+  /** True if the fault may cost the quorum. The fault then continues even while no API answers. */
   readonly outlastsSilence: boolean;
   /** The addresses and ranges that a partition cuts off. */
   readonly peers?: readonly string[];
@@ -51,11 +60,14 @@ export type InjectionSpec = {
   readonly addresses?: Readonly<Record<string, readonly string[]>>;
   readonly nodeOrder?: NodeOrder;
   /**
-   * What was left of the duration when the Injection was created; absent if there is none. The node
-   * counts it on its monotonic clock, since the clocks of nodes may differ.
+   * What was left of the duration when the Injection was created; absent without a duration. It is
+   * relative because the clocks of nodes may differ: the node counts it on its monotonic clock.
    */
   readonly remainingMs?: number;
-  /** Asks the node to undo the fault and to report its last counters. It is never taken back. */
+  /**
+   * Asks the node to undo the fault and to report its final counters. Once set, it is never
+   * cleared.
+   */
   readonly stop?: boolean;
 };
 
@@ -68,14 +80,20 @@ export type TargetStatus = Pick<Target, 'id' | 'selectorKey'> & {
   readonly message?: string;
 };
 
-/** Why a fault has ended on a node: `Stopped` is `skein chaos stop`. */
+/** Why a fault has ended on a node. `Stopped` means that `skein chaos stop` ended it. */
 export type EndReason = 'Requested' | 'DurationOver' | 'LeaseExpired' | 'Stopped';
 
 export type InjectionStatus = {
   readonly observedGeneration?: number;
-  /** Written before the first change, so that a node that has rebooted does not begin again. */
+  /**
+   * Written before the fault is injected, so that a node that has rebooted does not inject it
+   * again.
+   */
   readonly started?: boolean;
-  /** Written with `started`. Only another one proves that the node has rebooted. */
+  /**
+   * The machine's boot id, written with `started`. Only a different id proves that the node
+   * rebooted.
+   */
   readonly bootId?: string;
   readonly targets?: readonly TargetStatus[];
   readonly counters?: Counters;

@@ -21,7 +21,7 @@ const PARAMETERS = {
   mistake: 'mistake',
 } as const;
 
-/** Chaos Mesh's, without `forget` and `bmap`, which no program calls. */
+/** The methods that Chaos Mesh accepts, except `forget` and `bmap`, which no program calls. */
 const METHODS = `access create flush fsync fsyncdir getattr getlk getxattr link listxattr lookup
   mkdir mknod open opendir read readdir readlink release releasedir removexattr rename rmdir setattr
   setlk setxattr statfs symlink unlink write`.split(/\s+/);
@@ -52,7 +52,7 @@ const NUMBER_LIMITS = {
   rdev: UINT32_MAX,
 } as const;
 const TIMES = ['atime', 'mtime', 'ctime'] as const;
-/** Higher numbers are the kernel's own, and would make it restart the call. */
+/** Higher error numbers are internal to the kernel, and would make it restart the system call. */
 const ERRNO_MAX = 133;
 const PATH_LENGTH_MAX = 1024;
 const DELAY_MS_MAX = 3_600_000;
@@ -136,7 +136,7 @@ function validateAttr(attr: Attr, field: string): FieldError[] {
   return errors;
 }
 
-/** A valid spec in the terms of the kernel. */
+/** Converts a valid spec into the fault's low-level parameters, such as numeric file types. */
 export function ioFaultOf(spec: IOChaosSpec) {
   return {
     action: actionOf(spec),

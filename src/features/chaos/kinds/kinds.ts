@@ -8,7 +8,9 @@ import {
 } from '../../../resources/foreign/chaos-mesh.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 
-/** The name of each kind's definition, by which the client knows the kind. */
+/**
+ * The name of each kind's CustomResourceDefinition. The client identifies the kind by this name.
+ */
 export const CHAOS_KINDS = {
   ...CHAOS_MESH_KINDS,
   NodeChaos: 'nodechaos.skein.io',
@@ -35,7 +37,10 @@ export const POD_FAULT_KINDS = [
 
 export type PodFaultKind = (typeof POD_FAULT_KINDS)[number];
 
-/** What a stop or a failed StatusCheck ends. Parents come first, so that they start nothing new. */
+/**
+ * The kinds that `skein chaos stop` or a failed StatusCheck pauses or aborts. Kinds that create
+ * experiments come first, so that they start nothing new in the meantime.
+ */
 export const PAUSED_KINDS = [
   'Schedule',
   'Workflow',
@@ -44,7 +49,7 @@ export const PAUSED_KINDS = [
   ...POD_FAULT_KINDS,
 ] as const;
 
-/** The service account in kube-system of the controllers of all these kinds. */
+/** The service account, in kube-system, that the controllers of all chaos kinds use. */
 export const CHAOS_ACCOUNT = 'chaos-controller';
 
 export const PAUSE_ANNOTATION = 'experiment.chaos-mesh.org/pause';
@@ -52,14 +57,17 @@ export const PAUSE_ANNOTATION = 'experiment.chaos-mesh.org/pause';
 export const SEED_ANNOTATION = 'skein.io/chaos-seed';
 /** With the value `true`, a PodChaos may break PodDisruptionBudgets. */
 export const IGNORE_BUDGETS_ANNOTATION = 'skein.io/ignore-disruption-budgets';
-/** With the value `true`, another pod takes the place of a chosen one that is gone. */
+/** With the value `true`, a chosen pod that is gone is replaced by another matching pod. */
 export const REPLACE_ANNOTATION = 'skein.io/chaos-replace-targets';
-/** With the value `enabled`, it allows experiments on the pods of a namespace. */
+/** On a Namespace. The value `enabled` allows experiments on the namespace's pods. */
 export const INJECT_ANNOTATION = 'chaos-mesh.org/inject';
 /** The user with whose rights the spec was admitted. Only admission sets it. */
 export const AUTHOR_ANNOTATION = 'chaos.skein.io/author';
 
-/** Chaos Mesh has this definition, and Skein does not. */
+/**
+ * Only the real Chaos Mesh installs this definition, so its presence shows that Chaos Mesh is
+ * installed.
+ */
 export const CHAOS_MESH_MARKER = 'podnetworkchaos.chaos-mesh.org';
 
 type WithMetadata = Pick<KubeObject, 'metadata'>;
@@ -73,8 +81,9 @@ export function apiVersionOf(kind: ChaosKind): string {
 }
 
 /**
- * False if the kind's definition is missing or a user's, or if the kind is Chaos Mesh's and Chaos
- * Mesh is installed. `definitionNamed` may return outlines.
+ * Whether Skein's controllers run objects of this kind. False if the kind's definition is missing
+ * or was installed by a user, or if the kind is Chaos Mesh's and the real Chaos Mesh is installed.
+ * `definitionNamed` need not return whole definitions: only their metadata is read.
  */
 export function isCarriedOut(
   kind: ChaosKind,
@@ -85,7 +94,10 @@ export function isCarriedOut(
   return !isOfChaosMesh(kind) || definitionNamed(CHAOS_MESH_MARKER) === undefined;
 }
 
-/** False for an object that was written unchecked, while Skein stood aside. It must not run. */
+/**
+ * False for an object that admission did not check, because Skein did not carry out its kind when
+ * it was written (see `isCarriedOut`). Such an object must not run.
+ */
 export function isAdmitted({ metadata }: WithMetadata): boolean {
   return metadata.annotations?.[AUTHOR_ANNOTATION] !== undefined;
 }
@@ -103,5 +115,5 @@ export function isOfChaosMesh(kind: ChaosKind): boolean {
   return CHAOS_KINDS[kind].endsWith(CHAOS_MESH_GROUP);
 }
 
-/** On a Node that a NodeChaos drains. */
+/** Set on a Node while a NodeChaos drains it. The value is a `DrainNote` as JSON. */
 export const DRAIN_ANNOTATION = 'chaos.skein.io/drain';

@@ -16,9 +16,9 @@ export type ExternalTarget = ({ readonly address: string } | { readonly name: st
 /** Every action but `partition` and `bandwidth` applies all of these that are set. */
 const NETEM_FIELDS = ['delay', 'loss', 'duplicate', 'corrupt', 'rate'] as const;
 const EXTERNAL_TARGETS_MAX = 100;
-/** tc passes a delay in 32 bits. */
+/** The limit comes from tc, which passes a delay to the kernel in 32 bits. */
 const DELAY_MS_MAX = 240_000;
-/** The queue is the kernel's memory, outside the pod's limit. */
+/** Queued packets use kernel memory, which does not count toward the pod's memory limit. */
 const QUEUE_BYTES_MAX = 64 * 2 ** 20;
 const UINT32_MAX = 2 ** 32 - 1;
 const BITS_PER_SECOND_MAX = 1e12;
@@ -185,7 +185,7 @@ function validateExternalTargets(targets: readonly string[], field: string): Fie
 }
 
 function validateDevice(device: string | undefined, field: string): FieldError[] {
-  // `ip link` shows a veth as eth0@if7.
+  // `ip link` shows a veth device as eth0@if7, so accept a name with such a suffix.
   if (!device || device.split('@')[0] === 'eth0') return [];
   return [invalid(field, device, "only the pod's interface eth0 is supported: remove the field")];
 }

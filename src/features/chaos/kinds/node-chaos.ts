@@ -14,7 +14,7 @@ import type { Experiment } from './status.ts';
 
 /** The value of a Node's DRAIN_ANNOTATION, as JSON. */
 export type DrainNote = {
-  /** Its uid. */
+  /** The uid of the NodeChaos that drains the node. */
   readonly experiment: string;
   readonly wasCordoned: boolean;
   readonly podsEvicted: number;
@@ -47,19 +47,22 @@ export function durationMsOf({ duration }: NodeChaosSpec): number | undefined {
   return duration === undefined ? undefined : parseDurationMs(duration);
 }
 
-/** True if the node's pods stop serving. The leader cannot tell whether Docker has `live-restore`. */
+/**
+ * True if the fault stops the node's pods from serving. Killing or restarting Docker always counts,
+ * because the leader cannot tell whether Docker has `live-restore` enabled.
+ */
 export function takesPods({ action, process }: NodeChaosSpec): boolean {
   if (process === 'docker') return action !== 'pause';
   return action === 'partition' || action === 'reboot' || action === 'power-cut';
 }
 
-/** True with the field, or with the annotation that all kinds of experiment obey. */
+/** True if `spec.ignoreDisruptionBudgets` or the equivalent annotation is set. */
 export function ignoresBudgets({ metadata, spec }: Experiment<NodeChaosSpec>): boolean {
   const isAnnotated = metadata.annotations?.[IGNORE_BUDGETS_ANNOTATION] === 'true';
   return spec.ignoreDisruptionBudgets === true || isAnnotated;
 }
 
-/** Undefined without the annotation, and for one that is no JSON object. */
+/** Returns undefined if the Node lacks the annotation, or if its value is not a JSON object. */
 export function drainNoteOf({ metadata }: Pick<KubeObject, 'metadata'>): DrainNote | undefined {
   const note = jsonOrUndefined(metadata.annotations?.[DRAIN_ANNOTATION]);
   return isRecord(note) ? (note as DrainNote) : undefined;

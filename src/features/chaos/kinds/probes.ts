@@ -1,6 +1,7 @@
 /**
- * The probes that nodes run for StatusChecks and GameDays: where they may lead, the order in an
- * Injection, and its results. `...AtMs` counts milliseconds from the start of the probe's owner.
+ * The probes that nodes run for StatusChecks and GameDays: the destinations that they may connect
+ * to, how an Injection describes a probe, and the results. `...AtMs` counts milliseconds from the
+ * start of the probe's owner, which is the StatusCheck or GameDay.
  */
 
 import { isIP } from 'node:net';
@@ -24,8 +25,8 @@ export type Sampling = {
 };
 
 /**
- * The `fault` of an Injection of the kind Probe. The node connects to `addresses['.']` in turn, and
- * to the check's own host only if the Injection has no `addresses`.
+ * The `spec.fault` of an Injection whose `faultKind` is Probe. The node connects to each of
+ * `addresses['.']` in turn. It uses the host in the check only if the Injection has no `addresses`.
  */
 export type ProbeOrder = Sampling & {
   readonly name: string;
@@ -35,16 +36,19 @@ export type ProbeOrder = Sampling & {
   readonly orderedAtMs: number;
 };
 
-/** The samples that began in one second. Latencies are those of the successful ones. */
+/** The samples that began in one second. The latencies cover only the successful samples. */
 export type ProbeSecond = Tally & {
   readonly atMs: number;
   readonly latencySumMs?: number;
   readonly latencyMaxMs?: number;
-  /** Of the first sample that failed or was slow. */
+  /** The message of the first sample that failed or was slow. */
   readonly message?: string;
 };
 
-/** The `results` of such an Injection: the latest seconds with samples, all complete. */
+/**
+ * The `status.results` of a Probe Injection: the latest seconds that have samples. A second is
+ * included only once all of its samples have ended.
+ */
 export type ProbeResults = { readonly untilMs: number; readonly seconds: readonly ProbeSecond[] };
 
 export type HostAndPort = { readonly host: string; readonly port: number };
@@ -56,7 +60,7 @@ export type ServiceName = {
   readonly hostname?: string;
 };
 
-/** Begins the message of a sample whose answer had the wrong status. */
+/** The prefix of a sample's message if the response had an unexpected status code. */
 export const WRONG_STATUS = 'status code';
 
 const LABEL = '[a-z0-9](?:[-a-z0-9]*[a-z0-9])?';
@@ -66,7 +70,7 @@ const FULL_NAME = new RegExp(
 );
 const HEADER_NAME = /^[-!#$%&'*+.^_`|~0-9A-Za-z]+$/;
 const HEADER_VALUE = /^[\t -~]*$/;
-/** The prober frames the request itself. */
+/** The probe sets these headers itself, so a spec must not set them. */
 const FRAMING_HEADERS = ['connection', 'content-length', 'transfer-encoding', 'upgrade'];
 const REQUEST_CHARACTERS_MAX = 16_384;
 
@@ -86,8 +90,9 @@ export function destinationOf(check: Check): HostAndPort | undefined {
 }
 
 /**
- * The Service that `host` names for an object in `namespace`. `name.other` is none, since it cannot
- * be told from a name on the Internet.
+ * Returns the Service that `host` names for an object in `namespace`, if any. The form
+ * `name.other-namespace` without `.svc` is not accepted, because it cannot be distinguished from a
+ * name on the Internet.
  */
 export function serviceNamedBy(host: string, namespace: string): ServiceName | undefined {
   if (isIP(host) !== 0) return undefined;
@@ -97,7 +102,7 @@ export function serviceNamedBy(host: string, namespace: string): ServiceName | u
   return short && own === namespace ? { namespace, name: short } : undefined;
 }
 
-/** Parses `200` or `200-299` into both ends; undefined if it is malformed. */
+/** Parses `200` or `200-299` into the first and last code; undefined if it is malformed. */
 export function parseStatusCodes(text: string): readonly [number, number] | undefined {
   const [, first, last = first] = /^([1-9]\d{0,2})(?:-([1-9]\d{0,2}))?$/.exec(text) ?? [];
   return Number(first) <= Number(last) ? [Number(first), Number(last)] : undefined;
@@ -135,8 +140,8 @@ export function validateRequest(request: HttpProbe, field: string): FieldError[]
 }
 
 /**
- * The rights for a valid check, which are those with which its author could do the same through the
- * API. `field` is the path of its URL, address or command.
+ * Returns the rights that the author of a valid check needs: the rights with which the author could
+ * do the same through the API. `field` is the path of the check's URL, address or command.
  */
 export function rightsFor(
   check: Check,
@@ -165,7 +170,7 @@ export function rightsFor(
   ];
 }
 
-/** The samples of both, which are of the same second. */
+/** Adds up two sets of samples from the same second. */
 export function addSeconds(first: ProbeSecond, second: ProbeSecond): ProbeSecond {
   const message = first.message ?? second.message;
   const isTimed = first.latencySumMs !== undefined || second.latencySumMs !== undefined;

@@ -1,4 +1,7 @@
-/** The rules of each kind. Admission imports them for the first experiment. */
+/**
+ * The validation rules of each kind. Admission loads this file when the first experiment is
+ * written.
+ */
 
 import { dnsChaosRules } from './dns-chaos.ts';
 import { gameDayRules } from './game-day-rules.ts';
@@ -24,11 +27,11 @@ export const RULES: Readonly<Record<ExperimentKind, SpecRules<unknown>>> = {
   HTTPChaos: httpChaosRules,
   IOChaos: ioChaosRules,
   TimeChaos: timeChaosRules,
-  // Its kinds that combine and watch those.
+  // Chaos Mesh's kinds that combine or watch experiments.
   Schedule: scheduleRules,
   Workflow: workflowRules,
   StatusCheck: statusCheckRules,
-  // Skein's own.
+  // Skein's own kinds.
   GameDay: gameDayRules,
   NodeChaos: nodeChaosRules,
 };

@@ -1,4 +1,7 @@
-/** The review of a spec and of those embedded in it: defaults, errors, and what its author needs. */
+/**
+ * Reviews a spec and the specs embedded in it: sets defaults, finds errors, and collects the rights
+ * that the author needs.
+ */
 
 import { forbidden, tooLong } from '../../../resources/common/field-errors.ts';
 import { applyDefaults } from '../../../resources/custom/defaults.ts';
@@ -20,11 +23,16 @@ export type Review = {
   readonly warnings: string[];
   /** The rights that the author needs. Complete only if there are no errors. */
   readonly needs: Access[];
-  /** The namespaces that must have opted in, each with a field that names it. */
+  /**
+   * The namespaces that must have opted in to chaos, each with the path of a field that names it.
+   */
   readonly namespaces: Map<string, string>;
 };
 
-/** The review runs on the event loop, and every node of an experiment gets a copy of its spec. */
+/**
+ * Specs are limited because the review blocks the event loop, and because every target node gets a
+ * copy of the spec.
+ */
 const SPEC_BYTES_MAX = 128 * 1024;
 
 const compiled = new Map<ExperimentKind, SchemaNode>();
@@ -42,7 +50,7 @@ function visit(part: EmbeddedSpec, namespace: string, review: Review): void {
   const { kind, spec, field } = part;
   const rules = RULES[kind];
   const misfits = fitToSchema(part);
-  // The rules rely on the types.
+  // The kind's rules assume that the spec fits its schema, so do not run them otherwise.
   if (misfits.length > 0) return void review.errors.push(...misfits.slice(0, 1_000));
   const errors = [
     ...(isPodFaultKind(kind) ? visitPodFault(part, namespace, review) : []),
@@ -60,7 +68,8 @@ function visit(part: EmbeddedSpec, namespace: string, review: Review): void {
 
 /** Sets the schema's defaults; returns unknown fields, and values that the schema does not allow. */
 function fitToSchema({ kind, spec, field }: EmbeddedSpec): FieldError[] {
-  // Below a root, a field named `kind` or `metadata` is one like any other.
+  // Wrap the spec in an object. At the root of a schema, fields named `kind` or `metadata` get
+  // special treatment; below the root they are ordinary fields.
   const root =
     compiled.get(kind) ??
     compileSchema({ type: 'object', properties: { spec: specSchemaOf(kind) } });

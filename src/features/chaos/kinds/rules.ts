@@ -1,24 +1,24 @@
-/** What admission asks of a kind beyond its schema. */
+/** The interface through which admission checks a kind beyond its schema. */
 
 import type { FieldError } from '../../../resources/types.ts';
 import type { ExperimentKind } from './kinds.ts';
 
 /** A right that the author of a spec must have. */
 export type Access = {
-  /** The field that needs it. */
+  /** The path of the field that needs the right. */
   readonly field: string;
   readonly verb: string;
   readonly group: string;
   /** With its subresource, if any: `pods/exec`. */
   readonly resource: string;
-  /** Absent: in the whole cluster. */
+  /** Absent if the right is needed in the whole cluster. */
   readonly namespace?: string;
   readonly name?: string;
   /** What the field does that needs the right: `it reads the Secret`. */
   readonly why: string;
 };
 
-/** `path` is below the spec. */
+/** `path` is relative to the spec. */
 export type IgnoredField = { readonly path: string; readonly why: string };
 
 /** A spec of some kind, and its path in the object. */
@@ -34,7 +34,10 @@ export type EmbeddedSpec = {
  */
 export type SpecRules<Spec> = {
   validate(spec: Spec, field: string): FieldError[];
-  /** The fields that are set and have no effect, as in Chaos Mesh. Its author gets a warning. */
+  /**
+   * The fields that are set but have no effect, as in Chaos Mesh. The author gets a warning for
+   * each.
+   */
   ignored?(spec: Spec): readonly IgnoredField[];
   /** The specs inside this one. Each is admitted like an object of its kind by the same author. */
   embedded?(spec: Spec, field: string): readonly EmbeddedSpec[];

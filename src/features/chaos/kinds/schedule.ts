@@ -14,7 +14,7 @@ import type { SCHEDULE } from './schemas/orchestration.ts';
 import type { DefaultedSpec } from './schemas/shared.ts';
 import type { Experiment, RunVerdict } from './status.ts';
 
-/** Marks a run whose pause is the Schedule's, and ends with the Schedule's. */
+/** Marks a run that was paused because its Schedule was paused. It is resumed with the Schedule. */
 export const PAUSED_WITH_SCHEDULE = 'chaos.skein.io/paused-with-schedule';
 
 /** The `status.waiting` of a Schedule for a day such as February 30. */
@@ -29,17 +29,25 @@ export type ScheduleSpec = DefaultedSpec<typeof SCHEDULE> & { readonly type: Sch
 export type ScheduleStatus = {
   /** The unfinished runs. */
   readonly active?: readonly ObjectReference[];
-  /** The last scheduled time that was dealt with. */
+  /** The last scheduled time for which a run was started or skipped. */
   readonly time?: string;
-  /** Why the run of that time was left out. */
+  /** Why the run for `time` was skipped. */
   readonly skipped?: string;
   /** Why no run starts for now. */
   readonly waiting?: string;
-  /** The name of a run that was stopped, and so holds the Schedule. */
+  /**
+   * The name of a run that was paused or aborted from outside the Schedule. It blocks further runs.
+   */
   readonly stopped?: string;
-  /** On the newest run that has finished or was refused, which may be deleted by now. */
+  /**
+   * The verdict of the newest run that has finished or could not be created. The run itself may
+   * have been deleted by now.
+   */
   readonly verdict?: RunVerdict & { readonly run: string };
-  /** Why the last inconclusive run was so. Later runs do not clear it: a Workflow reads it at its end. */
+  /**
+   * Why the last inconclusive run was inconclusive. Later runs do not clear this field, because a
+   * parent Workflow reads it only when the Schedule's step ends.
+   */
   readonly inconclusive?: string;
 };
 
@@ -61,8 +69,8 @@ export const scheduleRules: SpecRules<ScheduleSpec> = {
 };
 
 /**
- * Parses a schedule as a CronJob's, which may also begin with a time zone (`CRON_TZ=Asia/Tokyo`) and
- * have a field for seconds. Returns an error message for malformed text.
+ * Parses a schedule in the syntax of a CronJob. In addition, it may begin with a time zone
+ * (`CRON_TZ=Asia/Tokyo`) and have a field for seconds. Returns an error message for malformed text.
  */
 export function timesOf(schedule: string): Times | string {
   const [, timeZone = 'UTC', text = schedule] = /^(?:CRON_)?TZ=(\S+) (.*)$/.exec(schedule) ?? [];

@@ -21,7 +21,10 @@ const POD_FIELDS = [
   ...['status.nominatedNodeName', 'status.phase', 'status.podIP'],
 ];
 
-/** For each kind, the namespace of the node that its fault would reach through a pod that shares it. */
+/**
+ * For each kind, the pod field that shares a Linux namespace with the node. If a pod sets that
+ * field, the kind's fault would hit the node itself.
+ */
 const SHARED_WITH_NODE: Readonly<Record<PodFaultKind, 'hostNetwork' | 'hostPID' | undefined>> = {
   PodChaos: undefined,
   NetworkChaos: 'hostNetwork',
@@ -38,7 +41,10 @@ export function namespacesOf({ pods = {}, namespaces = [] }: PodSelectorSpec): r
   return named.length > 0 ? named : namespaces;
 }
 
-/** Why a fault of this kind must not hit the pod, whoever asks; undefined if it may. */
+/**
+ * Why a fault of this kind must not hit the pod, regardless of the author's rights. Undefined if
+ * the fault is allowed.
+ */
 export function hostRefusal(kind: PodFaultKind, { spec }: Pick<Pod, 'spec'>): string | undefined {
   const field = SHARED_WITH_NODE[kind];
   if (field === undefined || spec[field] !== true) return undefined;
@@ -53,7 +59,7 @@ export function validatePodSelector(spec: PodSelector, field: string): FieldErro
   ];
 }
 
-/** Validates the `value` below `field` that the mode needs. */
+/** Validates the `value` that the mode needs. `field` is the path of the object that holds both. */
 export function validateMode({ mode, value }: Mode, field: string): FieldError[] {
   if (mode === 'one' || mode === 'all') return [];
   const max = mode === 'fixed' ? Number.MAX_SAFE_INTEGER : 100;

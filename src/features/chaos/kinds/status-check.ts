@@ -17,7 +17,7 @@ export const GUARDS_ANNOTATION = 'skein.io/status-checks';
 /** Names the StatusCheck that has aborted the object. */
 export const ABORTED_BY_ANNOTATION = 'skein.io/aborted-by';
 
-/** The kind's rules require `http`. */
+/** `http` is optional in the schema, but `statusCheckRules` requires it. */
 export type StatusCheckSpec = DefaultedSpec<typeof STATUS_CHECK> & { readonly http: object };
 
 export type StatusCheckRecord = {
@@ -34,7 +34,10 @@ export type StatusCheckCondition = {
     | 'FailureThresholdExceed'
     | 'SuccessThresholdExceed';
   readonly status: 'True' | 'False';
-  /** For `Completed`: `StatusCheck` and the type of the condition that completed it. */
+  /**
+   * For `Completed`, this is `StatusCheck` followed by the type of the condition that ended the
+   * check, such as `StatusCheckDurationExceed`.
+   */
   readonly reason: string;
   readonly lastProbeTime: string;
   readonly lastTransitionTime: string;
@@ -46,9 +49,12 @@ export type StatusCheckStatus = {
   readonly count?: number;
   readonly conditions?: readonly StatusCheckCondition[];
   readonly records?: readonly StatusCheckRecord[];
-  /** Of the first execution that no node has reported, which `records` may no longer hold. */
+  /**
+   * The time of the first execution that no node reported. It is kept here because `records` drops
+   * old entries.
+   */
   readonly missedTime?: string;
-  /** Once it is completed. Chaos Mesh has no such field. */
+  /** Set once the check has completed. Chaos Mesh has no such field. */
   readonly verdict?: RunVerdict;
 };
 

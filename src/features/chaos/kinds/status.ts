@@ -6,7 +6,10 @@ import type { Counters } from './injection.ts';
 import type { PodFaultSpec } from './schemas/pod-faults.ts';
 
 export type ChaosCondition = {
-  /** The last two are Skein's own. `Blocked`: it has no target, for the given reason. */
+  /**
+   * `Blocked` and `Finished` are Skein's additions. `Blocked` means that the experiment has no
+   * target, and `reason` says why.
+   */
   readonly type: 'Selected' | 'AllInjected' | 'AllRecovered' | 'Paused' | 'Blocked' | 'Finished';
   readonly status: 'True' | 'False' | 'Unknown';
   readonly reason?: string;
@@ -38,7 +41,10 @@ export type ChaosStatus = {
     readonly containerRecords?: readonly ChaosRecord[];
   };
   readonly phase?: 'Waiting' | 'Injecting' | 'Injected' | 'Recovering' | 'Paused' | 'Finished';
-  /** `Inconclusive`: only a part was observed. It is final only when the phase is `Finished`. */
+  /**
+   * Whether the nodes' counters prove that the fault had an effect. `Inconclusive` means that only
+   * a part of the effect was observed. The value is final only when the phase is `Finished`.
+   */
   readonly effect?: 'Pending' | 'Proven' | 'NoEffect' | 'Inconclusive';
   readonly message?: string;
   /** Counts all targets, also those for which `containerRecords` has no room. */
@@ -49,15 +55,18 @@ export type ChaosStatus = {
   };
   readonly counters?: Counters;
   readonly startTime?: string;
-  /** When it ended, or will end. */
+  /** When the experiment ended, or will end. */
   readonly endTime?: string;
 };
 
-/** The verdict on a run that has ended. `Completed`: its faults had an effect, and it had no check. */
+/**
+ * The verdict on a run that has ended. `Completed` means that its faults had an effect, but nothing
+ * checked the application.
+ */
 export type RunVerdict = {
   readonly outcome: Outcome | 'Completed';
   readonly reason: string;
-  /** Whole sentences. */
+  /** One or more complete sentences. */
   readonly message: string;
 };
 
@@ -66,7 +75,7 @@ export type Experiment<Spec = PodFaultSpec, Status = ChaosStatus> = KubeObject &
   readonly status?: Status;
 };
 
-/** True from the first order to a node until the fault is undone. */
+/** True from the moment that the experiment has targets until its fault is undone. */
 export function isInProgress(status: ChaosStatus | undefined): boolean {
   return ['Injecting', 'Injected', 'Recovering'].includes(status?.phase ?? '');
 }

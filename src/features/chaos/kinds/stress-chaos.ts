@@ -18,26 +18,30 @@ export type StressPlan = {
 
 const SIZE = /^(\d{1,15}(?:\.\d{1,9})?) ?(?:([kmgtp])(i?))?b?$/i;
 const SIZE_DEFAULT = '256MiB';
-/** stress-ng refuses less than a page for a worker. */
+/** stress-ng refuses to give a worker less than one memory page. */
 const WORKER_BYTES_MIN = 64 * 1024;
 
 export const stressChaosRules: SpecRules<StressChaosSpec> = { validate, ignored, needs };
 
-/** `memoryBytes` is what a percentage refers to. Throws config-invalid for an invalid spec. */
+/**
+ * `memoryBytes` is the base for a memory size that is given as a percentage. Throws config-invalid
+ * for an invalid spec.
+ */
 export function planStress(spec: StressChaosSpec, memoryBytes: number): StressPlan[] {
   const [error] = validate(spec, 'spec');
   if (error) throw new SkeinError('config-invalid', `${error.field}: ${error.detail}`);
   const { cpu, memory } = (!spec.stressngStressors && spec.stressors) || {};
   const plans: StressPlan[] = [];
   const add = (name: StressPlan['name'], texts: readonly string[], oomScoreAdj = 0) => {
-    // Of an option that is given twice, stress-ng takes the last.
+    // If an option is given twice, stress-ng uses the last value. So the user's options come last.
     const parsed = parseStressOptions(texts.join(' '));
     if ('problem' in parsed) throw new SkeinError('config-invalid', parsed.problem);
     const bound = parsed.words.includes('--hdd') ? ['--hdd-bytes', String(HDD_BYTES_MAX)] : [];
     plans.push({ name, args: [...bound, ...parsed.words], oomScoreAdj });
   };
   if (cpu) {
-    // With longer slices, several workers under a CPU limit do not reach their load.
+    // `--cpu-load-slice` is short because, with longer slices, several workers under a CPU limit do
+    // not reach the requested load.
     const own = `--cpu ${cpu.workers} --cpu-load ${cpu.load ?? 100} --cpu-load-slice 10`;
     add('cpu', [own, '--cpu-method sqrt', ...(cpu.options ?? [])]);
   }

@@ -3,12 +3,17 @@
  * use its network, or change its kernel's settings. Pure.
  */
 
-/** What is wrong with a value; undefined if nothing is. A flag takes none. */
+/**
+ * A function that returns undefined for a valid option value, and otherwise describes what is
+ * expected. 'flag' marks an option without a value.
+ */
 type Check = ((value: string) => string | undefined) | 'flag';
 
 export type ParsedOptions = { readonly words: readonly string[] } | { readonly problem: string };
 
-/** The files of `--hdd` are on the node's disk, where no limit of the pod counts them. */
+/**
+ * `--hdd` writes its files to the node's disk, where they count toward none of the pod's limits.
+ */
 export const HDD_BYTES_MAX = 256 * 2 ** 20;
 
 const UNIT_BYTES: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
@@ -27,7 +32,7 @@ function hddSize(value: string): string | undefined {
   return isFit ? undefined : 'a size of at most 256M';
 }
 
-/** Each takes a number of workers; 0 is one for each CPU. */
+/** Each of these options takes a number of workers; 0 means one worker per CPU. */
 export const STRESSORS = [
   ...['--bigheap', '--brk', '--cache', '--cpu', '--fork', '--hdd', '--malloc', '--matrix'],
   ...['--memcpy', '--mmap', '--pipe', '--qsort', '--stream', '--switch', '--vm'],
@@ -38,7 +43,7 @@ const OPTIONS = new Map<string, Check>([
   ['--cpu-load', upTo(100)],
   ['--cpu-load-slice', upTo(5000)],
   ['--cpu-method', method],
-  // `--hdd-bytes` is for each worker.
+  // Few workers are allowed, because the size limit `--hdd-bytes` applies to each worker.
   ['--hdd', matching(/^[1-4]$/, 'a number from 1 to 4')],
   ['--hdd-bytes', hddSize],
   ['--malloc-bytes', size],

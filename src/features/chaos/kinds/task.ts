@@ -19,16 +19,19 @@ export type ConditionalBranch = Infer<typeof BRANCH>;
 /** `stdout` is the container's log, trimmed. */
 export type TaskResult = { readonly exitCode: number; readonly stdout: string };
 
-/** How much of the log expressions see. */
+/** The maximum length of the log that branch expressions see as `stdout`. */
 export const STDOUT_BYTES_MAX = 4096;
 
 const EXPRESSION_BYTES_MAX = 512;
-/** Low enough that all branches of a Workflow can be evaluated on the event loop. */
+/**
+ * The maximum estimated CEL cost of one expression. It is low enough that all branches of a
+ * Workflow can be evaluated on the event loop.
+ */
 const COST_MAX = 20_000;
 const VARIABLES = { exitCode: INT, stdout: { ...STRING, sizeMax: STDOUT_BYTES_MAX } };
 const ENVIRONMENT: Environment = { variables: VARIABLES };
 
-/** The task's pod. It shares nothing with `task`. */
+/** Builds the task's pod. The pod is a deep copy, so changing it does not affect `task`. */
 export function podOf(task: Task, metadata: Pod['metadata']): Pod {
   const { container, volumes, labels } = structuredClone(task);
   return {
@@ -74,7 +77,10 @@ export function readsStdout(branches: readonly ConditionalBranch[] = []): boolea
   return branches.some(({ expression }) => expression?.includes('stdout'));
 }
 
-/** The targets of the branches that are taken. As in Chaos Mesh, one whose expression fails is not. */
+/**
+ * Returns the target templates of the branches that are taken. As in Chaos Mesh, a branch is not
+ * taken if its expression fails to evaluate.
+ */
 export function targetsAfter(branches: readonly ConditionalBranch[], result: TaskResult): string[] {
   const variables = new Map<string, Value>([
     ['exitCode', BigInt(result.exitCode)],

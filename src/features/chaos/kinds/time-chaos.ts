@@ -5,7 +5,7 @@ import { parseDurationMs } from './duration.ts';
 import type { SpecRules } from './rules.ts';
 import type { TimeChaosSpec } from './schemas/pod-faults.ts';
 
-/** In the order of their ids. */
+/** The index of each name is its Linux clock id. */
 const CLOCKS = [
   'CLOCK_REALTIME',
   'CLOCK_MONOTONIC',
@@ -30,7 +30,10 @@ export const timeChaosRules: SpecRules<TimeChaosSpec> = {
   },
 };
 
-/** The offset of a valid spec, with nanoseconds that are not negative, and the ids of its clocks. */
+/**
+ * Converts a valid spec into the clock ids and an offset in seconds and nanoseconds. As in a
+ * timespec, the nanoseconds are never negative.
+ */
 export function timeFaultOf({ timeOffset, clockIds = [] }: TimeChaosSpec) {
   const offsetMs = parseDurationMs(timeOffset) ?? 0;
   const seconds = Math.floor(offsetMs / 1000);

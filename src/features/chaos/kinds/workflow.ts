@@ -20,11 +20,13 @@ import type { TEMPLATE } from './schemas/orchestration.ts';
 import type { Experiment, RunVerdict } from './status.ts';
 import { readsStdout, type Task, validateExpression, validateTask } from './task.ts';
 
-/** With the value `true`, it ends the Workflow. */
+/** With the value `true`, this annotation aborts the Workflow. */
 export const ABORT_WORKFLOW_ANNOTATION = 'workflow.chaos-mesh.org/abort';
-/** The reason of an abort because the object of a step was paused or stopped. */
+/** The reason with which a Workflow is aborted when the object of a step was paused or stopped. */
 export const STOPPED_REASON = 'ExperimentStopped';
-/** A Workflow that needs more steps is aborted: its status holds them all. */
+/**
+ * The status lists every step, so their number is limited. A Workflow that needs more is aborted.
+ */
 export const STEPS_MAX = 500;
 
 /** The types of template whose step creates an object of that kind. */
@@ -52,16 +54,19 @@ export type Step = {
   /** RFC 3339, with milliseconds. */
   readonly startTime: string;
   readonly endTime?: string;
-  /** The name of its experiment, Schedule, StatusCheck or pod, once that was seen to exist. */
+  /**
+   * The name of the step's experiment, Schedule, StatusCheck or pod. It is set once the controller
+   * has seen that object.
+   */
   readonly object?: string;
-  /** Of a Task that has ended, with the templates of the branches that it takes. */
+  /** For a Task that has ended: its exit code, and in `branches` the templates that run next. */
   readonly exitCode?: number;
   readonly branches?: readonly string[];
-  /** Of an experiment, when the step has ended. */
+  /** For an experiment: its `status.effect` and counters when the step ended. */
   readonly effect?: string;
   readonly counters?: Counters;
   readonly message?: string;
-  /** Why the step, which has ended, proves less than its template asks for. */
+  /** Set on an ended step that did not do or prove all that its template asks for, and says why. */
   readonly inconclusive?: string;
 };
 
@@ -78,7 +83,7 @@ export type WorkflowStatus = {
   readonly conditions?: readonly WorkflowCondition[];
   /** In the order of their start. */
   readonly steps?: readonly Step[];
-  /** Once it has ended. Chaos Mesh has no such field. */
+  /** Set once the Workflow has ended. Chaos Mesh has no such field. */
   readonly verdict?: RunVerdict;
 };
 
@@ -167,7 +172,7 @@ function validateTemplate(template: Template, byName: Templates, field: string):
   ];
   for (const [key, types] of Object.entries(FIELD_TYPES)) {
     const value = template[key as keyof Template];
-    // Generators write empty lists and `false` into every template.
+    // Tools that generate Workflows write empty lists and `false` into every template. Allow them.
     if (types.includes(type) || !value || (Array.isArray(value) && value.length === 0)) continue;
     errors.push(forbidden(`${field}.${key}`, `only for templateType ${types.join(' or ')}`));
   }
@@ -196,7 +201,10 @@ function validateReference(name: string, byName: Templates, field: string): Fiel
   return byName.has(name) ? [] : [invalid(field, name, 'no template has this name')];
 }
 
-/** A template that contains itself through `children`. A branch may lead back: it has a condition. */
+/**
+ * Finds a template that contains itself through `children`. A loop through `conditionalBranches` is
+ * allowed, because the condition can end it.
+ */
 function findLoop(byName: Templates): string | undefined {
   const states = new Map<string, 'open' | 'done'>();
   const visit = (name: string): string | undefined => {

@@ -1,4 +1,7 @@
-/** The chaos agent. Until the node has an Injection or a lease it is one subscription, and no more. */
+/**
+ * The chaos agent. Until the node has an Injection or a fault lease, the agent only watches for
+ * Injections, and the rest of its code is not loaded.
+ */
 
 import { readdir } from 'node:fs/promises';
 import {
@@ -16,14 +19,15 @@ export type ChaosAgentDeps = NodeAgentDeps & {
   readonly openPorts: () => Promise<ChaosPorts>;
 };
 
-/** `runDirectory` has the leases; default /run/skein-faults. */
+/** `runDirectory` holds the leases of faults. Default: /run/skein-faults. */
 export function createChaosAgent(deps: ChaosAgentDeps, runDirectory = LEASE_DIRECTORY): NodeAgent {
   return nodeAgent(deps, { name: 'chaos' }, async (agent) => {
     const run = async () => {
       const { runInjections } = await import('./injections.ts');
       runInjections(agent, await deps.openPorts(), runDirectory);
     };
-    // Awaited, so that the pod agent starts with the pods that a lease holds down.
+    // Leftover leases are adopted before this agent's start completes. The pod agent starts later,
+    // and must already know which pods a fault keeps not Ready.
     if ((await readdir(runDirectory).catch(ifMissing([]))).length > 0) return run();
     let isRunning = false;
     const unsubscribe = agent.client.informer(CHAOS_KINDS.Injection).subscribe(

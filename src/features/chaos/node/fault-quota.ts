@@ -1,18 +1,24 @@
-/** Bounds the faults of one namespace on this node: each costs a watchdog, and may take a network slot. */
+/**
+ * Limits the number of faults that one namespace has on this node. Each fault costs a watchdog
+ * process, and may take one of the node's few slots for network faults.
+ */
 
 import type { InjectionSpec } from '../kinds/injection.ts';
 
-/** Three quarters of the node's network slots. */
+/**
+ * Three quarters of the node's 16 slots for network faults, so that other namespaces still get
+ * some.
+ */
 const FAULTS_MAX = 12;
 
 /** `uid` is that of the Injection. */
 type Claimant = Pick<InjectionSpec, 'faultKind' | 'experiment'> & { readonly uid: string };
 
 export class FaultQuota {
-  /** The namespace, by the uid of the Injection. */
+  /** The namespace of each counted fault, by the uid of its Injection. */
   readonly #held = new Map<string, string>();
 
-  /** Counts the fault, or returns why its namespace may have no more. Idempotent. */
+  /** Counts the fault, or returns an error message if its namespace is at the limit. Idempotent. */
   take(claimant: Claimant): string | undefined {
     const namespace = limitedNamespaceOf(claimant);
     const own = [...this.#held.values()].filter((one) => one === namespace);
@@ -23,7 +29,7 @@ export class FaultQuota {
     return undefined;
   }
 
-  /** Counts a fault that has its lease already, and so cannot be refused. */
+  /** Counts a fault without checking the limit, for a fault that already has its lease. */
   hold(claimant: Claimant): void {
     const namespace = limitedNamespaceOf(claimant);
     if (namespace !== undefined) this.#held.set(claimant.uid, namespace);

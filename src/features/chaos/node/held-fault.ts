@@ -1,4 +1,7 @@
-/** Calls an injector: again whenever its targets change or it has failed. Keeps what it has found. */
+/**
+ * Drives the injector of one fault. It injects again whenever the targets change or a call has
+ * failed, and keeps the target states and counters that the injector reports.
+ */
 
 import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
 import type { RunningPods } from '../../../../agents/node/common/running-pods.ts';
@@ -24,15 +27,18 @@ export type HeldFaultComponents = {
 
 const CALL_DEADLINE_MS = 5000;
 const RETRY = { initialMs: 500, maxMs: 30_000 };
-/** Two readings of one deadline differ by less. */
+/**
+ * Two computations of the same lease deadline differ by less than this. A deadline that has moved
+ * further means that the lease was renewed.
+ */
 const RENEWAL_MS_MIN = 500;
 
-/** Its methods never reject: a failure becomes the status of the targets. */
+/** The methods never reject: a failure is recorded in the status of the targets instead. */
 export class HeldFault {
   findings: Findings = {};
   readonly #components: HeldFaultComponents;
   readonly #signal: AbortSignal;
-  /** The last call of `inject`. */
+  /** The context and inputs of the last call to the injector's `inject`. */
   #last: { readonly context: InjectorContext; readonly inputs: string } | undefined;
   #injector: Injector | undefined;
   #failures = 0;
@@ -51,7 +57,7 @@ export class HeldFault {
     const { spec, metadata, status } = injection;
     const signal = this.#signal;
     const before = this.findings.targets ?? status?.targets ?? [];
-    // While Docker does not answer, the containers are taken to be as they were.
+    // If the lookup fails because Docker does not answer, assume that the containers are unchanged.
     const targets = await this.#localTargets(spec.targets).catch((error: unknown) => {
       log.debug({ error: messageOf(error) }, 'the targets of a fault cannot be found');
     });
@@ -99,13 +105,16 @@ export class HeldFault {
     this.findings = { ...this.findings, ...measured, counters };
   }
 
-  /** Adds counters that were measured without this process. */
+  /** Merges in counters that this process did not measure, such as those saved in the lease. */
   count(counters: Counters): void {
     if (Object.keys(counters).length === 0) return;
     this.findings = { ...this.findings, counters: highestOf(this.findings.counters, counters) };
   }
 
-  /** For a fault whose lease has vanished: true if the node has rebooted, and that was its purpose. */
+  /**
+   * For a fault whose lease has vanished. Returns true if the node has rebooted and the fault was
+   * meant to reboot it, and then records the fault's final counters.
+   */
   async wantedReboot({ spec, status }: Injection): Promise<boolean> {
     if (!status?.targets?.some(({ phase }) => phase === 'Injected')) return false;
     if (status.bootId === undefined || status.bootId === (await readBootId())) return false;
@@ -124,7 +133,10 @@ export class HeldFault {
     });
   }
 
-  /** A call that fails is a reason to inject again: a companion may have died. */
+  /**
+   * Calls the injector with a deadline. A failure schedules another `inject`, because it may mean
+   * that the fault's helper process has died.
+   */
   async #call<T>(
     verb: string,
     call: (injector: Injector, context: InjectorContext) => Promise<T>,

@@ -1,4 +1,7 @@
-/** The life of one Injection on its node: its lease begins, is kept, ends, and is reported. */
+/**
+ * Takes one Injection through its life on this node: creates the fault's lease, injects the fault,
+ * ends it, and reports the outcome. src/faults/README.md describes leases and their watchdog.
+ */
 
 import { createHash } from 'node:crypto';
 import { readBootId } from '../../../faults/boot-id.ts';
@@ -20,7 +23,7 @@ import type { FaultQuota } from './fault-quota.ts';
 import { HeldFault, type HeldFaultComponents } from './held-fault.ts';
 import { endStatus, isWorthWriting, nextStatus } from './status.ts';
 
-/** What a lease says about its Injection. */
+/** Stored in a lease to identify its Injection. */
 export type LeaseNote = {
   readonly node: string;
   readonly name: string;
@@ -35,12 +38,17 @@ export type RunComponents = HeldFaultComponents & {
 };
 
 const STEP_MS = 1000;
-/** The watchdog's limit is this much later than the planned end, which reads the counters first. */
+/**
+ * The lease's time limit is this much later than the fault's planned end, so that the counters can
+ * be read once more before the watchdog undoes the fault.
+ */
 const LAST_MEASURE_MS = 500;
-/** After `spec.stop`, the last counters may take this long. */
+/**
+ * After `spec.stop`, reading the final counters may take this long. Then the fault is ended anyway.
+ */
 const STOP_GRACE_MS = 2000;
 const WRITE_DEADLINE_MS = 3000;
-/** The pause before inverses on which the watchdog has given up are tried again. */
+/** If the watchdog has given up on undoing a change, the agent tries again after this pause. */
 const UNDO_AGAIN_MS = 300_000;
 
 const ENDED = counter('skein_chaos_faults_ended_total', 'Faults that have ended on this node.', [
@@ -57,7 +65,10 @@ export function noteOf({ metadata: { name = '', uid = '' }, spec }: Injection): 
   return { node: spec.nodeName, name, uid, faultKind: spec.faultKind, experiment: spec.experiment };
 }
 
-/** Only `step` needs a current replica, and its calls must not overlap. */
+/**
+ * Only `step` requires that the node's copy of the Injection is up to date. Calls of `step` must
+ * not overlap.
+ */
 export class InjectionRun {
   readonly note: LeaseNote;
   lease: Lease | undefined;
@@ -85,14 +96,17 @@ export class InjectionRun {
     this.#stop.abort();
   }
 
-  /** Ends the fault unless `step` does so in time. */
+  /** Ends the fault after STOP_GRACE_MS, unless `step` has ended it by then. */
   endSoon(): void {
     this.#lateEnd ??= this.#components.agent.clock.after(STOP_GRACE_MS, () =>
       this.end('Requested'),
     );
   }
 
-  /** To be called right after a read barrier. */
+  /**
+   * Renews the lease, or ends the fault if the Injection is gone. Call it right after a read
+   * barrier, so that the informer is up to date.
+   */
   confirm(untilMs: number): void {
     const injection = this.#injection();
     if (injection === undefined) this.end('Requested');
@@ -113,7 +127,7 @@ export class InjectionRun {
     if (injection === undefined || injection.status?.ended) return this.#remove();
     if (this.lease === undefined) {
       const { spec, status } = injection;
-      // The lease is gone, as after a restart of the machine.
+      // The fault was started but its lease is gone, which happens when the machine restarts.
       if (status?.started) {
         const isDone = await this.#fault.wantedReboot(injection);
         return this.#report(injection, isDone ? 'DurationOver' : 'LeaseExpired');
@@ -133,7 +147,10 @@ export class InjectionRun {
     return this.#report(this.#injection() ?? injection, 'Requested');
   }
 
-  /** The targets fail until the namespace is below its quota. The duration runs meanwhile. */
+  /**
+   * Reports the targets as Failed while the namespace is at its limit of faults. The wait counts
+   * toward the fault's duration.
+   */
   async #refuse({ metadata, spec, status = {} }: Injection, message: string): Promise<number> {
     this.#refusedAtMs ??= bootMs();
     const targets = spec.targets.map(({ id, selectorKey }) => {
@@ -155,11 +172,15 @@ export class InjectionRun {
     });
   }
 
-  /** Resolves with undefined once it has ended the lease. */
+  /**
+   * Injects and measures the fault. Resolves with the time to the next step, or with undefined once
+   * the lease has ended.
+   */
   async #hold(injection: Injection, lease: Lease): Promise<number | undefined> {
     const leftMs = () => lease.limitMs() - LAST_MEASURE_MS - bootMs();
     if (!injection.status?.started && !injection.spec.stop) {
-      // This write is also the first confirmation. The next step sees a later change of the spec.
+      // This write is also the first confirmation that the Injection still exists. The spec may
+      // change during the write, so return and let the next step read it again.
       await this.#write({ started: true, bootId: await readBootId() });
       return 0;
     }
@@ -178,7 +199,10 @@ export class InjectionRun {
     return Math.max(0, Math.min(STEP_MS, leftMs()));
   }
 
-  /** Waits for the inverses and writes the outcome. A lease that has ended has its own reason. */
+  /**
+   * Waits for the fault to be undone, and writes the outcome to the status. If the lease has
+   * already ended, its own reason is reported instead of `reason`.
+   */
   async #report(injection: Injection, reason: EndReason): Promise<number | undefined> {
     if (this.lease) await this.#undo(this.lease);
     this.end(reason);
@@ -194,7 +218,10 @@ export class InjectionRun {
     return STEP_MS;
   }
 
-  /** The lease stays until `status.ended` is written: nothing else records the reason. */
+  /**
+   * Removes the lease. That must wait until `status.ended` is written or the Injection is gone,
+   * because only the lease records why the fault ended.
+   */
   async #remove(): Promise<number | undefined> {
     const { lease, note } = this;
     const { agent, onChanged } = this.#components;
@@ -216,7 +243,10 @@ export class InjectionRun {
     return UNDO_AGAIN_MS;
   }
 
-  /** Waits for the first run of the inverses. The watchdog repeats them until it gives up. */
+  /**
+   * Waits until each undo command of an ending lease has run once; the watchdog retries failures by
+   * itself. After the watchdog has given up, a later call runs the failed commands again.
+   */
   async #undo(lease: Lease): Promise<void> {
     const state = lease.state();
     const isFirst = state.kind === 'ending' && state.failures.length === 0;

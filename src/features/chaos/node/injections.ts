@@ -1,6 +1,7 @@
 /**
- * Carries out the Injections of this node. One reconciler takes each through its life; another only
- * keeps the leases, so that an injector that hangs delays neither a renewal nor an end.
+ * Carries out the Injections of this node. One reconciler takes each Injection through its life. A
+ * separate queue only renews and guards the leases, so that a hanging injector delays neither the
+ * renewal nor the end of a fault.
  */
 
 import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
@@ -25,7 +26,10 @@ const CONCURRENCY = 32;
 
 const ACTIVE = gauge('skein_chaos_faults_active', 'Faults that hold on this node.', ['kind']);
 
-/** Adopts the leases in `runDirectory`, and runs until the agent stops. That ends no fault. */
+/**
+ * Adopts the leases in `runDirectory`, and runs until the agent stops. Stopping the agent does not
+ * end any fault.
+ */
 export function runInjections(
   agent: NodeAgentContext,
   ports: ChaosPorts,
@@ -43,7 +47,10 @@ class Injections {
   readonly #quota = new FaultQuota();
   readonly #reconciler;
   readonly #keeper;
-  /** When the newest successful read barrier began. Before the first, the replica may be outdated. */
+  /**
+   * When the newest successful read barrier began. Until the first one succeeds, this node's view
+   * of the Injections may be outdated, so none is reconciled.
+   */
   #confirmedAtMs: number | undefined;
   #watch: { readonly pods: RunningPods; readonly stop: AbortController } | undefined;
 
@@ -131,7 +138,10 @@ class Injections {
     return { kind: 'again', afterMs: KEEP_MS };
   }
 
-  /** Without a quorum it ends no lease; they expire. */
+  /**
+   * Renews the leases after a read barrier. Without a quorum the barrier fails, and the leases are
+   * left to expire.
+   */
   async #renew(): Promise<void> {
     const askedAtMs = bootMs();
     try {

@@ -12,7 +12,9 @@ import type { Counters, InjectionSpec, Target, TargetStatus } from '../kinds/inj
 
 export type { RunningContainer, RunningPod };
 
-/** `running` is absent for a node. Targets whose pod does not run here are left out. */
+/**
+ * `running` is absent if the target is a node. Targets whose pod does not run here are left out.
+ */
 export type LocalTarget = Target & { readonly running?: RunningPod };
 
 export type InjectorContext = Pick<NodeAgentContext, 'client' | 'clock' | 'log' | 'nodeName'> & {
@@ -20,7 +22,10 @@ export type InjectorContext = Pick<NodeAgentContext, 'client' | 'clock' | 'log' 
   readonly spec: InjectionSpec;
   readonly targets: readonly LocalTarget[];
   readonly lease: FaultLease;
-  /** One for all calls of an Injection. It fires when the fault ends or the agent stops. */
+  /**
+   * The same signal for all calls for one Injection. It fires when the fault ends or the agent
+   * stops.
+   */
   readonly signal: AbortSignal;
   readonly exec: RunningPods['exec'];
   readonly dataDirectory: string;
@@ -30,8 +35,8 @@ export type InjectorContext = Pick<NodeAgentContext, 'client' | 'clock' | 'log' 
 export type Measured = { readonly counters: Counters; readonly results?: unknown };
 
 /**
- * Keeps nothing in memory: the next call may come from a new process. It has no method to recover,
- * since the end of the lease undoes everything.
+ * An injector must not rely on state in memory, because the next call may come from a new process.
+ * It has no method for recovery, since the end of the lease undoes everything.
  */
 export interface Injector {
   /**
@@ -40,12 +45,15 @@ export interface Injector {
    */
   inject(context: InjectorContext): Promise<readonly TargetStatus[]>;
   /**
-   * Reads the counters: every second, and before a planned end. The agent keeps them from falling.
-   * If it rejects, `inject` is called again.
+   * Reads the counters. It is called every second, and before a planned end. The agent keeps the
+   * highest value of each counter. If this method rejects, `inject` is called again.
    */
   measure(context: InjectorContext): Promise<Measured>;
   /** Extends the fault's timeouts in the kernel, after each renewal of the lease. */
   renew?(context: InjectorContext): Promise<void>;
-  /** The last counters of an injected fault after the machine's restart, if that was its purpose. */
+  /**
+   * Called after the machine has restarted. Returns the fault's final counters if the fault was
+   * meant to restart it, and otherwise undefined.
+   */
   afterReboot?(spec: InjectionSpec): Counters | undefined;
 }

@@ -8,10 +8,12 @@ export type ChaosPorts = {
   /** Resolves when the informers show every write that was committed before the call. */
   readonly readBarrier: (options: { readonly deadlineMs: number }) => Promise<void>;
   readonly watchPods: WatchRunningPods;
-  /** On the disk that a NodeChaos slows or fills. */
+  /** Skein's data directory. A NodeChaos slows or fills the disk that holds it. */
   readonly dataDirectory: string;
   readonly members: InjectorContext['members'];
-  /** Names all sandboxes whose pods count as not Ready, and are not probed. */
+  /**
+   * Sets the complete list of sandboxes whose pods must be reported as not Ready and not be probed.
+   */
   readonly holdDown: (sandboxIds: ReadonlySet<string>) => void;
   /** Default: the table in injectors.ts. */
   readonly injectorOf?: (kind: FaultKind) => Promise<Injector>;

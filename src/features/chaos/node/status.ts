@@ -13,11 +13,17 @@ import type {
 /** What this process has seen of a fault. */
 export type Findings = Omit<InjectionStatus, 'started' | 'bootId' | 'ended'>;
 
-/** Counters are written after a sixth of the fault's age, within these bounds. */
+/**
+ * The pause between writes that only raise counters is a sixth of the fault's age, within these
+ * bounds.
+ */
 const COUNTERS_PAUSE_MS = { min: 5000, max: 30_000 };
 const MESSAGE_CHARACTERS_MAX = 500;
 
-/** Counters never fall, although those of the kernel vanish with a pod. */
+/**
+ * Keeps the highest value of each counter. A measurement can be lower than before, because the
+ * kernel's counters vanish with their pod.
+ */
 export function highestOf(known: Counters = {}, measured: Counters = {}): Counters {
   const highest = { ...known };
   for (const [name, value] of Object.entries(measured)) {
@@ -26,7 +32,10 @@ export function highestOf(known: Counters = {}, measured: Counters = {}): Counte
   return highest;
 }
 
-/** A target that the injector leaves out is recovered if it was injected: its pod has ended. */
+/**
+ * Returns the status of each wanted target after a call of the injector. If the injector omits a
+ * target that was injected before, its pod has ended, so the target counts as Recovered.
+ */
 export function targetsAfter(
   wanted: readonly Target[],
   before: readonly TargetStatus[],
@@ -48,7 +57,10 @@ export function nextStatus(written: InjectionStatus, findings: Findings): Inject
   return { ...written, ...findings, ...(counters && { counters }) };
 }
 
-/** The status once every inverse has run. `ended` is undefined while failed ones are repeated. */
+/**
+ * The status once every undo command has run. `ended` is undefined while failed commands are still
+ * being retried.
+ */
 export function endStatus(
   status: InjectionStatus,
   failures: readonly UndoFailure[],
@@ -65,8 +77,8 @@ export function endStatus(
 }
 
 /**
- * Everything is written at once, except counters that only rise further. `silentMs` is the time
- * since the last write; without it any difference counts.
+ * Every change is written at once, except a further rise of counters that are already above zero.
+ * `silentMs` is the time since the last write; without it any difference is written.
  */
 export function isWorthWriting(
   written: InjectionStatus,

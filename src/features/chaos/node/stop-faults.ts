@@ -7,8 +7,9 @@ import type { EndedFault } from '../protocol/chaos-stop.ts';
 import type { LeaseNote } from './injection-run.ts';
 
 /**
- * Resolves with the faults that were not yet undone. Their leases stay, so that the agent reports
- * them as stopped, also those that had expired. Probes go on: they disturb nothing.
+ * Ends all faults on this machine, and resolves with those that had not been undone before. The
+ * leases are not removed, so that the agent reports their faults as `Stopped`, even if a lease had
+ * already expired. Probes keep running, since they disturb nothing.
  */
 export async function stopFaults(runDirectory = LEASE_DIRECTORY): Promise<EndedFault[]> {
   const stop = async (lease: Lease): Promise<EndedFault[]> => {

@@ -1,6 +1,11 @@
-/** The style sheet of a GameDay's plot. It is written as text, so it must have none of `&<>"'`. */
+/**
+ * The style sheet of a GameDay's plot. It is escaped like any text, so it must contain none of
+ * `&<>"'`.
+ */
 
-/** A GameDay has at most ten probes. Beyond the colour, the dashes tell them apart. */
+/**
+ * A GameDay has up to ten probes, but there are five colours. So the last five are drawn dashed.
+ */
 const SERIES = [0, 1, 2, 3, 4].flatMap((index) => [
   `:is(.probe-${index}, .probe-${index + 5}) { --colour: var(--series-${index + 1}); }`,
   `.line.probe-${index + 5} { stroke-dasharray: 6 3; }`,

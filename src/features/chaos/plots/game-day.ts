@@ -28,12 +28,12 @@ const PANEL_HEIGHT = 120;
 const PANEL_TOPS = [30, 192] as const;
 const LANES_TOP = 328;
 const LANE_HEIGHT = 24;
-/** Of the labels' font, on average. */
+/** The average width of a character in the labels' font. */
 const CHARACTER_WIDTH = 6.4;
 const TICKS_MAX = 12;
 const TICK_SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];
 
-/** The first three are drawn even if nothing happened in them, since that is a finding too. */
+/** The first three lanes are drawn even if they are empty, since that is a finding too. */
 const LANES: readonly (readonly [TimelineEntry['topic'], string])[] = [
   ['election', 'Elections'],
   ['eviction', 'Evictions'],
@@ -134,7 +134,7 @@ function panelShapes(panel: Panel, series: readonly ProbeSeries[], x: Scale): Sh
   ];
 }
 
-/** A level stretch for each point. A time without a value is a gap. */
+/** Draws a horizontal segment for each point. A time without a value leaves a gap in the line. */
 function pathOf(
   { points, stepMs }: ProbeSeries,
   panel: Panel,
@@ -152,7 +152,10 @@ function pathOf(
   return path;
 }
 
-/** The fault shades both panels. In its lane the step goes on, paler, until its verdict. */
+/**
+ * Shades both panels while the fault holds. In the lane "Faults", the step's bar continues in a
+ * paler colour until the step ends.
+ */
 function stepShape(step: StepStatus, x: Scale, nowMs: number): Shape | undefined {
   const { name, startedAtMs, endedAtMs = nowMs } = step;
   if (startedAtMs === undefined) return undefined;
@@ -195,7 +198,7 @@ function errorPercent({ errors, samples }: SeriesPoint): number | undefined {
   return samples > 0 ? (100 * errors) / samples : undefined;
 }
 
-/** The next of 10, 20, 50, 100, 200 and so on. */
+/** Rounds up to 10, 20, 50, 100, 200 and so on. */
 function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(10, value)));
   return power * ([1, 2, 5].find((factor) => factor * power >= value) ?? 10);

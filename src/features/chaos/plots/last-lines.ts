@@ -1,4 +1,7 @@
-/** The last lines of the containers that ended during a GameDay: where they are, and their words. */
+/**
+ * The last log lines of the containers that ended during a GameDay: the API path that serves them,
+ * and the text that is shown around them.
+ */
 
 import type { EndedReport, Quote } from '../../../contracts/last-lines.ts';
 import type { GameDay, GameDayStatus } from '../kinds/game-day.ts';
@@ -12,7 +15,7 @@ export function endedPath({ metadata, status }: GameDay): string | undefined {
   return `/skein/v1/why/ended?${new URLSearchParams(query)}`;
 }
 
-/** `0:12 web-0: container app ended on node1 with exit code 137`. */
+/** For example `0:12 web-0: container app ended on node1 with exit code 137`. */
 export function headingOf(quote: Quote, { startTime }: GameDayStatus): string {
   const { endedAt, pod, container, node, exitCode, lines } = quote;
   const offset = formatOffset(Date.parse(endedAt) - Date.parse(startTime));
@@ -20,7 +23,10 @@ export function headingOf(quote: Quote, { startTime }: GameDayStatus): string {
   return `${offset} ${pod}: container ${container} ended on ${node} with exit code ${exitCode}${silence}`;
 }
 
-/** A sentence for each thing that the quotes lack. */
+/**
+ * Sentences about what is missing from the quotes: omitted containers, and nodes that did not
+ * answer.
+ */
 export function caveatsOf({ omitted, unasked }: EndedReport): string[] {
   return [
     ...(omitted > 0 ? [`${omitted} more ended, and are not quoted.`] : []),

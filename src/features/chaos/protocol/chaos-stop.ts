@@ -8,9 +8,15 @@ export type StoppedObject = EndedFault['experiment'];
 
 export type ChaosStopReport = {
   readonly ended: readonly EndedFault[];
-  /** Their faults end when their leases expire, unless their experiments still run. */
+  /**
+   * The nodes that did not answer. Their faults end when their leases expire, unless the
+   * experiments still run.
+   */
   readonly unreached: readonly { readonly node: string; readonly why: string }[];
-  /** Of these, the GameDays and Workflows are aborted, and cannot be resumed. */
+  /**
+   * The objects that were paused. GameDays and Workflows among them are aborted, and cannot be
+   * resumed.
+   */
   readonly paused: readonly StoppedObject[];
   /** Why experiments, Schedules, Workflows or GameDays may still start faults. */
   readonly notPaused?: string;

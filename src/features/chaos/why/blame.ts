@@ -4,12 +4,15 @@ import type { Diagnosis } from '../../../diagnostics/why/common/explainer.ts';
 import type { NodeAction } from '../kinds/schemas/node-chaos.ts';
 import type { AnyExperiment } from './experiment.ts';
 
-/** The strongest first. An `unrelated` experiment is only evidence. */
+/**
+ * How likely an experiment is to have caused a failure, strongest first. An `unrelated` experiment
+ * is only listed as evidence.
+ */
 export const BLAMES = ['cause', 'suspect', 'unrelated'] as const;
 export type Blame = (typeof BLAMES)[number];
 
 const DOWN = ['HostDown', 'ProcessDown', 'RuntimeDown', 'ShuttingDown', 'NetworkUnavailable'];
-/** The reasons of a Node's diagnosis that each action brings about. */
+/** For each action, the reasons in a Node's diagnosis that the action is expected to cause. */
 const NODE_EFFECTS: Readonly<Record<NodeAction, readonly string[]>> = {
   kill: DOWN,
   pause: DOWN,
@@ -24,7 +27,10 @@ const NODE_EFFECTS: Readonly<Record<NodeAction, readonly string[]>> = {
 };
 
 const EXITS = ['ContainerFailed', 'InitContainerFailed'];
-/** The failures of a program that runs. No fault of a pod causes those of images, mounts or nodes. */
+/**
+ * The reasons for which a running program fails. A fault in a pod can cause these, but not failures
+ * of images, mounts or nodes.
+ */
 const OF_PROGRAM = [
   ...EXITS,
   'ContainerCompleted',
@@ -38,12 +44,18 @@ const OF_PROGRAM = [
 ];
 const OF_PROBES = ['PodNotAnswering', 'PodUnreachable', 'EntryUnreachable'];
 
-/** For a running NodeChaos. Any action may have side effects on its node. */
+/**
+ * For a running NodeChaos. It is always at least a suspect, since any action may have side effects
+ * on its node.
+ */
 export function blameForNode({ spec }: AnyExperiment, { reason }: Diagnosis): Blame {
   return NODE_EFFECTS[spec?.action as NodeAction]?.includes(reason) ? 'cause' : 'suspect';
 }
 
-/** For a running experiment, or a kill that has hit the pod. `wasKilled`: a last run got SIGKILL. */
+/**
+ * For a running experiment, or a container-kill that has hit the pod. `wasKilled` is true if the
+ * last run of one of the pod's containers ended with SIGKILL.
+ */
 export function blameForPod(
   { kind, spec }: AnyExperiment,
   { reason, culprit }: Diagnosis,
@@ -51,12 +63,16 @@ export function blameForPod(
 ): Blame {
   if (spec?.action === 'container-kill') return EXITS.includes(reason) ? 'cause' : 'unrelated';
   if (spec?.action === 'pod-failure') return culprit?.kind === 'Node' ? 'unrelated' : 'cause';
-  // The PodChaos that has sent the signal may be deleted by now.
+  // Do not blame this experiment for a SIGKILL, unless it is a StressChaos. The signal may have
+  // come from a PodChaos that has been deleted by now.
   if (wasKilled && EXITS.includes(reason) && kind !== 'StressChaos') return 'unrelated';
   return OF_PROGRAM.includes(reason) ? 'suspect' : 'unrelated';
 }
 
-/** For an experiment on some of its pods. If those fail, their diagnosis has weighed it already. */
+/**
+ * For an experiment on some of a Service's pods. If those pods fail, their own diagnosis has
+ * already considered the experiment.
+ */
 export function blameForService({ kind }: AnyExperiment, { reason }: Diagnosis): Blame {
   return kind === 'NetworkChaos' && OF_PROBES.includes(reason) ? 'suspect' : 'unrelated';
 }

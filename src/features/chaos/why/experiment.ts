@@ -27,7 +27,10 @@ import type { ChaosStatus, Experiment } from '../kinds/status.ts';
 
 export type AnyExperiment = Experiment<{ readonly action?: string } | undefined>;
 
-/** The reason of a running experiment and of what suffers from it: the overview joins them. */
+/**
+ * The reason in the diagnosis of a running experiment, and of the objects that it disturbs. The
+ * overview of `skein why` joins these diagnoses.
+ */
 export const CHAOS_REASON = 'ChaosExperiment';
 
 const experimentExplainer: Explainer<AnyExperiment> = {
@@ -46,12 +49,12 @@ const experimentExplainer: Explainer<AnyExperiment> = {
   },
 };
 
-/** By the names of their definitions. */
+/** The explainers by the name of each kind's CustomResourceDefinition. */
 export const EXPERIMENT_EXPLAINERS = (['NodeChaos', ...POD_FAULT_KINDS] as const).map(
   (kind) => [CHAOS_KINDS[kind], experimentExplainer] as const,
 );
 
-/** `PodChaos shop/x (pod-failure)`. */
+/** For example `PodChaos shop/x (pod-failure)`. */
 export function titleWithAction(experiment: AnyExperiment): string {
   const action = experiment.spec?.action;
   return titleOf(experiment) + (action ? ` (${action})` : '');
@@ -112,7 +115,7 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
 function targetsOf({ experiment, targets }: ChaosStatus): string {
   const ids = experiment.containerRecords?.map(({ id }) => id) ?? [];
   const count = targets?.selected ?? 0;
-  // Former targets follow the present ones.
+  // `containerRecords` lists former targets after the current ones, so take only the first `count`.
   return ids.length >= count && count > 0 ? listOf(ids.slice(0, count)) : countOf(count, 'target');
 }
 

@@ -18,9 +18,9 @@ import { type AnyExperiment, CHAOS_REASON, pauseRemedy, titleWithAction } from '
 
 type Disturbance = {
   readonly experiment: AnyExperiment;
-  /** Follows the object's title, and is followed by the experiment's: `is a target of`. */
+  /** The words between the object's title and the experiment's title, such as `is a target of`. */
   readonly relation: string;
-  /** It counts only if the object has a failure. */
+  /** Used only if the object's own diagnosis shows a failure. */
   readonly blame: Blame;
   /** Some of a Service's clients reach none of its pods. Default false. */
   readonly isOutage?: boolean;
@@ -29,7 +29,7 @@ type Disturbance = {
 type Running = { readonly record: ExperimentRecord; readonly experiment: AnyExperiment };
 
 const INDEX = 'why/chaos-target';
-/** Between the clocks of leader and node, and for a timestamp in whole seconds. */
+/** The tolerance for clock skew between leader and node, and for timestamps in whole seconds. */
 const SLACK_MS = 2_000;
 const SIGKILL_EXIT_CODE = 137;
 
@@ -110,7 +110,10 @@ function* disturbanceOfNode(
   return strongest(found);
 }
 
-/** Among equals, one that still runs. */
+/**
+ * The disturbance with the strongest blame. Among equals, an experiment that still runs is
+ * preferred.
+ */
 function strongest(found: readonly Disturbance[]): Disturbance | undefined {
   return found.toSorted(
     (a, b) =>
@@ -152,14 +155,17 @@ function* disturbanceOfService(
   return strongest(found);
 }
 
-/** No probe from a node sees a cut between two sets of pods. */
+/**
+ * True for a NetworkChaos that drops all packets between two sets of pods. This is read from the
+ * spec, because a probe from a node cannot detect it.
+ */
 function cutsOffPods({ kind, spec, status }: AnyExperiment): boolean {
   if (kind !== 'NetworkChaos' || status?.phase !== 'Injected') return false;
   const { action, target, loss } = spec as NetworkChaosSpec;
   return target !== undefined && (action === 'partition' || Number(loss?.loss) === 100);
 }
 
-/** When those of the pod's containers ended whose last run got SIGKILL. */
+/** The end times of the pod's containers whose last run ended with SIGKILL. */
 function killTimesMs({ status }: Pod): number[] {
   const { initContainerStatuses = [], containerStatuses = [] } = status ?? {};
   return [...initContainerStatuses, ...containerStatuses].flatMap(({ state, lastState }) => {
@@ -173,7 +179,10 @@ function isDuring(atMs: number, { spec }: ExperimentRecord): boolean {
   return atMs >= chosenAtMs - SLACK_MS && atMs <= endedAtMs + SLACK_MS;
 }
 
-/** The experiments whose record has the value in the index, whether or not the user may get them. */
+/**
+ * The experiments whose ExperimentRecord has `value` in the target index. They are not filtered by
+ * the user's rights.
+ */
 function* experimentsOn({ client }: World, value: string): Generator<Running> {
   if (!client.definitionOutlines().get({ name: CHAOS_KINDS.ExperimentRecord })) return;
   const records = client.informer(CHAOS_KINDS.ExperimentRecord);

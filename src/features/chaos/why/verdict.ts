@@ -1,6 +1,6 @@
 /**
- * Explains chaos objects by their verdicts. Whoever starts a run reads its verdict, so only that of a
- * Schedule is a problem of the cluster.
+ * Explains chaos objects by their verdicts. Whoever starts a run by hand reads its verdict, so only
+ * the verdict of a Schedule is reported as a problem of the cluster.
  */
 
 import type { Remedy } from '../../../contracts/diagnostics.ts';
@@ -124,7 +124,10 @@ function remediesOf(schedule: Schedule): Remedy[] {
   return [...(run ? [explain] : []), ...(isPaused(schedule) ? [] : [pause])];
 }
 
-/** A fault of any object, such as a stuck finalizer, comes before the lack of a verdict. */
+/**
+ * Explains an object that has no verdict. A generic problem, such as a stuck finalizer, is reported
+ * in preference to the missing verdict.
+ */
 function* withoutVerdict(object: KubeObject, world: World, state: string) {
   const generic = yield* genericExplainer.explain(object, world);
   if (isFault(generic)) return generic;
@@ -137,7 +140,7 @@ function findingOf(title: string, { outcome, reason, message }: RunVerdict): Fin
   return { severity, reason, cause: `${title} has the verdict ${outcome}. ${message}` };
 }
 
-/** By the names of their definitions. */
+/** The explainers by the name of each kind's CustomResourceDefinition. */
 export const VERDICT_EXPLAINERS = [
   [CHAOS_KINDS.GameDay, gameDayExplainer],
   [CHAOS_KINDS.StatusCheck, statusCheckExplainer],

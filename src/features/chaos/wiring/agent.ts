@@ -4,7 +4,10 @@ import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import type { NodeHost } from '../../../extension/host.ts';
 import { createChaosAgent } from '../node/chaos-agent.ts';
 
-/** Creates the agent. It must start before the pod agent, which then knows the pods that are held down. */
+/**
+ * Creates the agent. It must start before the pod agent, so that the pod agent knows from its start
+ * which pods a fault keeps not Ready.
+ */
 export function chaosAgentOf({ agentDeps, pods, config }: NodeHost): NodeAgent {
   const openPorts = async () => ({
     readBarrier: pods.readBarrier,

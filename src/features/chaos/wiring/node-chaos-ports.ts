@@ -26,7 +26,10 @@ export function nodeChaosPorts(core: Core, clock: Clock): NodeChaosPorts {
   };
 }
 
-/** An address through a relay begins with the relay's. */
+/**
+ * Returns the IP addresses in libp2p multiaddrs. Relayed addresses are skipped, because they begin
+ * with the relay's IP address.
+ */
 function ipsOf(multiaddrs: readonly string[]): string[] {
   const direct = multiaddrs.filter((address) => !address.includes('/p2p-circuit'));
   return direct.flatMap((address) => /^\/ip[46]\/([^/]+)/.exec(address)?.[1] ?? []);

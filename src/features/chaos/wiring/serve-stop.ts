@@ -1,4 +1,7 @@
-/** The ways to `skein chaos stop`: mesh, control socket and API. Its code is loaded at the first call. */
+/**
+ * The entry points of `skein chaos stop`: mesh, control socket and API. The implementation is
+ * loaded at the first call.
+ */
 
 import type { ReplicaHost } from '../../../extension/host.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
@@ -9,9 +12,12 @@ import type { StopComponents } from './stop-chaos.ts';
 
 export type StopChaos = () => Promise<ChaosStopReport>;
 
-/** Answered with the `EndedFault`s of one node. Not open to workers. */
+/**
+ * The mesh request that ends one node's faults, and returns its `EndedFault`s. Workers may not send
+ * it.
+ */
 const END_FAULTS_METHOD = 'node.end-faults';
-/** An inverse may take 10 s. */
+/** One undo command alone may take 10 s. */
 const END_DEADLINE_MS = 15_000;
 
 /** Lets replicas end the faults of this node. */
@@ -39,7 +45,10 @@ export function serveStop(
   return stop;
 }
 
-/** Never rejects with remote-failed, which is the answer of a node that cannot have faults. */
+/**
+ * Never rejects with remote-failed. The caller takes that code to mean that the node does not serve
+ * this request, and so cannot have faults.
+ */
 async function endOwnFaults(): Promise<EndedFault[]> {
   try {
     return await (await import('../node/stop-faults.ts')).stopFaults();

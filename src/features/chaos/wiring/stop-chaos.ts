@@ -1,4 +1,7 @@
-/** Stops all chaos in the cluster: ends the faults of every node that answers, and pauses their causes. */
+/**
+ * Stops all chaos in the cluster: ends the faults of every node that answers, and pauses the
+ * objects that would start new ones.
+ */
 
 import * as v from 'valibot';
 import { identityOf } from '../../../../agents/common/identity.ts';
@@ -28,7 +31,7 @@ import {
 
 export type StopComponents = {
   readonly nodes: () => readonly { readonly node: string; readonly peer: string }[];
-  /** Resolves with that node's answer, unchecked. */
+  /** Ends the faults of a node, and resolves with its answer, which is not validated yet. */
   readonly endFaultsOf: (peer: string) => Promise<unknown>;
   readonly client: Client;
   readonly clock: Clock;
@@ -38,7 +41,10 @@ export type StopComponents = {
 type Sweep = Pick<ChaosStopReport, 'ended' | 'unreached'>;
 
 const PAUSE = { [PAUSE_ANNOTATION]: 'true' };
-/** `skein chaos run` would wait for a paused GameDay without end. */
+/**
+ * A GameDay is aborted instead of paused, because `skein chaos run` would wait for a paused one
+ * forever.
+ */
 const ABORT = { [ABORT_ANNOTATION]: 'skein chaos stop was run' };
 const NODES_AT_ONCE = 128;
 /** Long enough for an election, after a fault that had cost the quorum. */
@@ -47,7 +53,8 @@ const WRITE_DEADLINE_MS = 8000;
 /** Never rejects: the report says what was not done. */
 export async function stopChaos(components: StopComponents): Promise<ChaosStopReport> {
   const [first, pausing] = await Promise.all([sweep(components), pauseAll(components)]);
-  // A fault may have begun meanwhile, and one that has ended may have hidden nodes or the quorum.
+  // A fault that has just ended may have cost the quorum or cut off nodes, and a new fault may have
+  // begun meanwhile. So retry a failed pause, and go over all nodes a second time.
   const isRetried = pausing.notPaused !== undefined && first.ended.length > 0;
   const last = isRetried ? await pauseAll(components) : { ...pausing, paused: [] };
   const second = await sweep(components);
@@ -77,7 +84,8 @@ async function sweep({ nodes, endFaultsOf }: StopComponents): Promise<Sweep> {
         if (v.is(ENDED_FAULTS, answer)) ended.push(...answer.map((one) => ({ ...one, node })));
         else unreached.push({ node, why: 'its answer is malformed' });
       } catch (error) {
-        // A node of an older release, or a hollow one, does not serve the request and has no faults.
+        // remote-failed means that the node does not serve this request, and so has no faults: it
+        // runs an older release, or is one of the lab's simulated (hollow) workers.
         if (!hasCode(error, 'remote-failed')) unreached.push({ node, why: messageOf(error) });
       }
     }
@@ -105,7 +113,7 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
           await limited(() => client.patch(definition, key, { type: 'merge', body }));
           paused.push({ kind, ...key });
         } catch (error) {
-          // A webhook that refuses one must not keep the others running.
+          // If a webhook refuses the patch of one object, the others must still be paused.
           if (!isNotFound(error)) notPaused ??= `${kind} ${name}: ${messageOf(error)}`;
         }
       };

@@ -81,7 +81,8 @@ async function runAndReport(api: ApiClient, run: Run, flags: RunFlags): Promise<
   const { gameDay, problem } = await runGameDay(components, run.gameDay);
   const advice = adviseOn(gameDay, run.application);
   const { name } = run.gameDay.metadata;
-  // Without a verdict a fault may still be on. A report that cannot be written stays in the cluster.
+  // Without a verdict a fault may still be running, so delete the GameDay at once. Otherwise delete
+  // it only after the report is written, so that the result stays in the cluster if that fails.
   if (problem !== undefined) await removeGameDay(components, gameDay);
   const lastLines = await fetchLastLines(api, gameDay, flags);
   const report = reportOf({ name, gameDay, problem, advice, leftOut: run.leftOut, lastLines });
@@ -94,10 +95,11 @@ async function runAndReport(api: ApiClient, run: Run, flags: RunFlags): Promise<
   return report.outcome === 'Passed' ? EXIT_CODES.passed : EXIT_CODES.notPassed;
 }
 
-/** The first signal ends the run in order, and a second Ctrl-C ends the command. */
+/** The first signal ends the run gracefully, and a second Ctrl-C exits at once. */
 function watchSignals(): AbortSignal {
   const interruption = new AbortController();
-  // Ctrl-C also ends a `tee` that reads these, and the faults must still be ended.
+  // Ignore write errors. Ctrl-C also ends a `tee` that reads these streams, and the command must
+  // survive that to end the faults.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   for (const signal of SIGNALS) {
     process.on(signal, () => {

@@ -7,11 +7,17 @@ import type { GameDayFault } from '../../kinds/schemas/game-day.ts';
 import type { Plan } from './application/plan.ts';
 import { dryRun } from './run.ts';
 
-/** What precedes the reason: the GameDay's name, and the field. */
+/**
+ * Matches the part of an API error message before the reason: the GameDay's name and the field
+ * path.
+ */
 const PREAMBLE =
   /^.*? is (?:forbidden|invalid):\s*(?:\* )?(?:spec\.faults\[0\]\S*: (?:Forbidden: )?)?/s;
 
-/** Asks by dry runs, so the rules are the server's alone. Rejects if no fault is left. */
+/**
+ * Tests the faults with dry runs, so that the server's rules are not duplicated here. Rejects if no
+ * fault is left.
+ */
 export async function admitPlan(api: ApiClient, plan: Plan): Promise<Plan> {
   const { gameDay } = plan;
   const withFaults = (faults: readonly GameDayFault[]) => ({
@@ -39,7 +45,8 @@ export async function admitPlan(api: ApiClient, plan: Plan): Promise<Plan> {
         fault: fault.name,
         reason: refusal.message.replace(PREAMBLE, '').replaceAll('\n', ' '),
       });
-    // Most users may not break nodes; why they may not kill a pod is what they need to know.
+    // If all faults are refused, prefer the error for the PodChaos. Most users may not disturb
+    // nodes anyway, and need to know why they may not kill a pod.
     if (telling === undefined || fault.kind === 'PodChaos') telling = refusal;
   }
   if (allowed.length === 0) throw telling;

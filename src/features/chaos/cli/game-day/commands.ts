@@ -78,7 +78,7 @@ function gameDayCommand(chaos: Command, name: string, about: string): Command {
         "quote dead containers' last lines (default, unless the variable CI is set)",
       )
       .option('--no-logs', 'quote nothing, for a report that others will read')
-      // Commander's own code for a wrong flag is 1, which here is a verdict.
+      // Commander exits with 1 for a bad flag, but here 1 means that the GameDay did not pass.
       .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.noVerdict))
   );
 }
@@ -86,7 +86,7 @@ function gameDayCommand(chaos: Command, name: string, about: string): Command {
 async function withExitCode(
   action: (actions: typeof import('./actions.ts')) => Promise<number>,
 ): Promise<void> {
-  // It stays if the action throws.
+  // This exit code remains if the action throws.
   process.exitCode = EXIT_CODES.noVerdict;
   process.exitCode = await action(await import('./actions.ts'));
 }

@@ -1,4 +1,7 @@
-/** What `commands.ts`, which every `skein` loads, shares with `actions.ts`, which it loads late. */
+/**
+ * What `commands.ts` and `actions.ts` share. It is a separate file because every `skein` command
+ * loads `commands.ts`, while `actions.ts` is loaded on demand.
+ */
 
 import type { KubeconfigFlags } from '../../../../cli/cluster-access.ts';
 
@@ -10,7 +13,10 @@ export type RunFlags = KubeconfigFlags & {
   readonly reportDir: string;
   readonly output?: 'text' | 'json';
   readonly keep?: boolean;
-  /** Quote dead containers. Default: unless the variable CI is set. */
+  /**
+   * Whether to quote the last log lines of dead containers. Default: true, unless the variable CI
+   * is set.
+   */
   readonly logs?: boolean;
 };
 

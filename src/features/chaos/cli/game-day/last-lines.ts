@@ -1,6 +1,7 @@
 /**
- * Fetches the last lines of the containers that ended during a GameDay. They are not in its status,
- * which people without `pods/log` can read, so the command asks for them as its user.
+ * Fetches the last log lines of the containers that ended during a GameDay. They are not in its
+ * status, because users without access to `pods/log` can read the status. So the command requests
+ * them with the rights of its own user.
  */
 
 import { type ApiClient, isRefusal } from '../../../../cli/api/client.ts';
@@ -11,7 +12,10 @@ import { endedPath } from '../../plots/last-lines.ts';
 import type { RunFlags } from './flags.ts';
 import type { ReportedLines } from './report/report.ts';
 
-/** Never rejects: the verdict does not depend on them. Undefined if the GameDay has not started. */
+/**
+ * Never rejects, since the verdict does not depend on the lines. Undefined with `--no-logs`, or if
+ * the GameDay has not started.
+ */
 export async function fetchLastLines(
   api: ApiClient,
   gameDay: GameDay,
@@ -19,7 +23,7 @@ export async function fetchLastLines(
 ): Promise<ReportedLines | undefined> {
   const path = endedPath(gameDay);
   if (path === undefined || logs === false) return undefined;
-  // More people can read a job's output and artifacts than the cluster's logs.
+  // More people can read a CI job's output and artifacts than the cluster's logs.
   if (logs === undefined && process.env['CI'])
     return { withheld: 'CI is set, and others may read what it keeps; --logs includes them' };
   return api.get<EndedReport>(path).catch((error: unknown) => {

@@ -4,7 +4,7 @@ import type { GameDayStatus, StepStatus } from '../../kinds/game-day.ts';
 import { formatOffset } from '../../plots/game-day.ts';
 import { namesOf, outcomeOf } from './report/words.ts';
 
-/** `key` stays when the text changes, as it does when a fault gains a target. */
+/** `key` identifies the line even if its text changes, as it does when a fault gains a target. */
 type Line = { readonly key: string; readonly atMs: number; readonly text: string };
 
 /** The lines in the order of time; none if nothing has changed. */

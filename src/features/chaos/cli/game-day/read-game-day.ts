@@ -12,13 +12,17 @@ import { AUTHOR_ANNOTATION, PAUSE_ANNOTATION } from '../../kinds/kinds.ts';
 export type Overrides = {
   /** `--namespace`, which the file must not contradict. */
   readonly namespace?: string | undefined;
-  /** Replaces the file's. */
+  /** `--seed`, which replaces the seed in the file. */
   readonly seed?: number | undefined;
 };
 
-/** Also names the report's files. */
+/**
+ * A valid GameDay name. It is checked here because it also becomes the name of the report's files.
+ */
 const NAME = /^[a-z0-9]([-a-z0-9.]{0,198}[a-z0-9])?$/;
-/** What a file from `kubectl get -o yaml` holds of the earlier run. */
+/**
+ * The metadata of an earlier run, which a file from `kubectl get -o yaml` contains. It is removed.
+ */
 const METADATA_OF_A_RUN = [
   ...['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields'],
   ...['generateName', 'ownerReferences'],

@@ -1,4 +1,4 @@
-/** One run of a GameDay: created under a name of its own, followed to its verdict, and deleted. */
+/** One run of a GameDay: created under a unique name, followed to its verdict, and deleted. */
 
 import { randomBytes } from 'node:crypto';
 import { type ApiClient, isRefusal, withPasteableAdvice } from '../../../../cli/api/client.ts';
@@ -18,18 +18,21 @@ export type RunComponents = {
 };
 
 export type RunEnd = {
-  /** As it was last seen. */
+  /** The GameDay as it was last read. */
   readonly gameDay: GameDay;
   /** Why there is no verdict. */
   readonly problem?: string;
 };
 
-/** The console finds the other kept runs of a file or workload by it. */
+/** The console uses this label to find the other kept runs of the same file or workload. */
 const RUN_OF_LABEL = 'skein.io/run-of';
 const POLL_MS = 1000;
-/** For the controller's first status, and for its verdict after an abort. */
+/** How long to wait for the controller's first status, and for its verdict after an abort. */
 const CONTROLLER_MS = 60_000;
-/** How long the cluster may be silent beyond the longest fault, which may be the cause. */
+/**
+ * How long the API may be unreachable, in addition to the duration of the longest fault, which may
+ * itself be the cause.
+ */
 const SILENCE_MS = 120_000;
 /** Leaves room for the suffixes of the run and of its experiments. */
 const NAME_LENGTH_MAX = 40;
@@ -38,7 +41,7 @@ const NAME_LENGTH_MAX = 40;
 export async function dryRun(api: ApiClient, gameDay: GameDay): Promise<void> {
   const path = `${collectionOf(gameDay)}?dryRun=All&fieldValidation=Strict`;
   await api.create(path, withOwnName(gameDay)).catch((error: unknown) => {
-    // The guards of chaos experiments say how a namespace opts in.
+    // Admission's error message may contain the kubectl command with which a namespace opts in.
     if (isRefusal(error, 'Forbidden')) throw withPasteableAdvice(error);
     if (!isRefusal(error, 'NotFound') || error.message.startsWith('namespaces ')) throw error;
     const problem = 'the cluster has no kind GameDay; it comes with feature level 4 (skein status)';
@@ -53,7 +56,7 @@ export async function runGameDay(components: RunComponents, manifest: GameDay): 
   try {
     await components.api.create(`${collectionOf(gameDay)}?fieldValidation=Strict`, gameDay);
   } catch (error) {
-    // After a lost answer it may exist: the first read tells.
+    // If the response was lost, the GameDay may exist anyway. The first read will show that.
     if (!isRefusal(error, 'AlreadyExists') && !hasCode(error, 'peer-unreachable')) throw error;
   }
   components.progress(`Started GameDay ${namespace}/${name}. Ctrl-C ends it and its faults.`);
@@ -109,7 +112,10 @@ async function follow(components: RunComponents, created: GameDay): Promise<RunE
   }
 }
 
-/** The annotation keeps the status for the report. Who may not set it may still delete. */
+/**
+ * Aborts by annotation, which keeps the status for the report. A user who may not patch the GameDay
+ * may still be allowed to delete it.
+ */
 async function abort(api: ApiClient, gameDay: GameDay): Promise<void> {
   const annotations = { [ABORT_ANNOTATION]: 'skein chaos was interrupted' };
   await api.patch(pathOf(gameDay), { metadata: { annotations } }).catch((error: unknown) => {

@@ -23,7 +23,7 @@ type Draft = {
   readonly spec: unknown;
 };
 
-/** The author, and what the parent says about how its experiments run. */
+/** The annotations that a child inherits: the author, and the settings for how experiments run. */
 const INHERITED = [
   AUTHOR_ANNOTATION,
   SEED_ANNOTATION,
@@ -32,10 +32,10 @@ const INHERITED = [
   GUARDS_ANNOTATION,
 ];
 const REFUSALS = [400, 403, 422];
-/** Maximum delay until a time is evaluated again, since clocks may be adjusted. */
+/** The longest wait before a due time is computed again, since the wall clock may be adjusted. */
 const REQUEUE_MS_MAX = 600_000;
 
-/** An object that `parent` controls, with the parent's author. */
+/** Builds an object whose controller is `parent`, and which inherits the parent's author. */
 export function childOf(
   parent: KubeObject,
   { kind, name, labels, spec }: Draft,
@@ -57,12 +57,18 @@ export function childOf(
   };
 }
 
-/** At most `length` characters of a name, fit for a label's value and for a part of a name. */
+/**
+ * Shortens a name to `length` characters, so that it is valid as a label value or as a part of a
+ * name.
+ */
 export function namePart(name: string, length: number): string {
   return name.slice(0, length).replace(/[.-]+$/, '');
 }
 
-/** Creates the child unless it exists. Returns the API's refusal; throws if another try may help. */
+/**
+ * Creates the child unless it exists. Returns the error message if the API refuses it for good, and
+ * throws if a retry may help.
+ */
 export async function createChild(
   client: Client,
   kind: KindName,
@@ -77,12 +83,12 @@ export async function createChild(
   return undefined;
 }
 
-/** True for an answer of the API that another try would get too. */
+/** True for an API error that a retry would get too. */
 export function isRefusal(error: unknown): error is ApiError {
   return error instanceof ApiError && REFUSALS.includes(error.status.code);
 }
 
-/** A watch of children that queues their parents of that kind. */
+/** Returns a watch on `kind` that enqueues each object's controller, if that is a `parentKind`. */
 export function childWatch(kind: KindName, parentKind: ExperimentKind): ReconcilerWatch {
   const keys = (child: KubeObject) => {
     const parent = controllerOf(child);
@@ -91,7 +97,10 @@ export function childWatch(kind: KindName, parentKind: ExperimentKind): Reconcil
   return { kind, keys } as ReconcilerWatch;
 }
 
-/** The result of a reconcile that has to act after `afterMs` of the wall clock, if ever. */
+/**
+ * The result for a reconcile that must run again after `afterMs` of wall-clock time. Undefined
+ * means that it need not run again.
+ */
 export function requeueAfter(afterMs: number | undefined): ReconcileResult {
   if (afterMs === undefined) return { kind: 'done' };
   return { kind: 'again', afterMs: Math.max(1, Math.min(afterMs, REQUEUE_MS_MAX)) };

@@ -4,7 +4,10 @@ import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { Finding } from '../../kinds/game-day.ts';
 import type { ChaosStatus } from '../../kinds/status.ts';
 
-/** Why the experiment proves less than it claims so far; undefined if it hit its targets with effect. */
+/**
+ * Returns why the experiment has not yet shown that its fault worked as specified. Undefined if it
+ * hit its targets and had a proven effect.
+ */
 export function doubtOf(
   status: ChaosStatus | undefined,
   hasHit = status?.effect === 'Proven' || !!status?.targets?.selected,
@@ -22,7 +25,9 @@ export function doubtOf(
   return { reason: 'NoEffect', message };
 }
 
-/** The finding for a fault that was held back or has failed. `detail` is whole sentences. */
+/**
+ * The finding for a fault that was blocked or has failed. `detail` consists of complete sentences.
+ */
 export function blocked(detail: string): Finding {
   return { reason: 'FaultBlocked', message: `The fault was not carried out as written. ${detail}` };
 }

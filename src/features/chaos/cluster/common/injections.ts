@@ -14,7 +14,10 @@ type OfExperiment = { readonly spec: Pick<InjectionSpec, 'experiment'> };
 const INJECTIONS = CHAOS_KINDS.Injection;
 const RECORDS = CHAOS_KINDS.ExperimentRecord;
 const API_VERSION = 'skein.io/v1';
-/** By the experiment's kind, and by its kind and key. */
+/**
+ * Each object is indexed twice: by its experiment's kind, and by that kind plus the experiment's
+ * key.
+ */
 const INDEX = 'chaos/experiment';
 
 const injections = (client: Client) => client.informer(INJECTIONS);
@@ -32,11 +35,14 @@ function experimentIndex({ spec: { experiment } }: OfExperiment): readonly strin
   return [experiment.kind, `${experiment.kind} ${formatKey(experiment)}`];
 }
 
-/** The Injections of the experiment with a reconciler's key, and of deleted ones of that name. */
+/**
+ * The Injections of the experiment with this key, including those of deleted experiments that had
+ * the same name.
+ */
 export const injectionsOf = (client: Client, kind: string, key: string): readonly Injection[] =>
   injections(client).byIndex(INDEX, `${kind} ${key}`);
 
-/** Likewise the records. */
+/** The ExperimentRecords of the experiment with this key, including those of deleted namesakes. */
 export const recordsOf = (client: Client, kind: string, key: string): readonly ExperimentRecord[] =>
   records(client).byIndex(INDEX, `${kind} ${key}`);
 
@@ -44,14 +50,14 @@ export const recordsOf = (client: Client, kind: string, key: string): readonly E
 export const injectionsOfKind = (client: Client, kind: string): IteratorObject<Injection> =>
   injections(client).scanIndex(INDEX, kind);
 
-/** Likewise the records. */
+/** The ExperimentRecords of all experiments of a kind, parsed lazily. */
 export const recordsOfKind = (client: Client, kind: string): IteratorObject<ExperimentRecord> =>
   records(client).scanIndex(INDEX, kind);
 
-/** The watch by which an Injection enqueues its experiment, if that is of the kind. */
+/** A watch on Injections that enqueues their experiment, if it is of this kind. */
 export const injectionWatch = (kind: string): ReconcilerWatch => watchOf(INJECTIONS, kind);
 
-/** Likewise for records. */
+/** A watch on ExperimentRecords that enqueues their experiment, if it is of this kind. */
 export const recordWatch = (kind: string): ReconcilerWatch => watchOf(RECORDS, kind);
 
 function watchOf(watched: typeof INJECTIONS | typeof RECORDS, kind: string): ReconcilerWatch {
@@ -61,8 +67,8 @@ function watchOf(watched: typeof INJECTIONS | typeof RECORDS, kind: string): Rec
 }
 
 /**
- * Creates an Injection. Its name follows from the experiment, the node and `part` (for several on
- * one node), so an attempt that is repeated rejects with AlreadyExists.
+ * Creates an Injection. Its name is derived from the experiment, the node and `part`, so a repeated
+ * attempt rejects with AlreadyExists. `part` distinguishes several Injections on one node.
  */
 export async function createInjection(
   client: Client,
@@ -74,7 +80,7 @@ export async function createInjection(
   return client.create(INJECTIONS, { apiVersion: API_VERSION, kind: 'Injection', metadata, spec });
 }
 
-/** Changes the spec of exactly this Injection. */
+/** Patches the Injection's spec. The uid is a precondition, so a newer namesake is not changed. */
 export async function patchInjection(
   client: Client,
   { metadata: { name, uid } }: Injection,
@@ -83,14 +89,14 @@ export async function patchInjection(
   await client.patch(INJECTIONS, { name }, { type: 'merge', body: { metadata: { uid }, spec } });
 }
 
-/** Deletes exactly this Injection. Its node undoes the fault. */
+/** Deletes this Injection, but not a newer namesake. Its node then undoes the fault. */
 export const deleteInjection = (client: Client, injection: Injection): Promise<boolean> =>
   deleteIfPresent(client, INJECTIONS, injection);
 
 export const deleteRecord = (client: Client, record: ExperimentRecord): Promise<boolean> =>
   deleteIfPresent(client, RECORDS, record);
 
-/** Creates a record, or replaces `stored`. Rejects if that is not the present version. */
+/** Creates a record, or replaces `stored`. Rejects if `stored` is no longer the current version. */
 export async function writeRecord(
   client: Client,
   stored: ExperimentRecord | undefined,

@@ -24,7 +24,7 @@ export type Plan = {
 
 export type ChoiceRequest<Spec> = {
   readonly experiment: Experiment<Spec>;
-  /** The annotation with the seed, or else the experiment's uid. */
+  /** The value of the seed annotation, or else the experiment's uid. */
   readonly seed: string;
   /** The choices so far, also those of earlier leaders. */
   readonly chosen: Pick<ExperimentRecordSpec, 'targets' | 'former' | 'vacancies'>;
@@ -38,24 +38,32 @@ export type Choice = Pick<ExperimentRecordSpec, 'addresses' | 'vacancies'> & {
 /** Makes the running experiments for which `isConcerned` is true choose again. */
 export type Wake<Spec> = (isConcerned: (experiment: Experiment<Spec>) => boolean) => void;
 
-/** What new Injections have besides the record's targets, or why they must not be created. */
+/**
+ * Extra spec fields for new Injections, or in `blocked` the reason why they must not be created.
+ */
 export type Instructions = Pick<InjectionSpec, 'nodeOrder'> & { readonly blocked?: Obstacle };
 
-/** What the leader did itself. */
+/** The result of a fault that the leader injected itself, such as pod-kill. */
 export type Outcome = { readonly targets: readonly TargetStatus[]; readonly counters: Counters };
 
 export interface Targeting<Spec = unknown> {
   readonly kind: Exclude<FaultKind, 'Probe'>;
-  /** One experiment is reconciled at a time, so that a guard sees the choices of all others. */
+  /**
+   * If true, experiments are reconciled one at a time, so that a safety check, such as that of
+   * PodDisruptionBudgets, sees the targets of all other experiments.
+   */
   readonly isExclusive: boolean;
   /**
-   * True if the fault itself may make its node NotReady, which then is no sign of its end. Such a node
-   * reports its counters only afterwards.
+   * True if the fault itself may make its node NotReady. NotReady then does not mean that the fault
+   * has ended, and the node reports its counters only after the fault.
    */
   readonly targetsMayBeDown: boolean;
   plan(experiment: Experiment<Spec>): Plan;
   choose(context: ControllerContext, request: ChoiceRequest<Spec>): Promise<Choice>;
-  /** Follows what a choice depends on. Returns a function that stops. */
+  /**
+   * Watches the objects that the choice of targets depends on. Returns a function that stops
+   * watching.
+   */
   watch(context: ControllerContext, wake: Wake<Spec>): () => void;
   /** Called right before `nodes` get their Injections, which may be long after the choice. */
   instruct?(
@@ -63,9 +71,15 @@ export interface Targeting<Spec = unknown> {
     experiment: Experiment<Spec>,
     due: { readonly record: ExperimentRecordSpec; readonly nodes: readonly string[] },
   ): Promise<Instructions>;
-  /** Frees what ended experiments hold, after each reconcile. True asks for another call soon. */
+  /**
+   * Called after each reconcile, to release what ended experiments hold, such as the disruption
+   * lease. Resolves with true to be called again soon.
+   */
   release?(context: ControllerContext): Promise<boolean>;
-  /** Hits the targets that have no node. A new leader may repeat the call, which must do no harm. */
+  /**
+   * Injects the fault from the leader, for targets without a `nodeName`. It must be idempotent,
+   * because a new leader may repeat the call.
+   */
   carryOut?(
     context: ControllerContext,
     experiment: Experiment<Spec>,
@@ -73,10 +87,13 @@ export interface Targeting<Spec = unknown> {
   ): Promise<Outcome>;
 }
 
-/** A number in [0, 1) that follows from seed and name alone, and orders names at random. */
+/**
+ * A pseudo-random number in [0, 1) that depends only on seed and name. It is used to shuffle names.
+ */
 export function rankOf(seed: string, name: string): number {
   const text = `${seed}\n${name}`;
-  // FNV-1a, then MurmurHash3's finalizer: names often differ only in their last character.
+  // FNV-1a, followed by MurmurHash3's finalizer to spread names that differ only in their last
+  // character.
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

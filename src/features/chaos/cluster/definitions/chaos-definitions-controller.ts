@@ -1,4 +1,7 @@
-/** Installs the definitions of chaos experiments, unless they exist, and the rights of editors. */
+/**
+ * Installs the chaos CustomResourceDefinitions unless they exist, and the ClusterRole that lets
+ * editors write experiments.
+ */
 
 import {
   type ControllerDeps,
@@ -12,12 +15,11 @@ import { API_SERVER } from '../../../../../agents/common/identity.ts';
 import { CHAOS_LOADERS } from '../../kinds/index.ts';
 import { EDIT_ROLE, ensureEditRole } from './edit-role.ts';
 
-/** Counts the released changes of the definitions. */
+/** The revision of the definitions. It must be raised in every release that changes them. */
 export const REVISION = 2;
 
 const NAME = 'chaos-definitions';
 
-/** Creates the controller. */
 export function createChaosDefinitionsController(deps: ControllerDeps, options: PreinstallOptions) {
   return controller(deps, { name: NAME, component: NAME, account: API_SERVER }, (context) =>
     preinstall(context, {

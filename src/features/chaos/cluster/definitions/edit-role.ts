@@ -1,6 +1,7 @@
 /**
- * The role that adds experiments to `edit`. It has only the kinds that Skein carries out and guards:
- * among the default roles, it would hand every editor the real Chaos Mesh.
+ * The ClusterRole that is aggregated into `edit`. It lists only the kinds that Skein currently
+ * carries out, and so checks at admission. A fixed rule in the default roles would also let every
+ * editor use the real Chaos Mesh, if that is installed.
  */
 
 import { createUnlessPresent } from '../../../../../agents/common/writes.ts';
@@ -19,7 +20,10 @@ const EDITED_KINDS = [
 ] as const;
 const VERBS = ['create', 'delete', 'deletecollection', 'patch', 'update'];
 
-/** Creates the role or corrects its rules. Its labels are the administrator's to remove. */
+/**
+ * Creates the role or corrects its rules. Its labels are not restored, so that an administrator can
+ * remove the aggregation label.
+ */
 export async function ensureEditRole(client: Client): Promise<void> {
   const outlines = client.definitionOutlines();
   const rules = EDITED_KINDS.filter((kind) =>

@@ -4,13 +4,13 @@ import type { Counters } from '../../kinds/injection.ts';
 import type { ChaosStatus } from '../../kinds/status.ts';
 
 export type Observations = {
-  /** Of the experiment. */
+  /** The kind of the experiment. */
   readonly kind: string;
   readonly counters: Counters;
   readonly selected: number;
-  /** The targets that have failed, or were never hit. */
+  /** The number of targets that have failed, or were never hit. */
   readonly missed: number;
-  /** True once the lack of an observation means something. */
+  /** True once enough time has passed that missing counters indicate a missing effect. */
   readonly isDue: boolean;
 };
 
@@ -20,7 +20,10 @@ export type EffectVerdict = {
   readonly reason?: string;
 };
 
-/** The counters that tell what was exposed to a fault, with what is said if no other has counted. */
+/**
+ * Counters that only show that something was exposed to the fault, not that it was disturbed. Each
+ * maps to the explanation that is given if no other counter is above zero.
+ */
 const EXPOSURES = new Map([
   ['packetsShaped', 'no packet was seen to wait, so lower the rate or send more'],
   ['packetsMatched', 'no packet was seen to change'],

@@ -6,7 +6,7 @@ import { type ChaosStatus, isInProgress } from '../../kinds/status.ts';
 
 export type ExperimentEvent = readonly [type: EventType, reason: string, message: string];
 
-/** Entries of a list in a message. */
+/** The maximum number of names that a message lists. */
 const NAMES_MAX = 5;
 
 /** The reasons Started, Paused, Applied, Recovered and Failed are those of Chaos Mesh. */

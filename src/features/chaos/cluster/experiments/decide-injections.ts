@@ -17,7 +17,10 @@ export type Order =
       readonly spec: Partial<InjectionSpec>;
     };
 
-/** The writes after which each node has an Injection for exactly its targets, or for none. */
+/**
+ * Returns the writes after which each node has an Injection for exactly its targets. The Injection
+ * of a node without targets is told to stop.
+ */
 export function decideInjections(
   record: ExperimentRecordSpec,
   live: readonly Injection[],

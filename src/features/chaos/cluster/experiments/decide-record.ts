@@ -12,13 +12,19 @@ type Record = ExperimentRecordSpec;
 type Moment = { readonly plan: Plan; readonly nowMs: number };
 
 /**
- * How long a fault that does not repeat waits for targets if it has no duration, and how long an
- * instant one waits for its nodes.
+ * How long a fault that runs only once waits for targets, if it has no duration. Also how long an
+ * `instant` fault waits for its nodes to report.
  */
 const WAIT_MS = 60_000;
-/** The record holds a failure for each target, and must stay below the limit on an object's size. */
+/**
+ * Failure messages are truncated, because the record may hold one per target and must stay below
+ * the size limit of an object.
+ */
 export const FAILURE_LENGTH_MAX = 400;
-/** Entries of `containerRecords`, and so of `former`. A counter's change rewrites the status. */
+/**
+ * The maximum number of entries in `containerRecords`, and so in the record's `former`. It is small
+ * because every change of a counter rewrites the whole status.
+ */
 export const RECORDS_MAX = 200;
 
 /** Identifies a target within its experiment, as the reports of nodes do. */
@@ -59,8 +65,8 @@ export function withEnd(record: Record, nowMs: number): Record {
 }
 
 /**
- * Replaces the choice. Every target keeps its history, and those that leave become `former`.
- * `live` are the Injections that have not ended.
+ * Replaces the record's targets with a new choice. Every target keeps its history, and targets that
+ * are no longer chosen move to `former`. `live` are the Injections that have not ended.
  */
 export function withChoice(
   record: Record,
@@ -81,10 +87,13 @@ export function withChoice(
   return { ...chosen, chosenAtMs: nowMs, ...endAfter(nowMs, durationMs) };
 }
 
-/** Tells a StatefulSet's pod from its successor. */
+/** Includes the uid, to distinguish a StatefulSet's pod from its replacement with the same name. */
 const identityOf = (target: Target): string => `${targetKey(target)} ${target.pod?.uid}`;
 
-/** Counts the present hit now, since a node stops reporting a target that has left. */
+/**
+ * Converts targets that leave the choice. An ongoing injection is added to `injectedCount` now,
+ * because the node stops reporting a target once it has been removed.
+ */
 function asFormer(
   targets: readonly RecordedTarget[],
   live: readonly Injection[],
@@ -97,7 +106,10 @@ function asFormer(
   });
 }
 
-/** Takes back the choice of nodes that have no Injection. If no target is left, the wait begins anew. */
+/**
+ * Removes the targets on `nodes`, whose Injections could not be created. If no target is left, the
+ * experiment starts waiting for targets again.
+ */
 export function withoutNodes(
   record: Record,
   { nodes, blocked }: { readonly nodes: readonly string[]; readonly blocked: Obstacle },
@@ -121,7 +133,7 @@ export function withEnded(record: Record, ended: readonly Injection[], moment: M
   const counters = sumCounters([record.counters, ...fresh.map(({ status }) => status?.counters)]);
   const counted = ended.map(({ metadata }) => metadata.uid ?? '');
   const next = { ...record, targets, counters, counted };
-  // A node counts the duration on a clock that nobody can set.
+  // Trust a node's report that the duration is over: it uses a clock that cannot be set.
   const isOver =
     moment.plan.course === 'lasting'
       ? fresh.some(({ status }) => status?.ended === 'DurationOver')
@@ -129,7 +141,7 @@ export function withEnded(record: Record, ended: readonly Injection[], moment: M
   return isOver ? withEnd(next, moment.nowMs) : next;
 }
 
-/** Records what the leader did to the targets without a node. */
+/** Records the outcome for the targets that the leader has hit itself, which have no `nodeName`. */
 export function withOutcome(record: Record, outcome: Outcome, { plan, nowMs }: Moment): Record {
   const reports = reportsByKey(outcome.targets);
   const targets = record.targets.map((target) =>

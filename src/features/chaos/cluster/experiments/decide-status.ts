@@ -26,7 +26,7 @@ export type StatusInputs = {
   readonly lostNodes: ReadonlySet<string>;
   /** True if the fault has held long enough for counters of zero to mean something. */
   readonly isEffectDue: boolean;
-  /** Only the events of its records are carried over. */
+  /** The previous status. Only the events in its `containerRecords` are carried over. */
   readonly previous: ChaosStatus | undefined;
   readonly nowMs: number;
 };
@@ -54,7 +54,8 @@ export function decideStatus(inputs: StatusInputs): ChaosStatus {
   const isAllInjected = isSelected && targets.injected === targets.selected;
   const phase = phaseOf(inputs, isAllInjected);
   const counters = sumCounters([record.counters, ...live.map(({ status }) => status?.counters)]);
-  // Until the end, a target without a report may be a pod that is just starting.
+  // A target without a report counts as missed only at the end. Until then, it may be a pod that is
+  // just starting.
   const isMissed = ({ failure, injectedCount }: TargetState) =>
     failure !== undefined || (injectedCount === 0 && phase === 'Finished');
   const { effect, reason } = decideEffect({
@@ -119,7 +120,8 @@ function statesOf({ record, live, plan, lostNodes }: StatusInputs): TargetState[
       const failure = `node ${nodeName} is not ready, so its lease on the fault has expired`;
       return { target, injectedCount, isInjected: false, failure };
     }
-    // What the leader did itself has no Injection, and holds until the end.
+    // A target that the leader hit itself has no Injection. It counts as injected until the
+    // experiment ends.
     const isDoneByLeader = nodeName === '' && record.endedAtMs === undefined;
     const isInjected =
       plan.course === 'instant' || isDoneByLeader
@@ -187,7 +189,7 @@ function firstFailure(states: readonly TargetState[]): string | undefined {
   return failed && `${failed.target.id} failed: ${failed.failure?.replace(/\.$/, '')}.`;
 }
 
-/** Failed targets come first, so that the limit hides none of them needlessly. */
+/** Failed targets come first, so that they are the last to be cut off by RECORDS_MAX. */
 function containerRecords(states: readonly TargetState[], inputs: StatusInputs): ChaosRecord[] {
   const { previous, plan, nowMs } = inputs;
   const before = new Map(
@@ -212,7 +214,7 @@ function containerRecords(states: readonly TargetState[], inputs: StatusInputs):
 
 type RecordEvents = NonNullable<ChaosRecord['events']>;
 
-/** Adds an event if the last one does not tell the present state. */
+/** Appends an event, unless the last event already describes the target's current state. */
 function eventsOf(state: TargetState, earlier: RecordEvents, nowMs: number): RecordEvents {
   const { isInjected, injectedCount, failure } = state;
   if (failure === undefined && injectedCount === 0) return earlier;

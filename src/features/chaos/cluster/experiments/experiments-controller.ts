@@ -1,4 +1,7 @@
-/** The reconciler of one kind of experiment: its watches, and what is left of deleted ones. */
+/**
+ * The reconciler for one kind of experiment: its watches, and the cleanup after deleted
+ * experiments.
+ */
 
 import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
@@ -22,7 +25,7 @@ import { type Run, reconcileExperiment } from './reconcile-experiment.ts';
 import { RunTimers } from './run-timers.ts';
 
 const RELEASE_AGAIN_MS = 2000;
-/** No experiment has this name, so its reconcile only releases. */
+/** No experiment can have this key, so reconciling it only calls `targeting.release`. */
 const RELEASE_KEY = '*';
 
 /** Carries out the experiments of `targeting.kind` until the context's signal fires. */
@@ -66,7 +69,8 @@ export async function runExperiments(
     ...context,
     name: kind.toLowerCase(),
     ...(targeting.isExclusive && { concurrency: 1 }),
-    // An abandoned call could overlap the next, and order what that one has counted as done.
+    // A reconcile that timed out would keep running beside the next one, and could create an
+    // Injection that the next one has already counted as done.
     timeoutMs: 'none',
     watches: [{ kind: definition, keys: OWN_KEY }, injectionWatch(kind), recordWatch(kind)],
     async reconcile(key) {
@@ -86,8 +90,9 @@ export async function runExperiments(
 }
 
 /**
- * Deletes what belongs to the key but not to the experiment with `uid`. No finalizer is needed: a
- * node that does not learn of the deletion cannot renew its lease either.
+ * Deletes the Injections and records for this key that do not belong to the experiment with `uid`.
+ * No finalizer is needed: a node that does not learn of the deletion cannot renew the fault's lease
+ * either, so the fault ends anyway.
  */
 async function deleteLeftovers(
   client: Client,

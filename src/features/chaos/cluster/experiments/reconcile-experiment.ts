@@ -1,4 +1,7 @@
-/** One reconcile of an experiment: first the record, then what follows from it, then the status. */
+/**
+ * One reconcile of an experiment. It writes the ExperimentRecord first, then the Injections that
+ * the record calls for, then the status.
+ */
 
 import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
@@ -41,7 +44,7 @@ export type Run = {
   readonly timers: RunTimers;
 };
 
-/** Takes the experiment one step on. `timers` then tell when the next step is due. */
+/** Advances the experiment by one step. Afterwards `timers` says when the next step is due. */
 export async function reconcileExperiment(run: Run): Promise<{ readonly isFinished: boolean }> {
   const { context, targeting, experiment, timers } = run;
   const { client } = context;
@@ -64,7 +67,7 @@ export async function reconcileExperiment(run: Run): Promise<{ readonly isFinish
     await pause(run, stopped.spec.nodeName);
     return { isFinished: false };
   }
-  // The guards are asked again before a node gets a new Injection.
+  // Choose again, which repeats the safety checks, before a node gets a new Injection.
   if (ended.length > 0) timers.invalidateChoice('first');
   const decided = await decideRecord(run, withEnded(record, ended, momentOf(run)), live);
   // A choice among many pods takes a while, in which a user may pause or delete the experiment.
@@ -73,7 +76,8 @@ export async function reconcileExperiment(run: Run): Promise<{ readonly isFinish
     return { isFinished: false };
   }
 
-  // The record is written ahead: a new leader neither chooses nor counts a second time.
+  // The record is written before it is acted on, so that a new leader neither chooses targets nor
+  // counts an Injection a second time.
   await store(decided);
   reportExpiredLeases(run, uncounted);
   await inBatches(ended, (injection) => deleteInjection(client, injection));
@@ -94,7 +98,8 @@ function newRecord({ context, targeting: { kind }, experiment }: Run): Experimen
   const record = { experiment: reference, targets: [], counters: {}, counted: [] };
   const { startTime, counters = {} } = experiment.status ?? {};
   if (startTime === undefined) return record;
-  // An administrator has deleted the record. A new start would repeat every pod-kill of the past.
+  // The experiment has started but has no record, so an administrator has deleted the record. End
+  // the experiment: starting it anew would repeat every past pod-kill.
   const message = 'Its ExperimentRecord was deleted: create the experiment again.';
   const lost = { ...record, counters, blocked: { reason: 'RecordDeleted', message } };
   return withEnd(lost, Math.round(context.clock.nowMs()));
@@ -151,7 +156,7 @@ async function orderInjections(
     nodes.length > 0
       ? await targeting.instruct?.(context, experiment, { record, nodes })
       : undefined;
-  // An answer may take seconds, in which a user may pause or delete the experiment.
+  // `instruct` may take seconds, in which a user may pause or delete the experiment.
   if (answer && hasChanged(run)) return;
   const { blocked, ...instructions } = answer ?? {};
   if (blocked) return store(withoutNodes(record, { nodes, blocked }, momentOf(run)));
@@ -170,7 +175,10 @@ async function orderInjections(
   });
 }
 
-/** `skein chaos stop` on one node ends the experiment on all. A user can resume a lasting one. */
+/**
+ * Pauses the experiment after `skein chaos stop` has ended its fault on one node, which ends it on
+ * all other nodes too. A user can resume only a `lasting` experiment.
+ */
 async function pause({ context, targeting, experiment }: Run, nodeName: string): Promise<void> {
   const { namespace, name, uid } = experiment.metadata;
   const body = { metadata: { uid, annotations: { [PAUSE_ANNOTATION]: 'true' } } };
@@ -222,7 +230,7 @@ function isNodeLost({ context: { client, clock }, timers }: Run, name: string): 
   const node = client.informer('Node').get({ name });
   if (node === undefined) return true;
   const ready = findCondition(node, 'Ready');
-  // A node that reports itself as not ready still reaches the API.
+  // Only `Unknown` means silence. A node that reports itself as not ready still reaches the API.
   if (ready?.status !== 'Unknown') return false;
   const nowMs = clock.nowMs();
   const silentMs = nowMs - sinceMs(node, ready.lastTransitionTime, nowMs);

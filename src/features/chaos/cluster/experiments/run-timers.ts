@@ -1,24 +1,33 @@
-/** What the leader remembers of one experiment. A new leader starts without it, and only waits longer. */
+/**
+ * The leader's in-memory timers for one experiment. A new leader starts without them, which only
+ * makes it wait longer.
+ */
 
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Injection } from '../../kinds/injection.ts';
 
-/** A node that was told to stop renews no lease, and the last renewal lasts for less than this. */
+/**
+ * This long after `spec.stop`, the fault is over even if the node has not answered. The node no
+ * longer renews the fault's lease, and the last renewal lasts less than this.
+ */
 export const LEASE_OVER_MS = 35_000;
-/** Nodes report counters every five seconds. */
+/** After this time an effect should show in the counters, which nodes report every five seconds. */
 const EFFECT_DUE_MS = 15_000;
-/** A choice among many pods may take this share of the time. */
+/**
+ * Choosing among many pods is costly. After each choice comes a pause of its run time divided by
+ * this share, up to CHOICE_PAUSE_MS_MAX.
+ */
 const CHOICE_SHARE = 0.2;
 const CHOICE_PAUSE_MS_MAX = 5_000;
 const COUNTERS_EVERY_MS = 1_000;
 
 /**
  * Answers whether something is due, on the monotonic clock, which a NodeChaos cannot shift. Each
- * "not yet" brings the next reconcile forward to that time.
+ * answer "not yet" also records the due time, so that `againAfterMs` schedules a reconcile for it.
  */
 export class RunTimers {
   readonly #clock: Clock;
-  /** When each was first asked for, by the uid of an Injection. */
+  /** By the uid of an Injection: when this leader first saw it, and first saw its `spec.stop`. */
   readonly #seenAtMs = new Map<string, { live: number; stop?: number }>();
   #end: { readonly wallMs: number; readonly atMs: number } | undefined;
   #isChoiceStale = true;
@@ -43,7 +52,10 @@ export class RunTimers {
     }
   }
 
-  /** The time until the first thing that was not due; undefined if there is none. */
+  /**
+   * The time until the earliest thing that was not yet due in this reconcile; undefined if there is
+   * none.
+   */
   get againAfterMs(): number | undefined {
     if (this.#nextMs === undefined) return undefined;
     return Math.max(1, Math.ceil(this.#nextMs - this.#clock.monotonicMs()));
@@ -78,7 +90,10 @@ export class RunTimers {
     return liveMs !== undefined && this.#isDueAt(liveMs + EFFECT_DUE_MS);
   }
 
-  /** The choice must be made again: `soon`, or `first`, before anything else is ordered. */
+  /**
+   * Marks the choice of targets as outdated. With `soon`, it is made again after the usual pause.
+   * With `first`, it is made at the next reconcile, before any Injection is written.
+   */
   invalidateChoice(when: 'soon' | 'first'): void {
     this.#isChoiceStale = true;
     if (when === 'first') this.#chooseAtMs = 0;
@@ -95,7 +110,7 @@ export class RunTimers {
     return choice;
   }
 
-  /** True, once a second, if a status may be written in which only counters have changed. */
+  /** Rate-limits status writes in which only counters have changed: true at most once a second. */
   mayWriteCounters(): boolean {
     if (!this.#isDueAt(this.#countersAtMs)) return false;
     this.#countersAtMs = this.#clock.monotonicMs() + COUNTERS_EVERY_MS;

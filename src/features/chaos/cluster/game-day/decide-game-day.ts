@@ -31,7 +31,7 @@ import { histogramWith, NO_SAMPLES } from './worst-seconds.ts';
 export type Seen = SeenFault & {
   /** The samples before this time are complete. */
   readonly untilMs: number;
-  /** For each probe. Those that have been counted may be among them. */
+  /** The complete seconds of each probe. They may include seconds that were already counted. */
   readonly seconds: readonly (readonly ExplainedSecond[])[];
   readonly entries: readonly TimelineEntry[];
   readonly isPaused: boolean;
@@ -39,7 +39,7 @@ export type Seen = SeenFault & {
   readonly abort?: string | undefined;
 };
 
-/** `prefix` begins the names of its experiments. */
+/** `prefix` is the start of the names of the GameDay's experiments. */
 export type Game = GameDayPlan & { readonly prefix: string };
 
 type Status = GameDayStatus;
@@ -47,9 +47,15 @@ type Moment = { readonly game: Game; readonly nowMs: number };
 /** What each probe saw in the second `atMs`. */
 type Row = { readonly atMs: number; readonly seconds: readonly (ExplainedSecond | undefined)[] };
 
-/** The baseline waits this long in all for probers that start late or lose samples. */
+/**
+ * The baseline tolerates this many incomplete seconds in total, for probers that start late or lose
+ * samples.
+ */
 const INCOMPLETE_SECONDS_MAX = 30;
-/** After this long without a leader no prober has the samples any more. */
+/**
+ * If no samples were counted for this long, for example without a leader, the nodes no longer hold
+ * them, and the GameDay cannot be evaluated.
+ */
 const UNWATCHED_MS = 120_000;
 
 /** The status with which a GameDay begins. */
@@ -135,7 +141,10 @@ function countBaseline(status: Status, row: Row, moment: Moment): Status {
     : { ...next, settling };
 }
 
-/** An incomplete second restarts the window while a later one may still begin, and then prolongs it. */
+/**
+ * Handles a baseline second that lacks a sample. While `allowedMs` still permits a later start of
+ * the steady-state window, the window restarts. After that, the second extends the window.
+ */
 function withIncomplete(settling: Settling, row: Row): Settling {
   const { fromMs, allowedMs, incomplete = [] } = settling;
   return row.atMs + 1000 - fromMs <= allowedMs
@@ -183,7 +192,11 @@ function countStep(status: Status, row: Row, moment: Moment): Status {
   return goesOn ? startNextStep(ended, moment) : finish(ended, moment);
 }
 
-/** The span of the limits is as long as the shortest step with this fault: nothing slow widens it. */
+/**
+ * Evaluates the current step over its worst seconds. Their number is the fault's duration plus
+ * `steadyFor`, which is the shortest that the step can be. So a slow injection or recovery cannot
+ * dilute the errors.
+ */
 function evaluateCurrent(status: Status, { game, nowMs }: Moment) {
   const index = currentIndex(status);
   const { probes = [], startedAtMs = 0, faultEndedAtMs = nowMs } = status.steps[index] ?? {};
@@ -195,7 +208,10 @@ function withoutHistograms({ probes = [], ...step }: StepStatus): StepStatus {
   return { ...step, probes: probes.map(({ histogram: _evaluated, ...result }) => result) };
 }
 
-/** Moves the window on by one second. `isLast`: a later window would begin too late. */
+/**
+ * Moves the steady-state window on by one second. `isLast` is true if the next window would begin
+ * after `allowedMs`.
+ */
 function settle(before: Settling, row: Row, { steadyForMs }: Game) {
   const seconds = [...before.seconds, talliesOf(row)].slice(-steadyForMs / 1000);
   const windowMs = steadyForMs + (before.incomplete?.length ?? 0) * 1000;
@@ -227,7 +243,10 @@ function startNextStep({ settling: _over, ...status }: Status, moment: Moment): 
   return { ...status, phase: 'Running', steps: status.steps.with(index, step) };
 }
 
-/** The step under way is run again afterwards. If it is beyond a limit, that would hide its failure. */
+/**
+ * Pauses the GameDay. The current step is reset, and runs again after a resume. If that step has
+ * already exceeded a limit, a rerun would hide the failure, so the GameDay ends instead.
+ */
 function pause({ settling: _over, ...status }: Status, moment: Moment): Status {
   const { nowMs } = moment;
   const index = currentIndex(status);
@@ -240,7 +259,10 @@ function pause({ settling: _over, ...status }: Status, moment: Moment): Status {
   return noted({ ...status, phase: 'Paused', steps }, nowMs, 'The GameDay was paused');
 }
 
-/** The fault that the pause ended gets its time for recovery. */
+/**
+ * Resumes with a new baseline. The baseline may take the interrupted step's recovery time, since
+ * the application may still be recovering from that step's fault.
+ */
 function resume(status: Status, { game, nowMs }: Moment): Status {
   const fromMs = secondOf(nowMs);
   const index = status.steps.findIndex(({ phase }) => phase === 'Pending');
@@ -275,7 +297,7 @@ function cutShort(status: Status, moment: Moment, finding: Finding): Status {
   return finish({ ...status, steps }, moment, { ...finding, outcome, step: index });
 }
 
-/** A step that has failed decides, whatever came after it. */
+/** Sets the verdict. The first failed step decides it, whatever happened afterwards. */
 function finish({ settling: _over, ...status }: Status, moment: Moment, ending?: Verdict): Status {
   const count = status.steps.length;
   const held = `The steady state held through ${count === 1 ? 'the fault' : `all ${count} faults`}.`;

@@ -13,10 +13,10 @@ import { addTallies, secondOf, WRONG_STATUS } from '../../kinds/probes.ts';
 import type { JoinedSecond } from '../probes/join-seconds.ts';
 import { histogramOf, NO_SAMPLES, worstSeconds } from './worst-seconds.ts';
 
-/** With what `skein why` said in that second, if it saw something wrong. */
+/** One second of samples, with what `skein why` said in that second if it found something wrong. */
 export type ExplainedSecond = JoinedSecond & { readonly why?: Cause };
 
-/** At most `percent` of a whole may be bad. */
+/** At most `percent` of the samples that `countsOf` considers may be bad. */
 type Limit = {
   readonly reason: Finding['reason'];
   readonly percent: number;
@@ -25,7 +25,10 @@ type Limit = {
   countsOf(tally: Tally): readonly [bad: number, whole: number];
 };
 
-/** Beyond its interval, a probe may lack samples this long: a prober is replaced, a leader elected. */
+/**
+ * How long a probe may lack samples, beyond its interval. This allows for replacing a prober
+ * (probes that nodes run) or electing a leader (probes that the leader runs).
+ */
 const GAP_MS = { ofNodes: 5_000, ofLeader: 10_000 };
 
 /** The results of a window that begins with the second `fromMs`. */
@@ -59,8 +62,9 @@ export function withCounted(
 }
 
 /**
- * What is wrong in the seconds of `settling`; undefined if they are steady. An incomplete second with
- * a bad sample takes the place of a better one: as an addition it would dilute the errors.
+ * Returns what is wrong in the seconds of `settling`, or undefined if they are steady. An
+ * incomplete second with a bad sample can displace a better second. It is not simply added, because
+ * more samples would dilute the errors.
  */
 export function unsteadiness(
   probes: readonly PlannedProbe[],
@@ -74,7 +78,8 @@ export function unsteadiness(
     const sum = tallies.reduce(addTallies, NO_SAMPLES);
     return { ...result, timeouts: 0, ...sum, histogram: histogramOf(tallies) };
   });
-  // Unlike those of a step, these histograms also have the seconds between two samples.
+  // Unlike a step's histograms, these also have entries for the seconds between two samples. So
+  // evaluate them as if every probe had an interval of one second.
   const everySecond = probes.map((probe) => ({ ...probe, intervalMs: 1000 }));
   return firstBreach(everySecond, windows, seconds.length * 1000) ?? unsampled(windows);
 }
@@ -104,7 +109,10 @@ export function notRecovered(unsteady: Finding, { allowedMs }: Settling): Findin
   return { ...unsteady, reason: 'NotRecovered', message };
 }
 
-/** What is wrong with the continuous probes in a step, whose limits hold over its worst `spanMs`. */
+/**
+ * Evaluates the continuous probes of a step. `breach` is a limit that was exceeded over the step's
+ * worst `spanMs`, and `gap` is too long a time without samples.
+ */
 export function evaluateStep(
   probes: readonly PlannedProbe[],
   results: readonly ProbeResult[],
@@ -122,15 +130,16 @@ export function evaluateStep(
 }
 
 /**
- * The first continuous probe that has missed the whole fault, which may be shorter than an allowed
- * gap. The step's results must reach to the second in which the fault ended.
+ * Finds the first continuous probe that took no sample during the whole fault. The check for gaps
+ * can miss this, because a fault may be shorter than an allowed gap. The step's results must be
+ * counted up to the second in which the fault ended.
  */
 export function missedFault(
   probes: readonly PlannedProbe[],
   step: StepStatus,
 ): Finding | undefined {
   const { startedAtMs = 0, injectedAtMs = 0, faultEndedAtMs = 0, probes: results = [] } = step;
-  // A new leader may see the injection only together with its end.
+  // A new leader may first see the injection when it is already over. Then use the step's start.
   const fromMs = [injectedAtMs, startedAtMs]
     .map(secondOf)
     .find((atMs) => atMs < secondOf(faultEndedAtMs));
@@ -143,7 +152,9 @@ export function missedFault(
   return { reason: 'SamplesMissing', probe: probe.name, message };
 }
 
-/** The first probe without any sample, or whose latest samples leave out a pod. */
+/**
+ * The finding for the first probe that has no sample at all, or whose latest samples lack a pod.
+ */
 export function unsampled(results: readonly ProbeResult[]): Finding | undefined {
   const { name: probe, unseenPod } = results.find((one) => !one.samples || one.unseenPod) ?? {};
   if (probe === undefined) return undefined;
@@ -153,7 +164,7 @@ export function unsampled(results: readonly ProbeResult[]): Finding | undefined 
   return { reason: 'SamplesMissing', probe, message };
 }
 
-/** The first probe whose next sample should have come by the second `atMs`. */
+/** The finding for the first probe whose next sample should have come by the second `atMs`. */
 export function overdue(
   probes: readonly PlannedProbe[],
   results: readonly ProbeResult[],
@@ -161,7 +172,7 @@ export function overdue(
 ): Finding | undefined {
   const probe = probes.find((one) => {
     const { lastSampleAtMs = atMs } = resultOf(one, results) ?? {};
-    // The sample of a metric counts at the time of its answer.
+    // A metric sample is dated when its answer arrives, which may be up to the timeout later.
     return atMs - lastSampleAtMs >= one.intervalMs + (one.source.metric ? one.timeoutMs : 0);
   })?.name;
   if (probe === undefined) return undefined;
@@ -192,7 +203,7 @@ function firstBreach(
   return breaches.sort((a, b) => a.atMs - b.atMs)[0];
 }
 
-/** Over the worst `spanMs` of the result. */
+/** Checks the probe's limits over the worst `spanMs` of the result. */
 function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs: number): Finding | undefined {
   const count = Math.floor(spanMs / Math.max(1000, probe.intervalMs));
   for (const { reason, percent, text, countsOf } of limitsOf(probe)) {
@@ -201,7 +212,7 @@ function breachOf(probe: PlannedProbe, result: ProbeResult, spanMs: number): Fin
       return bad * 100 - whole * percent;
     };
     const tally = count ? worstSeconds(result, count, excessOf) : result;
-    // A share exactly at the limit is within it, also if the limit is 100 - 99.9.
+    // A share exactly at the limit passes. The margin absorbs rounding errors, as in 100 - 99.9.
     if (excessOf(tally) <= 1e-6) continue;
     const [bad, whole] = countsOf(tally);
     const when = tally.samples < result.samples ? ` in the worst ${spanMs / 1000} s` : '';
@@ -225,7 +236,8 @@ function limitsOf({ maxErrorPercent, latencyPercentile, slowMs }: PlannedProbe):
       reason: 'LatencyAboveLimit',
       percent: 100 - latencyPercentile,
       text: `samples took more than ${slowMs} ms`,
-      // Without the timeouts, an answer that is too slow would pass by being slower still.
+      // Timeouts count as slow. Otherwise a slow answer would pass this limit by being slower
+      // still.
       countsOf: ({ samples, errors, slow, timeouts = 0 }) => [
         slow + timeouts,
         samples - errors + timeouts,

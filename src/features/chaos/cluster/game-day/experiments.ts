@@ -14,7 +14,10 @@ import { childOf, createChild } from '../common/children.ts';
 type Kind = GameDayFault['kind'];
 export type Child = Experiment<unknown>;
 
-/** The key of its GameDay. A NodeChaos has no namespace, and cannot have an owner that has one. */
+/**
+ * On an experiment: the key of its GameDay. An owner reference is not enough, because a NodeChaos
+ * is cluster-scoped and cannot have a namespaced owner.
+ */
 const GAME_DAY_ANNOTATION = 'skein.io/game-day';
 
 const KINDS: readonly Kind[] = [...POD_FAULT_KINDS, 'NodeChaos'];
@@ -23,7 +26,10 @@ const INDEX = 'chaos/game-day';
 const definitionOf = (kind: Kind) => CHAOS_KINDS[kind];
 const informerOf = (client: Client, kind: Kind) => client.informer(definitionOf(kind));
 
-/** An annotation does not reach into another namespace. */
+/**
+ * Returns the key of the experiment's GameDay. An annotation that names a GameDay in another
+ * namespace is ignored.
+ */
 function parentKeys({ metadata: { namespace, annotations } }: Child): readonly string[] {
   const key = annotations?.[GAME_DAY_ANNOTATION];
   return key && (!namespace || key.startsWith(`${namespace}/`)) ? [key] : [];
@@ -38,7 +44,10 @@ export function watchExperiments(client: Client): ReconcilerWatch[] {
   });
 }
 
-/** The experiments of the GameDay with this key, and of deleted ones of that name. */
+/**
+ * The experiments of the GameDay with this key, including those of deleted GameDays of the same
+ * name.
+ */
 export function experimentsOf(client: Client, key: string): readonly Child[] {
   return KINDS.flatMap((kind) => informerOf(client, kind).byIndex(INDEX, key));
 }

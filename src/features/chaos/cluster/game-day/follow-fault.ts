@@ -1,4 +1,7 @@
-/** Follows the experiment of a step until its fault is over, and tells whether it counts. Pure. */
+/**
+ * Follows the experiment of a step until its fault is over, and decides whether the fault was
+ * carried out as specified. Pure.
+ */
 
 import type { Finding, StepStatus } from '../../kinds/game-day.ts';
 import type { PlannedStep } from '../../kinds/game-day-plan.ts';
@@ -12,7 +15,7 @@ export type SeenFault = {
   readonly refusal?: string | undefined;
 };
 
-/** How long a fault waits for its first target, or for a guard to let it pass. */
+/** How long a fault waits for its first target, also if a safety check is what blocks it. */
 const BLOCKED_MS = 10_000;
 /** An experiment that has not finished this long after its duration is given up. */
 const OVERDUE_MS = 180_000;

@@ -25,7 +25,7 @@ export async function runGameDays(context: ControllerContext, ports: GameDayPort
   const gameDays = client.informer(DEFINITION);
   const runs = new Map<string, GameDayRun>();
 
-  /** Ends the faults and probes that the stored status does not ask for. */
+  /** Ends the faults and probes that the GameDay's stored status does not call for. */
   async function endUnwanted(key: string, gameDay: GameDay | undefined): Promise<void> {
     const status = gameDay?.status;
     const experiments = experimentsOf(client, key);
@@ -59,7 +59,7 @@ export async function runGameDays(context: ControllerContext, ports: GameDayPort
       events.event(gameDay, outcome === 'Passed' ? 'Normal' : 'Warning', outcome, message);
     }
     if (status.phase === 'Finished' || status.phase === 'Paused') return DONE;
-    // Early in each second, so that none goes without the leader's samples.
+    // Run again early in the next second, so that the leader's own probes sample every second.
     return { kind: 'again', afterMs: 1_010 - (run.time.nowMs() % 1_000) };
   }
 

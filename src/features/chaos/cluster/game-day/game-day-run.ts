@@ -1,4 +1,4 @@
-/** One GameDay under one leader: gathers what the state machine needs to see. */
+/** One GameDay as the current leader runs it. It gathers the inputs of `decideGameDay`. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { keyOf } from '../../../../client/keys.ts';
@@ -14,7 +14,10 @@ import { type Child, createExperiment, experimentsOf } from './experiments.ts';
 import { gatherTimeline } from './gather-timeline.ts';
 import { WatchedProbe, type Watcher } from './watch-probe.ts';
 
-/** The kinds of its namespace that a GameDay's status may mention. The role `view` reads them all. */
+/**
+ * The kinds of object that a GameDay's status may mention, within its namespace. The role `view`
+ * can read all of them.
+ */
 const TOLD_KINDS: ReadonlySet<string> = new Set([
   ...['Pod', 'Service', 'Endpoints', 'EndpointSlice', 'Event', 'PersistentVolumeClaim'],
   ...['Deployment', 'ReplicaSet', 'StatefulSet', 'DaemonSet', 'Job'],
@@ -49,7 +52,8 @@ export class GameDayRun {
     const reference = referenceTo('GameDay', gameDay);
     this.game = gameOf(gameDay, status.seed);
     this.time = ownerClock(clock, status.startTime, status.countedUntilMs);
-    // Only a cluster administrator can have written a NodeChaos.
+    // The status may mention Nodes only if a fault is a NodeChaos, because only a cluster
+    // administrator can have written such a GameDay.
     const tellsOfNodes = gameDay.spec.faults.some(({ kind }) => kind === 'NodeChaos');
     const mayRead = ({ kind, namespace }: ObjectRef) =>
       kind === 'Node' ? tellsOfNodes : namespace === reference.namespace && TOLD_KINDS.has(kind);
@@ -61,7 +65,10 @@ export class GameDayRun {
     return this.#watcher.reference.uid;
   }
 
-  /** Keeps the probes and the fault that `status` asks for, unless the GameDay is to stop. */
+  /**
+   * Starts or keeps the probes and the fault that `status` calls for, and returns what they report.
+   * Starts nothing if the GameDay is paused or aborted.
+   */
   async observe(gameDay: GameDay, status: GameDayStatus): Promise<Seen> {
     const { client } = this.#watcher;
     const find = () => wantedExperiment(status, experimentsOf(client, keyOf(gameDay)));
@@ -72,7 +79,8 @@ export class GameDayRun {
     const refusal = find() ? undefined : await this.#startFault(gameDay, status);
     const observed = await Promise.all(this.#probes.map((probe) => probe.observe()));
     const untilMs = Math.min(...observed.map((one) => one.untilMs));
-    // Only counting ends a GameDay in its course, so the last status has the whole timeline.
+    // Gather the timeline only when there are new seconds to count. Unless it is cut short, a
+    // GameDay ends only while counting, so its final status still has the whole timeline.
     const entries = untilMs > status.countedUntilMs ? await gatherTimeline(this.#watcher) : [];
     const stoppedOn = this.#probes.find(({ run }) => run.stoppedOn)?.run.stoppedOn;
     return {
@@ -87,7 +95,10 @@ export class GameDayRun {
     };
   }
 
-  /** The step is in the status before its experiment exists, so a new leader starts no second one. */
+  /**
+   * Creates the current step's experiment. Its name is stored in the status beforehand, so a new
+   * leader does not create a second one.
+   */
   async #startFault(gameDay: GameDay, status: GameDayStatus): Promise<string | undefined> {
     const index = currentIndex(status);
     const { phase, experiment: name, experimentUid } = status.steps[index] ?? {};

@@ -7,10 +7,13 @@ import type { TimelineEntry } from '../../kinds/game-day.ts';
 import type { Watcher } from './watch-probe.ts';
 
 const JOURNAL_TOPICS = ['election', 'node', 'eviction', 'rollout', 'autoscaling'] as const;
-/** Of a larger namespace, the other pods are not followed. */
+/** In a namespace with more pods than this, the restarts of the remaining pods are not reported. */
 const PODS_MAX = 2_000;
 
-/** Everything since the start, as far as it is still known, so that a new leader misses nothing. */
+/**
+ * Returns all entries since the GameDay's start that are still known, not only new ones, so that a
+ * new leader misses nothing.
+ */
 export function gatherTimeline(watcher: Watcher): Promise<TimelineEntry[]> {
   return runInSharedBudget(watcher.context, gather(watcher));
 }
@@ -20,7 +23,8 @@ function* gather({ client, reference, ports, time, mayRead }: Watcher): Steps<Ti
   const nowMs = time.nowMs();
   const add = (topic: TimelineEntry['topic'], stamp: string | null | undefined, text: string) => {
     const stampedMs = Date.parse(stamp ?? '') - time.originMs;
-    // Pods have whole seconds. At the end of its second, a restart does not precede its cause.
+    // Pod timestamps have only whole seconds. Date a restart at the end of its second, so that it
+    // is not listed before its cause.
     const atMs = topic === 'restart' ? stampedMs + 999 : stampedMs;
     if (stampedMs >= 0 && atMs <= nowMs) entries.push({ atMs, topic, text });
   };
@@ -30,7 +34,9 @@ function* gather({ client, reference, ports, time, mayRead }: Watcher): Steps<Ti
     for (const [stamp, text] of restartsOf(pod)) add('restart', stamp, text);
     if (endsStep()) yield;
   }
-  // The loss of a node shows in its pods anyway, but the message on the Node may tell more.
+  // For a Node that the status may not mention, keep only the text before the colon, and only if
+  // the namespace has pods there. Those pods show the loss of the node anyway, but the rest of the
+  // message may reveal more.
   const textOf = ({ topic, subject, text }: JournalEntry): string | undefined => {
     if (mayRead(subject)) return text;
     return topic === 'node' && ownNodes.has(subject.name) ? text.split(':')[0] : undefined;

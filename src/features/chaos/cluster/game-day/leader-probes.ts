@@ -39,7 +39,7 @@ function countsOf(
   return workload && [workload.status?.readyReplicas, workload.spec.replicas];
 }
 
-/** The query of an autoscaler for the same metric. */
+/** Builds the query that a HorizontalPodAutoscaler would make for the same metric. */
 export function queryOf(
   { name, pods, object, selector }: MetricProbe,
   namespace: string,

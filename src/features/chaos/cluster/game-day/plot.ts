@@ -8,13 +8,16 @@ import type {
 } from '../../kinds/game-day.ts';
 import { addTallies, type ProbeSecond, toTenths } from '../../kinds/probes.ts';
 
-/** The status is written every second. */
+/** The number of points is limited because the status is written every second. */
 const POINTS_MAX = { eachProbe: 300, allProbes: 900 };
-/** By topic, so that many restarts do not crowd out an election. */
+/** The limits are per topic, so that many restarts do not crowd out an election. */
 const ENTRIES_MAX = { fault: 150, other: 50 };
 const TEXT_LENGTH_MAX = 300;
 
-/** Adds a later second to one of `probes` series. When it is full, its points get twice as wide. */
+/**
+ * Appends a second to a series. `probes` is the number of series that share the limit on points.
+ * When the series is full, its points are merged to twice their width.
+ */
 export function withSecond(series: ProbeSeries, second: ProbeSecond, probes: number): ProbeSeries {
   const { atMs, samples, errors, slow, latencySumMs, latencyMaxMs = 0 } = second;
   const latency = latencySumMs !== undefined && {
@@ -48,7 +51,7 @@ function append(points: SeriesPoint[], point: SeriesPoint, stepMs: number): void
   points[points.length - 1] = { atMs, ...addTallies(last, point), ...latency };
 }
 
-/** Adds those of `entries` that are new and have room. The same may be given again and again. */
+/** Adds the entries that are new, as far as the timeline has room. Known entries are ignored. */
 export function withEntries(
   status: GameDayStatus,
   entries: readonly TimelineEntry[],

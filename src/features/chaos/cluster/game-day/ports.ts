@@ -5,10 +5,10 @@ import type { Journal } from '../../../../contracts/journal.ts';
 import type { CustomMetrics } from '../../../../contracts/usage.ts';
 
 export type GameDayPorts = {
-  /** Absent: the timeline has only faults and restarts. */
+  /** Without this, the timeline has only faults and restarts. */
   readonly journal?: Pick<Journal, 'read'>;
-  /** Absent: probes of metrics fail. */
+  /** Without this, `metric` probes fail. */
   readonly customMetrics?: CustomMetrics | undefined;
-  /** Absent: a verdict has no cause. */
+  /** Without this, a verdict has no cause from `skein why`. */
   readonly explain?: Explain | undefined;
 };

@@ -22,7 +22,10 @@ export type Watcher = ProbeOwner & {
   readonly mayRead: (object: ObjectRef) => boolean;
 };
 
-/** The answers that explain no error. Others do, also if `why` sees no problem: pods are starting. */
+/**
+ * The reasons from `skein why` that cannot explain an error. Any other reason is kept as a cause,
+ * even one that `why` does not rate as a problem, such as pods that are starting.
+ */
 const HEALTHY = ['Serving', 'HasEndpoints', 'NotProbed', 'Ready'];
 const CAUSES_MAX = 60;
 const REMEDIES_MAX = 3;
@@ -32,7 +35,10 @@ export class WatchedProbe {
   readonly run: ProbeRun;
   readonly #watcher: Watcher;
   readonly #probe: PlannedProbe;
-  /** By second. The samples of that time arrive later, when the cause may be gone. */
+  /**
+   * What `skein why` said, by second. It is collected in advance, because the samples of a second
+   * arrive later, when the cause may be gone.
+   */
   readonly #causes = new Map<number, Cause | undefined>();
   #sampledInterval = -1;
   #isAsking = false;
@@ -47,7 +53,10 @@ export class WatchedProbe {
     this.run = new ProbeRun(watcher, { ...probe, ...pods });
   }
 
-  /** To be called every second. Returns the samples that are complete, and until when. */
+  /**
+   * Call this every second. Returns the complete seconds, and the time up to which they are
+   * complete.
+   */
   async observe(): Promise<{ untilMs: number; seconds: readonly ExplainedSecond[] }> {
     await this.#sample();
     await this.#explain();
@@ -71,7 +80,7 @@ export class WatchedProbe {
     this.run.record(checkReady(client, reference.namespace, ready));
   }
 
-  /** Never rejects. The sample counts at the time of the answer. */
+  /** Queries the metric, and records a sample at the time of the answer. Never rejects. */
   async #askMetric(metric: MetricProbe): Promise<void> {
     const { context, ports, reference } = this.#watcher;
     const { clock, signal, user } = context;
@@ -88,7 +97,10 @@ export class WatchedProbe {
     this.run.record(failure);
   }
 
-  /** A steady state needs the value of every ready pod. During a fault a new pod has none yet. */
+  /**
+   * The pods that must have a value: all ready pods. A continuous probe expects none, because it is
+   * also evaluated during faults, when a new pod has no value yet.
+   */
   #expectedPods({ pods }: MetricProbe): string[] {
     if (pods === undefined || this.#probe.isContinuous) return [];
     const { client, reference } = this.#watcher;
@@ -115,7 +127,10 @@ export class WatchedProbe {
     this.#causes.set(atMs, { subject, reason: answer.reason, cause, remedies });
   }
 
-  /** The probe's workload, its Service, or one of its pods that is not ready. */
+  /**
+   * The object to ask `skein why` about: the probe's workload, its Service, or an unready pod of
+   * it.
+   */
   #subject(): ObjectRef | undefined {
     const { client, reference } = this.#watcher;
     const { namespace } = reference;

@@ -1,22 +1,22 @@
 /**
- * Finds the worst seconds of a step, over which its limits hold. A share of the whole step would
- * shrink with every second that the recovery takes. Pure.
+ * Finds the worst seconds of a step, over which the probes' limits are checked. An error rate over
+ * the whole step would reward a slow recovery, since it shrinks with every further second. Pure.
  */
 
 import type { Histogram, ProbeResult, Tally } from '../../kinds/game-day.ts';
 import type { PlannedProbe } from '../../kinds/game-day-plan.ts';
 import { addTallies } from '../../kinds/probes.ts';
 
-/** `seconds` seconds, each with the tally `mean`. */
+/** A histogram entry: `seconds` is how many seconds had the tally `mean`. */
 type Bin = { readonly key: string; readonly mean: Tally; readonly seconds: number };
 
 export const NO_SAMPLES: Tally = { samples: 0, errors: 0, slow: 0 };
-/** The status is written once a second, and may have ten histograms. */
+/** Histograms must stay small: the status is written once a second, and may have ten of them. */
 const BINS_MAX = 100;
 
 /**
- * The histogram of `result` with the second `atMs`. One whose samples are missing is in it too, or a
- * later second would take its place.
+ * Adds the second `atMs` to the histogram of `result`. A second whose samples were due but are
+ * missing is added as empty. Otherwise a later second would take its place among the worst.
  */
 export function histogramWith(
   { histogram = {}, lastSampleAtMs = 0 }: ProbeResult,
@@ -34,7 +34,7 @@ export function histogramOf(seconds: readonly Tally[]): Histogram {
   return seconds.reduce((histogram, second) => withBin(histogram, numbersOf(second), 1), {});
 }
 
-/** The sum of the `count` seconds with the greatest excess, or of all if there are fewer. */
+/** Sums the `count` seconds that exceed the limit most, or all seconds if there are fewer. */
 export function worstSeconds(
   result: ProbeResult,
   count: number,
@@ -42,7 +42,8 @@ export function worstSeconds(
 ): Tally {
   const bins = binsOf(result.histogram ?? {});
   const samples = bins.reduce((sum, { mean, seconds }) => sum + mean.samples * seconds, 0);
-  // A leader of release 0.4 has counted a part of the step, and kept no histogram.
+  // If the histogram lacks samples, a leader of release 0.4, which kept no histogram, has counted a
+  // part of the step. Use the totals of the whole step then.
   if (Math.round(samples) !== result.samples) return result;
   bins.sort(({ mean: a }, { mean: b }) => excessOf(b) - excessOf(a) || b.samples - a.samples);
   let [sum, left] = [NO_SAMPLES, count];
@@ -55,8 +56,8 @@ export function worstSeconds(
 }
 
 /**
- * Joins the two bins that lose least by it (Ward's method). All sums stay, so `worstSeconds` is off
- * only by the differences within the bins at which its count ends.
+ * Merges the two bins whose merge loses the least information (Ward's method). All sums are
+ * preserved, so `worstSeconds` is inexact only if it takes a part of a merged bin.
  */
 function withNearestJoined(histogram: Histogram): Histogram {
   const bins = binsOf(histogram);

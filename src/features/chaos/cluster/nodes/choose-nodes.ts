@@ -17,7 +17,7 @@ import { countWanted, TARGETS_MAX } from '../pods/rank-pods.ts';
 export type NodeFacts = {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Its Skein process does not report. */
+  /** True if the node's Skein process has stopped reporting. */
   readonly isLost: boolean;
 };
 
@@ -31,7 +31,7 @@ export type NodeChoice =
 
 const ZONE = 'topology.kubernetes.io/zone';
 
-/** What an experiment on these nodes asks of the disruption lease. */
+/** The claim on the disruption lease that an experiment on these nodes needs. */
 export function claimOf(
   { metadata: { name, uid }, spec }: NodeChaos,
   nodes: readonly string[],
@@ -40,7 +40,7 @@ export function claimOf(
   return { holder: { kind: 'NodeChaos', name, uid }, nodes, ...impactOf(spec), care };
 }
 
-/** Returns as many nodes as the mode asks for, or why there are fewer. */
+/** Returns as many nodes as the mode asks for, or the reason why that many are not available. */
 export function chooseNodes(experiment: NodeChaos, seed: string, world: NodeWorld): NodeChoice {
   const { spec } = experiment;
   const matches = matchesOf(experiment, seed, world);
@@ -67,7 +67,8 @@ export function chooseNodes(experiment: NodeChaos, seed: string, world: NodeWorl
 function matchesOf(experiment: NodeChaos, seed: string, world: NodeWorld): string[] | Obstacle {
   const { target } = experiment.spec;
   const { nodes, voters } = world;
-  // A node may be down only because of its holder, and then the target is right.
+  // A matching node may be down only because another disruption holds it. The target is then
+  // correct, so report NodeBusy instead of NoTargets.
   const whyHeld = (names: readonly string[]): Obstacle | undefined => {
     const busy = whyRefused(claimOf(experiment, names), world);
     return busy?.reason === 'NodeBusy' ? busy : undefined;
@@ -98,7 +99,10 @@ function matchesOf(experiment: NodeChaos, seed: string, world: NodeWorld): strin
   return whyHeld(down) ?? noTargets('no node that is up matches');
 }
 
-/** At least one, so that the guard says why there is none to spare. */
+/**
+ * How many voters `role: minority` takes. It is at least one, so that if the quorum can spare none,
+ * the disruption lease refuses the claim and gives the reason.
+ */
 function minorityOf(spec: NodeChaosSpec, world: NodeWorld): number {
   const isGuarded = impactOf(spec).stops.includes('vote') && !spec.allowQuorumLoss;
   return Math.max(

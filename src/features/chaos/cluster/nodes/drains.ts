@@ -70,7 +70,10 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   return { kind: 'again', afterMs: EVICT_AGAIN_MS };
 }
 
-/** The experiment that drains the node now. The node has begun to count its duration. */
+/**
+ * Returns the NodeChaos that is draining the node now. A drain begins only once the node has set
+ * `status.started`, and so is counting the duration.
+ */
 function runningDrain({ client }: ControllerContext, nodeName: string) {
   const injection = injectionsOfKind(client, 'NodeChaos').find(({ spec, status }) => {
     const isRunning = status?.started && !status.ended && !spec.stop;
@@ -83,7 +86,10 @@ function runningDrain({ client }: ControllerContext, nodeName: string) {
   return experiment?.metadata.uid === injection.spec.experiment.uid ? experiment : undefined;
 }
 
-/** The note and the cordon change together. A node that was cordoned before stays so. */
+/**
+ * Writes the Node's drain annotation, or removes it, and cordons or uncordons the node in the same
+ * patch. A node that was cordoned before the drain stays cordoned.
+ */
 async function writeNote(
   { client }: ControllerContext,
   node: Node,

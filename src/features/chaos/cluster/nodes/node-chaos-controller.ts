@@ -7,7 +7,10 @@ import { runDrains } from './drains.ts';
 import { nodeTargeting } from './node-targeting.ts';
 import type { NodeChaosPorts } from './ports.ts';
 
-/** Runs until the context's signal fires. Without ports it only ends drains. */
+/**
+ * Runs until the context's signal fires. Without `ports` it runs no experiments, and only ends
+ * drains.
+ */
 export async function runNodeChaos(
   context: ControllerContext,
   ports: NodeChaosPorts | undefined,

@@ -10,9 +10,14 @@ import type { NodeChaosPorts } from './ports.ts';
 
 export type OrderSources = { readonly client: Client; readonly ports: NodeChaosPorts };
 
-/** Its role lets it get an Injection by name, and nothing else. */
+/**
+ * The account of the stand-in, the helper process that renews a fault's lease on the target node.
+ * Its role lets it get an Injection by name, and nothing else.
+ */
 const STAND_IN_ACCOUNT = { namespace: 'kube-system', name: 'chaos-stand-in' };
-/** Beyond the duration: for a late start, a reboot, and clocks that differ. */
+/**
+ * The token outlives the fault's duration by this much, for a late start, a reboot, and clock skew.
+ */
 const TOKEN_MARGIN_SECONDS = 900;
 
 export async function nodeOrderOf(
@@ -38,7 +43,7 @@ export async function nodeOrderOf(
   };
 }
 
-/** The addresses and pod ranges of all other nodes and witnesses. */
+/** The addresses and pod ranges of all nodes and witnesses that are not targets. */
 function peersOf({ client, ports }: OrderSources, targets: ReadonlySet<string>): string[] {
   const nodes = client.informer('Node').list();
   const everyone = [
@@ -50,6 +55,7 @@ function peersOf({ client, ports }: OrderSources, targets: ReadonlySet<string>):
   ];
   const addressesOf = (isTarget: boolean) =>
     new Set(everyone.flatMap((one) => (targets.has(one.name) === isTarget ? one.addresses : [])));
-  // Machines behind different routers may have the same private address.
+  // Leave out the addresses that a target has too: machines behind different routers may have the
+  // same private address.
   return [...addressesOf(false).difference(addressesOf(true))].sort();
 }

@@ -44,9 +44,15 @@ type Due = {
   readonly nodes: readonly string[];
 };
 
-/** No object tells when a witness answers again. */
+/**
+ * A blocked experiment is retried on a timer, because no watch event shows that a witness answers
+ * again.
+ */
 const RETRY_MS = 2000;
-/** Enough for a server's reboot. A node that learns of the order later must not carry it out. */
+/**
+ * How long the nodes have to finish an action without a duration. It is enough for a server to
+ * reboot. A node that learns of its Injection later than this must not carry it out.
+ */
 const RETURN_MS_MAX = 600_000;
 
 export function nodeTargeting(ports: NodeChaosPorts): Targeting<NodeChaosSpec> {
@@ -102,7 +108,10 @@ async function choose(
   return { targets: choice.nodes.map((name) => ({ id: name, selectorKey: '.', nodeName: name })) };
 }
 
-/** Asks the guards again, as the last step: a pause or a change of leader may have followed the choice. */
+/**
+ * Repeats the safety checks right before the Injections are created, and takes the disruption
+ * lease. The choice may be old, since a pause or a change of leader may have followed it.
+ */
 async function instruct(
   context: ControllerContext,
   ports: NodeChaosPorts,
@@ -157,7 +166,10 @@ function* nodeFactsOf(client: Client): Steps<NodeFacts[]> {
   return facts;
 }
 
-/** True if the node has ended its fault by itself. After a pause or a deletion it may still reboot. */
+/**
+ * True if the fault has run its course on the node, so that the node's disruption lease can be
+ * released early. False after a pause or a deletion, because the node may still be about to reboot.
+ */
 function hasReported(client: Client, { holder: { name, uid }, node }: Hold): boolean {
   const experiment = client.informer(CHAOS_KINDS.NodeChaos).get({ name });
   if (experiment === undefined || isPaused(experiment)) return false;

@@ -10,7 +10,7 @@ export type MeshMember = {
 };
 
 export type NodeChaosPorts = {
-  /** Asks every voter, and resolves within seconds. Only for the leader. */
+  /** Asks every voter for its state, and resolves within seconds. Only the leader may call it. */
   observeVoters(): Promise<Voters>;
   members(): readonly MeshMember[];
   /** `host:port` of each replica's API. */

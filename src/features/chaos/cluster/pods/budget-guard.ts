@@ -16,24 +16,27 @@ export type BudgetWorld = {
   readonly budgets: Informer<PodDisruptionBudget>;
   /** The uids of pods that any PodChaos disrupts, though their status may not show it yet. */
   readonly disrupted: ReadonlySet<string>;
-  /** Those among them that the experiment itself holds down. */
+  /** The uids in `disrupted` that the experiment being checked already disrupts itself. */
   readonly held: ReadonlySet<string>;
 };
 
 /**
- * Serves one choice, by the rules of evictions. It counts the healthy pods itself: a budget's status
- * lags behind the experiment before, and knows nothing of a fault that is yet to show.
+ * Checks the pods of one choice against PodDisruptionBudgets, by the rules of evictions. It counts
+ * the healthy pods itself, because a budget's status may not yet reflect the previous experiment,
+ * or a fault whose effect does not show yet.
  */
 export class BudgetGuard {
   readonly #world: BudgetWorld;
-  /** By the budget's key, without the pods that were taken. */
+  /**
+   * The number of healthy pods by the budget's key, not counting those that `take` has accepted.
+   */
   readonly #healthy = new Map<string, number>();
 
   constructor(world: BudgetWorld) {
     this.#world = world;
   }
 
-  /** Counts the pod as disrupted, or returns what forbids that. */
+  /** Counts the pod as disrupted, or returns an obstacle if a budget forbids that. */
   *take(pod: Pod): Steps<Obstacle | undefined> {
     if (this.#world.held.has(pod.metadata.uid ?? '')) return undefined;
     const left = new Map<string, number>();
@@ -75,7 +78,7 @@ export class BudgetGuard {
   }
 }
 
-/** Undefined while the disruption controller has not worked it out, or if it cannot. */
+/** Undefined while the disruption controller has not computed the number, or if it cannot. */
 function desiredHealthy({ metadata, status }: PodDisruptionBudget): number | undefined {
   const isCurrent = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0);
   return isCurrent && status?.expectedPods ? status.desiredHealthy : undefined;

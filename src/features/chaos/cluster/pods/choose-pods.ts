@@ -29,18 +29,21 @@ export type PodRequest = {
   readonly seed: string;
   /** By uid, the pods that were chosen before. They stay, whether or not they still match. */
   readonly kept: ReadonlyMap<string, NonNullable<Target['pod']>>;
-  /** How many others may join them. Undefined: as many as the mode asks for now. */
+  /** How many more pods may be chosen. If undefined, as many as the mode asks for now. */
   readonly vacancies: number | undefined;
   /** Why the fault cannot hit a pod, if it cannot. */
   readonly refusal: (pod: Pod) => string | undefined;
-  /** Absent: PodDisruptionBudgets do not matter. */
+  /** Absent if PodDisruptionBudgets are ignored. */
   readonly guard: BudgetGuard | undefined;
 };
 
 export type PodChoice = {
   readonly pods: readonly Pod[];
   readonly blocked: Obstacle | undefined;
-  /** Those that are left. Undefined for the mode `all`, and until a pod is chosen. */
+  /**
+   * How many more pods may be chosen later. Undefined for the mode `all`, and until a pod is
+   * chosen.
+   */
   readonly vacancies: number | undefined;
 };
 
@@ -50,11 +53,17 @@ type Search = {
   /** A namespace that has not opted in. */
   closed?: string;
   refused?: string;
-  /** Every new pod is refused for a moment, which is reported only if there is no other reason. */
+  /**
+   * Why a pod without a node was excluded. That briefly applies to every new pod, so it is reported
+   * only if there is no other reason.
+   */
   pending?: string;
 };
 
-/** Pods that were chosen stay chosen; among the others, those that a fault can reach come first. */
+/**
+ * The order of preference: pods that were chosen before, then running pods on ready nodes, which a
+ * fault can reach, then the rest.
+ */
 const TIERS = { kept: 0, running: 1, other: 2 } as const;
 
 /** The chosen pods, sorted by namespace and name. */
@@ -74,7 +83,7 @@ export function* choosePods(world: PodWorld, request: PodRequest): Steps<PodChoi
     if (isNew && (isTooMany || added === missing)) break;
     const pod = world.pods.get(parseKey(key));
     yield;
-    // A successor may have taken the name since the search.
+    // Since the search, the pod may have been deleted, or replaced by one with the same name.
     if (pod === undefined || !(isNew || isKept(request, pod))) continue;
     const obstacle = guard && (yield* guard.take(pod));
     spared ??= obstacle;
@@ -102,7 +111,10 @@ export function* choosePods(world: PodWorld, request: PodRequest): Steps<PodChoi
   return { ...choice, blocked: pods.length === 0 ? none : undefined };
 }
 
-/** A percentage becomes a number at the first choice, so that no surge of pods raises it. */
+/**
+ * Returns how many more pods may be chosen later. A percentage is turned into a number at the first
+ * choice, so that a later surge of pods does not raise it.
+ */
 function vacanciesAfter(
   { selection: { mode, value }, kept, vacancies }: PodRequest,
   { wanted, added }: { readonly wanted: number; readonly added: number },
@@ -125,7 +137,8 @@ function* findCandidates(world: PodWorld, request: PodRequest): Steps<Search> {
     else
       search[nodeName ? 'refused' : 'pending'] ??= `The pod ${keyOf(pod)} is left out: ${reason}.`;
   };
-  // The fault itself may change a pod's phase, or its labels by a fail-over.
+  // Chosen pods are not matched against the selector again, because the fault itself may change a
+  // pod's phase, or its labels through a failover.
   for (const [uid, key] of request.kept) {
     const pod = world.pods.get(key);
     if (pod?.metadata.uid === uid && world.hasOptedIn(key.namespace)) consider(pod, TIERS.kept);

@@ -8,10 +8,13 @@ import type { PodSelectorSpec } from '../../kinds/selector.ts';
 
 export type NodeLookup = (name: string) => Pick<Node, 'metadata' | 'status'> | undefined;
 
-/** True if `pods` is in use: then it alone selects, as in Chaos Mesh. */
+/** True if the selector lists pods by name. As in Chaos Mesh, its other fields are then ignored. */
 export const namesPods = ({ pods = {} }: PodSelectorSpec): boolean => Object.keys(pods).length > 0;
 
-/** True if the pod, which is in one of the selector's namespaces, has its name or its metadata. */
+/**
+ * True if the selector lists the pod by name, or else matches its labels and annotations. The pod
+ * must be in one of the selector's namespaces.
+ */
 export function matchesMetadata(selector: PodSelectorSpec, { metadata }: Pod): boolean {
   const { namespace = '', name, labels, annotations } = metadata;
   if (namesPods(selector)) return selector.pods?.[namespace]?.includes(name) ?? false;
@@ -27,7 +30,7 @@ export function matchesMetadata(selector: PodSelectorSpec, { metadata }: Pod): b
   );
 }
 
-/** True if the pod also has the selector's node, fields and phase. */
+/** True if the pod matches the selector's nodes, fields and phases. */
 export function matchesState(selector: PodSelectorSpec, pod: Pod, nodeOf: NodeLookup): boolean {
   if (namesPods(selector)) return true;
   return (
@@ -37,7 +40,7 @@ export function matchesState(selector: PodSelectorSpec, pod: Pod, nodeOf: NodeLo
   );
 }
 
-/** `nodes` and `nodeSelectors` add up. */
+/** A node matches if it is in `nodes` or if it matches `nodeSelectors`. */
 function matchesNode(selector: PodSelectorSpec, name: string, nodeOf: NodeLookup): boolean {
   const { nodes = [], nodeSelectors = {} } = selector;
   if (nodes.includes(name)) return true;

@@ -16,8 +16,9 @@ import { BudgetGuard } from './budget-guard.ts';
 export const KILL_SHOWS_MS = 5_000;
 
 /**
- * Deletes the pods. The uid is a precondition, so a repeated call spares the successor of a
- * StatefulSet's pod. A pod that is gone counts as killed: an earlier leader deleted it.
+ * Deletes the pods. The uid is a precondition, so a repeated call does not delete the replacement
+ * of a StatefulSet's pod. A pod that is already gone counts as killed, since an earlier leader may
+ * have deleted it.
  */
 export async function killPods(
   { client }: ControllerContext,
@@ -32,7 +33,8 @@ export async function killPods(
     } catch (error) {
       if (!(error instanceof ApiError) || isTransient(error)) throw error;
       const isReplaced = client.informer('Pod').get(pod)?.metadata.uid !== pod.uid;
-      // A conflict over the same pod comes from the fence of a newer leader.
+      // A conflict although the uid still matches means that a newer leader has fenced off our
+      // writes.
       if (isConflict(error) && !isReplaced) throw error;
       if (!isReplaced) {
         reports.push({ id, selectorKey, phase: 'Failed', message: error.message });
@@ -45,7 +47,10 @@ export async function killPods(
   return { targets: reports, counters: { podsKilled } };
 }
 
-/** The guard for a choice of the experiment with `uid`. It knows the targets of every PodChaos. */
+/**
+ * Creates the budget guard for the experiment with `uid`. The current and recent targets of every
+ * PodChaos count as disrupted.
+ */
 export function* guardOf({ client, clock }: ControllerContext, uid: string): Steps<BudgetGuard> {
   const disrupted = new Set<string>();
   const held = new Set<string>();

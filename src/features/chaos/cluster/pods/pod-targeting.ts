@@ -31,7 +31,7 @@ import { guardOf, KILL_SHOWS_MS, killPods } from './pod-chaos.ts';
 type Spec = Pick<PodChaosSpec, keyof PodSelector | 'containerNames'> & {
   readonly action?: string;
   readonly duration?: string;
-  /** A selector in a NetworkChaos, and a word in an HTTPChaos. */
+  /** A pod selector in a NetworkChaos, but the string Request or Response in an HTTPChaos. */
   readonly target?: unknown;
 };
 
@@ -47,7 +47,10 @@ const CONTAINER_KINDS: readonly PodFaultKind[] = [
   'IOChaos',
   'TimeChaos',
 ];
-/** The record of an experiment must stay below the limit on an object's size. */
+/**
+ * The limit on the targets as JSON. It keeps the ExperimentRecord below the size limit of an
+ * object.
+ */
 const TARGETS_LENGTH_MAX = 600_000;
 
 export function podTargeting(kind: PodFaultKind): Targeting<Spec> {
@@ -141,7 +144,10 @@ function refusalOf(kind: PodFaultKind, spec: Spec, pod: Pod): string | undefined
   return hostRefusal(kind, pod);
 }
 
-/** Undefined for a fault that hits the whole pod. The default is the first container. */
+/**
+ * The names of the containers to hit, by default the pod's first. Undefined for a fault that hits
+ * the whole pod.
+ */
 function containersOf(kind: PodFaultKind, spec: Spec, pod: Pod): readonly string[] | undefined {
   if (!CONTAINER_KINDS.includes(kind) && spec.action !== 'container-kill') return undefined;
   const { containerNames = [] } = spec;
@@ -205,7 +211,8 @@ function watch(
   ];
   if (kind === 'PodChaos') {
     ends.push(budgets.subscribe(({ key }) => wakeIn(key.namespace), ...changes));
-    // What another PodChaos held may be free without any change of a pod.
+    // When another PodChaos ends, a budget may have room again although no pod has changed. So
+    // choose again after an Injection is deleted.
     let timer: Timer | undefined;
     const onInjection = (event: InformerEvent<unknown>) => {
       if (event.type !== 'deleted') return;

@@ -6,18 +6,24 @@ import { unreachable } from '../../../../lib/invariant.ts';
 import type { Mode } from '../../kinds/selector.ts';
 import { rankOf } from '../common/targeting.ts';
 
-/** Little enough to be held for a hundred thousand pods. */
+/** Kept small, because one is held in memory for each of up to a hundred thousand pods. */
 export type Candidate = {
   /** `namespace/name`. */
   readonly key: string;
   readonly nodeName: string;
-  /** Lower ones come first, whatever the seed. */
+  /** Candidates of a lower tier come first, whatever the seed. */
   readonly tier: number;
 };
 
-/** Pods that one selector may choose. Each is in the record and, with its address, in Injections. */
+/**
+ * The most pods that one selector may choose. Each is stored in the ExperimentRecord and, with its
+ * address, in Injections.
+ */
 export const TARGETS_MAX = 1_000;
-/** The pods of a node with more are ranked by their names, which needs no sorting. */
+/**
+ * On a node with more candidates than this, a pod's rank is derived from its name instead of its
+ * position, which avoids sorting them.
+ */
 const SORTED_MAX = 1_000;
 
 /** How many of `count` candidates the mode asks for; at least one, if there is any. */
@@ -40,8 +46,9 @@ export function countWanted({ mode, value }: Mode, count: number, seed: string):
 }
 
 /**
- * The first TARGETS_MAX candidates. A pod's rank follows from its node and its position there, since
- * the pods of a Deployment have other names each time that a seed is used.
+ * Returns the first TARGETS_MAX candidates in the seed's order. A pod's rank is derived from its
+ * node and its position among the candidates there, not from its name. A Deployment's pods get new
+ * names, and the same seed should still make the same choice.
  */
 export function* rankCandidates(all: readonly Candidate[], seed: string): Steps<Candidate[]> {
   const byNode = new Map<string, Candidate[]>();

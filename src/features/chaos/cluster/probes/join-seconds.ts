@@ -1,4 +1,7 @@
-/** Sums the samples of a probe's probers, and marks the seconds that say nothing of a pod. Pure. */
+/**
+ * Sums the samples from all probers of a probe, and marks the seconds in which a pod has no sample.
+ * Pure.
+ */
 
 import { addSeconds, type ProbeSecond } from '../../kinds/probes.ts';
 
@@ -6,18 +9,23 @@ import { addSeconds, type ProbeSecond } from '../../kinds/probes.ts';
 export type ExpectedPod = {
   readonly id: string;
   readonly seconds: readonly ProbeSecond[];
-  /** Since when it is ready on a healthy node; undefined if it is not. */
+  /** Since when the pod has been ready on a healthy node; undefined if it is not now. */
   readonly ableSinceMs: number | undefined;
-  /** Why it has no prober. */
+  /** Why no prober runs in the pod. */
   readonly obstacle?: string | undefined;
 };
 
 export type JoinedSecond = ProbeSecond & {
-  /** A pod without a sample in the last interval. `isGap`: it could have had one. */
+  /**
+   * A pod that had no sample in the last interval. `isGap` is true if the pod was ready on a
+   * healthy node, and so should have had one.
+   */
   readonly unseen?: { readonly pod: string; readonly isGap: boolean };
 };
 
-/** One sum for each second of `all`, in order. The seconds of `pods` are among them. */
+/**
+ * Returns one sum for each second in `all`, in order of time. `all` includes the seconds of `pods`.
+ */
 export function joinSeconds(
   all: readonly ProbeSecond[],
   pods: readonly ExpectedPod[],

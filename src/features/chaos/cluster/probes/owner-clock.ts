@@ -7,13 +7,13 @@ export type OwnerClock = {
   readonly originMs: number;
   /** Whole milliseconds since the start. */
   nowMs(): number;
-  /** How long this leader has watched. */
+  /** The time since this leader created the clock. */
   watchedMs(): number;
 };
 
 /**
- * Reads the wall clock once, so that a clock that is set meanwhile changes nothing. The time is never
- * before `reachedMs`, which an earlier leader has recorded.
+ * Reads the wall clock only once, so that setting it later has no effect. The clock never starts
+ * before `reachedMs`, the progress that an earlier leader has recorded.
  */
 export function ownerClock(clock: Clock, startTime: string, reachedMs: number): OwnerClock {
   const originMs = Date.parse(startTime);

@@ -10,7 +10,7 @@ import { addProbeIndex } from './probe-limit.ts';
 import type { ProbeOwner } from './probe-run.ts';
 import { addServiceIndex } from './resolve-service.ts';
 
-/** Waits for what probes read. An empty cache would look like a missing Service. */
+/** Waits for the informers that probes read. An empty cache would look like a missing Service. */
 export async function prepareProbes({ client, signal }: ControllerContext): Promise<void> {
   addServiceIndex(client);
   addLabelIndex(client.informer('Pod'));
@@ -25,7 +25,7 @@ export function referenceTo(kind: string, { metadata }: KubeObject): ProbeOwner[
   return { kind, namespace, name, uid };
 }
 
-/** Ends the probes of all objects with this key, except those of `runningUid`. */
+/** Deletes the probe Injections of all owners with this key, except the owner with `runningUid`. */
 export async function endProbes(
   client: Client,
   { kind, key, runningUid }: { kind: string; key: string; runningUid?: string | undefined },

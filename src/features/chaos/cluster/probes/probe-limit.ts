@@ -1,13 +1,21 @@
-/** Bounds the probes of a namespace: they cost nodes processes and time outside its quota. */
+/**
+ * Limits the probes of a namespace. They use processes and CPU time on nodes that the namespace's
+ * quota does not count.
+ */
 
 import type { Client } from '../../../../client/types.ts';
 import type { Injection } from '../../kinds/injection.ts';
 import { CHAOS_KINDS } from '../../kinds/kinds.ts';
 import type { ProbeOrder } from '../../kinds/probes.ts';
 
-/** Two GameDays with all their probes. Those that start in the same moment can exceed it. */
+/**
+ * Enough for two GameDays with ten probes each. Probes that start at the same moment can exceed it.
+ */
 const PROBES_MAX = 20;
-/** The probers of all probes of a namespace. Each writes its results once a second. */
+/**
+ * The limit on the probers (Probe Injections) of all probes of a namespace. Each prober writes its
+ * results once a second.
+ */
 export const PROBERS_MAX = 60;
 const INDEX = 'chaos/probes-of-namespace';
 

@@ -1,4 +1,7 @@
-/** Keeps the Injections of one probe, and joins what they and the leader have measured. */
+/**
+ * Runs one probe: maintains its Injections, and merges their samples with the leader's own. A
+ * prober is a node or pod that takes samples, and has one Injection.
+ */
 
 import { formatKey } from '../../../../client/keys.ts';
 import type { Client } from '../../../../client/types.ts';
@@ -42,19 +45,22 @@ export type ProbeOwner = {
   readonly time: OwnerClock;
 };
 
-/** Without `check` only the leader takes samples, with `record`. */
+/** Without `check`, no Injection is created, and the leader adds its own samples with `record`. */
 export type RunOptions = Sampling & {
   readonly name: string;
   readonly check?: Check;
-  /** Default: nodes run the check. */
+  /** The pods in which the check runs. By default it runs on nodes. */
   readonly pods?: PodChoice;
 };
 
-/** Beyond its timeout, the results of a prober are waited for this long. */
+/** How long to wait for a prober's results, beyond the probe's timeout. */
 const LATE_MS = 8_000;
-/** A prober that is further behind is replaced. */
+/** A prober whose results are late by more than this, beyond the probe's timeout, is replaced. */
 const SILENT_MS = 15_000;
-/** Reports that waited for an election reach a new leader within this time. */
+/**
+ * A new leader gives up on no prober for this long, because reports that were held up by the
+ * election are still arriving.
+ */
 const CATCH_UP_MS = 5_000;
 const OWN_SECONDS_MAX = 60;
 
@@ -70,7 +76,7 @@ export class ProbeRun {
   readonly #own = new Map<number, ProbeSecond>();
   /** Probers that have failed are chosen last. */
   readonly #failed = new Set<string>();
-  /** By the key of their probers, as of the last observation. */
+  /** The pods that should have samples, by `proberKey`, as of the last call of `observe`. */
   #pods = new Map<string, ExpectedPod>();
 
   constructor(owner: ProbeOwner, options: RunOptions) {
@@ -78,7 +84,9 @@ export class ProbeRun {
     this.#options = options;
   }
 
-  /** Adds a sample of the leader's own, at most one for each second. It failed if it has a message. */
+  /**
+   * Adds a sample that the leader took itself, at most one per second. A `message` marks a failure.
+   */
   record(message: string | undefined): void {
     const atMs = secondOf(this.#owner.time.nowMs());
     if (this.#own.has(atMs)) return;
@@ -103,7 +111,10 @@ export class ProbeRun {
     return { untilMs, seconds: joinSeconds(complete, [...this.#pods.values()], intervalMs) };
   }
 
-  /** Returns the Injections that stay; undefined if the check cannot run, which is its failure. */
+  /**
+   * Creates and deletes Injections, and returns the existing ones that were kept. If the check
+   * cannot run at all, records a failed sample and returns undefined.
+   */
   async #keepProbers(check: Check): Promise<readonly Injection[] | undefined> {
     const { client, reference } = this.#owner;
     const { name, pods } = this.#options;
@@ -173,7 +184,10 @@ export class ProbeRun {
     }
   }
 
-  /** Undefined for a command, and for a host that is no Service. */
+  /**
+   * Resolves the check's Service. Undefined for an `exec` check, and for a host that is not a
+   * Service.
+   */
   #resolve(check: Check): Resolved | undefined {
     const { client, reference } = this.#owner;
     const { host = '', port = 0 } = destinationOf(check) ?? {};
@@ -196,7 +210,8 @@ export class ProbeRun {
     const untilMs = resultsOf(injection)?.untilMs ?? orderOf(injection).orderedAtMs;
     const behindMs = time.nowMs() - untilMs;
     const { intervalMs, timeoutMs } = this.#options;
-    // It reports up to its next sample, and further only after a leader with a wrong clock.
+    // A prober's results normally reach at most to its next sample. If they are further ahead, it
+    // was started by a leader with a wrong clock.
     const isOff = behindMs > timeoutMs + SILENT_MS || -behindMs > intervalMs + SILENT_MS;
     if (ended === undefined && !(isOff && time.watchedMs() > CATCH_UP_MS)) return false;
     this.#failed.add(keyOfProber(injection));

@@ -13,7 +13,7 @@ import { CHAOS_KINDS } from '../../kinds/kinds.ts';
 export type Prober = {
   readonly nodeName: string;
   readonly target: Target;
-  /** The failure domain, a zone or a node, in which two probers should differ. */
+  /** The failure domain: a zone or a node. Two probers should be in different domains. */
   readonly domain: string;
   readonly isReady: boolean;
 };
@@ -21,11 +21,14 @@ export type Prober = {
 export type PodChoice = {
   readonly namespace: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** For a command; '' is the pod's first. */
+  /** The container in which an `exec` check runs; '' means the pod's first. */
   readonly container?: string;
 };
 
-/** Nodes that run a probe. It runs in as many pods even if their namespace has no room. */
+/**
+ * The number of nodes that run a probe. A probe in pods gets this many probers even if its
+ * namespace is at PROBERS_MAX.
+ */
 export const PROBERS = 2;
 /** At most this many candidates are considered. */
 const CANDIDATES_MAX = 200;
@@ -33,7 +36,10 @@ const ZONE_LABEL = 'topology.kubernetes.io/zone';
 /** The actions of NodeChaos that leave a node's Skein process and its network alone. */
 const HARMLESS_ACTIONS = ['drain', 'slow-disk', 'fill-disk', 'clock-shift'];
 
-/** Returns a test for nodes that are ready and under no fault, and so cause no errors of a probe. */
+/**
+ * Returns a test for nodes that are ready and not disturbed by a NodeChaos. Only such nodes may
+ * probe, so that errors come from the application and not from the prober.
+ */
 export function healthyNodes(client: Client): (name: string) => boolean {
   const faults = client.informer(CHAOS_KINDS.NodeChaos);
   const disturbed = new Set(
@@ -63,7 +69,7 @@ export function nodeProbers(client: Client): Prober[] {
     }));
 }
 
-/** The first unfinished pods with the labels. */
+/** The active pods that have the labels, up to CANDIDATES_MAX. */
 export function podsWith(client: Client, { namespace, labels }: PodChoice): Pod[] {
   const isMatch = (pod: Pod) =>
     isPodActive(pod) && matchesLabelSelector({ matchLabels: labels }, pod.metadata.labels);
@@ -71,7 +77,9 @@ export function podsWith(client: Client, { namespace, labels }: PodChoice): Pod[
   return [...pods.filter(isMatch).take(CANDIDATES_MAX)];
 }
 
-/** Those among them that have the container, as probers. */
+/**
+ * The pods of `podsWith` as probers. If `choice` names a container, pods without it are left out.
+ */
 export function podProbers(client: Client, choice: PodChoice): Prober[] {
   return podsWith(client, choice).flatMap((pod) => {
     const { namespace = '', name, uid = '' } = pod.metadata;
@@ -93,8 +101,9 @@ export function podProbers(client: Client, choice: PodChoice): Prober[] {
 export const proberKey = ({ id, pod }: Target): string => pod?.uid ?? id;
 
 /**
- * The probers to add to those in `kept`, by their keys: all pods, since any may be the broken one, or
- * enough nodes. Earlier candidates are preferred. Pure.
+ * Returns the probers to add; `kept` has the keys of the existing ones. If the candidates are pods,
+ * all are used, since any of them may be the broken one. Nodes are added until there are PROBERS.
+ * Earlier candidates are preferred. Pure.
  */
 export function chooseProbers(candidates: readonly Prober[], kept: ReadonlySet<string>): Prober[] {
   const isKept = ({ target }: Prober) => kept.has(proberKey(target));

@@ -23,8 +23,9 @@ function serviceIndex({ metadata }: Slice): readonly string[] {
 }
 
 /**
- * The cluster IP, or the ready endpoints of a headless Service. A node reaches more than a pod does,
- * so it connects only to the ports of the Service, and only if these lead to pods of its namespace.
+ * Returns the cluster IP, or the ready endpoints of a headless Service. A node can reach more than
+ * a pod can. So a probe from a node may connect only to the Service's ports, and only if all
+ * endpoints are pods of the Service's namespace.
  */
 export function resolveService(
   client: Client,
@@ -64,7 +65,10 @@ export function resolveService(
   return { addresses: addresses.sort().slice(0, ADDRESSES_MAX) };
 }
 
-/** A slice lags behind its pods, so an address in the range of its node is enough. */
+/**
+ * True if the endpoint is a pod of the namespace in the pod network. An EndpointSlice may still
+ * list a deleted pod, so an address in the pod range of the endpoint's node is enough.
+ */
 function isPodOf(client: Client, namespace: string, endpoint: Endpoint): boolean {
   const { targetRef, nodeName = '', addresses } = endpoint;
   if (targetRef?.kind !== 'Pod' || targetRef.namespace !== namespace) return false;

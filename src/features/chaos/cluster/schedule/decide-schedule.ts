@@ -19,11 +19,11 @@ export type ScheduleDecision = {
   readonly start?: Experiment<unknown>;
   /** The new `status.time`. */
   readonly time?: string;
-  /** Why the run of `time` is left out. */
+  /** Why the run for `time` is skipped. */
   readonly skipped?: string;
   /** Why no run starts for now. */
   readonly waiting?: string;
-  /** The name of the run that holds the Schedule. */
+  /** The name of a run that was paused or aborted from outside, and so blocks further runs. */
   readonly stopped: string | undefined;
   readonly active: readonly Run[];
   readonly pause: readonly Run[];
@@ -33,9 +33,15 @@ export type ScheduleDecision = {
   readonly againMs?: number | undefined;
 };
 
-/** With `Allow` and without a duration, runs would pile up for ever. */
+/**
+ * The limit on unfinished runs. With `concurrencyPolicy: Allow` and no duration, they would
+ * otherwise pile up forever.
+ */
 const ACTIVE_MAX = 100;
-/** A GameDay is run for its result, which users compare with earlier ones. */
+/**
+ * The default `historyLimit` for GameDays. It is higher because users compare a GameDay's result
+ * with earlier ones.
+ */
 const GAME_DAYS_KEPT = 10;
 
 /** `runs` are those of this Schedule, the oldest first. */
@@ -74,12 +80,12 @@ function decideStart(
   if (dueMs === undefined) return nextMs === undefined ? { waiting: NEVER_DUE } : { againMs };
   const time = isoSeconds(dueMs);
   const start = runAt(schedule, dueMs);
-  // The last leader created it, and died before it wrote the status.
+  // The run exists already: the previous leader created it, and died before it wrote the status.
   if (runs.some((run) => run.metadata.name === start.metadata.name)) return { time, againMs };
   if (nowMs - dueMs > Number(spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1000) {
     return { time, againMs, skipped: 'it could not start within startingDeadlineSeconds' };
   }
-  // A run that waits stays due: a change of the obstacle starts it.
+  // `time` does not advance while the run is blocked, so it starts as soon as the obstacle is gone.
   const waiting = obstacleOf(schedule, runs);
   return waiting === undefined ? { start, time, againMs } : { waiting, againMs };
 }
@@ -110,7 +116,10 @@ function isPausedWithSchedule({ metadata }: Run): boolean {
   return metadata.annotations?.[PAUSED_WITH_SCHEDULE] !== undefined;
 }
 
-/** By a user, a failed StatusCheck or `skein chaos stop`, which the next run must not undo. */
+/**
+ * True if a user, a failed StatusCheck or `skein chaos stop` has stopped the run. Starting the next
+ * run would defeat that stop.
+ */
 function isStopped(run: Run): boolean {
   return (isPaused(run) && !isPausedWithSchedule(run)) || isStoppedForGood(run);
 }
@@ -119,7 +128,8 @@ function isStopped(run: Run): boolean {
 function isStoppedForGood(run: Run): boolean {
   if (run.kind === 'GameDay') {
     const { verdict, steps = [] } = (run as unknown as GameDay).status ?? {};
-    // After a step that has failed, the verdict does not tell of the abort.
+    // If an earlier step has failed, the verdict is Failed despite the abort, so check the steps
+    // too.
     return verdict?.outcome === 'Aborted' || steps.some(({ phase }) => phase === 'Aborted');
   }
   return findCondition(run, 'Aborted')?.reason === STOPPED_REASON;

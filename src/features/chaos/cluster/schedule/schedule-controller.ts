@@ -67,12 +67,13 @@ async function reconcile(
     ),
     ...(active.length > 0 && { active: active.map(referenceTo) }),
   });
-  // Only now: until the status has the time of a run, its name keeps it from starting again.
+  // Delete runs only after the status is written. Until the status has a run's time, only the
+  // existence of that run keeps it from being created again.
   for (const run of decision.delete) await deleteIfPresent(client, kindOf(run), run);
   return requeueAfter(againMs === undefined ? undefined : nowMs + againMs - clock.nowMs());
 }
 
-/** The oldest first. */
+/** The Schedule's runs, oldest first. */
 function runsOf(client: Client, schedule: Schedule): Run[] {
   const age = ({ metadata }: KubeObject) => `${metadata.creationTimestamp} ${metadata.name}`;
   return RUN_KINDS.flatMap(

@@ -21,7 +21,7 @@ export function resultsOf(
     return [{ run: run.metadata.name, outcome, reason, message }];
   });
   if (refused) verdicts.push({ ...refused, outcome: 'Inconclusive', reason: 'FailedCreate' });
-  // The names end with the scheduled second.
+  // Sort by time: the name of a run ends with its scheduled second.
   const all = [...(before?.verdict ? [before.verdict] : []), ...verdicts].sort(
     (a, b) => a.run.length - b.run.length || a.run.localeCompare(b.run),
   );
@@ -31,7 +31,7 @@ export function resultsOf(
   return { ...(verdict && { verdict }), ...(inconclusive && { inconclusive }) };
 }
 
-/** Undefined for a Workflow that a leader of release 0.4 has ended. */
+/** Undefined for a Workflow that ended under a leader of release 0.4, which wrote no verdict. */
 function verdictOfRun(run: Run): RunVerdict | undefined {
   if (!isPodFaultKind(run.kind ?? '')) return run.status?.verdict;
   const doubt = doubtOf((run as unknown as Experiment).status);

@@ -22,9 +22,9 @@ import { ABORT_WORKFLOW_ANNOTATION } from '../../kinds/workflow.ts';
 import { isRefusal } from '../common/children.ts';
 
 /**
- * Aborts all that the check guards and that has not ended. It is idempotent, and rejects if a retry
- * may help. A refused patch does not stop the other aborts, since any namespace can make the check
- * guard an object that cannot be patched.
+ * Aborts every unfinished object that the check guards. It is idempotent, and rejects if a retry
+ * may help. A refused patch does not stop the other aborts, because a user in any namespace can
+ * make the check guard an object that cannot be patched.
  */
 export async function abortGuarded(
   context: ControllerContext,
@@ -49,7 +49,8 @@ async function abort(
   { kind, check, failure }: { kind: ExperimentKind; check: StatusCheck; failure: string },
 ): Promise<void> {
   const { namespace, uid, annotations = {} } = object.metadata;
-  // The cause is only for those who can read the check.
+  // Objects in other namespaces do not get the cause: their readers may not be allowed to read the
+  // check.
   const cause = namespace === check.metadata.namespace ? `: ${failure}` : '';
   const message = `StatusCheck ${keyOf(check)} failed${cause}`;
   const [name, value] = abortAnnotationOf(kind, message);
@@ -72,7 +73,11 @@ function abortAnnotationOf(kind: ExperimentKind, message: string): readonly [str
   return [kind === 'Workflow' ? ABORT_WORKFLOW_ANNOTATION : PAUSE_ANNOTATION, 'true'];
 }
 
-/** What a controller has created follows its parent, unless it names checks itself. */
+/**
+ * An object that names StatusChecks in its annotation is guarded by exactly those. Otherwise all
+ * checks of its namespace guard it, unless it has a parent, such as a Workflow, which is aborted
+ * instead.
+ */
 function isGuardedBy({ metadata }: KubeObject, check: StatusCheck): boolean {
   const { namespace, annotations, ownerReferences = [] } = metadata;
   const named = annotations?.[GUARDS_ANNOTATION];

@@ -16,7 +16,9 @@ export type StartedStatus = StatusCheckStatus & { readonly startTime: string };
 
 type Ending = Exclude<StatusCheckCondition['type'], 'Completed'>;
 
-/** An execution of which no node has reported this long after its time has failed. */
+/**
+ * An execution counts as failed if no node has taken a sample within this time after it was due.
+ */
 const MISSING_MS = 10_000;
 const MISSING = 'no node has reported this execution';
 
@@ -81,7 +83,9 @@ export function verdictOfCheck(
     const message = `It has reached failureThreshold: ${reported.message}.`;
     return { outcome: 'Failed', reason: 'FailureThresholdExceed', message };
   }
-  // A Synchronous check only waits for a state; a Continuous one speaks for its whole time.
+  // A Synchronous check only waits for a state, so only its last execution must have been reported.
+  // A Continuous check vouches for its whole duration, so any missed execution makes it
+  // inconclusive.
   const missedIn = (some: readonly StatusCheckRecord[]) =>
     some.find(({ message }) => message === MISSING)?.startTime;
   const missed =
@@ -99,7 +103,7 @@ export function verdictOfCheck(
   return { outcome: 'Inconclusive', reason: 'NoThresholdReached', message };
 }
 
-/** The start of the interval after that of the last record. */
+/** When the next execution is due: at the start of the interval that follows the last record. */
 function nextDueMs(
   { intervalSeconds }: StatusCheckSpec,
   records: readonly StatusCheckRecord[],
@@ -111,7 +115,10 @@ function nextDueMs(
   return (Math.floor((Date.parse(last.startTime) - originMs) / intervalMs) + 1) * intervalMs;
 }
 
-/** The first samples since `dueMs`. It fails if one of the probers has failed. */
+/**
+ * Builds the record from the first second with samples since `dueMs`; undefined if there is none
+ * yet. The execution fails if a sample of any prober has failed.
+ */
 function executionAt(
   dueMs: number,
   { seconds, untilMs }: ProbeResults,

@@ -17,7 +17,7 @@ import { ProbeRun } from '../probes/probe-run.ts';
 import { abortGuarded } from './abort-guarded.ts';
 import { decideStatusCheck } from './decide-status-check.ts';
 
-/** What this leader holds of a running check. */
+/** This leader's in-memory state for a running check. */
 type Run = { readonly uid: string; readonly time: OwnerClock; readonly probe: ProbeRun };
 
 const KIND = 'StatusCheck';
@@ -48,7 +48,8 @@ export async function runStatusChecks(context: ControllerContext): Promise<void>
     const status = decideStatusCheck(check.spec, { ...check.status, startTime }, seen);
     const hasFailed = isConditionTrue({ status }, 'FailureThresholdExceed');
     const failure = status.records?.at(-1)?.message ?? '';
-    // Before the status: a new leader leaves a completed check alone. A Workflow decides for itself.
+    // Abort before writing the status, because a new leader does not look at a completed check
+    // again. A check that belongs to a Workflow aborts nothing: the Workflow reads its result.
     if (hasFailed && controllerOf(check)?.kind !== 'Workflow') {
       await abortGuarded(context, check, failure);
     }

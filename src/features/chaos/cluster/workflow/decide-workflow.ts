@@ -21,22 +21,25 @@ import { type Abort, verdictOfWorkflow } from './verdict.ts';
 /** What is known of the object of a running step. */
 export type Observation =
   | { readonly state: 'missing' }
-  /** It could not be created, or its result is lost. */
+  /** The object could not be created, or its result cannot be read. */
   | { readonly state: 'broken'; readonly message: string }
   | {
       readonly state: 'running' | 'paused' | 'finished' | 'check-failed';
       readonly name: string;
-      /** Of an experiment. */
+      /** Set for an experiment. */
       readonly measured?: { readonly effect?: string; readonly counters?: Counters };
       /** Why the step would be inconclusive if it ended now. */
       readonly doubt?: string | undefined;
-      /** Of a finished Task. */
+      /** Set for a finished Task. */
       readonly result?: TaskResult;
     };
 
 export type WorkflowDecision = {
   readonly status: WorkflowStatus;
-  /** By the index of each running step: when it or a step above it ends; Infinity for never. */
+  /**
+   * By the index of each running step: the earliest deadline of the step and its ancestors, or
+   * Infinity if they have none.
+   */
   readonly endsAtMs: ReadonlyMap<number, number>;
   /** Time until the next deadline. */
   readonly againMs: number | undefined;
@@ -109,7 +112,7 @@ class Run {
     return verdictOfWorkflow(steps, this.#abort);
   }
 
-  /** `outerEndMs` is the earliest deadline above the step. */
+  /** `outerEndMs` is the earliest deadline of the step's ancestors. */
   #advance(index: number, outerEndMs: number): void {
     const step = this.#steps[index];
     if (step?.phase !== 'Running' || this.#abort !== undefined) return;
@@ -138,7 +141,7 @@ class Run {
     const { object, branches } = this.#steps[index] as Step;
     if (seen === undefined || branches !== undefined) return;
     if (seen.state === 'broken') this.#fail(index, 'StepFailed', seen.message);
-    // To create it again could kill twice.
+    // An object that existed and is gone is not created again, because its fault could run twice.
     if (seen.state === 'missing' && object)
       this.#fail(index, 'ObjectDeleted', `${object} was deleted`);
     if (seen.state === 'broken' || seen.state === 'missing') return;
@@ -162,7 +165,8 @@ class Run {
     const names =
       type === 'Serial' || type === 'Parallel' ? children : this.#steps[index]?.branches;
     if (names === undefined) {
-      // As in Chaos Mesh, an experiment takes its whole deadline, also if it acts at once.
+      // As in Chaos Mesh, an experiment's step lasts until its deadline, even if the fault is
+      // instant.
       const waits = isPodFaultKind(type) && deadline !== undefined;
       return !waits && this.#observed.get(index)?.state === 'finished';
     }
@@ -178,7 +182,9 @@ class Run {
     return isDone;
   }
 
-  /** Returns the index of the new step, which is missing if the Workflow is aborted. */
+  /**
+   * Adds a step, and returns its index. If the Workflow is aborted, no step is added at that index.
+   */
   #start(template: string, parent: number | undefined): number {
     const index = this.#steps.length;
     if (index >= STEPS_MAX) {
@@ -213,7 +219,7 @@ class Run {
     });
   }
 
-  /** What a step that ends now has left undone. */
+  /** Why the step is inconclusive if it ends now; undefined if it has done all its work. */
   #doubtOf(index: number): string | undefined {
     const step = this.#steps[index] as Step;
     const { templateType: type, children = [] } = templateOf(this.#workflow, step);
@@ -257,7 +263,9 @@ function requestedAbort(workflow: Workflow): Abort | undefined {
   return isPaused(workflow) ? { reason: 'WorkflowAborted', message: 'it was paused' } : undefined;
 }
 
-/** As in Chaos Mesh, `Accomplished` means ended, also by an abort. */
+/**
+ * As in Chaos Mesh, `Accomplished` only means that the Workflow has ended, even if it was aborted.
+ */
 function conditionsOf(isOver: boolean, abort: Abort | undefined): WorkflowCondition[] {
   return [
     { type: 'Scheduled', status: 'True', reason: '' },

@@ -27,7 +27,10 @@ export type StepObject = {
   readonly key: { readonly namespace: string | undefined; readonly name: string };
 };
 
-/** One for each step that has an object. Names follow from the step, so that none is created twice. */
+/**
+ * One entry for each step that has an object. The name is derived from the Workflow's uid and the
+ * step's index, so that no object is created twice.
+ */
 export function stepObjectsOf(workflow: Workflow): StepObject[] {
   const { namespace, name: prefix, uid } = workflow.metadata;
   return (workflow.status?.steps ?? []).flatMap((step, index) => {

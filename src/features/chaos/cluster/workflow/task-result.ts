@@ -19,7 +19,7 @@ type Context = {
   readonly readLog: ReadLog | undefined;
 };
 
-/** The Workflow's other steps wait meanwhile. */
+/** Kept short, because the Workflow's other steps do not advance while the log is read. */
 const LOG_TIMEOUT_MS = 10_000;
 
 /** A result that cannot be read fails the step: a guess could take the wrong branch. */

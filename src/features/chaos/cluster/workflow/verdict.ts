@@ -8,7 +8,10 @@ export type Abort = { readonly reason: string; readonly message: string };
 
 type EndedStep = Step & { readonly source: Template };
 
-/** A failure decides, then an abort, then a step that proves nothing. */
+/**
+ * The outcome is Failed if a step failed, else Aborted after an abort, else Inconclusive if a step
+ * proves nothing.
+ */
 export function verdictOfWorkflow(
   steps: readonly EndedStep[],
   abort: Abort | undefined,
@@ -39,7 +42,7 @@ export function verdictOfWorkflow(
   return { outcome: 'Completed', reason: 'CarriedOut', message };
 }
 
-/** An exit code for which a Task has a branch is a result, and no failure. */
+/** A Task's non-zero exit code is not a failure if a branch with an expression was taken. */
 function failureOf({ source, phase, inconclusive, message, exitCode, branches }: EndedStep) {
   if (source.templateType === 'StatusCheck' && phase === 'Failed' && !inconclusive)
     return `${message}.`;
@@ -49,7 +52,9 @@ function failureOf({ source, phase, inconclusive, message, exitCode, branches }:
   return exitCode && !isHandled ? `Its container ended with exit code ${exitCode}.` : undefined;
 }
 
-/** Of a step that a leader of release 0.4 has ended, only the effect is known. */
+/**
+ * A leader of release 0.4 did not set `inconclusive` on steps, so their `effect` is checked too.
+ */
 function doubtOfStep({ source, inconclusive, effect }: EndedStep): string | undefined {
   const isUnproven = isPodFaultKind(source.templateType) && effect !== 'Proven';
   return inconclusive ?? (isUnproven ? 'The fault had no effect.' : undefined);

@@ -38,7 +38,8 @@ export function runWorkflows(context: ControllerContext, readLog?: ReadLog): Pro
       { ...childWatch('Pod', 'Workflow'), prefilter: [WORKFLOW_LABEL] },
     ],
     reconcile: async (key, signal) => {
-      // A cache that is behind our own write could start a step again that has ended.
+      // Bypass the cache. If it lagged behind our own write, a step that has ended could start
+      // again.
       const workflow = await getIfPresent(context.client, WORKFLOWS, parseKey(key));
       if (!workflow || !isAdmitted(workflow) || workflow.metadata.deletionTimestamp)
         return { kind: 'done' };
@@ -92,7 +93,10 @@ async function observe(
     : observationOf(template, object);
 }
 
-/** The pod of a Task that has ended by itself stays, for its log. */
+/**
+ * Whether the object of an ended step should be deleted. The pod of a Task that has exited by
+ * itself is kept, so that its log stays readable.
+ */
 function isLeftOver(workflow: Workflow, { step }: StepObject, object: KubeObject): boolean {
   return (
     step.exitCode === undefined &&

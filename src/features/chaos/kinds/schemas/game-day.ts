@@ -21,7 +21,9 @@ export type SteadyProbe = Spec<typeof probe>;
 export type HttpProbe = NonNullable<SteadyProbe['http']>;
 export type ReadyProbe = NonNullable<SteadyProbe['ready']>;
 export type MetricProbe = NonNullable<SteadyProbe['metric']>;
-/** Pods of the GameDay's namespace. The steady state needs a sample of each. */
+/**
+ * Selects pods in the GameDay's namespace. The steady state needs a sample from every selected pod.
+ */
 export type ProbePods = Spec<typeof from>;
 
 const PROBES_MAX = 10;
@@ -34,7 +36,7 @@ const from = about('Connects from the network of these pods. Default: from nodes
 const probe = object({
   'name!': string,
   http: object({
-    // Other hosts are for cluster administrators. Redirects are not followed.
+    // Only cluster administrators may use other hosts. Redirects are not followed.
     'url!': about('Its host is a Service: NAME or NAME.NAMESPACE.svc.', string),
     method: choice('GET', 'POST'),
     headers: map(strings),
@@ -50,8 +52,8 @@ const probe = object({
   }),
   // Passes if the command exits with 0. The default container is the pod's first.
   exec: object({ ...PODS, container: string, 'command!': list(string, 100, 1) }),
-  // A custom metric of `pods` or `object`, else an external one. `selector` has labels of its
-  // series, and every value must be within `min` and `max`.
+  // A custom metric if `pods` or `object` is set, otherwise an external metric. `selector` selects
+  // the metric's series by label. Every value must be between `min` and `max`.
   metric: object({
     'name!': string,
     pods: object(PODS),
@@ -60,7 +62,8 @@ const probe = object({
     min: intOrString,
     max: intOrString,
   }),
-  // Continuous: over the worst seconds of each step. Edge: before the fault and after the recovery.
+  // Continuous: the limits are also checked over the worst seconds of each step. Edge: they are
+  // checked only before the fault and after the recovery.
   mode: about(
     'Whether the limits also hold during faults. Default: Continuous for http and tcp, else Edge.',
     choice('Continuous', 'Edge'),
@@ -68,7 +71,7 @@ const probe = object({
   interval: about('Default: 200ms for http and tcp, else 1s.', string),
   timeout: about('Default: 1s for http and tcp, else 5s.', string),
   maxErrorPercent: about('Default: 0.', percent),
-  // For `http`, `tcp` and `exec`. Default: only the timeout.
+  // For `http`, `tcp` and `exec`. By default only the timeout limits the latency.
   maxLatency: string,
   latencyPercentile: about('The share that must be within maxLatency. Default: 99.', percent),
 });
@@ -76,9 +79,9 @@ const probe = object({
 const fault = object({
   'name!': string,
   'kind!': choice(...POD_FAULT_KINDS, 'NodeChaos'),
-  // It needs a `duration`, unless its action is over at once.
+  // The spec needs a `duration`, unless its action ends by itself, as pod-kill does.
   'spec!': about('The spec of that kind.', anything),
-  // Default: the GameDay's.
+  // Overrides the GameDay's `recovery` for this fault.
   recovery: string,
 });
 
@@ -90,6 +93,6 @@ export const GAME_DAY = object({
   seed: about('Decides the draw and the targets. Default: random.', int64(0)),
   recovery: about('The time allowed for recovery after each fault. Default: 60s.', string),
   steadyFor: about('How long the steady state must hold to count. Default: 5s.', string),
-  // Continue goes on after a step that did not pass, if the steady state is back.
+  // With Continue, the next step runs after one that did not pass, if the steady state is back.
   onFailure: about('Default: Stop.', choice('Stop', 'Continue')),
 });

@@ -20,7 +20,7 @@ const NODE_ACTIONS = [
 ] as const;
 
 const target = object({
-  // Of a minority, the leader is chosen last.
+  // With `minority`, the leader is chosen last among the voters.
   role: about(
     'The leader, or as many voters as the quorum can spare.',
     choice('leader', 'minority'),
@@ -41,7 +41,7 @@ export const NODE_CHAOS = object({
   'target!': about('The nodes to choose from. It has exactly one field.', target),
   mode: about('How many of them are chosen. Default: all.', choice(...SELECTOR_MODES)),
   value: about('The number or percentage for the mode.', string),
-  // Without it, `kill` starts the process again at once.
+  // Without a duration, `kill` starts the process again at once.
   duration: about('How long it lasts, such as 30s. Not for restart, reboot and power-cut.', string),
   process: about('For kill, pause and restart. Default: skein.', choice('skein', 'docker')),
   direction: about(
@@ -49,7 +49,7 @@ export const NODE_CHAOS = object({
     choice('both', 'to', 'from'),
   ),
   iops: about('For slow-disk: writes per second.', int32(2, 1000)),
-  // Of the file system of the data directory.
+  // Refers to the file system that holds Skein's data directory.
   percent: about('For fill-disk: how full it becomes. Default: 100.', int32(1, 100)),
   timeOffset: about('For clock-shift, such as -10m.', string),
   allowQuorumLoss: about('Run even if the cluster loses its quorum.', flag),

@@ -30,9 +30,9 @@ export const SCHEDULE = object({
   'schedule!': about('A cron schedule in UTC, or an interval such as @every 5m.', string),
   'type!': about('The kind to create. Its spec is in the field of that name.', string),
   concurrencyPolicy: orElse('Forbid', choice('Forbid', 'Allow')),
-  // Unfinished ones always are. Default: 1, and 10 for GameDays.
+  // Unfinished runs are always kept. Default: 1, and 10 for GameDays.
   historyLimit: about('How many finished runs are kept.', int32(1)),
-  // A run that could not start within this time is left out. Default: it starts late.
+  // A run that could not start within this time is skipped. By default it starts late instead.
   startingDeadlineSeconds: v.nullable(integer(1)),
   ...EMBEDDED,
   workflow: anything,

@@ -36,7 +36,9 @@ const natural = integer(0);
 const positive = integer(1);
 const correlation = orElse('0', string);
 
-/** For pod-kill and container-kill, `duration` is the wait for a target. Default: a minute. */
+/**
+ * For pod-kill and container-kill, `duration` is how long to wait for a target. Default: a minute.
+ */
 export const POD_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('pod-kill', 'pod-failure', 'container-kill'),
@@ -47,7 +49,7 @@ export const POD_CHAOS = object({
 export const NETWORK_CHAOS = object({
   ...ON_PODS,
   'action!': choice('netem', 'delay', 'loss', 'duplicate', 'corrupt', 'partition', 'bandwidth'),
-  // Seen from the selected pods.
+  // The direction is relative to the selected pods: `to` affects the packets that they send.
   direction: orElse('to', choice('to', 'from', 'both')),
   target: about('The pods at the other end.', object(POD_SELECTOR)),
   externalTargets: about('Addresses, ranges or names at the other end.', strings),
@@ -81,7 +83,8 @@ export const STRESS_CHAOS = object({
   stressors: object({
     // `load` is each worker's percentage of a CPU. Default: 100.
     cpu: object({ ...STRESSOR, load: int32(0, 100) }),
-    // `size` is that of all workers together, or a percentage of the memory limit. Default: 256MiB.
+    // `size` is the total for all workers, in bytes or as a percentage of the memory limit.
+    // Default: 256MiB.
     memory: object({ ...STRESSOR, size: string, oomScoreAdj: orElse(0, int32(-1000, 1000)) }),
   }),
   // Arguments of stress-ng.
@@ -94,13 +97,13 @@ export const DNS_CHAOS = object({
   patterns: about('The names that fail, such as shop.*. Default: all.', strings),
 });
 
-/** The kind's rules check that each item has two strings. */
+/** A list of name-value pairs. `httpChaosRules` checks that each item has exactly two strings. */
 const pairs = list(strings as v.GenericSchema as v.GenericSchema<[name: string, value: string]>);
 
 export const HTTP_CHAOS = object({
   ...ON_PODS,
   'target!': choice('Request', 'Response'),
-  // The pod's port, not a Service's. The kind's rules require it.
+  // The pod's port, not a Service's. `httpChaosRules` requires it.
   port: int32(),
   path: string,
   method: string,

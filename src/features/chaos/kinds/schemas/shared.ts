@@ -14,10 +14,13 @@ import type { LabelSelectorRequirement } from '../../../../resources/generated/k
 /** The type of a spec whose defaults may be missing. */
 export type Spec<S extends v.GenericSchema> = FromJson<v.InferInput<S>>;
 
-/** The same with its defaults. */
+/** The type of a spec whose defaults have been applied. */
 export type DefaultedSpec<S extends v.GenericSchema> = FromJson<v.InferOutput<S>>;
 
-/** Read-only, and without `undefined`, which JSON lacks. The core's selectors take mutable lists. */
+/**
+ * Makes a type deeply read-only, and removes `undefined`, which JSON lacks. Label selector
+ * requirements stay mutable, because Skein's selector functions take mutable lists.
+ */
 type FromJson<T> = T extends LabelSelectorRequirement[]
   ? T
   : T extends object
@@ -56,7 +59,8 @@ export const POD_SELECTOR = {
       podPhaseSelectors: strings,
       nodes: strings,
       nodeSelectors: stringMap,
-      // Names by namespace. With any of them, all other fields are ignored, as in Chaos Mesh.
+      // Pod names by namespace. If this is not empty, all other fields are ignored, as in Chaos
+      // Mesh.
       pods: map(strings),
     }),
   ),

@@ -11,9 +11,9 @@ import type { DnsChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { type ProxiedPod, withProxies } from './with-proxies.ts';
 
 const COUNTERS: readonly DnsCounter[] = ['queriesFailed', 'queriesAnsweredWrongly'];
-/** The pod's containers may write to the file. */
+/** Only this much of resolv.conf is read, because the pod's containers can write to the file. */
 const FILE_BYTES_MAX = 16 * 1024;
-/** As many as C libraries read. */
+/** C libraries read at most this many name servers from resolv.conf. */
 const SERVERS_MAX = 3;
 
 export const dnsChaos = withProxies(COUNTERS, async ({ spec }, pod) => {
@@ -21,7 +21,10 @@ export const dnsChaos = withProxies(COUNTERS, async ({ spec }, pod) => {
   return dnsPlan({ action, patterns }, await nameServersOf(pod));
 });
 
-/** Those of a family in which the pod has an address. Rejects if there is none. */
+/**
+ * Returns the pod's name servers, limited to the IP families in which the pod has an address.
+ * Rejects if there is none.
+ */
 async function nameServersOf({ resolvConfPath, ips }: ProxiedPod): Promise<string[]> {
   const file = resolvConfPath && createReadStream(resolvConfPath, { end: FILE_BYTES_MAX });
   const lines = (file ? await text(file) : '').matchAll(/^nameserver[ \t]+([\da-f.:]+)(?=\s|$)/gim);

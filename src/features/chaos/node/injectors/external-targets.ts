@@ -16,11 +16,11 @@ export type ResolvedTargets = {
   readonly peers: readonly Peer[];
   /** True if a name has an address that the lease has not seen before. */
   readonly hasGrown: boolean;
-  /** A message about the names that have never had an address. */
+  /** An error message that lists the names that have never resolved to an address. */
   readonly unresolved?: string;
 };
 
-/** The newest are kept. */
+/** Beyond this limit, the oldest addresses of a name are dropped. */
 const ADDRESSES_PER_NAME_MAX = 256;
 const QUERY_TIMEOUT_MS = 1000;
 

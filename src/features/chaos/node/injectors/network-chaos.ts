@@ -11,7 +11,10 @@ import type { NetworkChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import type { Injector, InjectorContext, LocalTarget } from '../injector.ts';
 import { resolveExternalTargets } from './external-targets.ts';
 
-/** For `rate`: a bucket of one jumbo frame or a millisecond, before a queue as long as netem's. */
+/**
+ * The token bucket for the `rate` setting. A burst is one jumbo frame or one millisecond of
+ * traffic, whichever is larger. The queue holds 1000 packets of 1500 bytes, like netem's.
+ */
 const RATE_BURST_BYTES_MIN = 9100;
 const RATE_QUEUE_BYTES = 1000 * 1500;
 

@@ -1,4 +1,7 @@
-/** NodeChaos on its node: it turns the spec into a fault of src/faults/node, which a companion holds. */
+/**
+ * Injects NodeChaos. It translates the spec into a fault of src/faults/node, which a helper
+ * process, the stand-in, carries out.
+ */
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { leaseOf } from '../../../../faults/lease.ts';
@@ -19,7 +22,8 @@ import { cutOf, measurePartition } from './node-partition.ts';
 export const nodeChaos: Injector = {
   async inject(context) {
     const { lease, targets } = context;
-    // The failure has been reported. The fault is not tried again, since its guard was for that moment.
+    // An earlier call has failed and reported that. End the fault instead of retrying, because the
+    // leader's safety checks were valid only for the moment of the first attempt.
     if (existsSync(failureFile(context))) {
       leaseOf(lease.directory).requestEnd('Requested');
       return [];
@@ -50,7 +54,9 @@ export const nodeChaos: Injector = {
 
 const specOf = ({ spec }: InjectorContext) => spec.fault as NodeChaosSpec;
 const failureFile = ({ lease }: InjectorContext) => `${lease.directory}/failure`;
-/** Has `bootedAtMs` of the time before the fault. */
+/**
+ * This file holds the value of `bootedAtMs()` before the fault, to measure a clock shift against.
+ */
 const clockFile = ({ lease }: InjectorContext) => `${lease.directory}/booted-at`;
 
 async function start(context: InjectorContext): Promise<void> {
@@ -74,7 +80,10 @@ function requireStandIn({ lease }: InjectorContext): void {
   if (failure !== undefined) throw new SkeinError('command-failed', failure);
 }
 
-/** With the `controlBlock` of the lab's shim, the faults of disk and clock go through that. */
+/**
+ * `controlBlock` is set on a lab host, which shares its disk and clock with other hosts. Disk and
+ * clock faults are then simulated through the lab's shim.
+ */
 function faultOf(
   context: InjectorContext,
   order: NodeOrder,
@@ -120,7 +129,7 @@ function faultOf(
   }
 }
 
-/** The leader drains, and notes its progress on the Node. */
+/** The leader carries out a drain, and records its progress in an annotation on the Node. */
 function drainCounters({ client, nodeName, spec }: InjectorContext): Counters {
   const node = client.informer('Node').get({ name: nodeName });
   const note = node && drainNoteOf(node);

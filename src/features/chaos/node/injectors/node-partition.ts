@@ -7,8 +7,9 @@ import type { Counters } from '../../kinds/injection.ts';
 import type { InjectorContext } from '../injector.ts';
 
 /**
- * The leader names the addresses that the other nodes advertise. A node behind NAT comes from its
- * router's, so the ports of the mesh and of WireGuard stay open only to the other targets.
+ * Returns the addresses and ports that this node blocks. The leader lists the addresses that the
+ * other nodes advertise, but packets from a node behind NAT arrive from its router's address. So
+ * the ports of the mesh and of WireGuard are also closed, to everyone except the other targets.
  */
 export function cutOf(context: InjectorContext): Pick<HostPartition, 'peers' | 'closed'> {
   const { members, nodeName, spec } = context;
@@ -22,7 +23,8 @@ export function cutOf(context: InjectorContext): Pick<HostPartition, 'peers' | '
     ),
     ...addressesOf(links.filter(({ node }) => isTarget(node))),
   ]);
-  // A router may have a target and another node behind it. Then isolation comes first.
+  // A target and a non-target may share a router's address. Isolation matters more than reaching
+  // the other target, so such an address gets no exception.
   const except = [...ofTargets.difference(new Set(addressesOf(across)))];
   const dialled = addressesOf(across.filter(({ dialledBy }) => dialledBy === 'self'));
   return {
@@ -31,24 +33,31 @@ export function cutOf(context: InjectorContext): Pick<HostPartition, 'peers' | '
   };
 }
 
-/** Dropped packets do not show that none pass, so it pings over every link of the mesh. */
+/**
+ * Dropped packets do not prove that no packet gets through. So this also pings over every link of
+ * the mesh, and counts the non-targets that still answer.
+ */
 export async function measurePartition(context: InjectorContext): Promise<Counters> {
   const { lease, members } = context;
   if (!savedCounters(lease)['packetsDropped']) return {};
   const answering = await members.answeringLinks();
-  // An answer may have come after the end.
+  // If the fault has ended meanwhile, an answer may have come after its end and proves nothing.
   if (lease.remainingMs() === 0) return {};
   const isTarget = targetTest(context);
   const reached = answering.filter(({ node }) => !isTarget(node));
   return {
     ...savedCounters(lease),
     nodesIsolated: Number(reached.length === 0),
-    // A relay may be a target whose own partition begins a moment later.
+    // Relayed links do not count: the relay may be a target whose own partition begins a moment
+    // later.
     peersReached: reached.filter(({ isRelayed }) => !isRelayed).length,
   };
 }
 
-/** The order has the pod ranges of all nodes but the targets. A witness has no name here. */
+/**
+ * Returns a test for whether a node is a target. `nodeOrder.peers` has the pod ranges of all nodes
+ * except the targets. A link to a witness has no node name, so it counts as a non-target.
+ */
 function targetTest({ client, spec }: InjectorContext): (name: string | undefined) => boolean {
   const peers = new Set(spec.nodeOrder?.peers);
   return (name = '') => {

@@ -4,10 +4,16 @@ import { hasCode, messageOf } from '../../../../lib/errors.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
 import type { LocalTarget, RunningContainer } from '../injector.ts';
 
-/** More would take the node's CPU from the faults that they are to start. */
+/**
+ * How many targets are injected concurrently. More would take the node's CPU away from the faults
+ * that are being started.
+ */
 const AT_ONCE = 8;
 
-/** `inject` resolves with false for a target that cannot be hit yet. One failure stops no other. */
+/**
+ * Calls `inject` for each target. `inject` resolves with false for a target that cannot be hit yet.
+ * A failure for one target does not stop the others.
+ */
 export async function injectEach(
   targets: readonly LocalTarget[],
   inject: (target: LocalTarget) => Promise<boolean>,

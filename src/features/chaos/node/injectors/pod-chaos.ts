@@ -12,7 +12,10 @@ import { SkeinError } from '../../../../lib/errors.ts';
 import type { Injector, InjectorContext, RunningPod } from '../injector.ts';
 import { containerOf, injectEach } from './per-target.ts';
 
-/** A process ends only when it has left the kernel, and with cgroup v1 only when it is not frozen. */
+/**
+ * How long a killed process may take to exit. It exits only once it has left its system call, and
+ * with cgroup v1 only when it is not frozen.
+ */
 const EXIT_DEADLINE_MS = 15_000;
 
 export const podChaos: Injector = {
@@ -25,7 +28,10 @@ const injectorFor = ({ spec }: InjectorContext): Injector =>
     ? containerKill
     : podFailure;
 
-/** A kill is on record before it is made, so that a later call only checks its effect. */
+/**
+ * Each kill is recorded in the lease before the signal is sent. So a later call does not kill
+ * again, and only checks that the process has died.
+ */
 const containerKill: Injector = {
   async inject({ targets, lease }) {
     const killed = new Set(await lease.names());
@@ -75,7 +81,7 @@ const podFailure: Injector = {
       if (running === undefined) return false;
       const { sandboxId, hostNetwork, containers } = running;
       const changes = await Promise.all(containers.map((one) => freezing(one.id, one)));
-      // First, so that no liveness probe fails.
+      // Suspend the pod's probes before freezing it, so that no liveness probe fails.
       setHeldDown(lease, sandboxId, true);
       for (const change of changes) await lease.change(change);
       if (!hostNetwork) await lease.change(refusing(sandboxId, lease.id, sandboxPidOf(running)));
@@ -106,6 +112,6 @@ const podFailure: Injector = {
   },
 };
 
-/** A frozen pod could not handle the SIGTERM of its deletion. */
+/** A terminating pod is not frozen, because it could not handle the SIGTERM of its deletion. */
 const isToFail = (pod: RunningPod | undefined): boolean =>
   pod !== undefined && !pod.isTerminating && pod.containers.length > 0;

@@ -1,4 +1,7 @@
-/** The "fault" that measures: one probe of a StatusCheck or GameDay, from this node or a pod on it. */
+/**
+ * The injector for `faultKind: Probe`, which measures instead of disturbing. It runs one probe of a
+ * StatusCheck or GameDay, from this node or from a pod on it.
+ */
 
 import { destinationOf, type ProbeOrder } from '../../kinds/probes.ts';
 import type { Injector, InjectorContext } from '../injector.ts';
@@ -8,8 +11,9 @@ import { Sampler } from '../probes/sampler.ts';
 type Probing = { readonly sampler: Sampler; readonly latest: { context: InjectorContext } };
 
 /**
- * By the signal of their Injection. Unlike a fault, a probe changes nothing that must be undone, so
- * it lives in this process; the other prober covers a restart.
+ * The running probes, keyed by the abort signal of their Injection. Unlike a fault, a probe changes
+ * nothing that must be undone, so it can live in this process's memory. While this process
+ * restarts, the probe's other probers keep sampling.
  */
 const probings = new WeakMap<AbortSignal, Probing>();
 
@@ -18,7 +22,8 @@ export const probeInjector: Injector = {
     const { clock, signal, spec, targets } = context;
     const known = probings.get(signal);
     if (known !== undefined) known.latest.context = context;
-    // Without its pod a prober reports nothing, and the leader finds another.
+    // If the probe's pod does not run here, nothing is reported, and the leader replaces this
+    // prober.
     else if (targets.length > 0) {
       const latest = { context };
       let turn = 0;
@@ -35,7 +40,9 @@ export const probeInjector: Injector = {
   },
 };
 
-/** A rejection counts as no sample: Docker has failed, not the application. */
+/**
+ * Takes one sample. If this rejects, no sample is counted: Docker has failed, not the application.
+ */
 async function sample(
   { spec, targets: [target], exec }: InjectorContext,
   turn: number,
@@ -51,7 +58,7 @@ async function sample(
         message: `container ${target.container} of ${target.id} does not run`,
       };
     }
-    // Its output may hold what the readers of the status must not see.
+    // Report only the exit code. The output may hold data that readers of the status must not see.
     const { exitCode } = await exec(container.id, check.command, signal);
     if (exitCode === 0) return { kind: 'success' };
     return { kind: 'failure', message: `exit code ${exitCode} in ${target.id}` };

@@ -1,4 +1,7 @@
-/** The injectors of IOChaos and TimeChaos, which give orders to a companion. */
+/**
+ * The injectors of IOChaos and TimeChaos. A helper process (the companion) injects the fault, and
+ * the injector passes it orders through files in the lease's directory.
+ */
 
 import { fileURLToPath } from 'node:url';
 import { bootMs } from '../../../../faults/lease.ts';
@@ -59,7 +62,7 @@ function processInjector(program: URL, faultOf: (spec: unknown) => unknown): Inj
       const { problems } = await reportOn(containers, context);
       return targets.flatMap((target) => {
         const problem = problems[containerOf(target)?.id ?? ''];
-        // A container that does not run is hit when it starts.
+        // A container that does not run has no report yet. It is injected when it starts.
         return problem === undefined ? [] : statusOf(target, problem);
       });
     },

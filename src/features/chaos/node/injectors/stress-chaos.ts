@@ -10,7 +10,10 @@ import { planStress } from '../../kinds/stress-chaos.ts';
 import type { Injector } from '../injector.ts';
 import { containerOf, injectEach } from './per-target.ts';
 
-/** stress-ng refuses a bad argument within this time, so that its message reaches the status. */
+/**
+ * How long to wait after starting stress-ng. It exits within this time if an argument is bad, so
+ * that its error message reaches the status.
+ */
 const START_MS = 200;
 
 export const stressChaos: Injector = {
@@ -39,7 +42,7 @@ export const stressChaos: Injector = {
     for (const container of targets.flatMap((target) => containerOf(target) ?? [])) {
       for (const name of names.filter((one) => one.startsWith(`${container.id}/`))) {
         const { group = 0, ...state } = lease.companion(name);
-        // The end of the container is no failure: its successor gets stressors of its own.
+        // If the container has ended, that is not a failure: its replacement gets new stressors.
         const usage = await stressUsage(container, group).catch(() => undefined);
         if (usage === undefined) continue;
         if (hasFailed(state)) throw failureOf(state);
@@ -52,7 +55,7 @@ export const stressChaos: Injector = {
   },
 };
 
-/** One that has reached its own `--timeout` is not started again. */
+/** A stress-ng that exited with 0 has reached its own `--timeout`, and is not started again. */
 const hasFailed = ({ isRunning, output }: CompanionState): boolean =>
   !isRunning && !output.endsWith('exited with code 0');
 

@@ -1,4 +1,6 @@
-/** One sample of an HTTP or TCP probe, over a connection of its own, as a new client makes it. */
+/**
+ * Takes one sample of an HTTP or TCP probe. Each sample opens a new connection, like a new client.
+ */
 
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -48,7 +50,7 @@ export async function connectAndCheck(
     signal.throwIfAborted();
     const { netnsPath, port } = route;
     socket = netnsPath ? tcpSocketIn(netnsPath, family === 6 ? 6 : 4) : new Socket();
-    // Whoever waits on the socket sees the error; a later one is irrelevant.
+    // Errors reach the code that awaits the socket. This listener only ignores later ones.
     socket.on('error', () => undefined);
     await once(socket.connect({ host: address, port }), 'connect', { signal });
     return check.type === 'tcp' ? { kind: 'success' } : await request(check, socket, signal);
@@ -95,7 +97,7 @@ async function request(
   return { kind: 'success' };
 }
 
-/** As for a pod's probes, the certificate is not verified: its authority is rarely known to nodes. */
+/** As with a pod's probes, the certificate is not verified: nodes rarely know its CA. */
 function secure(socket: Socket, { hostname }: URL): Socket {
   const isName = isIP(hostname) === 0 && !hostname.startsWith('[');
   const options = { socket, rejectUnauthorized: false, ...(isName && { servername: hostname }) };

@@ -19,9 +19,15 @@ type Components = {
   readonly perform: (signal: AbortSignal) => Promise<CheckResult>;
 };
 
-/** Enough to bridge the longest time for which a lease outlasts the quorum. */
+/**
+ * How many seconds each report holds. Without a quorum nothing can be reported, and this covers the
+ * longest time for which the probe's lease survives that.
+ */
 const SECONDS_MAX = 30;
-/** A wall clock by which the order is older than this is taken to be wrong. */
+/**
+ * If this node's wall clock says that the probe was ordered longer ago than this, the clock is
+ * assumed to be wrong, and time is counted from `orderedAtMs`.
+ */
 const ORDER_AGE_MS_MAX = 10_000;
 const BEAT_MS = 20;
 const MESSAGE_LENGTH_MAX = 200;
@@ -29,7 +35,7 @@ const MESSAGE_LENGTH_MAX = 200;
 export class Sampler {
   readonly #components: Components;
   readonly #order: ProbeOrder;
-  /** Added to the monotonic clock, it gives the time since the owner's start. */
+  /** Added to the monotonic clock, this gives the time since the StatusCheck or GameDay started. */
   readonly #offsetMs: number;
   readonly #seconds = new Map<number, ProbeSecond>();
   readonly #inFlight = new Set<{ readonly atMs: number }>();
@@ -52,7 +58,10 @@ export class Sampler {
     if (!signal.aborted) this.#beat();
   }
 
-  /** The seconds all of whose samples have ended. Between two samples nothing changes to report. */
+  /**
+   * Returns the seconds whose samples have all ended. `untilMs` reaches up to the next due sample,
+   * so the result does not change between two samples, and causes no status write.
+   */
   results(): ProbeResults {
     const [oldest] = this.#inFlight;
     const untilMs = secondOf(oldest?.atMs ?? this.#dueAtMs);
@@ -64,7 +73,10 @@ export class Sampler {
     return this.#components.clock.monotonicMs() + this.#offsetMs;
   }
 
-  /** Runs a fast timer while a sample is under way: a late tick shows that this process stalled. */
+  /**
+   * Starts a sample when one is due. While a sample is in flight, this runs every BEAT_MS: a late
+   * tick shows that this process stalled, which must not count as the application's latency.
+   */
   #beat(): void {
     const nowMs = this.#nowMs();
     const { intervalMs } = this.#order;
@@ -99,7 +111,7 @@ export class Sampler {
     const awakeMs = latencyMs - (this.#stalledUntilNow() - stalledBeforeMs);
     const sample = { atMs: secondOf(atMs), samples: 1, errors: 0, slow: 0 };
     if (result === undefined) {
-      // The answer may have waited unread.
+      // Drop the timeout if this process stalled for much of it: the answer may have waited unread.
       if (awakeMs < timeoutMs / 2) return;
       const late = slowMs < timeoutMs && { timeouts: 1 };
       this.#add({ ...sample, ...late, errors: 1, message: `no answer within ${timeoutMs} ms` });
@@ -116,7 +128,7 @@ export class Sampler {
     const known = this.#seconds.get(sample.atMs);
     this.#seconds.set(sample.atMs, known ? addSeconds(known, sample) : sample);
     const [oldest] = this.#seconds.keys();
-    // Seconds that are not complete yet are not reported, and need room too.
+    // The map holds more seconds than are reported, because it also has those that are incomplete.
     if (oldest !== undefined && this.#seconds.size > 2 * SECONDS_MAX) this.#seconds.delete(oldest);
   }
 }

@@ -11,7 +11,10 @@ import { nameOf, type PlacedWorkload } from './workloads.ts';
 /** The actions of NodeChaos after which the node's pods do not answer. */
 const NODE_LOST = ['partition', 'reboot', 'power-cut'];
 
-/** First what explains a failure; then the other weaknesses of the subjects, with no fault. */
+/**
+ * Returns the weaknesses that explain a failed step first. The other weaknesses of the tested
+ * workloads follow, with an empty `faults`.
+ */
 export function adviseOn({ spec, status }: GameDay, application: Application): Advice[] {
   const advice = new Map<string, Advice>();
   const add = (weakness: Weakness, ...faults: readonly string[]) => {
@@ -58,7 +61,8 @@ function explainNode(
 ): Weakness[] {
   const { action = '', targets = [] } = step;
   const isTarget = (node: string) => targets.includes(node);
-  // An earlier fault may have moved a pod. If its own probe broke, it was there.
+  // `nodes` was read before the first fault, and an earlier fault may have moved a pod since. If a
+  // workload's own `ready` probe broke, assume that it had a pod on the target node.
   const isUnready = ({ kind, name }: PlacedWorkload) =>
     probe?.ready?.kind === kind && probe.ready.name === name;
   const touched = [...subjects, ...others].filter(

@@ -20,7 +20,7 @@ import {
 } from './workloads.ts';
 
 export type Application = {
-  /** Those whose survival is tested. */
+  /** The workloads whose survival is tested. */
   readonly subjects: readonly PlacedWorkload[];
   /** Other workloads of the namespace, which the subjects use or the faults hit. */
   readonly others: readonly PlacedWorkload[];
@@ -28,7 +28,7 @@ export type Application = {
 
 export type WorkloadName = Pick<Workload, 'kind' | 'namespace' | 'name'>;
 
-/** Each costs a request. */
+/** The limit on workloads whose pods are looked up, since each costs an API request. */
 const WORKLOADS_MAX = 20;
 
 /** Parses `deployment/shop`, or `deploy` and `shop`. Throws config-invalid. */
@@ -43,8 +43,8 @@ export function parseWorkload(...words: readonly string[]): Omit<WorkloadName, '
 }
 
 /**
- * One workload with its dependencies; `more` are the hosts of further ones. Rejects with
- * config-invalid if it or one of those is missing.
+ * Reads one workload with its dependencies. `more` has the host names of additional dependencies.
+ * Rejects with config-invalid if the workload or one of those dependencies is missing.
  */
 export async function readApplicationOf(
   api: ApiClient,
@@ -62,7 +62,8 @@ export async function readApplicationOf(
     const problem = `there is no ${kind} "${name}" in the namespace "${namespace}"${meant}`;
     throw new SkeinError('config-invalid', `${problem}, or you may not list it`);
   }
-  // Services that the user may not list must not pass for a workload without requests or dependencies.
+  // The inventory has no Services if the user may not list them. This request then fails, so that
+  // the workload is not mistaken for one without requests or dependencies.
   if (found.services.length === 0) await api.get(`/api/v1/namespaces/${namespace}/services`);
   const named = [
     ...(await Promise.all(more.map((host) => readService(api, host, namespace)))),
@@ -102,7 +103,7 @@ export function isHit(workload: Workload, { spec }: GameDayFault): boolean {
   return isSelected(workload, spec['selector'] as PodSelectorSpec | undefined);
 }
 
-/** As `isHit`, for any selector of an experiment. */
+/** True if an experiment's selector selects the workload's pods by their labels. */
 export function isSelected(workload: Workload, selector: PodSelectorSpec | undefined): boolean {
   if (selector === undefined || selector.pods !== undefined) return false;
   const {

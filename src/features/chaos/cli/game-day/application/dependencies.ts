@@ -4,12 +4,17 @@ import type { ApiClient } from '../../../../../cli/api/client.ts';
 import type { ConfigMap, PodSpec, Service } from '../../../../../resources/generated/kinds.ts';
 import { type Inventory, ifAllowed, type Workload } from './workloads.ts';
 
-/** Of each, since every one costs a request. */
+/**
+ * At most this many ConfigMaps, and this many Services of other namespaces, are read. Each costs an
+ * API request.
+ */
 const READS_MAX = 20;
 const HOST = /(?<![\w.-])[a-z0-9][a-z0-9-]*(?:\.[a-z0-9-]+)*(?![\w-])/g;
 const LINK_VARIABLE = /\b([A-Z][A-Z0-9_]*)_SERVICE_HOST\b/g;
 
-/** In the order in which they are named, without the workload's own. */
+/**
+ * Returns the Services that the configuration names, in order, without the workload's own Services.
+ */
 export async function readDependencies(
   api: ApiClient,
   workload: Workload,
@@ -43,7 +48,7 @@ export async function readDependencies(
 /** The name and namespace of the Service that a host stands for in `namespace`, if it can be one. */
 export function serviceOfHost(host: string, namespace: string): [string, string] | undefined {
   const labels = host.split('.');
-  // A pod of a StatefulSet has its name before that of its Service.
+  // The host of a StatefulSet's pod starts with the pod's name, so count back from `svc`.
   const at = labels.indexOf('svc');
   const [name, inNamespace = namespace] = at >= 2 ? labels.slice(at - 2, at) : labels;
   return name && (at >= 2 || labels.length <= 2) ? [name, inNamespace] : undefined;
@@ -52,11 +57,12 @@ export function serviceOfHost(host: string, namespace: string): [string, string]
 function* servicesNamedIn(text: string, namespace: string): Generator<[string, string]> {
   for (const { 0: host, index } of text.matchAll(HOST)) {
     const [, second = ''] = host.split('.');
-    // `db-0.db`.
+    // A host such as `db-0.db` names a StatefulSet's pod, followed by its Service.
     if (/^[^.]+-\d+\./.test(host)) yield [second, namespace];
     const named = serviceOfHost(host, namespace);
     if (named === undefined) continue;
-    // `index.html` would cost a request; a host of another namespace stands in an address.
+    // Any word with a dot, such as `index.html`, looks like `service.namespace` and would cost a
+    // request. So a host in another namespace must have `.svc`, follow `//` or `@`, or have a port.
     const end = index + host.length;
     const isAddress =
       /(\/\/|@)$/.test(text.slice(Math.max(0, index - 2), index)) ||
@@ -77,7 +83,7 @@ function textsOf({ containers, initContainers = [] }: PodSpec): string[] {
   ]);
 }
 
-/** The keys that the pod uses of each ConfigMap; undefined for all. */
+/** The keys that the pod uses, by ConfigMap name. Undefined means all keys. */
 function configMapsOf(spec: PodSpec): Map<string, string[] | undefined> {
   const containers = [...spec.containers, ...(spec.initContainers ?? [])];
   const used = new Map<string, string[] | undefined>();

@@ -14,12 +14,12 @@ import {
 } from './workloads.ts';
 
 export type PlanOptions = {
-  /** Of each fault that lasts. */
+  /** The duration of each fault that has one. */
   readonly durationSeconds: number;
   readonly maxErrorPercent: number;
-  /** Makes the probe HTTP. Default: the path of the readiness probe, or `/`. */
+  /** Forces an HTTP probe with this path. Default: the path of the readiness probe, or `/`. */
   readonly path?: string | undefined;
-  /** Faults, or the groups `node`, `pod`, `leader` and `dependencies`. */
+  /** The names of faults to leave out, or the groups `node`, `pod`, `leader` and `dependencies`. */
   readonly skip: readonly string[];
   readonly seed?: number | undefined;
 };
@@ -30,7 +30,10 @@ type Groups = Readonly<Record<string, readonly (GameDayFault | LeftOut)[]>>;
 
 const REQUESTS_PROBE = 'requests';
 const NODE_FAULT = 'lose-node';
-/** A node takes about 4 s to see that it is isolated, and its fault begins after the duration does. */
+/**
+ * A node takes about 4 s to confirm that it is isolated, and the partition begins a little after
+ * the duration starts to count.
+ */
 const NODE_FAULT_SECONDS_MIN = 6;
 const DEPENDENCIES_MAX = 10;
 const DELAY = '200ms';
@@ -150,7 +153,8 @@ function requestProbe(workload: PlacedWorkload, options: PlanOptions): SteadyPro
     return { name: 'connections', tcp: { address }, ...limits };
   const path = options.path ?? httpCheckOf(served)?.path;
   const url = `http://${address}/${(path ?? '').replace(/^\//, '')}`;
-  // Nobody has said that `/` exists, but any answer below 500 shows a server that works.
+  // Without a known path, `/` may not exist. Any status below 500 still shows that the server
+  // works.
   return {
     name: REQUESTS_PROBE,
     http: { url, ...(path === undefined && { statusCode: '200-499' }) },
@@ -158,7 +162,10 @@ function requestProbe(workload: PlacedWorkload, options: PlanOptions): SteadyPro
   };
 }
 
-/** An outage can be too short to exceed the limit on errors. */
+/**
+ * Readiness is probed too, because an outage can be too short to exceed the limit on failed
+ * requests.
+ */
 function readyProbes({ kind, name }: PlacedWorkload): SteadyProbe[] {
   return [
     {
@@ -238,7 +245,7 @@ function selectorOf({ selector: { matchLabels, matchExpressions } }: PlacedWorkl
   };
 }
 
-/** The node with the most pods; of equal ones the first by name. */
+/** The node with the most pods. Ties are broken by name. */
 function busiest(nodes: readonly string[]): string | undefined {
   const groups = [...Map.groupBy(nodes.toSorted(), (node) => node).values()];
   return groups.sort((a, b) => b.length - a.length)[0]?.[0];

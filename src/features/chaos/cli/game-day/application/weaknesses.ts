@@ -1,4 +1,7 @@
-/** What a workload's own configuration leaves open to a fault, with the remedy. Pure. */
+/**
+ * Finds weaknesses in a workload's configuration that make it vulnerable to faults, with their
+ * remedies. Pure.
+ */
 
 import { kubectl, kubectlPatch, shell } from '../../../../../diagnostics/why/common/commands.ts';
 import { formatLabelSelector } from '../../../../../resources/common/labels.ts';
@@ -10,7 +13,9 @@ export type Weakness = Omit<Advice, 'faults'>;
 type Found = Omit<Weakness, 'workload'> | undefined;
 
 const HOSTNAME = 'kubernetes.io/hostname';
-/** With two, half of the requests go to a lost node until it is noticed. */
+/**
+ * With only two replicas, half of the requests would go to a lost node until the loss is noticed.
+ */
 const REPLICAS_ADVISED = 3;
 
 export function weaknessesOf(workload: PlacedWorkload): Weakness[] {
@@ -71,7 +76,8 @@ function isSpread({ template: { spec } }: PlacedWorkload): boolean {
 function spreadCommand(workload: PlacedWorkload): string {
   const constraint = {
     ...{ maxSkew: 1, topologyKey: HOSTNAME, whenUnsatisfiable: 'DoNotSchedule' },
-    // Otherwise a lost node counts as the emptiest, and no other may take its pods.
+    // Otherwise a lost node would count as the emptiest one, and `maxSkew` would keep its pods from
+    // being scheduled on other nodes.
     nodeTaintsPolicy: 'Honor',
     labelSelector: workload.selector,
     ...(workload.kind === 'Deployment' && { matchLabelKeys: ['pod-template-hash'] }),

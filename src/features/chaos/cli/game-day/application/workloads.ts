@@ -26,10 +26,10 @@ export type Workload = {
   readonly name: string;
   /** Absent for a DaemonSet. */
   readonly replicas: number | undefined;
-  /** Its own, narrowed where that also matches the pods of another workload. */
+  /** The workload's selector, narrowed if it also matches the pods of another workload. */
   readonly selector: LabelSelector;
   readonly template: PodTemplateSpec;
-  /** Those that select its pods. */
+  /** The Services that select the workload's pods. */
   readonly services: readonly Service[];
   /** Undefined if the user may not list PodDisruptionBudgets. */
   readonly hasBudget: boolean | undefined;
@@ -41,7 +41,7 @@ export type PlacedWorkload = Workload & {
   readonly nodes: readonly string[];
 };
 
-/** Without what the user may not list. */
+/** The workloads and Services of a namespace. Kinds that the user may not list are left out. */
 export type Inventory = {
   readonly workloads: readonly Workload[];
   readonly services: readonly Service[];
@@ -101,7 +101,10 @@ export async function readInventory(api: ApiClient, namespace: string): Promise<
   return { workloads: all.map((one) => ({ ...one, selector: selectorAmong(one, all) })), services };
 }
 
-/** A controller knows its pods by their owner, but a fault has only their labels. */
+/**
+ * Narrows the workload's selector so that it excludes the pods of other workloads. A controller
+ * tells its pods apart by their owner reference, but a fault selects them only by labels.
+ */
 function selectorAmong({ selector, template }: Workload, all: readonly Workload[]): LabelSelector {
   const own = template.metadata?.labels ?? {};
   let narrowed = selector;
@@ -139,14 +142,14 @@ export function ifAllowed<T>(reading: Promise<T>): Promise<T | undefined> {
   });
 }
 
-/** `deployment/shop`. */
+/** For example `deployment/shop`. */
 export const nameOf = ({ kind, name }: Pick<Workload, 'kind' | 'name'>): string =>
   `${kind.toLowerCase()}/${name}`;
 
 export const hasSelector = ({ spec }: Service): boolean =>
   spec.type !== 'ExternalName' && Object.keys(spec.selector ?? {}).length > 0;
 
-/** Those of Services with a cluster IP come first. */
+/** The TCP ports of the workload's Services. Ports of Services with a cluster IP come first. */
 export function servedPorts({ services, template }: Workload): ServedPort[] {
   const { containers } = template.spec;
   const served = (service: Service, port: ServicePort): ServedPort[] => {

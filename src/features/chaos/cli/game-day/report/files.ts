@@ -16,8 +16,8 @@ const FORMATS: Readonly<Record<string, (report: Report) => string>> = {
 };
 
 /**
- * Finds an unwritable directory before the first fault, and removes the files of an earlier run, which
- * CI would take for this one's. Rejects with config-invalid.
+ * Checks before the first fault that the directory is writable. Also removes the files of an
+ * earlier run, which CI would mistake for this run's. Rejects with config-invalid.
  */
 export async function prepareReport(directory: string, name: string): Promise<void> {
   await inDirectory(directory, async () => {
@@ -30,8 +30,8 @@ export async function prepareReport(directory: string, name: string): Promise<vo
 }
 
 /**
- * Returns the files' paths. Those that quote logs are for their owner alone; JUnit, which CI
- * publishes, never does. Rejects with config-invalid.
+ * Writes the files, and returns their paths. A file that quotes logs is readable only by its owner.
+ * The JUnit file, which CI publishes, never quotes logs. Rejects with config-invalid.
  */
 export function writeReport(directory: string, report: Report): Promise<string[]> {
   const write = async ([extension, format]: [string, (report: Report) => string]) => {
@@ -39,7 +39,8 @@ export function writeReport(directory: string, report: Report): Promise<string[]
     const text = format(report);
     const isPrivate = format !== toJunit && quotesOf(report).quotes.length > 0;
     await inDirectory(directory, async () => {
-      // A file that another run has written since would keep its mode.
+      // `mode` applies only to a new file, so remove any file that another run has written
+      // meanwhile.
       await rm(path, { force: true });
       await writeFile(path, text, { mode: isPrivate ? 0o600 : 0o666 });
     });

@@ -77,7 +77,7 @@ function table(title: string, columns: readonly string[], rows: readonly Cell[][
   return rows.length > 0 && section(title, scrolling(title, whole));
 }
 
-/** On a narrow screen it scrolls sideways, also by keyboard. */
+/** Wraps content so that it scrolls sideways on a narrow screen, also by keyboard. */
 function scrolling(label: string, content: Markup): Markup {
   return markup`<div class="scrolls" role="group" aria-label="${label}" tabindex="0">${content}</div>`;
 }

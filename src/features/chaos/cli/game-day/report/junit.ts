@@ -1,4 +1,4 @@
-/** The report as JUnit XML: a test case for each fault, and one for the run around them. Pure. */
+/** The report as JUnit XML: a test case for each fault, and one for the run as a whole. Pure. */
 
 import type { StepStatus } from '../../../kinds/game-day.ts';
 import { type Markup, markup } from './markup.ts';
@@ -17,14 +17,16 @@ import {
 type Case = {
   readonly name: string;
   readonly timeMs: number;
-  /** Absent if it passed. An `error` says that nothing could be learnt of the application. */
+  /**
+   * Absent if the case passed. `error` means that the case proved nothing about the application.
+   */
   readonly result?: 'failure' | 'error' | 'skipped';
   readonly type?: string | undefined;
   readonly message: string;
   readonly details: readonly string[];
 };
 
-/** It has a failure or an error if and only if the outcome is not Passed. */
+/** The XML has a failure or an error if and only if the report's outcome is not Passed. */
 export function toJunit(report: Report): string {
   const { metadata, status } = report.gameDay;
   const steps = status?.steps ?? [];
@@ -73,7 +75,7 @@ function stepCase(report: Report, step: StepStatus, index: number): Case {
   const { name, startedAtMs = 0, endedAtMs = startedAtMs, targets = [], probes = [], why } = step;
   const result = RESULTS[step.phase];
   return {
-    // CI tells cases apart by name, and a drawn fault can come twice.
+    // CI tells cases apart by name, and with `spec.draw` the same fault can run twice.
     name: report.gameDay.spec.draw === undefined ? name : `${index + 1} ${name}`,
     timeMs: endedAtMs - startedAtMs,
     ...(result && { result }),

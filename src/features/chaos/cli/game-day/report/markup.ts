@@ -1,4 +1,4 @@
-/** HTML and XML from templates in which every value is text, unless it is itself markup. Pure. */
+/** Builds HTML and XML from templates. Every value is escaped, unless it is a `Markup`. Pure. */
 
 import { escapeControls } from '../../../../../cli/describe-why.ts';
 import type { Shape } from '../../../plots/shape.ts';
@@ -14,7 +14,7 @@ export class Markup {
 /** `undefined` and `false` are left out. */
 type Value = Markup | string | number | undefined | false | readonly Value[];
 
-/** A tag for templates. Attributes must stand in quotes. */
+/** A tag for template literals. Attribute values in the template must be quoted. */
 export function markup(parts: TemplateStringsArray, ...values: readonly Value[]): Markup {
   return new Markup(parts.map((part, index) => part + sourceOf(values[index])).join(''));
 }

@@ -13,13 +13,13 @@ export type Advice = {
     | 'RequestsLost'
     | 'DependencyRequired'
     | 'DependencySlow';
-  /** `deployment/shop`. */
+  /** For example `deployment/shop`. */
   readonly workload: string;
   readonly problem: string;
   readonly remedy: string;
   /** For a POSIX shell. */
   readonly commands: readonly string[];
-  /** The failed faults that it can explain; none if it is only a risk. */
+  /** The failed faults that this weakness can explain. Empty if it is only a risk. */
   readonly faults: readonly string[];
 };
 
@@ -27,7 +27,10 @@ export type Advice = {
 export type LeftOut = {
   readonly fault: string;
   readonly reason: string;
-  /** `--skip` names it, or the workload has nothing of the sort. Any other keeps the run from passing. */
+  /**
+   * True if `--skip` names the fault, or if it does not apply to the workload. Any other fault that
+   * is left out keeps the run from passing.
+   */
   readonly optional?: true;
 };
 
@@ -40,7 +43,9 @@ export const NO_DEPENDENCIES = 'dependencies';
 export type ReportedLines = EndedReport | { readonly withheld: string };
 
 export type Report = {
-  /** That of the file; the GameDay's own has a suffix. */
+  /**
+   * The name in the user's file or plan. The GameDay in the cluster has a random suffix as well.
+   */
   readonly name: string;
   readonly outcome: Outcome | 'NoVerdict';
   readonly summary: string;
@@ -54,7 +59,7 @@ export type Report = {
 export type ReportInput = Pick<Report, 'name' | 'gameDay' | 'advice'> & {
   /** Why there is no verdict. */
   readonly problem?: string | undefined;
-  /** Given for `try`: what is not in its GameDay. */
+  /** Only for `skein chaos try`: the faults that were left out of its GameDay. */
   readonly leftOut?: readonly LeftOut[] | undefined;
   readonly lastLines?: ReportedLines | undefined;
 };
@@ -79,7 +84,7 @@ export function reportOf(input: ReportInput): Report {
   };
 }
 
-/** Never better than the verdict of the GameDay. */
+/** Decides the report's outcome, which is never better than the verdict of the GameDay. */
 function conclude(
   { gameDay, problem }: ReportInput,
   leftOut: readonly LeftOut[],

@@ -46,7 +46,10 @@ export function adviceLines({ problem, remedy, commands, faults }: Advice): stri
   ];
 }
 
-/** The first line states the problem, and may quote the application. */
+/**
+ * Adapts the advice's commands for pasting into a shell. The first line is left as it is, because
+ * it states the problem and may quote the application.
+ */
 function pasteableLines(advice: Advice): string[] {
   const [problem = '', ...remedy] = adviceLines(advice);
   return [problem, ...remedy.map((line) => pasteable(pasteableKubectl(line)))];

@@ -9,16 +9,16 @@ const NAMES_MAX = 3;
 
 export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-/** `a, b, c and 2 more`. */
+/** For example `a, b, c and 2 more`. */
 export function namesOf(names: readonly string[]): string {
   const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
   return `${names.slice(0, NAMES_MAX).join(', ')}${more}` || 'nothing';
 }
 
-/** `NetworkChaos delay`. */
+/** For example `NetworkChaos delay`. */
 export const faultOf = ({ kind, action }: StepStatus): string => `${kind} ${action ?? ''}`.trim();
 
-/** `packetsDropped 12, packetsSeen 40`. */
+/** For example `packetsDropped 12, packetsSeen 40`. */
 export function countersOf({ counters = {} }: StepStatus): string {
   return Object.entries(counters)
     .map(([name, count]) => `${name} ${count}`)
@@ -29,18 +29,18 @@ export function headlineOf({ outcome }: Report): string {
   return outcome === 'NoVerdict' ? 'No verdict' : outcome;
 }
 
-/** The end of a step in one line. */
+/** The outcome of a step in one line. */
 export function outcomeOf({ phase, message, recoveryMs }: StepStatus): string {
   if (phase !== 'Passed') return `${phase.toLowerCase()}${message ? `: ${message}` : ''}`;
   return `passed${recoveryMs ? `; steady again after ${formatSeconds(recoveryMs)}` : ''}`;
 }
 
-/** `3 of 120 samples failed, 2 were slow`. */
+/** For example `3 of 120 samples failed, 2 too slow`. */
 export function tallyOf({ samples, errors, slow }: ProbeResult): string {
   return `${errors} of ${samples} samples failed${slow > 0 ? `, ${slow} too slow` : ''}`;
 }
 
-/** What broke first, or what kept the run from its start; undefined if nothing did. */
+/** What broke first, or why the baseline was not steady; undefined if neither happened. */
 export function firstBreakOf(
   report: Report,
 ): { readonly text: string; readonly why?: Cause } | undefined {
@@ -62,7 +62,9 @@ export function causeOf(why: Cause | undefined): string {
   return why ? `skein why: ${why.cause}` : 'skein why gave no cause at that time.';
 }
 
-/** Each dead container with its last lines, and what is to say of those that are not quoted. */
+/**
+ * Each dead container with its last log lines, and notes about the containers that are not quoted.
+ */
 export function quotesOf({ lastLines, gameDay: { status } }: Report): {
   readonly quotes: readonly { readonly heading: string; readonly lines: readonly string[] }[];
   readonly notes: readonly string[];
