@@ -11,7 +11,10 @@ import { HubListener } from './wiring/hub-listener.ts';
 import { membershipRoutes } from './wiring/membership-routes.ts';
 import type { SiteRouter } from './wiring/site-router.ts';
 
-/** Joining, leaving and the rotation of keys stay with root on a replica. */
+/**
+ * The commands that an administrator may also call remotely. Joining, leaving and rotating keys are
+ * not listed, so they need root on a replica.
+ */
 const REMOTE_ACCESS: RemoteAccess = Object.fromEntries(
   ['token', 'tokens', 'withdraw', 'announce', 'revoke', 'accept', 'readmit'].map((name) => [
     `POST ${MEMBERSHIP_PATH}${name}`,

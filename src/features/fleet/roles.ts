@@ -2,7 +2,10 @@
 
 import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
 
-/** For Services across sites. A site creates Services with the account that it has granted. */
+/**
+ * The rules for sharing Services across sites. They do not allow creating Services: a site creates
+ * those with the service account that it has granted to the hub.
+ */
 const FLEET_SERVICES = `list,watch core configmaps,namespaces,nodes,pods,services
     create core configmaps
     update core configmaps skein-fleet-services

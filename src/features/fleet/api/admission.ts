@@ -1,4 +1,6 @@
-/** Refuses writes that would do something else to a fleet than they say. */
+/**
+ * Admission plugins that refuse writes whose effect on a fleet the user probably did not intend.
+ */
 
 import { type AdmissionPlugin, refuse, writing } from '../../../api/admission/types.ts';
 import { barrier } from '../../../api/objects/freshness.ts';
@@ -8,19 +10,22 @@ import { resourcePrefix } from '../../../store/keys.ts';
 import { laterFieldsOf, SITE_KEY_SECRET } from '../kinds/names.ts';
 
 const GROUP = 'skein.io';
-/** What the loss of all objects would do, by their plural. */
+/** By the plural of a kind: what would happen if all its objects were lost, and the remedy. */
 const LOSSES = {
   bundles: 'every site would remove its workloads; first delete the Bundles',
   sites: 'every site would have to join again; first delete the Sites',
   hubs: 'this site would lose its hub; first run "skein fleet leave"',
 };
-/** The Secrets without which those objects are of no use. */
+/** The Secrets with the hub's and the site's key, each with the kind that is useless without it. */
 const KEYS = [
   { ...HUB_KEY_SECRET, plural: 'sites' },
   { ...SITE_KEY_SECRET, plural: 'hubs' },
 ] as const;
 
-/** `kubectl delete crd --all` is meant for one cluster. */
+/**
+ * Refuses to delete a CRD of the fleet while objects of its kind exist. `kubectl delete crd --all`
+ * is meant to clean up one cluster, but at a hub it would affect every site.
+ */
 const definitions: AdmissionPlugin = {
   name: 'FleetDefinitions',
   handles: writing('apiextensions.k8s.io', 'CustomResourceDefinition', 'delete'),
@@ -74,5 +79,5 @@ const laterFields: AdmissionPlugin = {
   },
 };
 
-/** The plugins, which always run. */
+/** The fleet's admission plugins. They are always enabled. */
 export const FLEET_PLUGINS = [definitions, keys, orphans, laterFields];

@@ -34,7 +34,8 @@ async function setAccess(role: string, command: Command): Promise<void> {
     throw new SkeinError('config-invalid', `this cluster has joined no hub; ${remedy}`);
   }
   if (role !== 'none') await kubectl('get', 'clusterrole', '--', role);
-  // First, so that sessions under the former role end, and an interruption leaves access off.
+  // Disable access first. That ends the sessions that were opened under the former role, and leaves
+  // access off if this command is interrupted.
   await setEnabled(false);
   await kubectl('delete', 'clusterrolebinding', HUB_USERS_BINDING, '--ignore-not-found');
   if (role === 'none') return say("The hub's users have no access here.");

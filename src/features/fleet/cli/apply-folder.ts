@@ -25,7 +25,7 @@ type ApplyFlags = ImageFlags & {
   readonly set?: readonly string[];
 };
 
-/** Rejects with config-invalid, before anything is written, if the input is unfit. */
+/** Rejects with config-invalid, before anything is written, if the input is invalid. */
 export async function applyFolder(command: Command, path: string): Promise<void> {
   const { name, submission } = await readSubmission(command, path, say);
   await submitBundle(command, name, submission);
@@ -60,7 +60,11 @@ export async function readSubmission(
   return { name, submission: { ...settings, ...values, ...carried } };
 }
 
-/** Reads `--set a=b:c=d` by the sites' labels, or else by which value the files use. Warns in doubt. */
+/**
+ * Decides whether `--set a=b:c=d` is the value `c=d` for the sites with the label `a=b`, or one
+ * value `a` whose text contains a colon. It is a selector if some site has the label `a`, or else
+ * if the files use the value `c` but not `a`. Prints a warning if the choice is doubtful.
+ */
 function hasSelector(written: string, sites: readonly Site[], { mentions }: ValueUse): boolean {
   const keys = rivalKeysOf(written);
   if (keys === undefined) return false;

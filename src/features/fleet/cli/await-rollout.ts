@@ -20,9 +20,12 @@ import type { WaitFlags } from './rollout-flags.ts';
 
 const POLL_MS = 1000;
 const TIMEOUT_SECONDS = 3600;
-/** A hub answers a new spec at once. */
+/** A hub writes a Bundle's status at once. A cluster that has not after this long is no hub. */
 const ANSWER_MS = 60_000;
-/** A confirmation raises no generation, so a status may show the hold that it is about to end. */
+/**
+ * Confirming a removal does not raise the Bundle's generation, so a status that looks current may
+ * still show the hold that was just confirmed. A hold is ignored for this long after the start.
+ */
 const CONFIRMATION_MS = 10_000;
 
 /** Rejects if the roll-out or a site fails, if it is paused, held or replaced, and after the timeout. */
@@ -68,7 +71,10 @@ export async function awaitRollout(
   );
 }
 
-/** Names each site whose upgrade has left a witness out. Never rejects: the roll-out has succeeded. */
+/**
+ * Warns about each site whose upgrade did not include a witness node. Never rejects, because the
+ * roll-out has already succeeded.
+ */
 async function warnOfWitnesses(api: BundleApi): Promise<void> {
   const warn = (text: string) => sayAside(escapeControls(`warning: ${text}`));
   const sites = await api.sites().catch((error: unknown) => {
@@ -82,7 +88,7 @@ async function warnOfWitnesses(api: BundleApi): Promise<void> {
   }
 }
 
-/** False while it goes on. Throws once it has ended badly. */
+/** Returns false while the roll-out is in progress. Throws if it has failed or cannot continue. */
 function hasSucceeded({ phase, sites, conditions: [healthy] = [] }: BundleStatus): boolean {
   if (healthy === undefined) return false;
   const { status, reason } = healthy;
@@ -104,5 +110,5 @@ function describeCounts({ sites, progress }: BundleStatus): string {
   );
 }
 
-/** The text may come from a site. */
+/** Escapes control characters, because the text may come from a site. */
 const failure = (text: string): SkeinError => new SkeinError('remote-failed', escapeControls(text));

@@ -25,18 +25,21 @@ import type { Site } from '../kinds/site.ts';
 type WriteOptions = {
   /** Default: false. */
   readonly dryRun?: boolean;
-  /** They replace the words that earlier commands have confirmed. Default: those stay. */
+  /**
+   * Replaces the confirmations that earlier commands wrote to `skein.io/confirm-removal`; see
+   * `withConfirmations`. Default: the annotation is left as it is.
+   */
   readonly confirmations?: readonly string[] | undefined;
 };
 
 const BUNDLES = `${SKEIN_GROUP}/bundles`;
-/** A write conflicts with those of the status. */
+/** How often a write is tried. It may conflict with the hub's writes of the Bundle's status. */
 const WRITES_MAX = 8;
 const PAGE_SITES = 200;
 /** The API names an unknown field only in the text of its refusal. */
 const UNKNOWN_FIELD = /strict decoding error: unknown field "(spec\.\w+)"/;
 
-/** Each method rejects as those of an ApiClient do. */
+/** Methods reject with the same errors as the methods of ApiClient. */
 export class BundleApi {
   readonly name: string;
   readonly #api: ApiClient;
@@ -72,7 +75,7 @@ export class BundleApi {
     return bundle;
   }
 
-  /** Undefined if the hub no longer has it. */
+  /** Returns undefined if the hub no longer has the BundleRevision. */
   async findRevision(name: string): Promise<StoredRevision | undefined> {
     const query = { fieldSelector: `metadata.name=${name}` };
     const [found] = await this.#api.list<BundleRevision>(`${SKEIN_GROUP}/bundlerevisions`, query);
@@ -95,7 +98,8 @@ export class BundleApi {
     const { name } = this;
     const query = `?${new URLSearchParams({
       ...(dryRun && { dryRun: 'All' }),
-      // A hub of release 0.4.0 would drop them, and give every site the same.
+      // Without strict validation, a hub of release 0.4.0 would silently drop the fields that it
+      // does not know, and give every site the same content and values.
       ...(laterFieldsOf(spec).length > 0 && { fieldValidation: 'Strict' }),
     })}`;
     if (old === undefined) {

@@ -12,7 +12,7 @@ export type SiteFlags = {
   readonly address?: readonly string[];
 };
 
-/** Longer than all waits of a join together. */
+/** Longer than the sum of all timeouts that the node applies during a join. */
 const DEADLINE_MS = 180_000;
 
 export function callMembership<Name extends keyof MembershipCommands>(

@@ -15,8 +15,9 @@ import type { ImageFlags } from './image-flags.ts';
 const AT_THE_HUB = 'run this as root on a replica of the hub, without a kubeconfig';
 
 /**
- * Gives the Bundle's content and that of each overlay the images that it uses, so that a site gets
- * only its own. Asks this machine's node for the hub's images, and tells of the choice.
+ * Adds to the Bundle's content, and to that of each overlay, the images that this content uses, so
+ * that a site gets only the images that it needs. Asks this machine's node which images the hub
+ * has, and passes lines that describe the choice to `tell`.
  */
 export async function carryImages(
   bundle: Contents,

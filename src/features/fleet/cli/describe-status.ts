@@ -1,4 +1,7 @@
-/** `skein fleet status` for a terminal. All of it may quote a site, so all of it is escaped. */
+/**
+ * Formats `skein fleet status` for a terminal. Any text may come from a site, so control characters
+ * are escaped everywhere.
+ */
 
 import { escapeControls } from '../../../cli/describe-why.ts';
 import { formatTable, pasteable, pasteableKubectl } from '../../../cli/output.ts';
@@ -17,7 +20,7 @@ import type { SiteBundle } from '../kinds/site-bundle.ts';
 import { factsOf } from '../kinds/site-facts.ts';
 import type { SiteSummary } from '../kinds/summary.ts';
 
-/** Its content and values may be secret. */
+/** A Bundle without its spec, whose content and values may be secret. */
 export type BundleOutline = Pick<Bundle, 'metadata' | 'status'>;
 
 /** A cluster may be a hub, a site, or both. */
@@ -36,8 +39,9 @@ const OLD_MARK = '*';
 export const OFFLINE_NOTE = `${OLD_MARK} is offline: what it has reported is as old as its last contact.`;
 
 /**
- * The reasons of the conditions whose message advises a kubectl command, and quotes only names. The
- * messages of other reasons may quote the output of a site's programs.
+ * The condition reasons whose message suggests a kubectl command and quotes nothing but object
+ * names, so that it is safe to add the user's flags to that command. The messages of other reasons
+ * may quote the output of a site's programs.
  */
 const KUBECTL_REASONS = [
   'HubRestored',
@@ -48,7 +52,10 @@ const KUBECTL_REASONS = [
   REMOVAL_HELD,
 ];
 
-/** A condition's message, with the user's choice of the cluster in Skein's own kubectl commands. */
+/**
+ * Returns a condition's message. If Skein suggests a kubectl command in it, the flags with which
+ * the user chose the cluster are added to that command.
+ */
 export function messageOfCondition({
   reason = '',
   message = '',
@@ -65,7 +72,7 @@ export function describeFleet(
   const unhealthy = facts.filter(({ isUnhealthy }) => isUnhealthy).length;
   const totals = `Sites: ${sites.length}, of which ${offline} offline and ${unhealthy} unhealthy.`;
   const isOnlySite = hub !== undefined && sites.length + bundles.length === 0;
-  // What sums up comes last, where a long table cannot push it off the screen.
+  // The totals come last, where a long table cannot push them off the screen.
   return print([
     ...(hub ? ownBlocks(hub, siteBundles) : []),
     siteTable(sites, nowMs),
@@ -93,7 +100,7 @@ export function describeSite(site: Site, nowMs: number): string {
   ]);
 }
 
-/** `sites` are those that it selects, or that still have it. */
+/** `sites` are the sites that the Bundle selects, or that still have the Bundle. */
 export function describeBundle(
   bundle: BundleOutline,
   sites: readonly Site[],
@@ -199,14 +206,18 @@ function reportCells(report: BundleReport | undefined): Cell[] {
   return [report?.state ?? 'Pending', report?.applied, driftOf(report), report?.message];
 }
 
-/** A site's state may be that of another revision than the hub's, and Ready would read as done. */
+/**
+ * The cells of one site in a Bundle's table. The site's report may describe another revision than
+ * the one that the hub rolls out. Its state is then replaced, since Ready would read as done.
+ */
 function rolloutCells(
   { status }: BundleOutline,
   { metadata }: Site,
   { report, isSkipped }: { readonly report: BundleReport | undefined; readonly isSkipped: boolean },
 ): Cell[] {
   const facts = [report?.applied, driftOf(report)];
-  // Without the hub's own count, a round that began after the Bundle was read would seem so.
+  // Show Ahead only if the hub also counts sites as ahead. The Bundle is read before the Sites, so
+  // a round that began between the two reads would make a site seem ahead.
   if (report && status?.sites?.ahead && roundOf(report.sequence) > (status.round ?? 0))
     return ['Ahead', ...facts, `${report.state}, from a later state of the hub`];
   const parsed = parseLabelSelector(status?.request?.selector ?? '');
@@ -237,7 +248,7 @@ function faultOf(object: Hub | Site | BundleOutline): Lines {
   );
 }
 
-/** With the mark of `OFFLINE_NOTE` if it is offline. */
+/** The site's name, followed by the mark that `OFFLINE_NOTE` explains if the site is offline. */
 export function markedName(site: Site): string {
   return factsOf(site).isConnected ? site.metadata.name : `${site.metadata.name}${OLD_MARK}`;
 }
@@ -247,7 +258,7 @@ function footnote(sites: readonly Site[]): Lines {
   return [OFFLINE_NOTE];
 }
 
-/** Empty without rows. Cells are escaped first, as that changes their width. */
+/** Returns no lines if there are no rows. Cells are escaped first, as that changes their width. */
 function table(header: readonly string[], rows: readonly (readonly Cell[])[]): Lines {
   const escaped = rows.map((row) => row.map((cell) => escapeControls(String(cell ?? '-'))));
   return rows.length === 0 ? [] : formatTable(header, escaped).split('\n');

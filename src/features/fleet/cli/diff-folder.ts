@@ -99,7 +99,10 @@ function choiceOf(
   return ({ metadata }) => chosen?.includes(metadata.name) ?? true;
 }
 
-/** A site may report any name, so only those that the hub says it keeps are asked for. */
+/**
+ * Reads the revisions that sites report as applied. A site can report any name, so only the
+ * revisions that the Bundle's status also lists are requested.
+ */
 async function runningRevisions({
   api,
   old,

@@ -11,7 +11,7 @@ import type { RolloutFlags } from './rollout-flags.ts';
 const VALUE = /^([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
 const VALUE_FOR_SOME = /^([^:]+):([\w-]+(?:\.[\w-]+)*)=(.*)$/s;
 
-/** Only what the flags set. */
+/** Returns only the fields of the roll-out policy that the flags set. */
 export function policyOf({
   wave,
   soak,
@@ -34,7 +34,11 @@ export function splitSite(written: string): { readonly site?: string; readonly r
   return { rest, ...(site !== undefined && { site: siteName(site) }) };
 }
 
-/** For `dsn=mysql:host=db`, which is one value or a value for some sites: `dsn` and `host`. */
+/**
+ * Returns the two possible keys of an ambiguous `--set` argument, or else undefined. For example,
+ * `dsn=mysql:host=db` is either the value `dsn`, or the value `host` for the sites with the label
+ * `dsn=mysql`. The result is `['dsn', 'host']`.
+ */
 export function rivalKeysOf(written: string): readonly [string, string] | undefined {
   const [, label] = VALUE.exec(written) ?? [];
   const [, labels = '', path] = VALUE_FOR_SOME.exec(written) ?? [];
@@ -43,8 +47,8 @@ export function rivalKeysOf(written: string): readonly [string, string] | undefi
 }
 
 /**
- * Of `[selector:]a.b=value`. As in Helm, whole numbers, true and false are typed, and so `1.10`
- * stays a text. `hasSelector` decides for a text that has both forms.
+ * Parses `[selector:]a.b=value`. As in Helm, only whole numbers, true and false are converted, so
+ * `1.10` stays a string. `hasSelector` decides if the text can be read with or without a selector.
  */
 export function parseValue(
   written: string,

@@ -50,7 +50,8 @@ async function addSiteContexts(named: readonly string[], flags: Flags): Promise<
   const { changeKubeconfig } = await import('../../../host/kubeconfig/kubeconfig-file.ts');
   const { putSiteContexts, takenSiteName } = await import('../../../host/kubeconfig/contexts.ts');
   const [path = join(homedir(), '.kube', 'config'), ...others] = namedKubeconfigs(flags);
-  // The first file's entries win when kubectl merges them, and a site may have chosen its own name.
+  // Check the other kubeconfig files too. When kubectl merges them, the first file's entries win,
+  // so a site, which may have chosen its own name, could hide a context of a later file.
   for (const other of others.filter(existsSync)) {
     refuseTaken(other, takenSiteName(await readFile(other, 'utf8'), entries));
   }
@@ -61,7 +62,10 @@ async function addSiteContexts(named: readonly string[], flags: Flags): Promise<
   say(`Wrote ${count} to ${path}. Try: ${example}`);
 }
 
-/** Named sites are not looked up: their user may have no other permission at the hub. */
+/**
+ * Sites named on the command line are not looked up, because the user may be allowed to reach those
+ * sites without being allowed to read anything at the hub.
+ */
 async function chooseSites(named: readonly string[], flags: Flags): Promise<readonly string[]> {
   const { selector = '' } = flags;
   if (named.length > 0) {

@@ -1,4 +1,4 @@
-/** The files of whoever runs a command, as a tree for the reader of folders. */
+/** The local file system as a `FileTree`, from which the commands read a folder. */
 
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
@@ -45,7 +45,10 @@ export async function readPath(
   return { ...bundle, warnings: [...bundle.warnings, ...apart] };
 }
 
-/** Without an archive's version, so that the next one replaces it. */
+/**
+ * The default name of the Bundle. An archive's version is removed from the name, so that the next
+ * version of the chart replaces this one in the same Bundle.
+ */
 function nameOf(path: string): string {
   const stem = basename(resolve(path))
     .toLowerCase()
@@ -53,7 +56,7 @@ function nameOf(path: string): string {
   return stem.replace(/[ _.]+/g, '-');
 }
 
-/** None for a socket, a device, or a link to a folder above it. */
+/** Returns no entry for a socket, a device, or a link to `folder` or one of its ancestors. */
 async function entryOf(folder: string, name: string): Promise<TreeEntry[]> {
   try {
     const realPath = await realpath(join(folder, name));
@@ -66,7 +69,10 @@ async function entryOf(folder: string, name: string): Promise<TreeEntry[]> {
   }
 }
 
-/** Without the code, the system call and the path, which the reader names. */
+/**
+ * The message of a file system error without its code, system call and path. The reader of folders
+ * adds the path itself.
+ */
 const plainly = (error: unknown): string =>
   messageOf(error).replace(/^E[A-Z]+: (.*?), \w+(?: '.*')?$/s, '$1');
 

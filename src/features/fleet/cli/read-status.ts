@@ -40,7 +40,10 @@ const LIST_ALL = '"skein fleet status" alone shows what there is, also at a site
 const NO_FLEET =
   'This cluster has no sites and no hub. Run `skein fleet token` at a hub, and `skein fleet join` at a site.';
 
-/** Returns the text to print. Rejects with config-invalid for a bad question, and as `askKubectl`. */
+/**
+ * Returns the text to print. Rejects with config-invalid for an invalid question, and with the
+ * errors of `askKubectl`.
+ */
 export async function readStatus(
   flags: KubeconfigFlags,
   question: StatusQuestion,
@@ -77,7 +80,10 @@ export async function readStatus(
   return isJson ? toJson({ site }) : describeSite(site, Date.now());
 }
 
-/** Who may list Sites need not be trusted with Bundles, so a refusal of the others only warns. */
+/**
+ * A user may be allowed to list Sites but not Bundles. So if the API refuses to list another kind
+ * than Sites, that kind is left out with a warning.
+ */
 async function readFleet(
   flags: KubeconfigFlags,
   question: StatusQuestion,
@@ -111,7 +117,10 @@ async function readSites(
     .sort((a, b) => compare(a.metadata.name, b.metadata.name));
 }
 
-/** After an undo the spec's overlays are not those in force, and so no site counts as skipped. */
+/**
+ * Returns a test of whether an overlay skips a site. After an undo, the overlays in the spec are
+ * not those of the revision in force, so no site counts as skipped.
+ */
 function skipsOf({ spec, status }: Bundle): (site: Site) => boolean {
   const settingsAt = settingsBySite(status?.revision === status?.request?.revision ? spec : {});
   return (site) => settingsAt(namedSite(site)).overlay?.skip ?? false;
@@ -126,7 +135,7 @@ function concerns(
   return hasIt || (matchesLabelSelector(spec.selector, site.metadata.labels) && !isSkipped(site));
 }
 
-/** Without annotations too: kubectl keeps a copy of the spec there. */
+/** Drops the spec, which may be secret, and the annotations, where kubectl keeps a copy of it. */
 function outlineOf({ metadata: { name, labels = {} }, status = {} }: Bundle): BundleOutline {
   return { metadata: { name, labels }, status };
 }

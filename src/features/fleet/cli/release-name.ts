@@ -1,4 +1,7 @@
-/** Checks the name of a chart's release: under another name, sites install the chart a second time. */
+/**
+ * Detects a renamed Bundle with a chart. The Helm release is named after the Bundle by default, so
+ * sites would install the chart a second time.
+ */
 
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import type { BundleContent } from '../kinds/bundle-content.ts';
@@ -6,7 +9,10 @@ import type { Site } from '../kinds/site.ts';
 import { chartOf } from '../submission/bundle-losses.ts';
 import type { BundleApi } from './bundle-api.ts';
 
-/** For a new Bundle: a warning about each other one that brings its chart to one of its sites. */
+/**
+ * For a new Bundle: returns a warning for each other Bundle that installs the same chart in the
+ * same namespace at one of `sites`.
+ */
 export async function secondReleases(
   api: BundleApi,
   content: BundleContent,

@@ -35,7 +35,7 @@ export function addRolloutCommands(fleet: Command): void {
     .option('--at <site>', 'show only this site; may be repeated', repeated)
     .addOption(outputOption())
     .addHelpText('after', DIFF_HELP)
-    // Commander's own code for a wrong flag is 1, which here means a difference.
+    // Commander exits with 1 for a wrong flag, but for this command 1 means "there are changes".
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : DIFF_EXIT_CODES.unknown))
     .action(async (path: string) => {
       process.exitCode = DIFF_EXIT_CODES.unknown;

@@ -22,7 +22,9 @@ export type RolloutFlags = WaitFlags & {
 /** The parser of a flag that may be repeated. */
 export const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
 
-/** Adds them to a command of `localCommand`, and returns it. */
+/**
+ * Adds the roll-out flags to a command that `localCommand` has created, and returns the command.
+ */
 export function addRolloutFlags(command: Command): Command {
   command
     .option('--to <selector>', 'the labels of the sites, such as region=north, or "all"', repeated)

@@ -16,7 +16,8 @@ export function addStatusCommand(fleet: Command): void {
     .addOption(outputOption())
     .action(async (what: string | undefined, flags: StatusQuestion, command: Command) => {
       const { readStatus } = await import('./read-status.ts');
-      // What the sites report is their own text, and its commands must not get the hub's flags.
+      // Print verbatim: the output quotes commands that are meant for a site, and the flags that
+      // select the hub's cluster must not be added to them.
       sayVerbatim(await readStatus(await kubectlFlagsOf(command), { ...flags, what }, sayAside));
     });
 }

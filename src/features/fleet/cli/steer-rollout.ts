@@ -22,7 +22,10 @@ export async function setPaused(command: Command, name: string, paused: boolean)
   if (flags.wait) await awaitRollout(api, written, flags);
 }
 
-/** Gives the spec the content and values of the newest good revision that it does not have. */
+/**
+ * Replaces the spec's content and values with those of the newest good revision other than the
+ * spec's own.
+ */
 export async function undoRollout(command: Command, name: string): Promise<void> {
   const flags = command.opts<WaitFlags & { readonly yes?: boolean }>();
   const api = await BundleApi.open(command, name);
@@ -35,7 +38,7 @@ export async function undoRollout(command: Command, name: string): Promise<void>
         `${name} has no earlier good revision; apply a corrected one, or use "kubectl delete bundle ${name}"`,
       ),
     );
-  // No refusal: any one site can claim to be ahead.
+  // Ask rather than refuse: otherwise one site could block every undo by claiming to be ahead.
   const ahead = old.status?.sites?.ahead;
   if (ahead && !flags.yes)
     await askToGoOn([
@@ -52,7 +55,7 @@ export async function undoRollout(command: Command, name: string): Promise<void>
     ...(dependsOn && { dependsOn }),
     attempt,
   };
-  // To drop what the later revision has added is what an undo asks for.
+  // An undo is meant to drop what the later revision added, so confirm that removal right away.
   const written = await api.write(old, spec, { confirmations: [target] });
   say(`bundle/${name} returns to ${target}`);
   if (flags.wait) await awaitRollout(api, written, flags);

@@ -89,7 +89,8 @@ function specOf(submission: Submission, flags: RolloutFlags, old: Bundle | undef
     ? selectorOf(flags.to.join(','), '--to')
     : (submission.selector ?? old?.spec.selector);
   if (selector === undefined) throw invalid('choose the sites, with --to region=north or --to all');
-  // At a restored hub even an unchanged spec differs from what the sites run.
+  // If sites are ahead, the hub was restored, and even an unchanged spec differs from what they
+  // run. Raising `attempt` makes the hub roll the spec out again.
   const isRetry = flags.retry || Boolean(old?.status?.sites?.ahead);
   const { namespace, releaseName } = old?.spec.content ?? {};
   return completeSpec({

@@ -33,14 +33,17 @@ type Flags = RolloutFlags & {
 
 const FILE = 'upgrade.json';
 const DRY_RUN_PATH = '/apis/skein.io/v1/upgrades?dryRun=All';
-/** An Upgrade reports its own failures, and takes minutes for each node. */
+/** Generous, because an Upgrade takes minutes for each node and reports its own failures anyway. */
 const DEADLINE_SECONDS = 4 * 3600;
-/** The time for an undo runs out at each site, and those where it has must not stop the others. */
+/**
+ * An undo goes to all sites at once and tolerates any failure. Each site can undo only for a
+ * limited time, and the sites where that time has run out must not stop the others.
+ */
 const UNDO_POLICY = { waves: [], toleratedFailures: '100%' };
 /** On an undone Upgrade: the policy from before the undo, as JSON, for the next upgrade. */
 const POLICY_ANNOTATION = 'skein.io/former-rollout';
 
-/** Rejects with config-invalid, before the Bundle is written, if the input is unfit. */
+/** Rejects with config-invalid, before the Bundle is written, if the input is invalid. */
 export async function upgradeSites(command: Command, paths: readonly string[]): Promise<void> {
   const { name, undo = false, onFailure } = command.opts<Flags>();
   if (paths.length > 0 === undo) throw invalid('give either packages or --undo');
@@ -83,7 +86,8 @@ async function upgrading(
   const goesOn =
     last && !flags.retry && !last.spec.undo && isDeepStrictEqual(last.spec.packages, packages);
   const newName = namePrefixOf(version) + randomBytes(3).toString('hex');
-  // What is left out belongs to the site, whose "skein upgrade --undo" is then no drift.
+  // A setting that the user did not give is left out of the Upgrade, so the site owns that field. A
+  // local "skein upgrade --undo" at the site therefore does not count as drift.
   const settings = {
     soakSeconds: flags.undoTime,
     stableSeconds: flags.stable,
@@ -98,7 +102,7 @@ async function upgrading(
     metadata: { name },
     spec,
   });
-  // The hub's API refuses what every site would.
+  // A dry run against the hub's API catches an Upgrade that every site's API would refuse.
   await connect(await kubectlFlagsOf(command)).create(DRY_RUN_PATH, upgradeNamed(newName));
   if (!flags.dryRun) await uploadPackages(files, flags.dataDir);
   const text = JSON.stringify(upgradeNamed(goesOn ? last.metadata.name : newName));
@@ -106,7 +110,7 @@ async function upgrading(
   return { files: [{ name: FILE, text }], packages: packages as CarriedPackage[] };
 }
 
-/** It carries no package: each node has kept its old version. */
+/** The content that undoes `last`. It needs no package, as each node has kept its old version. */
 function undoing(last: Upgrade | undefined, policy: RolloutPolicy | undefined): BundleContent {
   if (last === undefined) throw invalid('there is no upgrade to undo');
   const annotations = {

@@ -1,4 +1,7 @@
-/** A hub's roll-outs and sites. It reads Tables, as a Site with its reports is far larger. */
+/**
+ * The page of a hub's roll-outs and sites. It requests the Table format, because a whole Site
+ * object with its reports is far larger than its row.
+ */
 
 import { useMemo } from 'preact/hooks';
 import { Filters } from '../../../console/tables/filters.tsx';

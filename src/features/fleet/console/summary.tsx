@@ -11,7 +11,10 @@ const link = (kind: string, name: string) => (
   <ObjectLink to={{ apiVersion: 'skein.io/v1', kind, name }} />
 );
 
-/** A site's commands are left out: copied here, they would be run against the hub. */
+/**
+ * The commands in a site's remedies are not shown. They are meant for the site, but a user who
+ * copied them from this page would run them against the hub.
+ */
 export function SiteReports({ site }: { readonly site: Site }) {
   const { summary, bundles = [], lastContactTime } = site.status ?? {};
   const { problems = [], problemCount = 0 } = summary ?? {};

@@ -11,7 +11,10 @@ import type { Site } from '../kinds/site.ts';
 import { BundleFailures, SiteReports } from './summary.tsx';
 
 const SITE = { apiVersion: 'skein.io/v1', kind: 'Site' };
-/** A watch would bring every change of every site to every page. */
+/**
+ * How often to check whether this cluster has Sites. It is polled, because a watch would send every
+ * change of every Site to every open page.
+ */
 const HUB_CHECK_MS = 60_000;
 
 export const views: FeatureViews = {

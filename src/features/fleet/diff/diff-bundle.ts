@@ -14,9 +14,9 @@ import { unifiedDiff } from './unified-diff.ts';
 export type Difference = {
   readonly remarks: readonly Remark[];
   readonly verbs: readonly ObjectChange['verb'][];
-  /** The unified diff. They may have control characters. */
+  /** The lines of the unified diff. They may contain control characters. */
   readonly lines: readonly string[];
-  /** True also for a change of no object, such as that of a carried image. */
+  /** Also true if no object changes but something else does, such as a carried image. */
   readonly hasChange: boolean;
 };
 
@@ -151,7 +151,10 @@ async function renderCharts(
   };
 }
 
-/** By name, those that one side lacks, or has in another version. */
+/**
+ * Pairs the items of both sides by name, and returns the pairs in which one side is missing or the
+ * versions differ.
+ */
 function changedPairs<T>(
   before: readonly T[],
   after: readonly T[],

@@ -12,7 +12,10 @@ import { canonicalText } from '../kinds/bundle-content.ts';
 export type ShownObject = {
   readonly namespace: string;
   readonly object: KubeObject;
-  /** Of a chart's document that only helm can parse. `object` then has just its names. */
+  /**
+   * The source of a chart's document that only helm can parse. `object` then has only the fields
+   * that identify it.
+   */
   readonly text?: string;
   /** Default: false. */
   readonly isOfChart?: boolean;
@@ -31,7 +34,7 @@ type Side = 'before' | 'after';
 
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 
-/** In the order of their names. Objects that stay as they are have none. */
+/** Returns the changes, sorted by object name. Unchanged objects are left out. */
 export function objectChanges(
   before: readonly ShownObject[],
   after: readonly ShownObject[],
@@ -86,7 +89,10 @@ function namerOf(all: readonly ShownObject[]): (one: ShownObject) => string {
   };
 }
 
-/** Helm does not delete a hook that its chart drops. */
+/**
+ * True if the object is not deleted when a release drops it: it holds data, is annotated to be
+ * kept, or is a chart's hook, which Helm does not delete.
+ */
 function isKept({ object, isOfChart }: ShownObject): boolean {
   const whole = { spec: {}, ...object, metadata: object.metadata ?? {} };
   return (
@@ -103,7 +109,10 @@ function textOf(side: Side, own: ShownObject | undefined, other: ShownObject | u
   return writeYaml(canonicalText(own.object));
 }
 
-/** As kubectl does it: a value that differs on the other side says which side it is on. */
+/**
+ * Replaces each value of a Secret with `***`. As in `kubectl diff`, a value that differs between
+ * the two sides becomes `*** (before)` or `*** (after)`, so that the change shows.
+ */
 function masked(side: Side, own: ShownObject, other: ShownObject | undefined): object {
   const [values, others] = [secretValuesOf(own), other && secretValuesOf(other)];
   const data = [...values].map(([key, value]) => {
@@ -116,7 +125,10 @@ function masked(side: Side, own: ShownObject, other: ShownObject | undefined): o
   return { apiVersion, kind, metadata, type, immutable, data: Object.fromEntries(data) };
 }
 
-/** In base64, as the API would store them. Whatever else the Secret has is masked too. */
+/**
+ * Returns a Secret's values by key, in base64 as the API would store them. Unknown or malformed
+ * fields are returned too, as `(field)`, so that they are also masked.
+ */
 function secretValuesOf({ object, text }: ShownObject): Map<string, string> {
   const {
     apiVersion: _,

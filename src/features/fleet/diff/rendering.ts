@@ -1,4 +1,4 @@
-/** Makes the objects that a site has of a release, with the site's own code and the real helm. */
+/** Renders the objects that a site gets from a release, with the site's code and the real helm. */
 
 import { hash } from 'node:crypto';
 import { decodeDocument } from '../../../extension/object-api-port.ts';
@@ -39,10 +39,10 @@ const RENDERED_CHARTS_MAX = 32;
 const USES_NAME = /\$\{fleet\.\s*site(?!\.labels)/;
 const USES_LABELS = /\$\{fleet\.\s*site(?!\.name)/;
 const READS_CLUSTER = /\{\{[^}]*(\blookup\s|\.APIVersions)/;
-/** Of charts within charts. */
+/** How deeply nested subcharts are searched. */
 const DEPTH_MAX = 8;
 
-/** For one Bundle. It remembers what sites have in common. */
+/** Renders the releases of one Bundle, and caches the work that several sites have in common. */
 export class Rendering {
   readonly #bundle: string;
   readonly #templates: ChartTemplates;
@@ -65,7 +65,7 @@ export class Rendering {
     return hash('sha256', canonicalText([outline.digest, given, replicas, own]));
   }
 
-  /** Rejects with what the site would report. */
+  /** Rejects with the error that the site would report. */
   async objectsOf({ content, values, replicas, site }: SiteRelease): Promise<Rendered> {
     const { deadlineSeconds } = DEFAULT_POLICY;
     const release = { replicas, deadlineSeconds, keepFailed: false };
@@ -83,7 +83,7 @@ export class Rendering {
     return { objects: all.filter((one) => !wrapping.includes(one)), charts: releasesAmong(all) };
   }
 
-  /** Rejects with the reason, which has none of the release's secret values. */
+  /** Renders a chart with helm. Errors contain none of the release's secret values. */
   chart(release: ChartRelease, isNew: boolean): Promise<RenderedChart> {
     const key = [release.namespace, release.name, release.digest, isNew].join();
     const rendered = this.#charts.get(key) ?? this.#renderChart(release, isNew);
@@ -111,7 +111,7 @@ export class Rendering {
   }
 }
 
-/** `uses` has the beginnings of the placeholders in the files. */
+/** Returns the content's digest, and in `uses` the start of each placeholder in its files. */
 async function outlineOf(content: BundleContent) {
   const files = await unpackFiles(content).catch(() => new Map<string, Buffer>());
   const found = [...files.values()].flatMap(
@@ -120,7 +120,10 @@ async function outlineOf(content: BundleContent) {
   return { digest: digestOfText(canonicalText(content)), uses: [...new Set(found)].join() };
 }
 
-/** The HelmChart and the Secrets that only bring the Bundle's chart to helm. */
+/**
+ * The HelmChart and the Secrets that exist only to pass the Bundle's chart and values to helm. The
+ * diff hides them.
+ */
 function wrappingOf(all: readonly ShownObject[], releaseName: string): ShownObject[] {
   const named = (kind: string, names: readonly unknown[]) =>
     all.filter(

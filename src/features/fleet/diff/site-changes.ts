@@ -18,7 +18,7 @@ import {
   type SitePart,
 } from '../kinds/site-settings.ts';
 
-/** All that a site makes its objects of. */
+/** All the inputs from which a site renders its objects. */
 export type SiteRelease = SitePart & {
   readonly site: NamedSite;
   readonly replicas: readonly ReplicaShare[];
@@ -43,14 +43,14 @@ export type Comparison = {
   readonly old: Bundle | undefined;
   readonly spec: BundleSpec;
   readonly sites: readonly Site[];
-  /** Those that sites run, and that the hub still has, by name. */
+  /** By name, the revisions that sites run and that the hub still has. */
   readonly revisions: ReadonlyMap<string, StoredRevision>;
 };
 
 export const reportOf = ({ status }: Site, bundle: string): BundleReport | undefined =>
   status?.bundles?.find(({ name }) => name === bundle);
 
-/** One for each site that runs the Bundle, or would. */
+/** Returns one change for each site that runs the Bundle, or would run it under the new spec. */
 export function siteChanges(comparison: Comparison): SiteChange[] {
   const { name, old, spec, sites, revisions } = comparison;
   const selectedBy = (one: BundleSpec) =>
@@ -97,7 +97,10 @@ export function siteChanges(comparison: Comparison): SiteChange[] {
   });
 }
 
-/** It also answers for a site that the spec does not select, and that may still run it. */
+/**
+ * Returns a function that gives a site's release under `spec`. It also works for a site that the
+ * spec does not select, since such a site may still run the Bundle.
+ */
 function releasesOf(spec: BundleSpec, { old, sites }: Comparison): (site: Site) => SiteRelease {
   const { divide } = spec;
   const partAt = partsBySite(spec);
@@ -115,8 +118,9 @@ function releasesOf(spec: BundleSpec, { old, sites }: Comparison): (site: Site) 
 }
 
 /**
- * True if the site has not been told of its labels, or has postponed or refused what they mean.
- * `madeAtMs` is that of the revision that it runs.
+ * True if what the site runs may have been rendered with labels that have changed since: the site
+ * has not received its new labels, or has postponed or failed the change that they cause.
+ * `madeAtMs` is the creation time of the revision that the site runs.
  */
 function mayRunFormerLabels(
   site: Site,
@@ -124,7 +128,7 @@ function mayRunFormerLabels(
   madeAtMs = 0,
 ): boolean {
   const { count } = labelChangesOf(site);
-  // A site that waits for another revision gets its new labels only with that.
+  // A site that is waiting for another revision gets its new labels only with that revision.
   const isBehind =
     revision === applied
       ? ['Held', 'Waiting', 'Failed'].includes(state)

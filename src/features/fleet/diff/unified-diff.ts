@@ -48,7 +48,7 @@ async function runDiff(before: string, after: string): Promise<string> {
       stdout = '',
       stderr,
     } = cause as { code?: unknown; stdout?: string; stderr?: string };
-    // Its exit code for texts that differ.
+    // `diff` exits with 1 if the texts differ.
     if (code === 1) return stdout;
     throw new SkeinError('command-failed', `diff failed: ${stderr?.trim() || cause}`, { cause });
   } finally {

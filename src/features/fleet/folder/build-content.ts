@@ -22,10 +22,13 @@ import { withholdSettings } from './withhold-settings.ts';
 type Parts = { readonly files: Map<string, Buffer>; readonly chart?: Buffer };
 
 const IGNORE = '.helmignore';
-/** No manifest has this name, since hidden files are left out. */
+/** This name cannot collide with a user's manifest, since hidden files are not read. */
 const NAMESPACE_FILE = '.namespace.json';
 
-/** `bundle` names the release of a chart that sites download. Rejects with config-invalid. */
+/**
+ * `bundle` is the Bundle's name, which is the default release name of a chart that sites download.
+ * Rejects with config-invalid.
+ */
 export async function buildContent(
   source: Source,
   recipe: Recipe,
@@ -83,7 +86,8 @@ async function readParts(source: Source, recipe: Recipe, bundle: string): Promis
   if (kustomization !== undefined && (isRancher ? chart === undefined : !recipe.chart)) {
     const path = join(root, folder, kustomization);
     const built = await naming(path, () => tree.kustomize(dirname(path)));
-    // Under one name, an overlay's output replaces that of the base.
+    // Store the output under the bare file name, whatever the folder, so that an overlay's output
+    // replaces the output of the base.
     return { files: new Map([[kustomization, built]]) };
   }
   if (kustomization !== undefined && isRancher)

@@ -27,7 +27,10 @@ export const withoutComments = (text: string): string => text.replace(/^([ \t]*#
 export const beginsAsManifest = (text: string): boolean =>
   /^[\s{"]*(apiVersion|kind)"?:/.test(withoutComments(text));
 
-/** `files` by their names below `root`; none if they hold no object. Rejects with file and line. */
+/**
+ * Checks and packs `files`, whose keys are paths relative to `root`. Returns an empty list if they
+ * hold no object. Errors name the file and the line.
+ */
 export async function packManifests(
   root: string,
   files: ReadonlyMap<string, Buffer>,
@@ -44,7 +47,7 @@ export async function packManifests(
   return Promise.all(files.entries().map(([name, bytes]) => packFile(name, decodeText(bytes))));
 }
 
-/** Rejects with the line. */
+/** Parses and checks the objects of one manifest file. Errors name the line. */
 export function objectsOf(bytes: Buffer): Promise<ManifestObject[]> {
   const reader = { decode: decodeStrictly, namespace: NO_NAMESPACE };
   return parseManifest(bytes, reader, new TimeBudget(systemClock));

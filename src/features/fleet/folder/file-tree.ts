@@ -8,9 +8,13 @@ export type TreeEntry = {
   readonly name: string;
   /** True also for a link to a folder. */
   readonly isFolder: boolean;
-  /** Why it cannot be read, as for a broken link. That is an error only if the entry is needed. */
+  /**
+   * Why the entry cannot be read, as for a broken link. It is an error only if the entry is needed.
+   */
   readonly problem?: string;
-  /** Equal for two names of one folder, since links may form a cycle. Default: its path. */
+  /**
+   * The folder's path with links resolved, which reveals cycles of links. Default: its own path.
+   */
   readonly realPath?: string;
 };
 
@@ -20,7 +24,7 @@ export type FileTree = {
   list(folder: string): Promise<readonly TreeEntry[]>;
   /** Rejects if there is no such file, or if it is too large to hold in memory. */
   read(file: string): Promise<Buffer>;
-  /** The output of `kustomize build`. Rejects with its complaint. */
+  /** Returns the output of `kustomize build`. Rejects with kustomize's error message. */
   kustomize(folder: string): Promise<Buffer>;
 };
 
@@ -55,7 +59,10 @@ export function parseFile<T>(
   return naming(path, async () => parse(await tree.read(path)));
 }
 
-/** By their names below `root`. Rejects with config-invalid if they are too large for a Bundle. */
+/**
+ * Reads the files `names`, which are relative to `root`. Rejects with config-invalid if together
+ * they are too large for a Bundle.
+ */
 export async function readFiles(
   tree: FileTree,
   root: string,
@@ -73,7 +80,10 @@ export async function readFiles(
   return files;
 }
 
-/** Sorted, and without hidden ones. A broken link is an error: its objects would be deleted. */
+/**
+ * Returns the sorted paths of the files below `root`, without hidden files. A broken link is an
+ * error, because skipping it would delete the objects of that file at the sites.
+ */
 export async function listFiles(tree: FileTree, root: string, omits: Omits): Promise<string[]> {
   const files: string[] = [];
   const folders = new Map([[root, '']]);

@@ -6,12 +6,13 @@ import { beginsAsManifest, isKustomization, isManifest } from './check-manifests
 import { type FileTree, listFiles, parseFile } from './file-tree.ts';
 import { isSettingsFile } from './settings-file.ts';
 
-/** At the top of a file. */
+/** Matches `apiVersion` or `kind` as a top-level field of a file. */
 const OBJECT_FIELD = /^(\{ *)?"?(apiVersion|kind)"?:/m;
 
 /**
- * Each folder with a `fleet.yaml`, sorted. `root` is one too if it has YAML outside of those, or if
- * there is no other, so that an emptied folder is refused by its reader. Rejects with config-invalid.
+ * Returns each folder that has a `fleet.yaml`, sorted. `root` itself is included if it has YAML
+ * files outside those folders. It is also included if there is no such folder, so that an emptied
+ * `root` is refused when it is read. Rejects with config-invalid.
  */
 export async function findBundleFolders(tree: FileTree, root: string): Promise<string[]> {
   const files = await listFiles(tree, root, () => false);
@@ -21,14 +22,17 @@ export async function findBundleFolders(tree: FileTree, root: string): Promise<s
       folders.add(dirname(file));
   const isWithin = (path: string): boolean =>
     folders.has(path) || (path !== '.' && isWithin(dirname(path)));
-  // JSON beside Bundles is more often the settings of some tool.
+  // JSON files do not count: next to Bundle folders they are usually the settings of some tool.
   const isOwn = (file: string) =>
     (isManifest(file) || isKustomization(file)) && !/\.json$/i.test(file) && !isWithin(file);
   if (folders.size === 0 || files.some(isOwn)) folders.add('.');
   return [...folders].sort().map((folder) => join(root, folder));
 }
 
-/** `names` are in `folder`. A manifest or a chart's template may be named `fleet.yaml` too. */
+/**
+ * True if one of `names`, the entries of `folder`, is a settings file. The content is checked too,
+ * because a manifest or a chart's template may also be named `fleet.yaml`.
+ */
 export async function isBundleFolder(
   tree: FileTree,
   folder: string,

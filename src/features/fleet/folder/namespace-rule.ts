@@ -1,4 +1,7 @@
-/** Rancher's `namespace`, which unlike Skein's holds also for objects that name another one. */
+/**
+ * Applies Rancher's meaning of `namespace`. In Skein it is only a default, but in Rancher it also
+ * overrides the namespace that an object names.
+ */
 
 import { join } from 'node:path';
 import { parseJson } from '../../../lib/exact-json.ts';
@@ -10,7 +13,10 @@ import type { Recipe } from './plan.ts';
 
 const FIXED_NAMESPACE = /^ {2}namespace: *["']?([a-z0-9-]+)["']? *$/gm;
 
-/** Rewrites the files whose objects move. Rejects with config-invalid. */
+/**
+ * Treats objects that name another namespace as the recipe's `elsewhere` says. To move them, it
+ * rewrites their entries in `files`. Rejects with config-invalid.
+ */
 export async function assignNamespace(
   files: Map<string, Buffer>,
   { root, warn }: Source,
@@ -38,7 +44,10 @@ export async function assignNamespace(
   }
 }
 
-/** Only a site renders a chart, so this finds no namespace that comes from a value. */
+/**
+ * Warns of chart templates with a literal namespace that Rancher would replace. The chart is not
+ * rendered here, so a namespace that comes from a value is not found.
+ */
 export function warnOfFixedNamespaces(
   templates: ReadonlyMap<string, Buffer>,
   { isRancher, warn }: Source,

@@ -22,10 +22,13 @@ export class ArchiveTooLarge extends Error {
 
 export const CHART = 'Chart.yaml';
 const ARGO_ORDER = new RegExp(`(${ARGO_HOOK}|${ARGO_WAVE})["']?:([^,}\\n#]*)`, 'g');
-/** Over 40 times what fits into a Bundle. No limit of a thread's memory counts these bytes. */
+/**
+ * The limit of an unpacked archive: over 40 times what fits into a Bundle. It is needed because the
+ * memory limit of a worker thread does not count Buffers.
+ */
 export const ARCHIVE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** `files` by their paths within the chart. */
+/** The keys of `files` are paths within the chart. */
 export function packChart(files: ReadonlyMap<string, Buffer>): Promise<Buffer> {
   const mtime = new Date(1000);
   return packEntries(
@@ -62,7 +65,10 @@ export async function unpackEntries(
   return entries;
 }
 
-/** Rejects, with the remedy, unless it is a whole archive with a chart. */
+/**
+ * Returns the name in the archive's Chart.yaml. Rejects, with the remedy, if the archive is damaged
+ * or holds no chart.
+ */
 export async function chartNameOf(archive: Buffer): Promise<string> {
   const remedy = 'give the output of "helm package" or "helm pull"';
   let chart: unknown;
@@ -77,7 +83,7 @@ export async function chartNameOf(archive: Buffer): Promise<string> {
   return String(chart['name']);
 }
 
-/** Throws, with the field, unless this Chart.yaml and files of these names make a chart. */
+/** Checks a Chart.yaml against `names`, the paths of the chart's files. Errors name the field. */
 export function checkChart(bytes: Buffer, names: readonly string[]): void {
   const parsed = readYaml(bytes);
   const chart = isRecord(parsed) ? parsed : {};
@@ -86,12 +92,14 @@ export function checkChart(bytes: Buffer, names: readonly string[]): void {
   for (const { name } of [chart['dependencies']].flat().filter(isRecord))
     if (!names.some((path) => path.startsWith(`charts/${name}`)))
       throw new Error(`dependencies: ${name} is not in charts/; run "helm dependency build"`);
-  // Helm would take it, and delete all objects of the release.
+  // Helm would accept a chart without templates, and delete all objects of the release.
   if (!names.some((path) => /^(templates|charts|crds)\//.test(path)))
     throw new Error('the chart has no templates; to remove a Bundle, use "kubectl delete bundle"');
 }
 
-/** Throws if a template has an order of Argo CD, which helm would ignore. */
+/**
+ * Throws if a template orders its objects with Argo CD's hooks or waves, which helm would ignore.
+ */
 export function checkTemplate(bytes: Buffer): void {
   for (const document of String(bytes).split(/^---/m)) {
     const text = document.replace(/^[ \t]*#.*/gm, '');
@@ -104,7 +112,7 @@ export function checkTemplate(bytes: Buffer): void {
   }
 }
 
-/** The test of a `.helmignore`: a pattern without a slash is for names at any depth. */
+/** Parses a `.helmignore` into a test of paths. A pattern without a slash matches at any depth. */
 export function ignoredBy(bytes: Buffer): (path: string, isFolder: boolean) => boolean {
   const lines = decodeText(bytes)
     .split('\n')

@@ -36,16 +36,16 @@ export type Source = {
   readonly tree: FileTree;
   readonly root: string;
   readonly isRancher: boolean;
-  /** True if some sites get patches or a kustomization, as `overlays/` usually has them. */
+  /** True if some recipe names patches or a kustomization, which are usually in `overlays/`. */
   readonly usesOverlays: boolean;
-  /** Takes a path below `root`. */
+  /** Says which files and folders to leave out. It takes a path relative to `root`. */
   readonly omits: Omits;
   warn(text: string): void;
-  /** Told of each folder that is left out because it is a Bundle of its own. */
+  /** Called for each folder that is left out because it is a Bundle of its own. */
   onNested(folder: string): void;
 };
 
-/** The folder is not meant to be applied by itself, as one that only holds kustomizations. */
+/** The folder is not meant to be applied by itself, e.g. its subfolders are kustomizations. */
 export class NothingToApply extends SkeinError {
   constructor(message: string) {
     super('config-invalid', message);
@@ -53,12 +53,18 @@ export class NothingToApply extends SkeinError {
 }
 
 const PATCH = '_patch.';
-/** Notepad appends `.txt` to what was meant as a manifest. */
+/**
+ * Names of manifests and their backups, for which no warning about a wrong extension is given.
+ * `.yaml.txt` is not matched: Notepad appends `.txt` to what was meant as a manifest.
+ */
 const MANIFEST_OR_BACKUP = /\.(ya?ml|json)\b(?!\.txt$)/i;
-/** With `apiVersion`, a misspelt `kind` is an error rather than the end of its object. */
+/**
+ * Tells manifests from other YAML files. `apiVersion` counts too, so that a misspelt `kind` causes
+ * an error. Otherwise the file would be left out, and its object deleted.
+ */
 const OBJECT_FIELD = /\bkind["']?\s*:|^["']?apiVersion["']?\s*:/m;
 
-/** By their names below the folder. Rejects with config-invalid. */
+/** Returns the manifests by their paths relative to the folder. Rejects with config-invalid. */
 export async function readManifests(
   source: Source,
   patches: readonly string[],
@@ -101,7 +107,7 @@ export async function readManifests(
   return files;
 }
 
-/** Rejects for the settings of another tool, such as `renovate.json`. */
+/** Rejects if the file is not a manifest but the settings of another tool, e.g. `renovate.json`. */
 async function refuseForeign(path: string, bytes: Buffer): Promise<void> {
   if (OBJECT_FIELD.test(withoutComments(decodeText(bytes)))) return;
   await objectsOf(bytes).catch((error: unknown) => {

@@ -3,18 +3,21 @@
 import type { Overlay, Settings } from '../kinds/bundle.ts';
 import type { RemoteChart } from '../kinds/remote-chart.ts';
 
-/** How to make one content. Its paths are relative to the Bundle's folder. */
+/** How to build one BundleContent. Paths are relative to the Bundle's folder. */
 export type Recipe = {
   readonly namespace?: string | undefined;
   /** What becomes of an object that names another namespace. Default: `keep`. */
   readonly elsewhere?: 'keep' | 'warn' | 'refuse' | 'move';
   readonly namespaceMetadata?: { readonly labels?: object; readonly annotations?: object };
   readonly releaseName?: string | undefined;
-  /** A folder, an archive, or what the site downloads. Default: the Bundle's folder, if it is one. */
+  /**
+   * The chart's folder or archive, or a chart that the site downloads. Default: the Bundle's
+   * folder, if that is a chart.
+   */
   readonly chart?: string | RemoteChart | undefined;
-  /** Its folder. Default: the Bundle's folder, if it is one. */
+  /** The kustomization's folder. Default: the Bundle's folder, if that is a kustomization. */
   readonly kustomization?: string | undefined;
-  /** One file, in place of the folder's. */
+  /** A single manifest file to read instead of the folder's files. */
   readonly manifest?: string;
   /** Folders whose files replace, patch or add to plain manifests, in order. */
   readonly patches?: readonly string[];
@@ -27,11 +30,14 @@ export type Plan = {
   readonly settings: Settings;
   readonly recipe: Recipe;
   readonly variants: readonly Variant[];
-  /** Files and folders that are meant for some sites only, or are no content. */
+  /** Files and folders to leave out, because they are for some sites only or are not content. */
   readonly withheld: readonly string[];
   /** True if the folder is read by Rancher's rules. */
   readonly isRancher: boolean;
-  /** True if the selector is meant to win over that of the repository. */
+  /**
+   * True if the file has Rancher's `overrideTargets`, a selector that is meant to win over the
+   * selector of the repository.
+   */
   readonly overridesTargets?: boolean;
   readonly warnings: readonly string[];
 };
@@ -39,7 +45,7 @@ export type Plan = {
 /** The usual place of the overlays' folders. */
 export const OVERLAYS = 'overlays';
 
-/** That of a folder without a `fleet.yaml`. */
+/** The plan of a folder without a `fleet.yaml`. */
 export const EMPTY_PLAN: Plan = {
   settings: {},
   recipe: {},

@@ -1,6 +1,7 @@
 /**
- * Reads a folder in a thread of its own. Parsing, patching and packing take seconds, and a hostile
- * file could take for ever, or all memory. The tree stays with the caller, who answers for it.
+ * Reads a folder in a worker thread, because parsing, patching and packing take seconds, and a
+ * hostile file could take forever or use up all memory. The FileTree stays in the calling thread,
+ * which serves the worker's calls to it.
  */
 
 import { messageOf } from '../../../lib/errors.ts';
@@ -57,7 +58,8 @@ async function answer(
 ): Promise<TreeAnswer> {
   try {
     const value = await tree[method](path);
-    // A message copies all memory behind a Buffer, and behind a file of git is its whole commit.
+    // Posting a Buffer copies its whole underlying ArrayBuffer, and for a file from git that is the
+    // whole commit. So copy only the file's bytes first.
     return { id, value: Buffer.isBuffer(value) ? new Uint8Array(value) : value };
   } catch (error) {
     return { id, failure: messageOf(error) };

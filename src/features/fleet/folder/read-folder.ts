@@ -18,18 +18,18 @@ export type FolderBundle = {
   readonly name: string;
   readonly settings: Settings;
   readonly content: BundleContent;
-  /** They quote users' text, with its control characters. */
+  /** The warnings quote users' text, and may contain control characters. */
   readonly warnings: readonly string[];
-  /** The folders within it that are Bundles of their own, and were left out. */
+  /** The subfolders that were left out because they are Bundles of their own. */
   readonly nested: readonly string[];
 };
 
 export type FolderOptions = {
-  /** Of the Bundle, unless `fleet.yaml` names it. */
+  /** The Bundle's name if neither `name` nor `fleet.yaml` gives one. */
   readonly defaultName: string;
-  /** If nothing else gives a namespace. Default: none, which at a site is `default`. */
+  /** Used if nothing else gives a namespace. Default: none, which at a site means `default`. */
   readonly defaultNamespace?: string | undefined;
-  /** These override `fleet.yaml`, though not its overlays. */
+  /** These three fields override `fleet.yaml`, but not what an overlay in it sets. */
   readonly name?: string | undefined;
   readonly namespace?: string | undefined;
   readonly releaseName?: string | undefined;
@@ -39,17 +39,21 @@ export type FolderOptions = {
   readonly valuesFiles?: readonly string[] | undefined;
 };
 
-/** So many warnings follow the refusal of a folder without objects. */
+/** At most this many warnings are appended to the error for a folder without objects. */
 const HINTS_MAX = 8;
 
-/** It computes for seconds at a time: a node calls `readBundle`. Rejects with config-invalid. */
+/**
+ * Blocks the event loop for seconds at a time, so a node must call `readBundle` instead. Rejects
+ * with config-invalid.
+ */
 export async function readFolder(
   tree: FileTree,
   root: string,
   options: FolderOptions,
 ): Promise<FolderBundle> {
   const plan = await readPlan(tree, root);
-  // To ignore it would reach sites that the folder excludes, and to obey it those that the caller does.
+  // Neither selector may win. Ignoring `overrideTargets` would deploy to sites that the folder
+  // excludes, and obeying it would deploy to sites that the caller excludes.
   if (plan.overridesTargets && options.choosesSites)
     throw invalid(
       `${root}: overrideTargets would override --to or spec.bundles.selector; remove one of them`,
@@ -126,7 +130,9 @@ async function buildVariants(
       warn('sites that no overlay matches are skipped, since the folder has nothing for them');
       last.push({ name: 'all other sites', selector: {}, skip: true });
     }
-    // An overlay without a namespace or release name would inherit those of the base.
+    // The base has nothing to apply, so the content of the first overlay stands in for it. An
+    // overlay without a namespace or release name would inherit those of the base, so the base
+    // keeps each of the two only if every overlay sets its own.
     const { namespace, releaseName, ...parts } = first;
     const isNamed = (field: 'namespace' | 'releaseName') =>
       wholes.every((whole) => whole === undefined || whole[field] !== undefined);
@@ -148,7 +154,10 @@ async function buildVariants(
 const matchesAll = ({ sites, selector }: Overlay): boolean =>
   sites === undefined && Object.keys(selector ?? {}).length === 0;
 
-/** The options replace what `recipe` has from `base`. */
+/**
+ * Applies the caller's namespace and release name to `recipe`, unless it has its own value that
+ * differs from that of `base`.
+ */
 function overridden(recipe: Recipe, base: Recipe, options: FolderOptions): Recipe {
   const chosen = (field: 'namespace' | 'releaseName') =>
     recipe[field] === base[field] ? (options[field] ?? recipe[field]) : recipe[field];
@@ -156,7 +165,10 @@ function overridden(recipe: Recipe, base: Recipe, options: FolderOptions): Recip
   return { ...recipe, namespace, releaseName: chosen('releaseName') };
 }
 
-/** The settings have the values of all sites, and an overlay's folder is for some sites only. */
+/**
+ * The absolute paths to leave out of the content. Settings and values files hold the values of all
+ * sites, and an overlay's folder is meant for some sites only.
+ */
 function withheldPaths(plan: Plan, root: string, { valuesFiles = [] }: FolderOptions): Set<string> {
   const folders = plan.variants.flatMap(({ recipe: { chart, kustomization, patches = [] } }) =>
     [chart, kustomization, ...patches].filter((one) => typeof one === 'string'),

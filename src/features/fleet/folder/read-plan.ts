@@ -57,16 +57,17 @@ async function planOf({ own, rancher }: SettingsFile, tree: FileTree, root: stri
     ...(rollout && { rollout: { ...rollout, ...given.rollout } }),
   };
   checkSettings({ ...settings, overlays: variants.map(({ recipe: _, ...overlay }) => overlay) });
-  // What no overlay names any longer must not reach all sites.
+  // Withhold all of `overlays/`, so that a folder which no overlay names any longer is not sent to
+  // all sites.
   const withheld = [...foreign.withheld, ...(overlays.some((one) => one.folder) ? [OVERLAYS] : [])];
   return { ...foreign, name, settings, recipe, variants, withheld };
 }
 
-/** Both dialects have `dependsOn` and `paused`. */
+/** True if a setting exists only in Skein's dialect. Rancher has `dependsOn` and `paused` too. */
 const hasOwnSettings = (given: object): boolean =>
   Object.keys(given).some((key) => key !== 'dependsOn' && key !== 'paused');
 
-/** `names` are those in the overlay's folder. */
+/** `names` are the entries of the overlay's folder. */
 function variantOf(
   { folder, namespace, releaseName, ...overlay }: Omit<OwnOverlay, 'name'>,
   base: Recipe,
@@ -86,7 +87,7 @@ function variantOf(
 const namesIn = async (tree: FileTree, folder: string): Promise<string[]> =>
   (await entriesOf(tree, folder)).map(({ name }) => name);
 
-/** Unlike a file of `--values` it may be empty, as in Rancher. */
+/** Parses one of `helm.valuesFiles`. As in Rancher it may be empty, unlike a file of `--values`. */
 function parseValues(bytes: Buffer): Values {
   const values = readYaml(bytes) ?? {};
   if (!isRecord(values)) throw new Error('expected values by name');

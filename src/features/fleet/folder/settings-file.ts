@@ -75,7 +75,7 @@ const FILE_SCHEMA = toOpenApi(
     paused: flag,
   }),
 );
-/** Skein's field and Rancher's for one thing. */
+/** Pairs of Skein's and Rancher's field for the same setting. A file may not set both. */
 const RIVALS = [
   ['overlays', 'targetCustomizations'],
   ['releaseName', 'helm.releaseName'],
@@ -95,7 +95,7 @@ const OPERATORS: Partial<Record<LabelOperator, string>> = {
 /** True for `fleet.yaml`, in any spelling. */
 export const isSettingsFile = (name: string): boolean => /^fleet\.ya?ml$/i.test(name);
 
-/** Throws with the line or the field. */
+/** Parses and checks a `fleet.yaml`. Errors name the line or the field. */
 export function parseSettings(bytes: Uint8Array): SettingsFile {
   const value = parseFields(bytes, 'fields such as selector and values');
   const { dependsOn } = value;
@@ -121,16 +121,18 @@ export function parseSettings(bytes: Uint8Array): SettingsFile {
   };
 }
 
-/** Throws with the line, or with what is `expected` if the file is no map. */
+/** Parses a YAML map. Errors name the line, or say what is `expected` if the file is not a map. */
 export function parseFields(bytes: Uint8Array, expected: string): Values {
-  // A failed export leaves such a file, and the sites would lose their values.
+  // A failed export leaves an empty file. Accepting it would make the sites lose their values.
   if (bytes.length === 0) throw invalid('the file is empty; remove it, or leave a comment in it');
   const value = readYaml(bytes) ?? {};
   if (!isRecord(value)) throw invalid(`expected ${expected}`);
   return value;
 }
 
-/** The spec as the API would store it. Throws with the field. */
+/**
+ * Validates a spec, and returns it with the defaults that the API would add. Errors name the field.
+ */
 export function completeSpec(fields: object): BundleSpec {
   const spec = parseJson(JSON.stringify(fields)) as BundleSpec;
   applyDefaults(spec, compileSchema(SPEC_SCHEMA));
@@ -138,7 +140,10 @@ export function completeSpec(fields: object): BundleSpec {
   return spec;
 }
 
-/** Of kubectl's text form, or `all`. An empty text, as from an unset variable, is refused. */
+/**
+ * Parses a label selector in kubectl's text form, or `all`. An empty text is refused, since it may
+ * come from an unset shell variable.
+ */
 export function selectorOf(written: string, field: string): LabelSelector {
   if (written === 'all') return {};
   const refusal = (why: string) =>

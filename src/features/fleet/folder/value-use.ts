@@ -7,9 +7,9 @@ import { unpackEntries } from './pack-chart.ts';
 import type { FolderBundle } from './read-folder.ts';
 
 export type ValueUse = {
-  /** True if a placeholder or a template names the value with this key at the top. */
+  /** True if a placeholder or a chart's template refers to the top-level value of this key. */
   mentions(key: string): boolean;
-  /** Of placeholders that nothing fills, and of values that fill nothing. */
+  /** Returns warnings about placeholders that are never filled, and about unused values. */
   warnings(settings: RevisionSettings): string[];
 };
 
@@ -38,7 +38,8 @@ export async function valueUseOf({ content, settings }: FolderBundle): Promise<V
   return {
     mentions,
     warnings({ values, valuesByLabel = [], valuesBySite = {}, overlays = [] }) {
-      // Both can use a value without naming it.
+      // A chart, or a placeholder for all values, can use a value without naming it. So unused
+      // values cannot be detected then.
       if (charts.length > 0 || /\$\{fleet\.values[\s|}]/.test(all)) return unfilled;
       const layers = [
         values,

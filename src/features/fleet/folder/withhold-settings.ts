@@ -29,12 +29,13 @@ const HISTORY = /^(.*\/)?\.(git|hg|svn)(?=\/)/;
 /** The fields whose values are meant for some sites only. */
 const FIELDS = ['valuesByLabel', 'valuesBySite', 'targetCustomizations'];
 const FIELD_AT_TOP = new RegExp(`^(${FIELDS.join('|')})\\s*:`, 'm');
-/** Each `helm package .` packs the archives before it. */
+/** Each `helm package .` also packs the archives that earlier runs left, so they nest deeply. */
 const NESTING_MAX = 16;
 
 /**
- * Returns the same bytes if nothing is to be left out, or if they are no archive. An archive
- * shares `bytesMax` with those within it, since they are in memory together.
+ * Removes settings files and version control folders from a chart's archive, and from archives in
+ * it. Returns the same bytes if there is nothing to remove, or if they are not an archive. Nested
+ * archives share the limit `bytesMax`, since they are in memory together.
  */
 export async function withholdSettings(
   chart: Buffer,
@@ -66,7 +67,10 @@ export async function withholdSettings(
   return { chart: withheld.size > 0 ? await packEntries(kept) : chart, withheld: [...withheld] };
 }
 
-/** The name counts only beside a Chart.yaml: `templates/fleet.yaml` is a template like any other. */
+/**
+ * True if the entry is a `fleet.yaml` or a copy of one, by its name or by its fields. The name
+ * counts only next to a Chart.yaml: `templates/fleet.yaml` is an ordinary template.
+ */
 function isSettings(
   { header: { name }, bytes }: ArchiveEntry,
   roots: ReadonlySet<string>,

@@ -1,4 +1,4 @@
-/** How a site knows the users of its hub, and grants them a role. */
+/** The group by which a site identifies the users of its hub, and its ClusterRoleBinding. */
 
 import type { ClusterRoleBinding } from '../../../resources/generated/kinds.ts';
 

@@ -14,7 +14,10 @@ import {
   text,
 } from '../../../resources/declared/schema.ts';
 
-/** `name` is as manifests have it. `id` is the digest of its configuration, which verifies every layer. */
+/**
+ * `name` is the image's name as manifests spell it. `id` is the digest of the image's
+ * configuration, which in turn has the digest of every layer.
+ */
 export type CarriedImage = Infer<typeof IMAGE>;
 export type CarriedPackage = Infer<typeof PACKAGE>;
 export type Artifacts = Infer<ObjectOf<typeof ARTIFACT_FIELDS>>;

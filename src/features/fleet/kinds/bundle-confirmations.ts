@@ -1,6 +1,7 @@
 /**
- * The words of a Bundle's annotation `skein.io/confirm-removal`: `always`, a token of the hub for a
- * withdrawal, a token of a site for what it prunes, or a revision for all that it drops. Pure.
+ * The entries ("words") of a Bundle's annotation `skein.io/confirm-removal`. Each is `always`, a
+ * hub's token that confirms withdrawing the Bundle from sites (`w…`), a site's token that confirms
+ * pruning objects (`r…`), or the name of a revision, which confirms all that it drops. Pure.
  */
 
 import {
@@ -11,18 +12,21 @@ import {
 } from '../../../resources/common/removal.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 
-/** A site with the labels that it has now. */
+/** A site's name and its count of label changes, which identifies its current labels. */
 export type LabelledSite = { readonly name: string; readonly labelChanges: number };
 
 /** Confirms that exactly these sites lose the Bundle, under this generation of its spec. */
 export const withdrawalToken = (sites: readonly LabelledSite[], generation: number): string =>
   tokenOf(sites, `held ${generation}`);
 
-/** Confirms that beforehand, for one site: the writer of a spec cannot know which will be held. */
+/**
+ * Confirms in advance that one site loses the Bundle. There is a token for each site, because the
+ * writer of a spec cannot know for which set of sites the hub will hold the removal.
+ */
 export const advanceToken = (site: LabelledSite, generation: number): string =>
   tokenOf([site], `advance ${generation}`);
 
-/** True for a word that sites understand. */
+/** True for a word that the hub passes on to sites: `always`, or a site's token. */
 export const isForSites = (word: string): boolean => word === ALWAYS || /^r\w{1,63}$/.test(word);
 
 function tokenOf(sites: readonly LabelledSite[], occasion: string): string {
@@ -30,7 +34,10 @@ function tokenOf(sites: readonly LabelledSite[], occasion: string): string {
   return `w${removalToken(names, occasion)}`;
 }
 
-/** `given` replace the words of earlier writes. Without them those stay. */
+/**
+ * Returns the metadata with `given` in the annotation. `given` replaces the earlier words, except
+ * for `always` and sites' tokens, which stay. If `given` is undefined, nothing changes.
+ */
 export function withConfirmations(
   metadata: KubeObject['metadata'],
   given: readonly string[] | undefined,

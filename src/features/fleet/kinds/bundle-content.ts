@@ -21,12 +21,14 @@ export type BundleFile = Infer<typeof FILE>;
 /** `namespace` defaults to `default`. */
 export type BundleContent = Infer<typeof CONTENT_SCHEMA>;
 
-/** As canonical JSON. A site keeps that in one Secret. */
+/** The size limit of the content as canonical JSON, which a site keeps in one Secret. */
 export const CONTENT_BYTES_MAX = 1_000_000;
-/** Of all files together, also with a site's values in them. */
+/**
+ * The size limit of all unpacked files together. It also holds after a site fills in its values.
+ */
 export const UNPACKED_BYTES_MAX = 8 * 1024 * 1024;
 export const FILES_MAX = 256;
-/** A smaller file stays readable in the Bundle. */
+/** A file up to this size is not compressed, so that it stays readable in the Bundle. */
 const PLAIN_BYTES_MAX = 16 * 1024;
 
 const BASE64 = annotated({ format: 'byte' }, text(1, CONTENT_BYTES_MAX));

@@ -27,10 +27,13 @@ import { revisionName } from './bundle-revision.ts';
 import { withChanges } from './content-changes.ts';
 import { bytesOf } from './messages.ts';
 
-/** With the content they have to fit into one object, also when quoted. */
+/**
+ * The size limit of `values`, `valuesByLabel` and `divide`. They have to fit into one object
+ * together with the content, also in a BundleRevision, which stores them as a JSON string.
+ */
 const SETTINGS_KIB_MAX = 192;
 
-/** What a spec asks of the hub. Rejects with the field and the remedy. */
+/** Checks a spec, and returns the `status.request` for it. Errors name the field and the remedy. */
 export async function requestOf(name: string, spec: BundleSpec): Promise<RolloutState['request']> {
   checkSettings(spec);
   if (spec.dependsOn?.includes(name))
@@ -79,7 +82,7 @@ export function checkSettings({
 
 async function checkContents({ content, overlays = [], valuesBySite }: BundleSpec): Promise<void> {
   const files = await unpackFiles(content);
-  // A BundleRevision has them as a quoted text.
+  // A BundleRevision stores these fields as a JSON string, so count their size with the escapes.
   const added = overlays.length > 0 || valuesBySite ? JSON.stringify([overlays, valuesBySite]) : '';
   const size = bytesOf(content) + bytesOf(added);
   if (added && size > CONTENT_BYTES_MAX)
@@ -92,7 +95,9 @@ async function checkContents({ content, overlays = [], valuesBySite }: BundleSpe
     });
 }
 
-/** `baseFiles` are those of `base`, which are unpacked only once for all overlays. */
+/**
+ * Checks an overlay's content. `baseFiles` are the files of `base`, unpacked once for all overlays.
+ */
 async function checkChanges(
   { content: changes }: Overlay,
   base: BundleSpec['content'],

@@ -74,7 +74,10 @@ export function revisionName({ bundle, content, settings }: RevisionSource): str
   return `${bundle}-${hash('sha256', canonicalText([content, settings])).slice(0, NAME_DIGITS)}`;
 }
 
-/** What the hub signs. With the name in it, one Bundle's content cannot pass as another's. */
+/**
+ * The text that the hub signs. It includes the Bundle's name, so that the signed content of one
+ * Bundle cannot be passed off as that of another.
+ */
 export const signedText = (bundle: string, digest: string): string =>
   `skein.io/bundle/v1 ${bundle} ${digest}`;
 

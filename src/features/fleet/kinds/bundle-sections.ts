@@ -26,7 +26,10 @@ export type BundleAssignment = RevisionAssignment | Infer<typeof REMOVAL>;
 export type BundleReport = Infer<typeof BUNDLE_REPORT_SCHEMA>;
 export type BundleState = BundleReport['state'];
 
-/** `Degraded` has been Ready. `Removed` is reported only to a hub that assigns something older. */
+/**
+ * `Degraded` means that the Bundle was Ready and no longer is. A site reports `Removed` only if the
+ * hub's assignment is older than the removal.
+ */
 export const BUNDLE_STATES = [
   'Waiting',
   'Held',
@@ -38,7 +41,7 @@ export const BUNDLE_STATES = [
 ] as const;
 
 export const BUNDLES_PER_SITE_MAX = 64;
-/** That of a Helm release. */
+/** The length limit of a Helm release's name, which defaults to the Bundle's name. */
 export const BUNDLE_NAME_CHARACTERS_MAX = 53;
 export const MESSAGE_CHARACTERS_MAX = 512;
 
@@ -46,7 +49,7 @@ const NAME = text(0, 253);
 const BUNDLE_NAME = text(0, BUNDLE_NAME_CHARACTERS_MAX);
 const DRIFT = text(0, DRIFT_CHARACTERS_MAX);
 
-/** A site refuses a lower `sequence` than it has seen for the Bundle, and takes an equal one. */
+/** A site refuses a `sequence` lower than it has seen for the Bundle, but accepts an equal one. */
 const ORDERED = { 'name!': BUNDLE_NAME, 'sequence!': count };
 
 const REMOVAL = object({ ...ORDERED, 'removed!': v.literal(true) });
@@ -58,17 +61,19 @@ const REVISION_ASSIGNMENT = object({
   // The name of the BundleRevision, and the digest of its content.
   'revision!': NAME,
   'digest!': DIGEST,
-  // This site's own. Default: none.
+  // The values, labels and replicas of this site. Default: none.
   values: anyObject(),
   labels: anyObject<Labels>(),
   replicas: v.array(REPLICA_SHARE),
-  // How long it may take to become Ready, from when the site begins to apply it.
+  // How long the revision may take to become Ready, from when the site begins to apply it.
   'deadlineSeconds!': count,
   // True if a site stays on this revision when it fails. Default: it returns to its last good one.
   keepFailed: flag,
-  // True for an undo: a site that ran this revision last does not wait for a window.
+  // True for an undo. A site then does not wait for a maintenance window, if this is its last good
+  // revision or the good one before that.
   isUndo: flag,
-  // True if the site is only to fetch it, and to report the reason Staged when it could begin.
+  // True if the site is only to fetch the revision, and to report the reason Staged once it is able
+  // to apply it.
   staged: flag,
   // The tokens of the large removals that the site may carry out, or `always`. Default: none.
   confirmations: v.array(NAME),
@@ -85,7 +90,7 @@ const REPORT_FIELDS = {
   'reason!': text(0, 64),
   'message!': text(0, MESSAGE_CHARACTERS_MAX),
   staged: about('Its wave has not begun.', flag),
-  // The site was unready before, or is itself the cause.
+  // Set if the site was already unready before this revision, or has itself caused the failure.
   excused: about('A failure here says nothing about the revision.', flag),
   // Present with the reason RemovalHeld.
   removalToken: about('Confirms the removal that the site holds.', text(0, 64)),
@@ -95,11 +100,11 @@ const REPORT_FIELDS = {
 /** A report as the site stores it in its SiteBundle. */
 export const BUNDLE_REPORT_SCHEMA = object(REPORT_FIELDS);
 
-/** The hub takes a report within narrower limits. */
+/** A report as the hub accepts it, with stricter limits than those of the stored report. */
 const RECEIVED_REPORT = object({
   ...REPORT_FIELDS,
   ...ORDERED,
-  // It becomes part of a command that the hub's users paste.
+  // Restricted, because the token becomes part of a command that the hub's users paste.
   removalToken: matching(/^r\w{1,63}$/),
   drift: listOf(DRIFT, DRIFT_MAX),
 });

@@ -1,4 +1,7 @@
-/** The `sequence` of an assignment: the Bundle's round, then the Site's count of label changes. Pure. */
+/**
+ * The `sequence` that orders a Bundle's assignments to a site. It combines the Bundle's
+ * `status.round` (the high digits) with the Site's count of label changes (the low digits). Pure.
+ */
 
 const SEQUENCES_PER_ROUND = 100_000;
 

@@ -45,7 +45,7 @@ export type Wave = RolloutPolicy['waves'][number];
 export type RolloutPolicy = BundleSpec['rollout'];
 export type Overlay = NonNullable<BundleSpec['overlays']>[number];
 export type Division = NonNullable<BundleSpec['divide']>;
-/** The open wave of a roll-out. */
+/** The wave of a roll-out that is in progress. */
 export type WaveState = NonNullable<BundleStatus['wave']>;
 export type Withdrawal = NonNullable<BundleStatus['withdrawal']>;
 export type SiteCounts = v.InferOutput<typeof SITE_COUNTS>;
@@ -113,7 +113,10 @@ const VALUES = anyObject();
 const share = (minimum: 0 | 1) =>
   annotated({ minimum, pattern: `^(100|[1-9][0-9]|[${minimum}-9])%$` }, intOrString);
 
-/** The definition requires none of these fields, but the hub always writes them. */
+/**
+ * An object whose fields are optional in the CRD but required in the TypeScript type, because the
+ * hub always writes them.
+ */
 const alwaysWritten = <const F extends Fields>(fields: F) =>
   object(fields) as Schema as v.ObjectSchema<F, undefined>;
 
@@ -299,7 +302,10 @@ export function sourceOf(bundle: string, spec: BundleSpec): RevisionSource {
   return { bundle, content, settings: { values, valuesByLabel, valuesBySite, overlays, divide } };
 }
 
-/** Unlike a merge patch it keeps a null, by which Helm drops a chart's default. */
+/**
+ * Merges values deeply. Unlike a JSON merge patch it keeps a null, because a null tells Helm to
+ * drop a chart's default.
+ */
 export function mergeValues(base: Values, over: Values): Values {
   const merged = Object.entries(over).map(([key, value]) => [
     key,

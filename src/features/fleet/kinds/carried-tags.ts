@@ -12,7 +12,7 @@ import type { CarriedImage } from './artifacts.ts';
 /** `hub`: held for sites. `fleet`: held at a site. One cluster may be both. */
 export type TagPrefix = 'hub' | 'fleet';
 
-/** One image that replicas hold. `architecture` is that of a variant. */
+/** One image that replicas hold. `architecture` is set if it is a variant of a carried image. */
 export type HeldImage = {
   readonly id: string;
   readonly tag: string;
@@ -22,8 +22,9 @@ export type HeldImage = {
 const TAG_LENGTH_MAX = 128;
 
 /**
- * `shop:fleet-<id>` for `shop:1`; with variants, `<id>` is a hash of theirs. With `keepName` it ends
- * in `-1`, so that both go together.
+ * Returns `shop:fleet-<id>` for `shop:1`. For an image with variants, `<id>` is a hash of their
+ * ids. At a site, the tag of an image with `keepName` also ends in the original tag, here `-1`.
+ * That records the kept name, so that it can be removed together with the carried tag.
  */
 export function carriedTag(image: CarriedImage, prefix: TagPrefix): string {
   const { name, keepName, variants } = image;
@@ -36,8 +37,10 @@ export function carriedTag(image: CarriedImage, prefix: TagPrefix): string {
 }
 
 /**
- * The image under its carried tag, or each variant under its platform tag of that. No pod uses a hub's
- * tags, so there a variant has its own carried tag, which a leader of release 0.4.0 knows for `id`.
+ * Returns the images to hold, with their tags. Without variants, that is the image under its
+ * carried tag. At a site, each variant has that tag with a platform suffix. At a hub no pod uses
+ * the tags, so each variant gets a carried tag made of its own id. For the variant of `image.id`,
+ * that is the tag which a leader of release 0.4.0 expects.
  */
 export function heldImages(image: CarriedImage, prefix: TagPrefix): HeldImage[] {
   const tag = carriedTag(image, prefix);

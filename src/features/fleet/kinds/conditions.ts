@@ -6,7 +6,10 @@ import type { Schema } from '../../../resources/declared/schema.ts';
 import type { Condition } from '../../../resources/generated/kinds.ts';
 import { CONNECTED } from './names.ts';
 
-/** The definition requires two fields of a condition, but the fleet always writes all. */
+/**
+ * The CRD requires only two fields of a condition, but the fleet always writes all of them, so this
+ * schema has the type of a full Condition.
+ */
 export const FULL_CONDITIONS = CONDITIONS as Schema as v.GenericSchema<Condition[]>;
 
 export const CONNECTED_COLUMN = {

@@ -7,7 +7,10 @@ import { type BundleContent, CONTENT_FIELDS, FILES_MAX, packFile } from './bundl
 
 export type ContentChanges = Infer<typeof CHANGES_SCHEMA>;
 
-/** Many overlays share the room of one content, so their files are compressed sooner. */
+/**
+ * All overlays and the content share one size limit, so an overlay's files are compressed from a
+ * smaller size on than the Bundle's own.
+ */
 const PLAIN_BYTES_MAX = 1024;
 
 const { packages: _, ...CHANGEABLE } = CONTENT_FIELDS;
@@ -19,7 +22,10 @@ export const CHANGES_SCHEMA = object({
   omitChart: flag,
 });
 
-/** The whole content that a site gets. It names nothing that only other sites get. Pure. */
+/**
+ * Returns the whole content for the sites of an overlay. It has no trace of what only other
+ * sites get. Pure.
+ */
 export function withChanges(base: BundleContent, changes?: ContentChanges): BundleContent {
   if (changes === undefined) return base;
   const { files: changed = [], omitFiles = [], omitChart, ...fields } = changes;
@@ -35,8 +41,8 @@ export function withChanges(base: BundleContent, changes?: ContentChanges): Bund
 }
 
 /**
- * The changes that make `whole` of `base`; undefined if there are none. If `whole` has no namespace
- * or release name, it keeps that of `base`.
+ * Returns the changes that turn `base` into `whole`, or undefined if there are none. If `whole` has
+ * no namespace or release name, it inherits that of `base`.
  */
 export async function changesBetween(
   base: BundleContent,

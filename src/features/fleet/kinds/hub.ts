@@ -36,7 +36,7 @@ declare module '../../../resources/declared/kind.ts' {
 /** `host:port`, with an IPv6 address in brackets. */
 export const ADDRESS_PATTERN = String.raw`^([A-Za-z0-9][-A-Za-z0-9.]{0,252}|\[[0-9A-Fa-f:.]{2,45}\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$`;
 export const ADDRESSES_MAX = 8;
-/** Labels that a site may ask for. */
+/** The number of labels that a site may ask for when it joins. */
 export const LABELS_MAX = 32;
 
 const ADDRESS = checked(

@@ -2,18 +2,23 @@
 
 import { isRecord } from '../../../lib/is-record.ts';
 
-/** `holder[nameKey]` is `name`. */
+/**
+ * A field that names an image. `holder` is the object with the field: `holder[nameKey] === name`.
+ */
 type ImageField = {
   readonly name: string;
   readonly holder: Record<string, unknown>;
   readonly nameKey: string;
-  /** Undefined if the holder may have no field for a pull policy. */
+  /** The key of the pull policy in `holder`. Undefined if its schema may have no such field. */
   readonly policyKey: string | undefined;
 };
 
 const CONTAINER_LISTS = ['containers', 'initContainers'];
 
-/** Every field `image` below `spec`, as custom kinds have them too, and those of image volumes. */
+/**
+ * Returns every field named `image` at any depth below `spec`, which also covers custom kinds, and
+ * the `reference` of image volumes.
+ */
 export function imageFieldsOf(object: unknown): ImageField[] {
   return isRecord(object) ? [...fieldsBelow(object.spec, 'spec')] : [];
 }

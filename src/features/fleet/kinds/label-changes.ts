@@ -9,7 +9,10 @@ export const LABEL_STAMP = 'skein.io/label-changes';
 /** On a Site: when its labels last changed, in seconds since 1970. */
 export const RELABELLED_AT = 'skein.io/relabelled-at';
 
-/** The count for a Site's current labels, with the annotation if that is still to be written. */
+/**
+ * Returns how often a Site's labels have changed, up to the current ones. `stamp` is the new value
+ * of LABEL_STAMP if that annotation is missing or out of date.
+ */
 export function labelChangesOf({ metadata }: KubeObject): { count: number; stamp?: string } {
   const digest = hash('sha256', canonicalText(metadata.labels ?? {})).slice(0, 12);
   const [, counted, known] =
@@ -19,6 +22,6 @@ export function labelChangesOf({ metadata }: KubeObject): { count: number; stamp
   return { count, stamp: `${count} ${digest}` };
 }
 
-/** In seconds since 1970; 0 if that is not stored. */
+/** When the Site's labels last changed, in seconds since 1970. 0 if the annotation is missing. */
 export const relabelledAtOf = ({ metadata }: KubeObject): number =>
   Number(metadata.annotations?.[RELABELLED_AT] ?? 0);

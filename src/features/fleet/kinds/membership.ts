@@ -17,7 +17,10 @@ export type TokenRow = Pick<TokenOrder, 'site' | 'labels'> & {
   readonly uses: string;
 };
 
-/** The rights of the hub at a site. Default: all, or with `namespaces` those of applications. */
+/**
+ * The rights of the hub at a site. Without `role` it has all rights, or with `namespaces` the
+ * rights that applications need in those namespaces.
+ */
 export type Grant = {
   readonly role?: string | undefined;
   readonly namespaces?: readonly string[] | undefined;
@@ -25,7 +28,7 @@ export type Grant = {
 
 export type JoinOrder = Grant &
   Pick<TokenOrder, 'site' | 'labels' | 'addresses'> & {
-    /** A cluster that has joined needs none. */
+    /** Not needed if the cluster has already joined. */
     readonly token?: string | undefined;
     /** The ClusterRole of the hub's users. */
     readonly access?: string | undefined;

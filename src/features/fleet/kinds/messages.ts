@@ -17,14 +17,16 @@ export type SchemaOf<T> = v.GenericSchema<unknown, T>;
 export type Section<T> = {
   readonly name: string;
   readonly schema: SchemaOf<T>;
-  /** Of a report: what it shows to be wrong at the site, which makes the Site unhealthy. */
+  /**
+   * For a report: returns the problem that it shows at the site, which makes the Site unhealthy.
+   */
   fault?(value: T): Fault | undefined;
 };
 
-/** A whole number that is not negative, and is exact. */
+/** A safe integer that is not negative. */
 export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
-/** Checks the value itself, so that it keeps its unknown fields. */
+/** A type guard. Unlike parsing it makes no copy, so the value keeps its unknown fields. */
 export const fits = <T>(schema: SchemaOf<T>, value: unknown): value is T => v.is(schema, value);
 
 /** The size of a value as JSON. */

@@ -1,16 +1,16 @@
-/** The names that every node and command needs, which must not load a schema. */
+/** Names that every node and command needs. This file must not import a schema. */
 
 /** The name of a cluster's only Hub. */
 export const HUB_NAME = 'hub';
 
-/** Holds a site's key and its half of the ratchet. */
+/** Holds a site's key and its ratchet state, by which the hub tells the site from copies of it. */
 export const SITE_KEY_SECRET = { namespace: 'kube-system', name: 'skein-fleet-site' } as const;
 
 /** The values of `spec.services` of a Hub. */
 export const SERVICE_SHARING = ['ImportAndExport', 'Import', 'Export', 'None'] as const;
 export type ServiceSharing = (typeof SERVICE_SHARING)[number];
 
-/** The condition of a Site, and of a Hub, that follows their connection. */
+/** The type of the condition, on a Site and on a Hub, that says whether the two are connected. */
 export const CONNECTED = 'Connected';
 
 /** The reason of a Site's condition Healthy while its summary has an error. */

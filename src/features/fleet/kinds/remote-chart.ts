@@ -1,6 +1,7 @@
 /**
- * A chart that each site downloads. The content has it as a file with a whole HelmChart, which a
- * site of release 0.4.0 applies as it stands. Later ones install it as they do a Bundle's own chart.
+ * A chart that each site downloads. The content stores it as a file with a complete HelmChart
+ * object, which a site of release 0.4.0 applies like any manifest. Sites of later releases
+ * recognize the file, and install the chart as they do a chart that the Bundle contains.
  */
 
 import type { BundleContent } from './bundle-content.ts';
@@ -16,12 +17,12 @@ export type RemoteChart = {
 
 export type RemoteRelease = { readonly name: string; readonly chart: RemoteChart };
 
-/** No manifest has this name, since hidden files are left out. */
+/** This name cannot collide with a user's manifest, since hidden files are not read. */
 export const REMOTE_CHART_FILE = '.helmchart.json';
 
-/** The text of that file. */
+/** Returns the text of REMOTE_CHART_FILE. */
 export function remoteChartText({ name, chart }: RemoteRelease, targetNamespace: string): string {
-  // As a text, the values keep the nulls by which Helm drops a default.
+  // Pass the values as a string, which keeps the nulls that tell Helm to drop a default.
   const valuesContent = `\${fleet.values | text}`;
   return JSON.stringify({
     apiVersion: 'helm.cattle.io/v1',
@@ -31,7 +32,10 @@ export function remoteChartText({ name, chart }: RemoteRelease, targetNamespace:
   });
 }
 
-/** Undefined without that file, and if it is not of `remoteChartText`: then it is a plain manifest. */
+/**
+ * Reads the release from REMOTE_CHART_FILE. Returns undefined if the content has no such file, or
+ * if the file does not look as `remoteChartText` writes it. It then counts as a plain manifest.
+ */
 export function remoteReleaseOf({ files, chart }: BundleContent): RemoteRelease | undefined {
   const text = files?.find(({ name }) => name === REMOTE_CHART_FILE)?.text;
   if (text === undefined || chart !== undefined) return undefined;

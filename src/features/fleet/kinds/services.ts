@@ -18,7 +18,10 @@ export type ExportedService = Infer<typeof EXPORT>;
 export type ServicesReport = Infer<typeof REPORT>;
 /** A pod of a headless Service. */
 export type Host = Infer<typeof HOST>;
-/** It says nothing of readiness or connections, so that their changes are sent to nobody. */
+/**
+ * An import leaves out readiness and connection state, so that changes of those need not be sent to
+ * the importing sites.
+ */
 export type ImportedService = Infer<typeof IMPORT>;
 /** The hub's answer to one export. */
 export type ExportVerdict = Infer<typeof VERDICT>;
@@ -26,12 +29,15 @@ export type ServicesAssignment = Infer<typeof ASSIGNMENT>;
 
 export const NOTHING_ASSIGNED: ServicesAssignment = { imports: [], exports: [] };
 
-/** Of one cluster. */
+/** The limits on exports and imports are for each cluster. */
 export const EXPORTS_MAX = 64;
 export const IMPORTS_MAX = 256;
 export const PORTS_MAX = 32;
 export const HOSTS_MAX = 32;
-/** With more exporters of a name, none of them is news to the others. */
+/**
+ * If more clusters than this export one Service, its import lists none of them. The importers then
+ * need no update when an exporter comes or goes.
+ */
 export const CLUSTERS_LISTED_MAX = 16;
 export const PROPERTIES_BYTES_MAX = 4096;
 const AFFINITY_SECONDS_MAX = 86_400;
@@ -41,7 +47,7 @@ export const TOO_MANY_IMPORTS: Fault = {
   message: `More Services are exported to this cluster than it can import (${IMPORTS_MAX}), so the newest are left out. Narrow the annotation skein.io/importing-sites of the hub's namespaces.`,
 };
 
-/** `TCP/80`. Across clusters a port is known by this, not by its name. */
+/** Such as `TCP/80`. Across clusters a port is identified by protocol and number, not by name. */
 export const portId = ({
   protocol = 'TCP',
   port,
@@ -104,7 +110,7 @@ const EXPORT = v.object({
   ),
   /** True if it has a ready endpoint. */
   ready: v.boolean(),
-  /** Of the ready pods of a headless Service. */
+  /** The hostnames of the ready pods of a headless Service. */
   hostnames: v.optional(listOf(DNS_LABEL, HOSTS_MAX)),
 });
 
@@ -112,16 +118,16 @@ const REPORT = v.object({
   exports: listOf(EXPORT, EXPORTS_MAX),
   /** Why the site imports nothing, if so. */
   noImports: v.optional(v.string()),
-  /** True if the hub has left out imports for the limits. */
+  /** True if the hub has left out some imports to stay within the limits. */
   lacksImports: v.optional(v.boolean()),
 });
 
 const IMPORT = v.object({
   service: SERVICE_KEY,
   properties: PROPERTIES,
-  /** Absent beyond CLUSTERS_LISTED_MAX. */
+  /** The exporting clusters. Absent if there are more than CLUSTERS_LISTED_MAX. */
   clusters: v.optional(listOf(DNS_LABEL, CLUSTERS_LISTED_MAX)),
-  /** Of a headless Service; absent beyond CLUSTERS_LISTED_MAX or HOSTS_MAX. */
+  /** The pods of a headless Service. Absent beyond CLUSTERS_LISTED_MAX or HOSTS_MAX. */
   hosts: v.optional(listOf(HOST, HOSTS_MAX)),
 });
 
@@ -134,7 +140,7 @@ const VERDICT = v.object({
 const ASSIGNMENT = v.object({
   imports: listOf(IMPORT, IMPORTS_MAX),
   exports: listOf(VERDICT, EXPORTS_MAX),
-  /** True if imports were left out for the limits. */
+  /** True if some imports were left out to stay within the limits. */
   isTruncated: v.optional(v.boolean()),
 });
 

@@ -26,7 +26,7 @@ export type SiteBundleStatus = Infer<typeof STATUS>;
 export type StoredAssignment = NonNullable<SiteBundle['spec']['assignment']>;
 /** A revision with one site's values and replicas. */
 export type Release = Infer<typeof RELEASE>;
-/** What a new leader needs in order to go on. */
+/** The part of the status that a new leader needs in order to continue applying the Bundle. */
 export type BundleProgress = Omit<SiteBundleStatus, 'report' | 'conditions'>;
 
 declare module '../../../resources/declared/kind.ts' {

@@ -1,4 +1,4 @@
-/** Reads a Site's status for those who show it. Pure. */
+/** Derives the facts that are shown to users from a Site's status. Pure. */
 
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { BundleState } from './bundle-sections.ts';

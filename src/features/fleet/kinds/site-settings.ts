@@ -23,13 +23,16 @@ export type NamedSite = { readonly name: string; readonly labels: Labels };
 
 export type SiteSettings = { readonly overlay: Overlay | undefined; readonly values: Values };
 
-/** Sites of one overlay share the object `content`. */
+/** `content` is the same object for all sites of one overlay, so it can be compared by identity. */
 export type SitePart = SiteSettings & { readonly content: BundleContent };
 
 /** A site that gets a spec, and what it gets. */
 export type Recipient = SitePart & { readonly site: Site; readonly named: NamedSite };
 
-/** Returns the look-up. Sites that match the same rules, and have no values by name, share an answer. */
+/**
+ * Returns a function that gives a site's overlay and merged values. Sites that match the same
+ * rules, and have no entry in `valuesBySite`, get the same result object.
+ */
 export function settingsBySite(settings: RevisionSettings): (site: NamedSite) => SiteSettings {
   const { values = {}, valuesByLabel = [], valuesBySite = {}, overlays = [] } = settings;
   const rules = valuesByLabel.map((rule) => ({ ...rule, matches: matcherOf(rule) }));
@@ -54,7 +57,7 @@ export function settingsBySite(settings: RevisionSettings): (site: NamedSite) =>
   };
 }
 
-/** As `settingsBySite`, with the content. It is the Bundle's own for a site that is skipped. */
+/** As `settingsBySite`, with the content too. A skipped site is given the Bundle's base content. */
 export function partsBySite(revision: WholeRevision): (site: NamedSite) => SitePart {
   const { content: base, overlays = [] } = revision;
   const settingsAt = settingsBySite(revision);
@@ -65,7 +68,7 @@ export function partsBySite(revision: WholeRevision): (site: NamedSite) => SiteP
   };
 }
 
-/** Those of the sites that the selector matches, and that no overlay skips. */
+/** Returns the sites that the selector matches and that no overlay skips, with what each gets. */
 export function* recipientsOf(spec: BundleSpec, sites: readonly Site[]): Steps<Recipient[]> {
   const partAt = partsBySite(spec);
   const recipients: Recipient[] = [];

@@ -30,14 +30,17 @@ import type { SiteSummary } from './summary.ts';
 
 export type Site = Omit<Written<typeof SITES>, 'status'> & { readonly status?: SiteStatus };
 
-/** With the sections that the site has reported. */
+/** The schema's status, plus the sections that the site has reported. */
 export type SiteStatus = Infer<typeof STATUS> & {
   readonly summary?: SiteSummary;
   readonly bundles?: readonly BundleReport[];
   readonly services?: ServicesReport;
 };
 
-/** A position of the ratchet by which a hub tells a site from its copies. */
+/**
+ * The hub's state of the ratchet: a count and a random mark. A restored or copied site has the same
+ * key as the original, so the hub tells them apart by this. See ../cluster/sites/README.md.
+ */
 export type RatchetPosition = NonNullable<SiteStatus['ratchet']>;
 
 declare module '../../../resources/declared/kind.ts' {
@@ -65,7 +68,10 @@ const SPEC = object({
   ),
 });
 
-/** It keeps further fields, since each report is checked when it arrives. */
+/**
+ * Unknown fields are preserved, because the site's reports are stored here too. They need no schema
+ * in the CRD, since the hub checks each report when it arrives.
+ */
 const STATUS = annotated(
   { 'x-kubernetes-preserve-unknown-fields': true },
   object({
@@ -87,7 +93,7 @@ const STATUS = annotated(
       "After a rotation of the hub's key: the one that the site last connected to.",
       text(),
     ),
-    // These two are set until the site has connected again.
+    // `readmission` and `laterLabels` are set until the site has connected again.
     readmission: about(
       'After a restore of the hub: whether the site may return.',
       choice('Pending', 'Accepted', 'LabelsAccepted'),
@@ -133,6 +139,6 @@ export const SITES = declareCustomKind({
   ],
 });
 
-/** True if the site runs release 0.4.0, which reports 0.3 or 0.4. */
+/** True if the site runs release 0.4.0, which reports its version as 0.3.x or 0.4.x. */
 export const runsRelease04 = ({ status }: Site): boolean =>
   /^0\.[34]\./.test(status?.version ?? '');

@@ -22,14 +22,16 @@ const PROBLEM = v.object({
   severity: v.picklist(SEVERITIES),
   reason: line(WORD_LENGTH_MAX),
   cause: SENTENCE,
-  /** In the site's words, and for the site: the hub never offers them as its own. */
+  /**
+   * Written by the site, and meant to be run there. The hub never offers them as its own remedies.
+   */
   remedies: listOf(v.object({ text: SENTENCE, command: v.optional(SENTENCE) }), REMEDIES_MAX),
 });
 
 const SUMMARY = v.object({
-  /** The releases on its nodes: `0.4.0,0.4.1`. */
+  /** The releases on the site's nodes, such as `0.4.0,0.4.1`. */
   versions: line(WORD_LENGTH_MAX),
-  /** The Ready ones, and all: `2/3`. */
+  /** The number of Ready nodes and of all nodes, such as `2/3`. */
   nodes: matching(/^\d{1,6}\/\d{1,6}$/),
   /** May exceed the length of `problems`. */
   problemCount: count,

@@ -1,4 +1,7 @@
-/** What a new spec takes away from sites. No wave stops that, since what is gone is not unhealthy. */
+/**
+ * Finds what a new spec takes away from sites. The waves of a roll-out cannot catch such a mistake,
+ * because a site stays healthy when its objects are deleted.
+ */
 
 import { sameJson } from '../../../resources/common/equality.ts';
 import { confirmationsOf, isMost, REMOVAL_HELD } from '../../../resources/common/removal.ts';
@@ -17,10 +20,13 @@ import { objectNamesOf } from '../wiring/bundle-preview.ts';
 
 export type Loss = {
   readonly text: string;
-  /** The flags that would avoid it, which a GitRepository does not have. Default: none. */
+  /**
+   * Names the flags that would avoid the loss. It is separate from `text`, because a GitRepository
+   * has no flags. Default: none.
+   */
   readonly advice?: string;
   readonly needsConsent: boolean;
-  /** It takes most of the objects. Default: false. */
+  /** True if most of the objects are lost. Default: false. */
   readonly isLarge?: boolean;
 };
 
@@ -34,7 +40,7 @@ type Change = {
 
 const NAMES_SHOWN_MAX = 5;
 
-/** The sites that have the Bundle, or are to have it. `recipients` are those of `old`. */
+/** The sites that have the Bundle, or are to have it. `recipients` are the recipients of `old`. */
 export function sitesWith(
   name: string,
   old: Bundle | undefined,
@@ -62,10 +68,14 @@ export function undoesHeldChange(name: string, revision: string, sites: readonly
   );
 }
 
-/** To lose all objects or all values is the mark of a wrong folder or a forgotten flag. */
+/**
+ * Returns the objects, release, values and images that `next` drops. Losing all objects or all
+ * values needs consent, because it suggests a wrong folder or a forgotten flag.
+ */
 export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec): Promise<Loss[]> {
   const [isSame, none] = [sameJson(old.content, next.content), new Set<string>()];
-  // Content that cannot be read has reached no site, and must be replaceable.
+  // Old content that cannot be read counts as empty: no site has applied it, and the user must be
+  // able to replace it.
   const before = isSame ? none : await partsOf(old.content).catch(() => none);
   const gone = [...before.difference(isSame ? none : await partsOf(next.content))];
   const losses: Loss[] = [];
@@ -89,7 +99,8 @@ export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec):
     [values, valuesByLabel, valuesBySite, ...overlays.map((one) => one.values)].some(
       (layer) => Object.keys(layer ?? {}).length > 0,
     );
-  // Manifests fail without a value, but a chart falls back on its defaults.
+  // Only charts need this check. Manifests fail to render without a value, but a chart silently
+  // falls back on its defaults.
   const hasChart = next.content.chart || remoteReleaseOf(next.content);
   if (hasChart && hasValues(old) && !hasValues(next))
     losses.push({
@@ -108,7 +119,7 @@ export async function lossesOf(name: string, old: BundleSpec, next: BundleSpec):
   return losses;
 }
 
-/** What follows if `next` no longer sets some sites apart. */
+/** Returns the losses that arise if `next` drops values or overlays that were for certain sites. */
 export async function lossesOfOwnParts(old: BundleSpec, next: BundleSpec): Promise<Loss[]> {
   const losses: Loss[] = [];
   const names = Object.keys(old.valuesBySite ?? {}).filter(
@@ -119,7 +130,7 @@ export async function lossesOfOwnParts(old: BundleSpec, next: BundleSpec): Promi
       text: `This drops the values that are given by name for ${listSome(names)}.`,
       needsConsent: false,
     });
-  // Once no overlay has a folder, `overlays/` is read as any other is.
+  // Once no overlay has a folder, `overlays/` is read like any other folder, for all sites.
   if (old.overlays?.some((one) => one.content)) {
     const exposed = (await overlayFilesOf(next.content)).difference(
       await overlayFilesOf(old.content),
@@ -133,20 +144,25 @@ export async function lossesOfOwnParts(old: BundleSpec, next: BundleSpec): Promi
   return losses;
 }
 
-/** The confirmations that tell hub and sites of the user's consent; undefined if the old ones stay. */
+/**
+ * Returns the words for `skein.io/confirm-removal` that record the user's consent for the hub and
+ * the sites. Undefined means that the annotation stays as it is.
+ */
 export function confirmationsFor(
   old: Bundle | undefined,
   { spec, revision, dropped, hasConsent }: Change,
 ): string[] | undefined {
   const isSame = canonicalText(old?.spec) === canonicalText(spec);
   if (old && isSame) {
-    // Sites that are away or wait for their window have yet to hold anything.
+    // A site that is offline, or waits for its maintenance window, may still come to hold a
+    // removal. So consent is recorded as long as some site is not ready.
     const { conditions, sites } = old.status ?? {};
     const mayHold =
       sites?.ready !== sites?.selected || conditions?.some((one) => one.reason === REMOVAL_HELD);
     return hasConsent && mayHold ? [...confirmationsOf(old.metadata), revision] : undefined;
   }
-  // A site that is late may yet have to prune for a revision that was confirmed earlier.
+  // Keep the confirmations if the revision is the same: a site that is behind may still have to
+  // prune for it.
   if (!hasConsent) return old?.status?.request?.revision === revision ? undefined : [];
   const generation = Number(old?.metadata.generation ?? 0) + 1;
   const tokens = dropped.map((site) =>
@@ -158,13 +174,15 @@ export function confirmationsFor(
   return [revision, ...tokens];
 }
 
-/** Such as `chart default/shop`; undefined without a chart. Rejects if that cannot be read. */
+/**
+ * Such as `chart default/shop`, or undefined without a chart. Rejects if the chart is unreadable.
+ */
 export async function chartOf(content: BundleContent): Promise<string | undefined> {
   const { chart, namespace = 'default' } = content;
   return chart && `chart ${namespace}/${await chartNameOf(Buffer.from(chart, 'base64'))}`;
 }
 
-/** The first few, with commas. */
+/** Joins the first few names with commas. */
 export const listSome = (names: readonly string[]): string =>
   `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${names.length > NAMES_SHOWN_MAX ? ', ...' : ''}`;
 

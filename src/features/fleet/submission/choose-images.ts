@@ -19,7 +19,10 @@ import { imageFieldsOf } from '../kinds/image-fields.ts';
 export type Contents = Pick<BundleSpec, 'content' | 'overlays'>;
 type Choice = { readonly images: readonly CarriedImage[]; readonly lines: readonly string[] };
 
-/** The names in the manifests of the Bundle's content, and then in those of each overlay. */
+/**
+ * Returns the image names that the manifests use: one list for the Bundle's content, followed by
+ * one for each overlay.
+ */
 export async function imagesUsedBy({ content, overlays = [] }: Contents): Promise<string[][]> {
   const inBase = await imagesByFile(content);
   const used = [[...inBase.values()].flat()];
@@ -31,7 +34,7 @@ export async function imagesUsedBy({ content, overlays = [] }: Contents): Promis
   return used;
 }
 
-/** The first list is for the Bundle's content, and the others are for its overlays. Pure. */
+/** Adds images. The first list is for the Bundle's content, the others for its overlays. Pure. */
 export function withImages(
   { content, overlays }: Contents,
   [base = [], ...others]: readonly (readonly CarriedImage[])[],
@@ -47,7 +50,10 @@ export function withImages(
   };
 }
 
-/** Of the `used` names those that were loaded, and all `given` ones. Throws config-invalid. Pure. */
+/**
+ * Chooses the `used` images that were loaded at the hub, and all `given` (`--image`) images. Also
+ * returns lines that describe the choice. Throws config-invalid. Pure.
+ */
 export function chooseImages(
   { nodes }: ImagesReport,
   { used, given }: { readonly used: readonly string[]; readonly given: readonly string[] },
@@ -91,7 +97,10 @@ export function chooseImages(
   return { images, lines };
 }
 
-/** Undefined for one image or none. Throws config-invalid unless there is one for each architecture. */
+/**
+ * Returns the variant of each architecture, or undefined if at most one image was found. Throws
+ * config-invalid if several images were found that are not each for a different architecture.
+ */
 function variantsOf(
   name: string,
   found: readonly { readonly id: string; readonly architecture?: string | undefined }[],

@@ -1,4 +1,7 @@
-/** What would follow from writing a Bundle. `skein fleet apply` and git both ask before they write. */
+/**
+ * Works out the consequences of writing a Bundle. `skein fleet apply` and the git feature both call
+ * this before they write.
+ */
 
 import { pasteableKubectl } from '../../../cli/output.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -31,7 +34,7 @@ import {
 export type HubState = {
   /** The Bundle as it is now. */
   readonly old: Bundle | undefined;
-  /** All of the hub. */
+  /** All Sites of the hub. */
   readonly sites: readonly Site[];
 };
 
@@ -94,7 +97,10 @@ export async function planSubmission(
   return { revision, selected, dropped, warnings, losses };
 }
 
-/** Throws config-invalid if one of the sites would name the release after the Bundle instead. */
+/**
+ * Throws config-invalid if the content has a release name of its own and one of the sites runs
+ * Skein 0.4.0, which would name the release after the Bundle instead.
+ */
 export function checkReleaseName(
   bundle: string,
   { releaseName = bundle }: BundleContent,
@@ -116,7 +122,10 @@ export function describeSites(sites: readonly Site[]): string {
   return `${sites.length} ${sites.length === 1 ? 'site' : 'sites'} (${names})`;
 }
 
-/** Compares each pair of contents that a site goes from and to. Without such a site, the Bundle's own. */
+/**
+ * Returns the losses for each pair of old and new content among the sites that stay selected. If no
+ * site stays selected, it compares the base contents of the two specs.
+ */
 async function lossesAtSites(
   name: string,
   {
@@ -147,7 +156,9 @@ async function lossesAtSites(
   );
 }
 
-/** Names of sites that are misspelt or not selected, and overlays that no site gets. */
+/**
+ * Returns warnings about site names that are unknown or not selected, and about unused overlays.
+ */
 function* unusedSettings(spec: BundleSpec, sites: readonly Site[]): Steps<string[]> {
   const settingsAt = settingsBySite(spec);
   const overlayAt = new Map<string, Overlay | undefined>();
@@ -182,7 +193,7 @@ function* unusedSettings(spec: BundleSpec, sites: readonly Site[]): Steps<string
   return warnings;
 }
 
-/** Selectors that match no site are often misspelt. */
+/** Returns warnings about selectors that match no site, since those are often misspelt. */
 function unmatched(spec: BundleSpec, selected: readonly Site[]): string[] {
   const { rollout, valuesByLabel = [], divide } = spec;
   const users =

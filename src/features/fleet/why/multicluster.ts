@@ -27,7 +27,7 @@ import { HUB_NAME } from '../kinds/names.ts';
 type Shared = KubeObject & { readonly status?: unknown };
 
 const HUB = { apiVersion: 'skein.io/v1', kind: 'Hub', name: HUB_NAME };
-/** The reasons of an export and of an import that wait for the hub. */
+/** The condition reasons with which an export or an import waits for the hub. */
 const WAITING = ['Pending', 'HubUnreachable'];
 const BAD_STATUS: Readonly<Record<string, string>> = {
   Valid: 'False',
@@ -54,7 +54,10 @@ export const sharingExplainer: Explainer<Shared> = {
   },
 };
 
-/** Explains a Service that stands for an import by that import, and any other as `core` does. */
+/**
+ * Wraps the explainer of Services. A Service that a ServiceImport owns is explained by that import,
+ * and any other by `core`.
+ */
 export function withImports(core: Explainer<Service>): Explainer<Service> {
   return {
     ...core,
@@ -84,7 +87,8 @@ function* failure(object: Shared, fault: Condition, world: World): Steps<Finding
   };
   if (!WAITING.includes(finding.reason)) return finding;
   if (finding.reason === 'Pending' && isNew(world, object)) return { ...finding, severity: 'ok' };
-  // A lost link is one problem, however many names it affects.
+  // Blame the Hub object, so that a lost connection is reported as one problem, however many
+  // exports and imports it affects.
   const hub = yield* world.explain(HUB);
   if (hub === undefined) return finding;
   if (!isFault(hub)) return { ...finding, reason: 'HubUnreachable', culprit: HUB };

@@ -1,4 +1,4 @@
-/** Explains a Site at its hub. The fleet's other kinds say all in their condition Healthy. */
+/** Explains a Site at its hub. For the fleet's other kinds, the condition Healthy is enough. */
 
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { shell } from '../../../diagnostics/why/common/commands.ts';
@@ -10,7 +10,10 @@ import { PROBLEMS_REPORTED } from '../kinds/names.ts';
 import type { Site } from '../kinds/site.ts';
 import { factsOf } from '../kinds/site-facts.ts';
 
-/** What a site says is only evidence: it may be stolen, and its commands are not for the hub. */
+/**
+ * A site's reports are shown only as evidence, never as remedies. The site may have been stolen,
+ * and its commands are not meant for the hub.
+ */
 export const siteExplainer: Explainer<Site> = {
   mayHaveProblem: healthExplainer.mayHaveProblem,
   *explain(site, world) {

@@ -91,14 +91,18 @@ function packagePorts(
   };
 }
 
-/** The store reports every failure as a Refusal; the caller has to tell a cut link from the rest. */
+/**
+ * Downloads a package from the hub. PackageStore wraps every failure in a Refusal. This unwraps it,
+ * because the caller has to tell a broken connection from other failures.
+ */
 async function receivePackage(
   { clock, directory }: { readonly clock: Clock; readonly directory: string },
   digest: string,
   receipt: Receipt,
 ): Promise<void> {
   let reads = 0;
-  // After a mismatch the store begins anew, and the next cut would hide the damage.
+  // After a digest mismatch the store would start the download again. If the connection then broke,
+  // that error would hide the damage. So report the damage at the second read.
   const packagesOf = () => {
     if (++reads > 1) throw damagedPackage();
     return receipt.source;

@@ -19,12 +19,15 @@ import { type BundleContent, unpackFiles } from '../kinds/bundle-content.ts';
 import { runsRelease04, type Site } from '../kinds/site.ts';
 import { type Recipient, recipientsOf } from '../kinds/site-settings.ts';
 
-/** So many groups of sites that render alike are tried, besides two for each overlay. */
+/** How many groups of sites that render alike are previewed, plus two for each overlay. */
 const PREVIEWS_MAX = 16;
-/** The labels that pods have without their template. */
+/** The labels that controllers add to pods, and that are therefore not in the pod template. */
 const CONTROLLER_LABEL = /^(statefulset|apps|batch)\.kubernetes\.io\/|^job-name$/;
 
-/** Those of the files, with placeholders unfilled. Rejects if a file cannot be read. */
+/**
+ * Returns the names of the objects in the content's files, with placeholders left unfilled. Rejects
+ * if a file cannot be read.
+ */
 export async function objectNamesOf(content: BundleContent): Promise<ObjectName[]> {
   const reader = { decode, namespace: content.namespace ?? 'default' };
   const names: ObjectName[] = [];
@@ -33,7 +36,11 @@ export async function objectNamesOf(content: BundleContent): Promise<ObjectName[
   return names;
 }
 
-/** Returns why some of the sites cannot render the Bundle as it is meant. Rejects if none can. */
+/**
+ * Renders the Bundle for a sample of the sites, and returns warnings about what would fail or is
+ * probably a mistake. Rejects if no site can render it, or if a site of release 0.4 would get hooks
+ * or waves that it does not support.
+ */
 export async function previewBundle(
   bundle: string,
   spec: BundleSpec,
@@ -87,7 +94,11 @@ export async function previewBundle(
   return problems;
 }
 
-/** Sites with the same release, overlay and keys of values and labels render alike. Each overlay comes early. */
+/**
+ * Returns one site of each group that renders alike: sites that agree in whether they run release
+ * 0.4.0, in their overlay, and in the keys of their values and labels. One site of each overlay
+ * comes first, because only the start of the list is previewed.
+ */
 function* oneOfEachGroup(spec: BundleSpec, sites: readonly Site[]): Steps<Recipient[]> {
   const shapes = new Map<Values, string>();
   const shapeOf = (_key: string, value: unknown) =>
@@ -105,14 +116,20 @@ function* oneOfEachGroup(spec: BundleSpec, sites: readonly Site[]): Steps<Recipi
   return [...new Set([...byOverlay.values(), ...byShape.values()])];
 }
 
-/** Helm's hooks with a name stay allowed, since release 0.4.0 took them. */
+/**
+ * True if the object relies on an order of applying that sites of release 0.4.0 ignore. Helm hooks
+ * with a fixed name do not count, since that release accepted them.
+ */
 function needsOrder({ stage, json }: ManifestObject): boolean {
   if (stage === undefined) return false;
   const { annotations = {}, generateName } = JSON.parse(json).metadata;
   return Boolean(annotations[ARGO_HOOK] || annotations[ARGO_WAVE] || generateName);
 }
 
-/** None beside a custom object, whose operator may create the pods. */
+/**
+ * Returns the Services that select no pod among the objects. Returns none if there is a custom
+ * object, because its operator may create the pods.
+ */
 function servicesWithoutPods(objects: readonly ManifestObject[]): ManifestObject[] {
   if (!objects.every(builtInKindOf)) return [];
   const pods = objects.flatMap(({ kind, namespace, json }) => {

@@ -25,14 +25,23 @@ type Target = { readonly host: string; readonly port: number };
 /** `destroySoon` first sends what the socket has buffered. */
 type Ending = 'destroy' | 'destroySoon';
 
-/** Returns a Target only while the node runs the hub, so no connection is forwarded in a circle. */
+/**
+ * Asks the leader for the address of its fleet port. A node answers with a Target only while it
+ * runs the hub, so no connection is forwarded in a circle.
+ */
 const TARGET_METHOD = 'fleet.target';
 const DEADLINE_MS = 5000;
-/** Longer than both ends take to give up a silent connection. */
+/** The idle timeout. It is longer than the site and the hub take to give up a silent connection. */
 const SILENCE_MS = 90_000;
-/** Sites may have found another way, and then no success would end the problem. */
+/**
+ * A failure is reported for at most this long. Sites may since have connected through another node,
+ * and then no successful dial here would ever clear it.
+ */
 const PROBLEM_MS = 600_000;
-/** A number, not a time budget: most of the cost comes later, in the sockets' callbacks. */
+/**
+ * How many sockets are closed in one turn of the event loop. A time budget would not work, because
+ * most of the cost comes later, in the sockets' callbacks.
+ */
 const CLOSED_PER_TURN = 64;
 
 export class Forwarder {
@@ -52,7 +61,8 @@ export class Forwarder {
     this.#meter = new SocketMeter(metrics.own, 'forwarder');
     mesh.serve(TARGET_METHOD, async () => (port.ofHub ? { host, port: port.ofHub } : null));
     mesh.onPeer(({ kind, peer }) => {
-      // A leader that lost its power closes nothing, and its sites would wait for their probes.
+      // A leader that loses power does not close its connections. Close them here, or the sites
+      // would notice only when their probes time out.
       if (kind === 'disconnected' && peer === this.#leader) this.reset();
     });
   }
@@ -62,7 +72,7 @@ export class Forwarder {
     return this.#components.clock.monotonicMs() - atMs < PROBLEM_MS ? text : undefined;
   }
 
-  /** Forwards a paused socket. Without a hub it is closed, and the site dials again. */
+  /** Forwards a paused socket. If no node runs the hub, it is closed and the site dials again. */
   take(site: Socket): void {
     this.#meter.add(site);
     this.#sites.add(site);
@@ -94,12 +104,15 @@ export class Forwarder {
       throw error;
     }
     this.#failure = undefined;
-    // The hub's last bytes say why it closed.
+    // Flush before closing the site's socket, since the hub's last bytes say why it has closed.
     for (const event of ['end', 'close']) hub.on(event, () => this.#close(site, 'destroySoon'));
     site.pipe(hub).pipe(site, { end: false });
   }
 
-  /** Thousands of connections end together when the leader dies, so they wait for their turn. */
+  /**
+   * Queues a socket to be closed. Thousands of connections end together when the leader dies, and
+   * closing them all at once would block the event loop.
+   */
   #close(site: Socket, ending: Ending): void {
     if (site.destroyed || this.#closing.get(site) === 'destroy') return;
     if (this.#closing.size === 0) this.#components.clock.soon(() => this.#closeSome());

@@ -1,4 +1,4 @@
-/** Keeps a replica's fleet port open while its cluster is a hub, and tells what stands in the way. */
+/** Keeps a replica's fleet port open while its cluster is a hub, and reports why it cannot. */
 
 import type { Timer } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';

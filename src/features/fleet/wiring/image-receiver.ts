@@ -25,17 +25,20 @@ export type ImageReceiverDeps = Pick<
   'store' | 'disk' | 'clock' | 'random' | 'log'
 > & {
   readonly peerImages: Pick<PeerImages, 'carried' | 'own'>;
-  /** What has to stay free, or pods would be evicted. */
+  /** The disk space that has to stay free, or pods would be evicted. */
   readonly reservedBytes: (capacityBytes: number) => number;
 };
 
 const MIB = 1024 * 1024;
-/** Beside the blobs: Docker's unpacked copy, and the image itself. */
+/** Loading needs room for two copies besides the blobs: Docker's unpacked copy, and the image. */
 const LOAD_COPIES = 2;
 
 export class ImageReceiver {
   readonly #deps: ImageReceiverDeps;
-  /** The blobs of loaded images. They stay while another image arrives, which may count on them. */
+  /**
+   * The blobs of images that are already loaded. They are removed only when no image is arriving,
+   * because an arriving image may share them.
+   */
   readonly #spent: string[] = [];
   #arriving = 0;
 
@@ -129,20 +132,23 @@ export class ImageReceiver {
     return { sizeBytes, chunks: number > 0 ? counted() : chunks };
   }
 
-  /** A layer above a changed one has to be loaded again, but need not cross the link again. */
+  /**
+   * Opens a layer from a local image that has it. Docker has to load a layer again if a layer below
+   * it has changed, but it need not be downloaded again.
+   */
   async #openLocal(request: BlobRequest, signal: AbortSignal): Promise<OpenBlob | undefined> {
     const { store, peerImages } = this.#deps;
     const holder = (await comparedImages(store, signal)).find(({ layers }) =>
       layers.includes(request.digest),
     );
-    // Without the room to unpack that image, the source is asked after all.
+    // If that fails, as without the room to unpack the local image, the caller uses the source.
     return (
       holder &&
       peerImages.own.open({ ...request, image: holder.configId }, signal).catch(() => undefined)
     );
   }
 
-  /** Requires room to load the layers that have arrived, and for `moreBytes`. */
+  /** Rejects with store-full unless there is room to load the arrived layers, plus `moreBytes`. */
   async #checkFreeSpace(
     layers: readonly string[],
     moreBytes: number,

@@ -15,10 +15,10 @@ import { MEMBERSHIP_PATH, type MembershipCommands } from '../kinds/membership.ts
 
 const SITES = 'sites.skein.io' satisfies KindName;
 const HUBS = 'hubs.skein.io' satisfies KindName;
-/** A new cluster installs its kinds in its first seconds. */
+/** How long to wait for the CRDs, which a new cluster installs in its first seconds. */
 const DEFINITIONS_WAIT_MS = 30_000;
 
-/** Returns the route. It needs a quorum. */
+/** Returns the route of the control socket. Its commands need a quorum. */
 export function membershipRoutes(node: ReplicaHost, client: Client): ControlRoutes {
   return {
     [`POST ${MEMBERSHIP_PATH}`]: async (order, path) => {

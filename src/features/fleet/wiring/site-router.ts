@@ -25,9 +25,12 @@ type SiteRouterComponents = {
   readonly clock: Clock;
 };
 
-/** The leader believes the user in it, so it must stay closed to workers and witnesses. */
+/**
+ * The leader trusts the user that a request on this protocol names, so the protocol must stay
+ * closed to workers and witnesses.
+ */
 const PROTOCOL = '/skein/site-api/1';
-/** Longer than the leader's two waits for the site. */
+/** Longer than the leader's two waits for the site: to open the stream, and for its answer. */
 const LEADER_MS = 2 * OPEN_MS + 2000;
 
 const NO_HUB = {
@@ -56,7 +59,8 @@ export class SiteRouter implements AccessPorts {
     const connection = duplexOf(stream);
     vouchFor(connection, vouched);
     this.#components.api.acceptPlain(connection);
-    // A server that waits for something else would not notice the end by reading.
+    // The API server notices a closed stream only when it reads, and it may be waiting for
+    // something else. So destroy the connection explicitly.
     onClosed(stream, () => connection.destroy());
   }
 
@@ -94,7 +98,7 @@ export class SiteRouter implements AccessPorts {
     const site = opened.connection;
     onClosed(replica, () => site.abort());
     await replica.send(encode({ kind: 'open' }));
-    // Every request ends with a reset by the replica, which is no failure to log.
+    // The replica ends every request by resetting the stream, so an error here is not logged.
     await Promise.all([copy(replica, site), copy(site, replica)]).catch(() => replica.abort());
   }
 }

@@ -16,7 +16,9 @@ export type SummaryComponents = {
   readonly kinds: ReplicaHost['objects']['kinds'];
 };
 
-/** What a summary is about: machines, releases, backups, and the hub's own Bundles. */
+/**
+ * The kinds whose problems the hub is always told: machines, releases, backups, and its Bundles.
+ */
 const ALWAYS_TOLD: ReadonlySet<string> = new Set([
   'v1/Node',
   'skein.io/v1/Upgrade',
@@ -24,7 +26,10 @@ const ALWAYS_TOLD: ReadonlySet<string> = new Set([
   'skein.io/v1/SiteBundle',
 ]);
 
-/** Of other kinds, the hub learns the problems of only those objects that its account may get. */
+/**
+ * For kinds outside ALWAYS_TOLD, the hub is told of a problem only if its service account at this
+ * site may get the object.
+ */
 export function summaryPorts({
   status,
   findings,
@@ -39,7 +44,7 @@ export function summaryPorts({
       const access = accessOf({ authorizer, catalog }, { name: user, groups });
       const mayRead = (object: ObjectRef): boolean => {
         const type = `${object.apiVersion}/${object.kind}`;
-        // "The hub is out of reach" would be wrong by the time that it arrives.
+        // Leave out the Hub's problems: "the hub is unreachable" would be false once it arrives.
         if (type === 'skein.io/v1/Hub') return false;
         return ALWAYS_TOLD.has(type) || access.mayRead(object);
       };

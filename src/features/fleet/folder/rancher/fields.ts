@@ -1,4 +1,7 @@
-/** The fields of Rancher Fleet's `fleet.yaml`: those that Skein obeys, and its answer to the rest. Pure. */
+/**
+ * The fields of Rancher Fleet's `fleet.yaml`: the schema of those that Skein supports, and the
+ * error or warning for each of the others. Pure.
+ */
 
 import { isRecord } from '../../../../lib/is-record.ts';
 import type { Infer } from '../../../../lib/schema.ts';
@@ -20,7 +23,10 @@ export type RancherFile = Infer<typeof RANCHER_FILE>;
 export type Options = Infer<typeof OPTIONS>;
 export type Strategy = Infer<typeof STRATEGY>;
 
-/** `isMet` tells a value that asks for what Skein does anyway. */
+/**
+ * The error or warning for an unsupported field. Neither is given if `isMet` returns true, which
+ * means that the value asks for what Skein does anyway.
+ */
 type Answer = { readonly isMet?: (value: unknown) => boolean } & (
   | { readonly refuse: string }
   | { readonly warn: string }
@@ -81,7 +87,7 @@ const BY_LABEL = { refuse: 'give the sites a label, and write a clusterSelector'
 const NO_GROUPS = { refuse: `Skein has no groups; ${BY_LABEL.refuse}` };
 const ONE_WAVE = { warn: 'the waves follow each other, whatever the number of sites' };
 
-/** By path, without indexes and `targetCustomizations`. */
+/** The unsupported fields, by their path without list indexes and `targetCustomizations`. */
 const ANSWERS: Readonly<Record<string, Answer>> = {
   clusterGroup: NO_GROUPS,
   clusterGroupSelector: NO_GROUPS,
@@ -137,11 +143,11 @@ const ANSWERS: Readonly<Record<string, Answer>> = {
   targets: { refuse: 'write targetCustomizations, and choose the sites with selector' },
 };
 
-/** Within these, every key and value is the user's. */
+/** Fields that hold arbitrary keys and values of the user, and so are not sifted. */
 const OPAQUE = /^helm\.values$|clusterSelector$|^namespace(Labels|Annotations)$/;
-/** There, 0 is a value. */
+/** Fields in which 0 is a real value, and does not mean "not set". */
 const COUNT = /(maxUnavailable|autoPartitionSize)$/;
-/** Rancher takes `gpu: true` for a text. */
+/** Fields in which Rancher reads a boolean or an integer, as in `gpu: true`, as a string. */
 const TEXTS = /(matchLabels|^namespaceLabels|^namespaceAnnotations|^name|clusterName|version)$/;
 
 /** True for a key at the top of the file that Skein's own dialect lacks. */
@@ -149,8 +155,9 @@ export const isRancherField = (key: string): boolean =>
   key !== 'namespace' && (Object.hasOwn(RANCHER_FIELDS, key) || Object.hasOwn(ANSWERS, key));
 
 /**
- * Returns the fields that are left for the schema: without those of ANSWERS, and without `false`, `0`
- * and `""`, which in Go mean that a field is not set. Throws with every field that is refused.
+ * Returns the fields that the schema is to check. It removes the fields in ANSWERS, and those whose
+ * value is `false`, `0` or `""`, which in Go mean that a field is not set. Throws one error that
+ * lists every refused field.
  */
 export function siftFields(fields: object): { fields: object; warnings: string[] } {
   const [refusals, warnings]: [string[], string[]] = [[], []];
@@ -182,7 +189,10 @@ const ruleOf = (path: string): string => path.replace(/^targetCustomizations\[\d
 const isEmpty = (value: unknown): boolean =>
   typeof value === 'object' && value !== null ? Object.keys(value).length === 0 : !value;
 
-/** A fraction stays, and is refused: `1.10` has lost a digit already. */
+/**
+ * Converts booleans and integers to strings in the fields of TEXTS. A fraction is not converted, so
+ * the schema refuses it: parsing has already turned `1.10` into `1.1`.
+ */
 function withTexts(value: unknown, rule: string): unknown {
   const asText = (one: unknown) =>
     typeof one === 'boolean' || Number.isInteger(one) ? String(one) : one;

@@ -6,7 +6,10 @@ import { entriesOf, type FileTree, type Omits, parseFile } from '../file-tree.ts
 
 const IGNORE = '.fleetignore';
 
-/** Unlike those of git, a pattern matches only the name of a file or folder, or with `/*` of a folder. */
+/**
+ * Returns the test of whether a path is ignored. Unlike in `.gitignore`, a pattern matches only the
+ * base name of a file or folder. A pattern that ends in `/*` matches only a folder.
+ */
 export function ignoredByFleet(tree: FileTree, root: string, warn: (text: string) => void): Omits {
   const known = new Map<string, string[]>();
   async function patternsIn(folder: string): Promise<string[]> {

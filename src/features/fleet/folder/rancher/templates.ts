@@ -4,13 +4,16 @@ import { isRecord } from '../../../../lib/is-record.ts';
 import type { Values } from '../../kinds/bundle.ts';
 
 const LABEL_PREFIX = 'global.fleet.clusterLabels.';
-/** The groups are a text in backticks, which stands for itself, or else the expression. */
+/** Matches a template action. Group 1 is a literal text in backticks, and group 2 an expression. */
 const ACTION = /\$\{\s*`([^`]*)`\s*\}|\$\{(?!fleet\.)([^}]*)\}/g;
 const SOURCE =
   /^\.ClusterName$|^\.ClusterLabels\.(\w+)$|^(?:get|index) +\.ClusterLabels +"([\w./-]+)"$/;
 const DEFAULT = /^default +"([^"\\{]*)"$/;
 
-/** With `isTemplate` false, only references to labels are turned. Throws with the field. */
+/**
+ * Replaces templates and `global.fleet.clusterLabels.*` references with placeholders. If
+ * `isTemplate` is false, only the references are replaced. Errors name the field.
+ */
 export function withPlaceholders(values: Values, field: string, isTemplate: boolean): Values {
   const turn = (value: unknown, path: string): unknown => {
     if (Array.isArray(value)) return value.map((item, index) => turn(item, `${path}[${index}]`));
@@ -27,7 +30,11 @@ export function withPlaceholders(values: Values, field: string, isTemplate: bool
   return turn(values, field) as Values;
 }
 
-/** Rancher fills the values as YAML text, so a label `3` that stands alone is a number unless quoted. */
+/**
+ * Replaces the templates in one string. Rancher expands templates in the YAML text before it parses
+ * that, so a label `3` that is the whole value becomes a number unless it is quoted. The filter
+ * `typed` has the same effect.
+ */
 function turnText(text: string, path: string): string {
   return text.replace(ACTION, (action, literal: string | undefined, expression: string) => {
     if (literal !== undefined) return literal;

@@ -1,4 +1,4 @@
-/** Makes a plan of the fields of Rancher Fleet, with the meaning that they have there. */
+/** Translates the fields of Rancher Fleet into a Plan, keeping the meaning that they have there. */
 
 import { join } from 'node:path';
 import { mergeValues, type Settings, type Values } from '../../kinds/bundle.ts';
@@ -8,7 +8,7 @@ import type { Options, RancherFile } from './fields.ts';
 import { withPlaceholders } from './templates.ts';
 import { wavesOf } from './waves.ts';
 
-/** Takes a path from the Bundle's folder. */
+/** Reads a values file. The path is relative to the Bundle's folder. */
 type ReadValues = (path: string) => Promise<Values>;
 
 type Helm = NonNullable<Options['helm']>;
@@ -40,7 +40,8 @@ export async function translate(file: RancherFile, readValues: ReadValues): Prom
     const options = mergeOptions(file, target);
     const isTemplate = !options.helm?.disablePreProcess;
     const all = await valuesOf(target.helm ?? {}, readValues);
-    // Its switch holds for the values of the file too.
+    // A customization's `disablePreProcess` also applies to the file's top-level values. So if only
+    // the customization sets it, repeat those values here with their templates unexpanded.
     const given = isTemplate || helm.disablePreProcess ? all : mergeValues(own, all);
     const values = withPlaceholders(given, `${field}.helm.values`, isTemplate);
     const isTaken = name === undefined || variants.some((one) => one.name === name);
@@ -66,7 +67,7 @@ export async function translate(file: RancherFile, readValues: ReadValues): Prom
   };
 }
 
-/** The files override the values beside them. */
+/** Merges `helm.valuesFiles` over `helm.values`, so the files win. */
 async function valuesOf(helm: Helm, readValues: ReadValues): Promise<Values> {
   let values = helm.values ?? {};
   for (const path of helm.valuesFiles ?? []) values = mergeValues(values, await readValues(path));

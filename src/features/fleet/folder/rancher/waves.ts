@@ -3,10 +3,10 @@
 import { WAVES_MAX, type Wave } from '../../kinds/bundle.ts';
 import type { Strategy } from './fields.ts';
 
-/** So many sites, or so many percent of them, change at a time. */
+/** The number or percentage of sites that may change at a time. */
 type Step = { readonly size: number; readonly unit: '' | '%' };
 
-/** No waves if the strategy limits nothing. Throws with the field. */
+/** Returns no waves if the strategy limits nothing. Errors name the field. */
 export function wavesOf(strategy: Strategy): { waves: Wave[]; warnings: string[] } {
   const { partitions = [], autoPartitionSize } = strategy;
   const overall = stepOf(strategy.maxUnavailable, 'maxUnavailable');
