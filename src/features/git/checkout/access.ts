@@ -8,7 +8,7 @@ import type { SecretData } from './types.ts';
 
 export type AccessFiles = Readonly<Record<string, string>>;
 
-/** As Flux, Kubernetes' types of Secret and Argo CD name them. */
+/** The keys of the Secret for each setting, as Flux, Kubernetes and Argo CD name them. */
 const KEYS = {
   username: ['username'],
   password: ['password'],
@@ -22,7 +22,10 @@ const KEYS = {
 
 type Access = Readonly<Record<keyof typeof KEYS, string>>;
 
-/** Keys of those tools that would change how the server is reached, each with what to do instead. */
+/**
+ * Keys of Flux and Argo CD that would change how the server is reached, and that Skein does not
+ * support. Each has a remedy.
+ */
 const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
   [/^insecure(IgnoreHostKey)?$/, 'give ca.crt or known_hosts'],
   [/^(githubApp|gcpServiceAccountKey|useAzureWorkloadIdentity)/, 'use a token or a deploy key'],
@@ -44,7 +47,7 @@ ConnectTimeout ${SILENCE_SECONDS_MAX / 2}
 ServerAliveInterval ${SILENCE_SECONDS_MAX / 3}
 `;
 
-/** By path in git's home. Throws InvalidSecret. */
+/** Returns the files by their paths in git's home folder. Throws InvalidSecret. */
 export function accessFiles(transport: Transport, secret: SecretData | undefined): AccessFiles {
   const access = readAccess(secret ?? {});
   if (transport === 'ssh') return sshFiles(access);
@@ -88,7 +91,7 @@ function httpFiles(access: Access): AccessFiles {
     `lowSpeedTime = ${SILENCE_SECONDS_MAX}`,
     `sslCAInfo = ${authority ? '/work/ca.crt' : '/etc/ssl/certs/ca-certificates.crt'}`,
     ...(certificate ? ['sslCert = /work/tls.crt', 'sslKey = /work/tls.key'] : []),
-    // Unlike a credential helper, this saves the request that would be refused first.
+    // Unlike a credential helper, a header avoids a first request without credentials.
     ...(authorization ? [`extraHeader = Authorization: ${authorization}`] : []),
   ];
   return {
@@ -133,7 +136,10 @@ function sshFiles({ identity, knownHosts }: Access): AccessFiles {
   };
 }
 
-/** PEM says so in a header. OpenSSH's own format begins with the name of its cipher. */
+/**
+ * An encrypted PEM key says `ENCRYPTED` in a header. In OpenSSH's own format, the body begins with
+ * the names of the cipher and of the key derivation, which is `bcrypt` if there is a passphrase.
+ */
 function hasPassphrase(key: string): boolean {
   const [, body] = key.split('BEGIN OPENSSH PRIVATE KEY-----');
   if (body === undefined) return key.includes('ENCRYPTED');

@@ -2,14 +2,14 @@
 
 import { SkeinError } from '../../../lib/errors.ts';
 
-/** Fit for the reason of a condition. */
+/** Each value can be used as the reason of a condition. */
 export type CheckoutReason =
-  /** The URL or the name of the ref. */
+  /** The URL or the name of the ref is invalid. */
   | 'InvalidSource'
   | 'InvalidSecret'
   | 'ProgramMissing'
   | 'Unreachable'
-  /** Its certificate or host key is not the expected one. */
+  /** The server's certificate or host key is not the expected one. */
   | 'ServerUntrusted'
   | 'AccessDenied'
   | 'RepositoryNotFound'
@@ -23,7 +23,7 @@ export type CheckoutReason =
   | 'BuildFailed'
   | 'GitFailed';
 
-/** The same input gives the same result. */
+/** The reasons that are not retryable, because the same input would fail in the same way. */
 const LASTING: ReadonlySet<CheckoutReason> = new Set([
   'InvalidSource',
   'InvalidSecret',

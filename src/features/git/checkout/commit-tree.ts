@@ -1,4 +1,4 @@
-/** Serves the files of a commit, and lets no ciphertext or pointer of LFS pass for content. */
+/** Serves the files of a commit. It never returns ciphertext or a Git LFS pointer as content. */
 
 import { MANIFEST } from '../../../../agents/node/manifests/folder-file.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -15,7 +15,7 @@ import type { CommitEntry, CommitTree } from './types.ts';
 
 type Decrypted = { readonly plaintext: Buffer; readonly words: SecretWords };
 
-/** A file is searched for ciphertext in one turn of the event loop. */
+/** Limits one file, because it is searched for ciphertext without yielding to the event loop. */
 const FILE_BYTES_MAX = 16 * MIB;
 const LFS_POINTER = Buffer.from('version https://git-lfs.github.com/spec/');
 

@@ -1,4 +1,7 @@
-/** Opens a file with the real sops. It has no network, and so reaches no key service that a file names. */
+/**
+ * Decrypts a file with the real sops. It runs without a network, so it cannot reach a key service
+ * that the file names.
+ */
 
 import { decodeBase64Text } from '../../../lib/decode-text.ts';
 import { maybeFindProgram } from '../../../lib/linux/find-program.ts';
@@ -11,14 +14,17 @@ import { type Bounds, MIB } from './limits.ts';
 import { missingProgram } from './run-git.ts';
 import type { SecretData } from './types.ts';
 
-/** Not `AGE-PLUGIN-`, which names a program. */
+/** Does not match `AGE-PLUGIN-` keys, which would make sops run a program. */
 const AGE_KEY = /^AGE-SECRET-KEY-[A-Z\d-]+/gm;
 const RECIPIENT = /\bage1[a-z\d]{58}\b/g;
 const RECIPIENTS_NAMED_MAX = 3;
 const FILE_BYTES_MAX = 4 * MIB;
 const REENCRYPT = 'encrypt it again from the plaintext, and change it only with "sops edit"';
 
-/** The private keys under any name of the Secret, as a file for sops. Throws InvalidSecret if there is none. */
+/**
+ * Collects the age private keys from all entries of the Secret, as a key file for sops. Throws
+ * InvalidSecret if there is none.
+ */
 export function readAgeKeys(secret: SecretData): string {
   const keys = Object.values(secret).flatMap(
     (value) => decodeBase64Text(value).match(AGE_KEY) ?? [],
@@ -60,7 +66,7 @@ export async function decrypt(
   }
 }
 
-/** The error for encrypted values that sops cannot open where they are. */
+/** The error for encrypted values that are not in a whole SOPS file, and so cannot be decrypted. */
 export function strayCiphertext(where: string): CheckoutError {
   return failed(
     `${where} has encrypted values outside a file of SOPS`,

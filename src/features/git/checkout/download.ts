@@ -9,11 +9,14 @@ import { HEADER_BYTES_MAX, hashOf, type Snapshot } from './snapshot.ts';
 import { fullNameOf, transportOf } from './source.ts';
 import type { Remote } from './types.ts';
 
-/** The option lets the server leave out other refs, such as those of pull requests. */
+/** `$3` is `--heads` or `--tags`, so the server can omit other refs, such as pull requests. */
 const RESOLVE = 'git ls-remote --refs "$3" -- "$1" "$2"';
 const REFS_BYTES_MAX = MIB;
 
-/** The server sends only what the previous commit, `$3`, lacks. A damaged pack is not used. */
+/**
+ * Fetches the ref `$2` from the URL `$1`, and prints a snapshot. `$3` is the previous commit, if
+ * any, and the server sends only what that lacks. A damaged previous pack is not used.
+ */
 const DOWNLOAD = `if [ -n "$3" ] && git index-pack --stdin <previous.pack >/dev/null 2>&1; then
   echo "$3" >"$GIT_DIR/shallow"
   git update-ref refs/previous "$3" 2>/dev/null || rm "$GIT_DIR/shallow"
@@ -37,7 +40,7 @@ export async function resolveRef(remote: Remote, bounds: Bounds): Promise<string
     deadlineMs: bounds.limits.resolveDeadlineMs,
     outputBytesMax: REFS_BYTES_MAX,
   };
-  // The pattern matches every name that ends with it.
+  // ls-remote lists every ref whose name ends with the pattern, so look for the exact name.
   const lines = String(await runGit(run, bounds)).split('\n');
   const [tip] = lines.map((line) => line.split('\t')).find(([, ref]) => ref === fullName) ?? [];
   if (tip !== undefined) return tip;
@@ -45,7 +48,7 @@ export async function resolveRef(remote: Remote, bounds: Bounds): Promise<string
   throw new CheckoutError('RefNotFound', problem, 'push it, or correct its name');
 }
 
-/** Returns the bytes of a snapshot of the ref. `tip` tells the repository's hash function. */
+/** Returns the bytes of a snapshot of the ref. The length of `tip` selects SHA-1 or SHA-256. */
 export function download(
   { remote, tip }: { readonly remote: Remote; readonly tip: string },
   previous: Snapshot | undefined,

@@ -8,7 +8,7 @@ type Content =
 
 export type Folder = {
   readonly kind: 'folder';
-  /** Without links in it. */
+  /** The real path, which passes through no link. */
   readonly path: string;
   readonly parent: Folder | undefined;
   readonly children: Map<string, Entry>;
@@ -17,9 +17,9 @@ export type File = { readonly kind: 'file'; readonly path: string; readonly cont
 type Link = { readonly kind: 'link'; readonly path: string; readonly content: Buffer };
 type Entry = Folder | File | Link | { readonly kind: 'submodule'; readonly path: string };
 
-/** Also of a link's target. */
+/** The length limit of a path, and of a link's target. */
 export const PATH_BYTES_MAX = 1024;
-/** For the lookup of one path. */
+/** How many links may be followed in the lookup of one path. */
 const LINKS_MAX = 8;
 
 export class Entries {
@@ -28,7 +28,10 @@ export class Entries {
   /** The paths of all links. */
   readonly links: string[] = [];
 
-  /** A folder comes before its content. Throws InvalidContent for what git would not check out. */
+  /**
+   * Adds an entry. A folder must be added before its content. Throws InvalidContent for a path that
+   * git would not check out.
+   */
   add(path: string, content: Content): void {
     const slash = path.lastIndexOf('/');
     const [parent, name] = [this.#folders.get(path.slice(0, slash + 1)), path.slice(slash + 1)];

@@ -1,4 +1,4 @@
-/** Tells apart the failures of git, which has only its messages for that. Pure. */
+/** Classifies the failures of git by its messages, since it has no error codes for them. Pure. */
 
 import type { SandboxError } from '../../../lib/linux/sandbox.ts';
 import { CheckoutError, type CheckoutReason } from './checkout-error.ts';
@@ -64,16 +64,19 @@ const KINDS: readonly (readonly [RegExp, CheckoutReason, problem: string, remedy
 ];
 const TOO_LARGE =
   /File size limit|File too large|No space left|over limit|Out of memory|exceeds maximum/i;
-/** `remote:` quotes the body of an HTTP error, which may be that of any service that the node reaches. */
+/**
+ * Lines that are dropped from git's message. `remote:` lines quote the body of an HTTP error, which
+ * could come from any service that the node can reach.
+ */
 const UNQUOTED = /^(remote:|hint:|warning:|Please make sure|and the repository exists)/i;
 const COMPLAINT_LENGTH_MAX = 8192;
 
-/** `isOnline`: the run has asked a server. */
+/** Turns a failed run of git into a CheckoutError. `isOnline` is true if the run used a server. */
 export function failureOf(error: SandboxError, limits: Limits, isOnline: boolean): CheckoutError {
   const lines = error.message
     .slice(-COMPLAINT_LENGTH_MAX)
     .split('\n')
-    // The first line of a text that was cut has lost its `remote:`.
+    // If the text was cut, drop its first line, which may have lost its `remote:` prefix.
     .slice(error.message.length > COMPLAINT_LENGTH_MAX ? 1 : 0)
     .filter((line) => line.trim() && !UNQUOTED.test(line));
   const complaint = lines.join('\n');
@@ -83,7 +86,7 @@ export function failureOf(error: SandboxError, limits: Limits, isOnline: boolean
   if (error.limit === 'output' || TOO_LARGE.test(complaint)) return tooLarge(limits);
   const kind = isOnline ? KINDS.find(([pattern]) => pattern.test(complaint)) : undefined;
   if (kind && kind[1] !== 'Unreachable') return new CheckoutError(kind[1], kind[2], kind[3]);
-  // Without a proxy's password, and without a time, which would change the status at each try.
+  // Remove a proxy's credentials, and durations, which would change the status at each retry.
   const quoted = (lines[0] ?? '').replace(
     /[^\s/']+@| after \d+ m\w+|^(error|fatal): (unable to access '[^']*': )?/g,
     '',
@@ -92,7 +95,7 @@ export function failureOf(error: SandboxError, limits: Limits, isOnline: boolean
   return new CheckoutError('GitFailed', `git has failed: ${quoted}`, 'try to clone it by hand');
 }
 
-/** One error for all sizes, since git does not tell which one it has met. */
+/** One error names all size limits, since git does not say which of them was exceeded. */
 export function tooLarge({ packBytesMax, treeBytesMax, entriesMax }: Limits): CheckoutError {
   return new CheckoutError(
     'TooLarge',
@@ -101,13 +104,13 @@ export function tooLarge({ packBytesMax, treeBytesMax, entriesMax }: Limits): Ch
   );
 }
 
-/** For a run without the network that has met its deadline. */
+/** The error for a run without the network that has exceeded its deadline. */
 export function tooSlow(what: string): CheckoutError {
   const remedy = "check the leader's load, or make the repository smaller";
   return new CheckoutError('TooSlow', `${what} in time`, remedy);
 }
 
-/** For one file that is in use. */
+/** The error for a single file that is needed and is too large. */
 export function fileTooLarge(path: string, bytesMax: number): CheckoutError {
   return new CheckoutError('TooLarge', `${path} has more than ${bytesMax / MIB} MiB`, 'split it');
 }

@@ -19,11 +19,14 @@ export type KustomizeSource = {
 };
 
 type Inputs = {
-  /** The kustomization's own, and those of its bases. kustomize reads no file outside them. */
+  /** The folders of the kustomization and of its bases. kustomize reads no file outside them. */
   readonly folders: Set<Folder>;
   /** The files that these kustomizations name. */
   readonly named: Set<File>;
-  /** Why a path that they name cannot be had. Not every such field is a path, so this is only a hint. */
+  /**
+   * By path, why something that the kustomizations name cannot be provided. Not every such field is
+   * really a path, so an entry is reported only if kustomize fails and mentions it.
+   */
   readonly faults: Map<string, CheckoutError>;
 };
 
@@ -44,13 +47,13 @@ export async function kustomize(
   if (!program) throw missingProgram('kustomize', 'put its binary at /usr/local/bin/kustomize');
   const inputs = await runYielding(inputsOf(folder, source.entries), systemClock);
   const plaintexts = new Map<File, Buffer>();
-  // A file that nothing names stays as it is: it may be encrypted for another cluster.
+  // Decrypt only the files that a kustomization names. Others may be encrypted for another cluster.
   for (const file of inputs.named) plaintexts.set(file, await source.open(file));
   const given = { folders: inputs.folders, plaintexts };
   const files = await runYielding(filesOf(given, source.entries, limits), systemClock);
   const name = posix.basename(program.path);
   const run = {
-    // Without a PATH it finds no git for a base, not even for one within the commit.
+    // Without a PATH, kustomize cannot run git to clone a base, not even one within the commit.
     command: ['env', 'PATH=/none', `/${name}`, program.verb, posix.join(ROOT, folder.path)],
     programs: { [name]: program.path },
     files,
@@ -58,7 +61,8 @@ export async function kustomize(
   };
   try {
     const output = await runInSandbox(run, signal);
-    // An empty text would count as a damaged file. The copy frees the sandbox's buffer.
+    // Empty output becomes a comment, because an empty manifest counts as damaged. Copying the
+    // output lets the sandbox's buffer be freed.
     return Buffer.from(output.length > 0 ? output : '# none');
   } catch (error) {
     if (!(error instanceof SandboxError)) throw error;
@@ -91,7 +95,10 @@ function* inputsOf(top: Folder, entries: Entries): Steps<Inputs> {
   return inputs;
 }
 
-/** By path in the sandbox. A link to a file becomes a copy: kustomize refuses one that leaves its folder. */
+/**
+ * Returns the files for the sandbox, by path. A link to a file becomes a copy, because kustomize
+ * refuses a link that leads out of its folder.
+ */
 function* filesOf(
   given: { readonly folders: ReadonlySet<Folder>; readonly plaintexts: ReadonlyMap<File, Buffer> },
   entries: Entries,
@@ -111,7 +118,8 @@ function* filesOf(
       if (bytes > limits.treeBytesMax) throw tooLarge(limits);
     }
   }
-  // So that kustomize says why it refuses a file outside its folders.
+  // Also add named files outside the folders, so that kustomize says why it refuses them instead of
+  // reporting them as missing.
   for (const [{ path }, plaintext] of given.plaintexts) files.set(`tree/${path}`, plaintext);
   for (const link of entries.links) {
     yield;
@@ -122,7 +130,7 @@ function* filesOf(
   return files;
 }
 
-/** It does not quote the URL, which may hold a token. */
+/** The error for a remote base. It does not quote the URL, which may hold a token. */
 function remoteBase({ path }: File): CheckoutError {
   const remedy = 'commit a copy, or follow that repository with a GitRepository of its own';
   return new CheckoutError('BuildFailed', `${path} names a remote base or file`, remedy);

@@ -1,15 +1,18 @@
-/** What one repository may take of a node. */
+/** The limits on the memory, disk and time that one repository may use on a node. */
 
 export type Limits = {
-  /** One commit as git compresses it. */
+  /** The size of one commit as git compresses it. */
   readonly packBytesMax: number;
-  /** All its files. */
+  /** The total size of a commit's files. */
   readonly treeBytesMax: number;
-  /** Its files, folders and links. */
+  /** The number of a commit's files, folders and links. */
   readonly entriesMax: number;
-  /** The encrypted files that are opened for one commit. Each takes a run of sops. */
+  /** How many encrypted files are decrypted for one commit. Each takes a run of sops. */
   readonly decryptedFilesMax: number;
-  /** The different words in those of one folder, whose digests are stored with it. */
+  /**
+   * The number of distinct secret words in the encrypted files of one folder. Their digests are
+   * stored with the folder; see secret-words.ts.
+   */
   readonly secretWordsMax: number;
   readonly resolveDeadlineMs: number;
   readonly downloadDeadlineMs: number;

@@ -8,7 +8,7 @@ import { failureOf } from './git-failure.ts';
 import type { Bounds } from './limits.ts';
 
 export type GitRun = Omit<SandboxRun, 'command' | 'programs' | 'files'> & {
-  /** It ends at the first command that fails. */
+  /** A shell script. It stops at the first command that fails. */
   readonly script: string;
   /** Users' text reaches the script only as `$1` and so on. */
   readonly args: readonly string[];
@@ -39,7 +39,7 @@ program = false
 /** Resolves with standard output. Rejects with a CheckoutError, or with aborted. */
 export async function runGit(run: GitRun, { limits, signal }: Bounds): Promise<Buffer> {
   requireProgram('git');
-  // A download is one pack, so the limit of a file's size ends it.
+  // A download is stored as one pack file, so `ulimit -f` stops one that is too large.
   const script = `set -e
 ulimit -f ${Math.ceil(limits.packBytesMax / BLOCK_BYTES)}
 git init --quiet --bare --template= --initial-branch=main
@@ -49,7 +49,7 @@ ${run.script}`;
     GIT_DIR: '/work/repository',
     GIT_ALLOW_PROTOCOL: 'https:http:ssh',
     GIT_TERMINAL_PROMPT: '0',
-    // Refuses an object that inflates, before it takes the memory.
+    // Makes git refuse an object that would inflate beyond this size, before allocating memory.
     GIT_ALLOC_LIMIT: String(limits.treeBytesMax),
   };
   const command = ['sh', '-c', script, 'sh', ...run.args];
@@ -67,7 +67,7 @@ export function requireProgram(name: keyof typeof PACKAGES): void {
   throw missingProgram(`/usr/bin/${name}`, `run "${installCommand([PACKAGES[name]])}"`);
 }
 
-/** `action` installs it. */
+/** The error for a missing program. `action` tells the user how to install it. */
 export function missingProgram(name: string, action: string): CheckoutError {
   const remedy = `${action} on every node that is not a worker`;
   return new CheckoutError('ProgramMissing', `${name} is not installed on the leader`, remedy);

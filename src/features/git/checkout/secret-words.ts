@@ -1,21 +1,28 @@
 /**
- * Keeps decrypted values out of messages. Parsers and the API quote parts of their input in ways that
- * cannot be listed, so a message loses each word that only a plaintext has. Pure.
+ * Keeps decrypted values out of messages. Parsers and the API quote parts of their input in too
+ * many ways to list. So every word that is in a plaintext, but not in its encrypted file, is
+ * redacted from messages. Pure.
  */
 
 import { hash } from 'node:crypto';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 
-/** Digests of words, so that a long one takes no room. A weak password can be guessed from its own. */
+/**
+ * Short digests of the words, so that a long word takes little room. They are not safe to publish:
+ * a weak password can be guessed from its digest.
+ */
 export type SecretWords = readonly string[];
 
-/** Shorter ones are in any message. */
+/** Shorter words are not redacted, since they occur in any message. */
 const WORD_LENGTH_MIN = 4;
 const DIGEST_DIGITS = 8;
-/** A value up to a quote or a space, and then its letters and digits. An escaped line break ends both. */
+/**
+ * Two ways to split a text into words: into values that end at a quote, `=`, a backslash or a
+ * space, and into runs of letters and digits. In both, an escape such as `\n` ends a word.
+ */
 const WORDS = [/\\[nrt]|[^\s"'`=\\]+/g, /\\[nrt]|[\p{L}\p{N}]+/gu];
 
-/** Those words of the plaintext that the encrypted file does not show. */
+/** Returns the digests of the plaintext's words that do not appear in the encrypted file. */
 export function* secretWordsOf(plaintext: Buffer, encrypted: Buffer): Steps<SecretWords> {
   const shown = yield* wordsOf(String(encrypted));
   const digests: string[] = [];

@@ -5,7 +5,7 @@ import { CheckoutError } from './checkout-error.ts';
 import type { SecretData } from './types.ts';
 
 export type Signers = {
-  /** Each as gpg imports it. */
+  /** OpenPGP public keys, each in a form that `gpg --import` accepts. */
   readonly openPgp: readonly Buffer[];
   /** Lines of ssh-keygen's allowed signers. */
   readonly ssh: readonly string[];
@@ -25,7 +25,10 @@ const REFUSED: readonly (readonly [RegExp, string])[] = [
   [/\S/, 'has a signature that does not verify'],
 ];
 
-/** The content tells the kind of a key, whatever its name. Throws InvalidSecret. */
+/**
+ * Reads the public keys in a Secret. The kind of a key is detected from its content, not from the
+ * name of its entry. Throws InvalidSecret.
+ */
 export function readSigners(secret: SecretData): Signers {
   const openPgp: Buffer[] = [];
   const ssh: string[] = [];

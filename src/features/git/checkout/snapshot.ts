@@ -10,13 +10,13 @@ export type Snapshot = {
 export const HEADER_BYTES_MAX = 2 * 64 + 2;
 const HEADER = /^([\da-f]{40,64}) ([\da-f]{40,64})\n/;
 
-/** Undefined for anything else. Only git can tell whether the pack is whole. */
+/** Returns undefined if the header is invalid. The pack is not checked; only git can do that. */
 export function parseSnapshot(bytes: Buffer): Snapshot | undefined {
   const [header, tip, commit] = HEADER.exec(bytes.toString('latin1', 0, HEADER_BYTES_MAX)) ?? [];
   return header && tip && commit ? { tip, commit, pack: bytes.subarray(header.length) } : undefined;
 }
 
-/** The environment in which git makes a repository for ids like this one. */
+/** The environment that makes `git init` use the hash function of this object id. */
 export function hashOf(id: string): NodeJS.ProcessEnv {
   return { GIT_DEFAULT_HASH: id.length === 64 ? 'sha256' : 'sha1' };
 }

@@ -7,7 +7,10 @@ export type Transport = 'https' | 'http' | 'ssh';
 
 const HOST = String.raw`(?:[a-z\d][\w.-]*|\[[\da-f:.]+\])`;
 const USER = String.raw`(?:\w[\w.+-]*@)`;
-/** Without `?` and `#`, which would cut off what git appends, and let a URL ask for any page. */
+/**
+ * A character of a URL's path. `?` and `#` are excluded: they would cut off the suffix that git
+ * appends to the URL, and so let a user make the node request any page.
+ */
 const PATH = String.raw`[\w.~%+@:/=,()-]`;
 const FORMS: readonly (readonly [Transport, RegExp])[] = [
   ['https', new RegExp(String.raw`^https://${HOST}(?::\d{1,5})?(?:/${PATH}*)?$`, 'i')],

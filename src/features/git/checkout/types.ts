@@ -18,8 +18,9 @@ export type CheckoutRequest = {
   /** From `resolve`. If the ref has moved since, the checkout is of its new tip. */
   readonly tip: string;
   /**
-   * Keeps the last download, so that the same tip needs no network and the next one only its changes.
-   * One for each repository and owner. Its folder is created; the caller deletes it.
+   * The file that keeps the last download, so that the same tip needs no network and the next tip
+   * needs only its changes. Use a separate file for each repository and owner. Its folder is
+   * created if it is missing. The caller deletes the file.
    */
   readonly cacheFile: string;
   /** Public keys of OpenPGP or SSH, of which one must have signed. Default: nothing is verified. */
@@ -32,7 +33,7 @@ export type CommitEntry = {
   readonly name: string;
   /** True also for a link to a folder, and for a submodule. */
   readonly isFolder: boolean;
-  /** Of a folder, without links: those may form a cycle. */
+  /** For a folder: its path with links resolved, which reveals cycles of links. */
   readonly realPath?: string;
   /** Why a link or a submodule cannot be followed. */
   readonly problem?: string;
@@ -47,11 +48,13 @@ export type CommitTree = {
   kindOf(path: string): 'file' | 'folder' | undefined;
   /** Sorted by name. */
   list(folder: string): Promise<readonly CommitEntry[]>;
-  /** Opens a file that SOPS has encrypted, and never returns its ciphertext. */
+  /**
+   * Returns a file's content. A file that SOPS has encrypted is decrypted, never returned as it is.
+   */
   read(file: string): Promise<Buffer>;
   /** Returns the output of `kustomize build`. */
   kustomize(folder: string): Promise<Buffer>;
-  /** Of the encrypted files that were read or built since the last call, sorted. */
+  /** Returns the sorted secret words of the files that were decrypted since the last call. */
   takeSecretWords(): SecretWords;
 };
 
@@ -66,7 +69,10 @@ export type Checkout = {
   readonly tree: CommitTree;
 };
 
-/** Its methods, and those of a tree, reject with a CheckoutError, or with aborted. They need root. */
+/**
+ * The methods of Git and of CommitTree reject with a CheckoutError, or with the code aborted. They
+ * need root.
+ */
 export type Git = {
   /** Asks the server for the ref's tip, and downloads nothing. */
   resolve(remote: Remote, signal: AbortSignal): Promise<string>;

@@ -18,13 +18,14 @@ export type Unpacked = {
 };
 
 const SUBJECT_LENGTH_MAX = 100;
-/** For an entry's two lines of output, with a path of the usual length. */
+/** The output to allow for each entry: two lines, with a path of the usual length. */
 const ENTRY_BYTES = 400;
 const REPORT_BYTES_MAX = 8192;
 
 /**
- * `$1` is the tip, `$2` the commit and `$3` the name of the tag, if one is followed. A tag counts only
- * under the name that was signed, or an old release could be put in place of a new one.
+ * Verifies the signature of the tag or the commit. `$1` is the tip, `$2` the commit and `$3` the
+ * name of the tag, if a tag is followed. A tag's signature counts only if the signed name is `$3`.
+ * Otherwise the signed tag of an old release could be served under the name of a new one.
  */
 const VERIFY = `mkdir -m 700 .gnupg
 for key in key-*; do
@@ -118,7 +119,10 @@ function* readEntries(output: Output, limits: Limits): Steps<Entries> {
   return entries;
 }
 
-/** A cursor in git's output. It throws where a part is missing, as the file's objects would be pruned. */
+/**
+ * A cursor in git's output. It throws if the output is cut short, because a missing file would have
+ * its objects pruned.
+ */
 class Output {
   readonly #bytes: Buffer;
   #offset = 0;
@@ -131,12 +135,12 @@ class Output {
     return this.#take(this.#bytes.indexOf(separator, this.#offset) - this.#offset);
   }
 
-  /** A line with a length, and then so many bytes. */
+  /** Reads a line with a length, and returns that many of the following bytes. */
   sized(): Buffer {
     return this.#take(Number(String(this.until('\n'))));
   }
 
-  /** Skips the separator that follows. */
+  /** Returns the next `length` bytes, and skips the separator that follows them. */
   #take(length: number): Buffer {
     const start = this.#offset;
     this.#offset += length + 1;

@@ -1,4 +1,7 @@
-/** Keeps what was read from commits in Secrets beside the GitRepository, so that no leader needs the server. */
+/**
+ * Stores the folders that were read from commits in Secrets in the GitRepository's namespace, so
+ * that a new leader can apply them without reaching the git server.
+ */
 
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
@@ -12,18 +15,18 @@ import { GIT_REPOSITORIES, type GitRepository } from '../kinds/git-repository.ts
 /** One folder of a commit. */
 export type Folder = {
   readonly path: string;
-  /** Of its Bundle, and by default of its chart's release. */
+  /** The name of the folder's Bundle, and by default of its chart's release. */
   readonly name: string;
   readonly spec: BundleSpec;
   readonly warnings: readonly string[];
-  /** What no message about it may quote. Default: nothing. */
+  /** The decrypted words that must be redacted from messages about the folder. Default: none. */
   readonly secretWords?: SecretWords;
 };
 
 export type StoredFolder = Folder & { readonly digest: string };
 export type PackedFolder = { readonly digest: string; readonly bytes: Buffer };
 
-/** Of a folder as JSON: its content, its values, its other settings and its secret words. */
+/** The size limit of a folder as JSON: its content, values, other settings and secret words. */
 const FOLDER_BYTES_MAX = 3 * 1024 * 1024;
 const NAME_DIGITS = 32;
 const DATA_KEY = 'folder.json.gz';
@@ -39,7 +42,7 @@ export function isFolderOf({ metadata }: GitRepository, key: ObjectKey): boolean
   return key.namespace === metadata.namespace && key.name.startsWith(prefixOf(metadata));
 }
 
-/** The folders of one GitRepository. Its Secrets are deleted with it. */
+/** The stored folders of one GitRepository. Their Secrets are deleted with the GitRepository. */
 export class FolderStore {
   readonly #client: Client;
   readonly #repository: GitRepository;
@@ -49,12 +52,12 @@ export class FolderStore {
     this.#repository = repository;
   }
 
-  /** False if one of them is missing. */
+  /** False if the Secret of any of these folders is missing. */
   has(digests: readonly string[]): boolean {
     return digests.every((digest) => this.#client.informer('Secret').get(this.#keyOf(digest)));
   }
 
-  /** Undefined if one of them is missing or damaged. */
+  /** Returns undefined if the Secret of any of these folders is missing or damaged. */
   async read(digests: readonly string[]): Promise<StoredFolder[] | undefined> {
     const folders: StoredFolder[] = [];
     for (const digest of digests) {
@@ -65,7 +68,7 @@ export class FolderStore {
     return folders;
   }
 
-  /** Rejects with the API's error, as for a quota. */
+  /** Stores a folder. Rejects with the API's error, for example if a quota is exceeded. */
   async put({ digest, bytes }: PackedFolder): Promise<void> {
     if ((await this.#jsonOf(digest)) !== undefined) return;
     const key = this.#keyOf(digest);
@@ -80,7 +83,7 @@ export class FolderStore {
     });
   }
 
-  /** Deletes all but these. */
+  /** Deletes the Secrets of all folders except those with these digests. */
   async sweep(digests: readonly string[]): Promise<void> {
     const { namespace = '' } = this.#repository.metadata;
     const needed = new Set(digests.map((digest) => this.#keyOf(digest).name));
@@ -89,7 +92,10 @@ export class FolderStore {
         await deleteIfPresent(this.#client, 'Secret', { metadata: { namespace, name: key.name } });
   }
 
-  /** Others may write Secrets in that namespace without having the rights of the account. */
+  /**
+   * Returns a folder's JSON if it matches the digest. The check matters, because users who lack the
+   * rights of the repository's account may be able to write Secrets in this namespace.
+   */
   async #jsonOf(digest: string): Promise<string | undefined> {
     const base64 = this.#client.informer('Secret').get(this.#keyOf(digest))?.data?.[DATA_KEY];
     if (base64 === undefined) return undefined;
@@ -106,5 +112,8 @@ export class FolderStore {
   }
 }
 
-/** By the uid, so that a successor of the same name shares nothing with the garbage collector. */
+/**
+ * The names of the Secrets contain the uid. A new GitRepository of the same name therefore shares
+ * no Secret with its predecessor, whose Secrets the garbage collector deletes.
+ */
 const prefixOf = ({ uid = '' }: GitRepository['metadata']): string => `skein-git.${uid}.`;

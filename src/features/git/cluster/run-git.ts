@@ -31,7 +31,7 @@ import { changesSpec, deployWatches, fetchWatches } from './watches.ts';
 export type GitPorts = {
   readonly git: Git;
   readonly images: DeliveryComponents['images'];
-  /** For downloads. It is the controller's alone, and is emptied. */
+  /** The folder for cached downloads. Nothing else may use it, since the controller empties it. */
   readonly cacheFolder: string;
   readonly api: BundleComponents;
 };
@@ -45,12 +45,17 @@ type Followed = {
   readonly keeper: Keeper;
 };
 
-/** Two poll at a time. One that takes long goes on beside them, up to `POLLS_MAX` in all. */
+/**
+ * Two polls run at a time. A poll that takes more than 10 s frees its slot and continues, so up to
+ * `POLLS_MAX` polls may run in all.
+ */
 const POLL_SLOTS = { slotsMax: 2, heldMsMax: 10_000 };
 const POLLS_MAX = 16;
 const READER_SLOTS = { slotsMax: 1, heldMsMax: 60_000 };
 const DEPLOYS_MAX = 4;
-/** The interval ends the wait if that is shorter. */
+/**
+ * The backoff after a failed poll. The next poll comes after `spec.interval` if that is shorter.
+ */
 const POLL_BACKOFF = { initialMs: 5_000, maxMs: 300_000 };
 const DEPLOY_BACKOFF = { initialMs: 500, maxMs: 60_000 };
 const READ_KINDS: readonly KindName[] = [
@@ -63,9 +68,10 @@ const READ_KINDS: readonly KindName[] = [
 ];
 const DONE = { kind: 'done' } as const;
 
-/** Runs until the context's signal fires. What it has applied stays. */
+/** Runs the controller until the context's signal fires. The applied objects are left in place. */
 export async function runGit(context: ControllerContext, ports: GitPorts): Promise<void> {
-  // A node that no longer leads would never learn that a download is to go.
+  // The cache lasts for one term of leadership. A node that no longer leads would not learn that a
+  // GitRepository was deleted, and would keep its download forever.
   const cacheFolder = `${ports.cacheFolder}/${context.term}`;
   await rm(ports.cacheFolder, { recursive: true, force: true });
   try {
@@ -118,7 +124,10 @@ class Repositories {
     this.stopped = Promise.all([this.#polls.stopped, this.#deploys.stopped]);
   }
 
-  /** Servers that have answered go first. A corrected URL does not wait for the one that hangs. */
+  /**
+   * Polls when a slot is free. Repositories whose last fetch succeeded have priority. A change of
+   * the spec aborts the poll, so that a corrected URL does not wait for a server that hangs.
+   */
   async #pollInTurn(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     const outdated = new AbortController();
     const unsubscribe = this.#repositories.subscribe(
@@ -134,7 +143,7 @@ class Repositories {
     try {
       return await this.#slots.polls[turn](() => this.#poll(key, either), either);
     } catch (error) {
-      // The change has queued the key again.
+      // The change of the spec that aborted this poll has already queued the key again.
       if (outdated.signal.aborted) return DONE;
       throw error;
     } finally {
@@ -153,9 +162,10 @@ class Repositories {
     const { fetcher, inbox } = this.#follow(repository);
     const fetch = await fetcher.poll(repository, inbox.known(repository.status), signal);
     inbox.put(fetch);
-    // Also without news, since no watch tells of a change of the account's rights.
+    // Reconcile even if nothing is new, since no watch reports a change of the account's rights.
     this.#deploys.add(key);
-    // Others may have to wait for this commit, or take over its objects.
+    // Poll the other repositories on this ref now. They may have to wait for the same commit, or
+    // take over objects that it moves.
     if (fetch.kind === 'read' && fetch.snapshot.tip !== repository.status?.fetched?.tip)
       for (const other of this.#siblingsOf(repository))
         if (other.status?.fetched?.tip !== fetch.snapshot.tip) this.#polls.add(keyOf(other));
@@ -208,7 +218,10 @@ class Repositories {
     return followed;
   }
 
-  /** Those that it waits for at any depth, as far as they are of its namespace or it may get them. */
+  /**
+   * Returns the GitRepositories that this one waits for, transitively. One in another namespace is
+   * included only if this repository's service account may get it.
+   */
   async #visibleTo(repository: GitRepository, { objectApi }: Grant): Promise<Visible> {
     const visible = new Map<string, GitRepository>();
     const keys = new Set(dependenciesOf(repository));
@@ -224,7 +237,9 @@ class Repositories {
     return visible;
   }
 
-  /** The others that follow the same branch or tag now. */
+  /**
+   * Returns the other GitRepositories on the same URL and ref, unless suspended or being deleted.
+   */
   #siblingsOf(repository: GitRepository): GitRepository[] {
     return this.#repositories
       .list()

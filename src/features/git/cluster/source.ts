@@ -20,7 +20,7 @@ export function refOf({ spec: { ref } }: GitRepository): Remote['ref'] {
 export const isSameSource = (one: GitRepository, other: GitRepository): boolean =>
   one.spec.url === other.spec.url && canonicalJson(refOf(one)) === canonicalJson(refOf(other));
 
-/** The names of its Secrets, by the field that gives them. */
+/** The names of the repository's Secrets, by the field of the spec that gives them. */
 export function secretNamesOf({ spec }: GitRepository) {
   return {
     secretRef: spec.secretRef?.name,
@@ -29,7 +29,10 @@ export function secretNamesOf({ spec }: GitRepository) {
   };
 }
 
-/** With the commit, it determines the folders. Credentials do not. */
+/**
+ * Returns a digest of all that, besides the commit, determines the folders: the relevant fields of
+ * the spec, and the keys for verifying and decrypting. The server's credentials are not included.
+ */
 export function inputsOf(repository: GitRepository, secrets: Informer<Secret>): string {
   const { namespace } = repository.metadata;
   const { url, ref, paths, targetNamespace, bundles, verify, decryption } = repository.spec;

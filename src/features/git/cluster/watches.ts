@@ -1,4 +1,7 @@
-/** The changes that cause a poll or a reconcile. A write of its own status causes neither. */
+/**
+ * The watches that cause a poll or a reconcile. A write of a GitRepository's own status causes
+ * neither.
+ */
 
 import { keyOf } from '../../../client/keys.ts';
 import { OWN_KEY, type ReconcilerWatch } from '../../../client/reconciler.ts';
@@ -18,22 +21,26 @@ const kind = GIT_REPOSITORIES.name;
 const isNamedBy: Concerns = (repository, { name }) =>
   Object.values(secretNamesOf(repository)).includes(name);
 
-/** Also true for its creation and deletion. */
+/** True for an event that changes a GitRepository's spec, or creates or deletes the object. */
 export const changesSpec = changeOf(({ metadata }: GitRepository) => metadata.generation);
 
-/** The spec, and the Secrets that it names. */
+/** A poll follows a change of the spec, or of a Secret that the spec names. */
 export function fetchWatches(repositories: Informer<GitRepository>): ReconcilerWatch[] {
   return [{ kind, keys: OWN_KEY, filter: changesSpec }, secretWatch(repositories, isNamedBy)];
 }
 
-/** The spec and its confirmations, Secrets, and the GitRepositories that it may wait for. */
+/**
+ * A reconcile follows a change of the spec, of the confirmations of removals, of the repository's
+ * Secrets, or of another GitRepository that it may be waiting for.
+ */
 export function deployWatches(repositories: Informer<GitRepository>): ReconcilerWatch[] {
   const ofSpec = ({ metadata }: GitRepository) => [metadata.generation, confirmationsOf(metadata)];
   const ofProgress = (one: GitRepository) => {
     const { observedGeneration, applied, objects } = one.status ?? {};
     return [observedGeneration, applied?.commit, objects, isConditionTrue(one, 'Ready')];
   };
-  // One that is not ready may wait for an object that the other has given up, or for its definitions.
+  // Wake the dependents, and also every repository that is not ready. Such a repository may be
+  // waiting for an object that the changed one has given up, or for CRDs that it has applied.
   const waitersFor = (changed: GitRepository) =>
     repositories
       .list()
@@ -49,7 +56,7 @@ export function deployWatches(repositories: Informer<GitRepository>): Reconciler
   ];
 }
 
-/** It parses only the Secrets that concern one. */
+/** Filters by key, so that only the Secrets that concern some GitRepository are parsed. */
 function secretWatch(repositories: Informer<GitRepository>, concerns: Concerns): ReconcilerWatch {
   const usersOf = (key: ObjectKey) =>
     repositories.list(key.namespace).filter((one) => concerns(one, key));

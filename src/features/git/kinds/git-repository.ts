@@ -28,7 +28,7 @@ import { SELECTOR } from '../../../resources/declared/selector.ts';
 
 export type GitRepository = Stored<typeof GIT_REPOSITORIES>;
 export type GitStatus = Infer<typeof STATUS>;
-/** What one commit holds for a GitRepository. */
+/** The result of reading one commit for a GitRepository. */
 export type Snapshot = Infer<typeof SNAPSHOT>;
 export type FetchFailure = NonNullable<GitStatus['fetchFailure']>;
 
@@ -38,7 +38,7 @@ declare module '../../../resources/declared/kind.ts' {
   }
 }
 
-/** Of the paths, and of the folders that are found below them. */
+/** The limit on `spec.paths`, and on the folders that are found below those paths. */
 export const FOLDERS_MAX = 64;
 export const WARNINGS_MAX = 16;
 const DEPENDENCIES_MAX = 16;

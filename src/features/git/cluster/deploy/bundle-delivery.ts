@@ -36,8 +36,9 @@ type Write = {
 };
 
 /**
- * On a Bundle, the digests of its folder and of the spec that was made of that. While the first is
- * the same it is not written again, so that neither the hub's undo nor a person's is fought.
+ * The annotation on a Bundle with two digests: of its folder, and of the spec that was made from
+ * that folder. The Bundle is not written again while the folder's digest is unchanged, so that this
+ * controller does not revert an undo by the hub or by a person.
  */
 const FOLDER_ANNOTATION = 'skein.io/git-folder';
 const LIST_SITES = { verb: 'list', group: 'skein.io', resource: 'sites' };
@@ -45,7 +46,10 @@ const LIST_SITES = { verb: 'list', group: 'skein.io', resource: 'sites' };
 const keyOfBundle = (name: string): string => `/skein.io/bundles//${name}`;
 
 export class BundleDelivery implements Delivery {
-  /** A site lets a renamed Bundle have its objects only when the old one is removed. */
+  /**
+   * When a Bundle is renamed, a site lets the new Bundle take over the objects only after the old
+   * Bundle is removed. So pruning must not wait for the new Bundle to be ready.
+   */
   readonly prunesAtOnce = true;
   readonly verb = 'update';
   readonly #components: DeliveryComponents;
@@ -163,7 +167,8 @@ export class BundleDelivery implements Delivery {
   ): Promise<Write> {
     const { carried, doubts } = await this.#withImages(folder.spec);
     const { paused, attempt } = old?.spec ?? {};
-    // At a restored hub even an unchanged spec differs from what the sites run.
+    // If sites are ahead, the hub was restored, and even an unchanged spec differs from what they
+    // run. Raising `attempt` makes the hub roll the spec out again.
     const isRetry = Boolean(old?.status?.sites?.ahead);
     const spec = completeSpec({
       paused,
@@ -176,13 +181,17 @@ export class BundleDelivery implements Delivery {
       folder.name,
       [...plan.warnings, ...doubts].map((text) => `Bundle ${folder.name}: ${text}`),
     );
-    // To revert a commit that the hub has undone takes nothing from any site.
+    // If the hub has undone a commit, the sites already run the former revision. A commit that
+    // returns to that revision takes nothing from any site, and needs no confirmation.
     const isRunning = plan.revision === old?.status?.revision && plan.dropped.length === 0;
     const losses = isRunning ? [] : plan.losses.filter(({ needsConsent }) => needsConsent);
     return { folder, old, spec, plan, losses: losses.map(({ text }) => text.replace(/\.$/, '')) };
   }
 
-  /** Carries the images that are loaded at the hub now. The choice is told only if a node is silent. */
+  /**
+   * Adds the images that are loaded at the hub now. The lines that describe the choice are returned
+   * as `doubts` only if a node has not answered, since the choice may then be wrong.
+   */
   async #withImages(spec: BundleSpec) {
     const used = await imagesUsedBy(spec);
     const nodes = used.flat().length > 0 ? await this.#components.images.list() : [];
@@ -195,14 +204,18 @@ export class BundleDelivery implements Delivery {
     return { carried, doubts: isSure ? [] : new Set(choices.flatMap(({ lines }) => lines)) };
   }
 
-  /** It confirms the losses, since a commit begins only once they are confirmed. */
+  /**
+   * Writes one Bundle. Its losses are marked as confirmed on the Bundle, because a commit is
+   * applied only after they were confirmed on the GitRepository.
+   */
   async #write(
     { folder: { name, digest }, old, spec, plan, losses }: Write,
     options: { readonly dryRun: boolean },
     signal: AbortSignal,
   ): Promise<void> {
     const { grant, owner } = this.#components;
-    // The status has often changed since the plan began, which is no reason for a conflict.
+    // The status has often changed since `old` was read. To avoid a needless conflict, build on the
+    // newest object as long as its generation is the same.
     const fresh = this.#find(name);
     const base = fresh?.metadata.generation === old?.metadata.generation ? fresh : old;
     const own = {
@@ -219,7 +232,9 @@ export class BundleDelivery implements Delivery {
     await target.put(bundle, options, signal);
   }
 
-  /** Undefined without the right to see them, since warnings name them. */
+  /**
+   * Returns undefined if the account may not list Sites, since warnings would reveal their names.
+   */
   async #sites(): Promise<Site[] | undefined> {
     const { client, grant, timeBudget } = this.#components;
     if (!(await grant.allows(LIST_SITES))) return undefined;
@@ -250,7 +265,10 @@ const edited = (name: string): Delay => ({
   isFinal: true,
 });
 
-/** Otherwise a site could take the old revision of a dependency for the new one. The hub reports cycles. */
+/**
+ * Sorts the folders so that a Bundle is written after its dependencies. Otherwise a site could
+ * mistake the old revision of a dependency for the new one. Cycles are left for the hub to report.
+ */
 function dependenciesFirst(folders: readonly StoredFolder[]): StoredFolder[] {
   const unvisited = new Map(folders.map((folder) => [folder.name, folder]));
   const visit = (name: string): StoredFolder[] => {

@@ -1,4 +1,7 @@
-/** What a commit must pass before any of it is applied: the account's rights, a dry run, and the hold. */
+/**
+ * The checks that a commit must pass before any of it is applied: the account's rights, a dry run,
+ * and the confirmation of a large removal.
+ */
 
 import { namesOf } from '../../../../../agents/common/manifests/large-removal.ts';
 import { heldFault, planRemoval } from '../../../../../agents/common/manifests/pruner.ts';
@@ -19,8 +22,9 @@ type Change = DeliveryComponents & {
 };
 
 /**
- * Finds the objects that the account may write. Of the others it must learn nothing, not even their
- * owner, and it must not keep them from being pruned.
+ * Returns the keys of the delivery's objects that the account may write, and a trouble if there are
+ * others. The account must learn nothing about those other objects, not even their owner, and must
+ * not be able to keep their owner from pruning them.
  */
 export async function claimKeys(
   { grant, timeBudget }: DeliveryComponents,
@@ -53,7 +57,8 @@ export async function whyRefused(change: Change, delivery: Delivery): Promise<Tr
         { before: [...obsolete, ...objects], after, owner },
       );
   if (large === undefined && losses.length === 0) return undefined;
-  // One token covers both, since each confirmation overwrites the last.
+  // One token covers both the removed objects and the other losses, since the command that confirms
+  // overwrites the annotation.
   const removed = large?.objects ?? [];
   const token =
     large && losses.length === 0 ? large.token : removalToken([...removed, ...losses], commit);

@@ -9,55 +9,61 @@ import type { TimeBudget } from '../../../../lib/event-loop/time-budget.ts';
 import type { Grant } from '../../../fleet/index.ts';
 
 export type DeliveryComponents = {
-  /** The controller's own, for reading. */
+  /** The controller's own client, which is used only for reading. */
   readonly client: Client;
   /** The rights of the GitRepository's account. */
   readonly grant: Grant;
   readonly owner: Owner;
   readonly images: Pick<NodeImages, 'list'>;
   readonly timeBudget: TimeBudget;
-  /** Has changes of this object's kind reported to `concerns`. */
+  /** Starts to watch the kind of this object. Changes are then passed to `Delivery.concerns`. */
   watch(key: string): void;
 };
 
-/** `isExpected`: it is no fault however long it lasts, since another controller has the deadline. */
+/**
+ * Why a delivery is not ready. With `isExpected` it never becomes a fault, however long it lasts,
+ * because another controller enforces the deadline.
+ */
 export type Delay = Trouble & { readonly isExpected?: boolean };
 
 export type Rehearsal = {
   readonly trouble?: Trouble | undefined;
-  /** What it would take away besides whole objects. Each needs a confirmation. */
+  /** What the delivery would remove besides whole objects. Each loss needs a confirmation. */
   readonly losses?: readonly string[];
 };
 
 export type Delivered = {
   readonly keys: ReadonlySet<string>;
-  /** Kind and name of what was missing or differed. */
+  /** The kind and name of each object that was written because it was missing or differed. */
   readonly changed: readonly string[];
-  /** Defined unless all are written. */
+  /** Set unless all objects were written. */
   readonly trouble: Trouble | undefined;
-  /** The trouble is a refusal, and no wait for a wave or a busy server. */
+  /** True if the trouble is a refusal, rather than a wait for a wave or for a busy server. */
   readonly isRefused: boolean;
 };
 
 /** Calls must not overlap. */
 export interface Delivery {
-  /** What it consists of, as far as the API knows the kinds. */
+  /** Returns the delivery's objects by key, without those whose kind the API does not know. */
   byKey(): Promise<Map<string, ManifestObject>>;
-  /** Finds what would be refused or lost. It creates only missing namespaces. */
+  /** A dry run, to find what would be refused or lost. It writes only missing namespaces. */
   rehearse(signal: AbortSignal): Promise<Rehearsal>;
-  /** Clears away what an earlier commit, whose keys are `before`, has left in its way. */
+  /** Removes leftovers of the earlier commit that would block this one. `before` has their keys. */
   prepare?(before: readonly string[], signal: AbortSignal): Promise<void>;
   /** Writes what is missing or differs. */
   apply(signal: AbortSignal): Promise<Delivered>;
   /** After an apply without trouble: what is not ready yet. */
   health(): Promise<Delay | undefined>;
-  /** Words its success. */
+  /** Returns the message of the condition Ready when all is ready. */
   describe(): string;
   /** True if a change of this object may be drift, or change the health. */
   concerns(key: string): boolean;
-  /** The right that it needs on each of its keys. */
+  /** The RBAC verb that the account needs on each of the objects. */
   readonly verb: 'patch' | 'update';
   readonly warnings: readonly string[];
-  /** True if what it replaces must go before it can be ready. */
+  /**
+   * True if obsolete objects are pruned without waiting for the delivery to be ready, because it
+   * cannot become ready while they exist.
+   */
   readonly prunesAtOnce: boolean;
 }

@@ -11,11 +11,14 @@ export type Visible = ReadonlyMap<string, GitRepository>;
 
 export const REPOSITORIES_PREFIX = '/skein.io/gitrepositories/';
 
-/** As `namespace/name`. */
+/** Returns the keys of `spec.dependsOn`, as `namespace/name`. */
 export const dependenciesOf = ({ metadata, spec }: GitRepository): string[] =>
   (spec.dependsOn ?? []).map(({ namespace = metadata.namespace, name }) => `${namespace}/${name}`);
 
-/** Those whose Ready its own rests on: its dependencies, and those that its commit holds. */
+/**
+ * Returns the keys of the GitRepositories that must be ready for this one to be ready: its
+ * dependencies, and the GitRepositories among the objects of its commit.
+ */
 export function awaitedBy(repository: GitRepository): string[] {
   const children = (repository.status?.objects ?? [])
     .filter((key) => key.startsWith(REPOSITORIES_PREFIX))
@@ -24,7 +27,9 @@ export function awaitedBy(repository: GitRepository): string[] {
   return [...dependenciesOf(repository), ...children];
 }
 
-/** A fault if waiting cannot help. */
+/**
+ * Returns a fault if a dependency is missing or there is a cycle, since waiting cannot fix that.
+ */
 export function whyBroken(repository: GitRepository, visible: Visible): Standing | undefined {
   const missing = dependenciesOf(repository).find((key) => !visible.has(key));
   if (missing !== undefined)
@@ -44,7 +49,11 @@ export function whyBroken(repository: GitRepository, visible: Visible): Standing
   );
 }
 
-/** One of the same branch or tag must have applied the same commit, or the order would be that of the polls. */
+/**
+ * Returns why the commit has to wait for a dependency, if it does. Each dependency must be ready.
+ * One that follows the same branch or tag must also have applied this commit. Otherwise the order
+ * would depend on which of the two is polled first.
+ */
 export function whyWaiting(
   repository: GitRepository,
   commit: string,
@@ -63,7 +72,7 @@ export function whyWaiting(
   return undefined;
 }
 
-/** The shortest way from one of its dependencies back to it. */
+/** Returns the shortest cycle from the repository through its dependencies, if there is one. */
 function cycleThrough(repository: GitRepository, visible: Visible): string[] | undefined {
   const own = keyOf(repository);
   const ways = new Map(dependenciesOf(repository).map((key) => [key, [own, key]]));

@@ -15,7 +15,10 @@ export type Taken = {
 export class Inbox {
   readonly #store: FolderStore;
   readonly #fetchAgain: () => void;
-  /** The last poll, and the last one that has read a commit that is not in the status yet. */
+  /**
+   * `#last` is the result of the last poll. `#unstored` is the result of the last poll that read a
+   * commit, until that commit is in the status.
+   */
   #last: Fetch | undefined;
   #unstored: (Fetch & { readonly kind: 'read' }) | undefined;
   /** The snapshots whose Secrets were found missing or damaged, by `contentOf`. */
@@ -37,14 +40,18 @@ export class Inbox {
     if (fetch.kind === 'read') this.#unstored = fetch;
   }
 
-  /** Stores what was read under these inputs. Before this leader's first poll, the status holds. */
+  /**
+   * Stores the folders that were read with these `inputs`, and returns the changes to the status.
+   * Until this leader has polled once, the status stays as it is.
+   */
   async take(status: GitStatus, inputs: string): Promise<Taken> {
     const isCurrent = status.fetched?.inputs === inputs;
     if (status.fetched && !this.#store.has(status.fetched.folders)) this.#lose(status.fetched);
     const [last, read] = [this.#last, this.#unstored];
     if (last === undefined) return { changes: {} };
     if (last.inputs !== inputs) return { changes: { fetchFailure: undefined } };
-    // Without an answer, a newer commit that could not be read is still the newest.
+    // If the server did not answer, keep the tip of the earlier failure: the commit that could not
+    // be read is still the newest that is known.
     const tip = isCurrent ? status.fetchFailure?.tip : undefined;
     const fetchFailure = last.kind === 'failed' ? { tip, ...last.failure } : undefined;
     if (read?.inputs !== inputs) return { changes: { fetchFailure } };
@@ -60,14 +67,17 @@ export class Inbox {
     return { changes: { fetchFailure, fetched: read.snapshot } };
   }
 
-  /** Undefined if its Secrets are missing or damaged. */
+  /**
+   * Returns the snapshot's folders. If their Secrets are missing or damaged, it returns undefined
+   * and asks for a new fetch.
+   */
   async read(snapshot: Snapshot): Promise<StoredFolder[] | undefined> {
     const folders = await this.#store.read(snapshot.folders);
     if (folders === undefined) this.#lose(snapshot);
     return folders;
   }
 
-  /** Drops all that the written status does not need. */
+  /** Deletes the stored folders that neither the written status nor a pending snapshot needs. */
   async sweep({ fetched, applied }: GitStatus): Promise<void> {
     if (this.#unstored?.snapshot === fetched) this.#unstored = undefined;
     const snapshots = [fetched, applied, this.#unstored?.snapshot];
@@ -81,5 +91,8 @@ export class Inbox {
   }
 }
 
-/** Not the tip: after a change of the spec, no fetch of it brings back the applied folders. */
+/**
+ * Identifies a snapshot by its folders rather than its tip. After a change of the spec the same tip
+ * gives other folders, so fetching it again does not bring back the applied ones.
+ */
 const contentOf = ({ folders }: Snapshot): string => folders.join();

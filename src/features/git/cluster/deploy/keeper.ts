@@ -1,4 +1,7 @@
-/** Reconciles one GitRepository: keeps its applied commit, and begins the fetched one when it may. */
+/**
+ * Reconciles one GitRepository: keeps the objects of its applied commit in place, and switches to
+ * the fetched commit once that passes the checks.
+ */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
@@ -41,15 +44,18 @@ export type Pass = DeliveryComponents & {
   readonly repository: GitRepository;
   readonly inputs: string;
   readonly visible: Visible;
-  /** The name of a GitRepository that may yet find one of its objects in this commit. */
+  /**
+   * Returns the name of another GitRepository, in the same namespace and on the same ref, that has
+   * not seen this commit yet. The commit may move objects to that repository.
+   */
   siblingBehind(commit: string): string | undefined;
   wakeAfter(delayMs: number): void;
   readonly signal: AbortSignal;
 };
 
-/** For a new commit to become ready. It is the default of a Bundle. */
+/** How long a new commit may take to become ready. It equals the default deadline of a Bundle. */
 const DEADLINE_MS = 600_000;
-/** The applied commit, and the fetched one. */
+/** How many deliveries are cached: that of the applied commit, and that of the fetched one. */
 const DELIVERIES_MAX = 2;
 const CONTENT_MISSING: Trouble = {
   reason: 'ContentMissing',
@@ -63,12 +69,12 @@ export class Keeper {
   readonly #deliveries = new Map<string, Delivery | Trouble>();
   readonly #unready: Stopwatch;
   #running: Delivery | undefined;
-  /** The last delivery that was written whole. What it writes after that is a repair. */
+  /** The last delivery that was applied completely. Its later writes are repairs of drift. */
   #written: Delivery | undefined;
   #wasReady: boolean;
-  /** The last commit whose objects it knows, and those of them that it may write. */
+  /** The last commit whose objects are known, and the keys of those that the account may write. */
   #claim: { readonly commit: string; readonly keys: ReadonlySet<string> } | undefined;
-  /** Both are set anew by each reconcile. */
+  /** `#status` and `#needsRetry` are reset at the start of each reconcile. */
   #status: GitStatus = {};
   #needsRetry = false;
 
@@ -83,17 +89,23 @@ export class Keeper {
     return this.#running?.concerns(key) ?? false;
   }
 
-  /** True if the last commit that it has tried to begin has this object, and it may write that. */
+  /**
+   * True if the object is in the last commit that this keeper has tried to apply, and the account
+   * may write it.
+   */
   wants(key: string): boolean {
     return this.#claim?.keys.has(key) ?? false;
   }
 
-  /** True once `wants` answers for this commit. A failure to read it says nothing of its objects. */
+  /**
+   * True once `wants` answers for this commit. It stays false if the commit could not be read,
+   * since its objects are then unknown.
+   */
   hasSeen(commit: string): boolean {
     return this.#claim?.commit === commit;
   }
 
-  /** Resolves with `retry` if something has failed whose repair no watch would tell of. */
+  /** Resolves with `retry` after a failure whose end would not trigger any watch. */
   async reconcile(pass: Pass): Promise<'done' | 'retry'> {
     const { repository, inputs, grant } = pass;
     this.#status = repository.status ?? {};
@@ -119,7 +131,8 @@ export class Keeper {
 
   async #deploy(pass: Pass): Promise<Record<'obstacle' | 'running', Standing | undefined>> {
     const { applied } = this.#status;
-    // First, so that the status lists all that an earlier leader may have created.
+    // Apply the current commit first, so that the status lists every object that an earlier leader
+    // may have created before a new commit takes over.
     const running = await this.#keep(pass);
     const broken = whyBroken(pass.repository, pass.visible);
     this.#needsRetry ||= broken !== undefined;
@@ -130,7 +143,9 @@ export class Keeper {
     };
   }
 
-  /** Applies what has changed, and returns how the applied commit stands. */
+  /**
+   * Applies the objects of `status.applied` that are missing or differ, and returns its standing.
+   */
   async #keep(pass: Pass): Promise<Standing | undefined> {
     const { applied } = this.#status;
     if (applied === undefined) return undefined;
@@ -155,7 +170,8 @@ export class Keeper {
     if (trouble) this.#needsRetry = true;
     else this.#written = delivery;
     const delay = trouble ?? (await delivery.health());
-    // An object whose apiVersion is not served has no key, and would look as if it had been dropped.
+    // Never prune after a failed apply. An object whose apiVersion is not served has no key, and
+    // would look as if the commit had dropped it.
     const mayPrune = !trouble && (!delay || delivery.prunesAtOnce);
     const stuck = mayPrune ? await this.#prune(pass) : undefined;
     const limitMs = this.#wasReady || isRefused ? DEGRADED_AFTER_MS : DEADLINE_MS;
@@ -163,7 +179,10 @@ export class Keeper {
     return stuck ?? unready ?? { state: 'ready', reason: 'Ready', message: delivery.describe() };
   }
 
-  /** What is not ready is a fault only after `limitMs`. Undefined if all is ready. */
+  /**
+   * Returns undefined if there is no delay. Otherwise the standing is `waiting`, and as a rule
+   * becomes a fault once the delay has lasted for `limitMs`.
+   */
   #assess(pass: Pass, delay: Delay | undefined, limitMs: number): Standing | undefined {
     const unreadyMs = this.#unready.elapsedMs(delay !== undefined && !delay.isExpected);
     this.#wasReady ||= delay === undefined;
@@ -171,7 +190,7 @@ export class Keeper {
     const { reason, message, isFinal, isExpected } = delay;
     if (isExpected) return waiting(reason, message);
     const healthy = findCondition({ status: this.#status }, 'Healthy');
-    // A new leader's stopwatch starts again.
+    // A new leader's stopwatch starts at zero, so keep a fault that the status already shows.
     const isKnown = healthy?.status === 'False' && healthy.reason === reason;
     if (isFinal || isKnown || reason === REMOVAL_HELD || unreadyMs >= limitMs)
       return faultOf(delay);
@@ -227,7 +246,8 @@ export class Keeper {
       this.#wasReady = false;
     }
     this.#status = { ...this.#status, applied: fetched };
-    // The choice is stored before anything is applied or pruned because of it.
+    // Store `status.applied` before any object of the new commit is applied or pruned, so that the
+    // next leader can finish the work.
     if (isChange) {
       const running = ofCommit(commit, waiting('Applying', 'it is being applied'));
       await this.#save(
@@ -268,14 +288,18 @@ export class Keeper {
     await this.#save(pass, verdicts);
     const now = verdicts.find(({ type }) => type === 'Healthy');
     if (now === undefined || now.status === 'Unknown') return;
-    // A further bad commit may well have the reason of the one before.
+    // Compare messages rather than reasons: a second bad commit may fail for the same reason, and
+    // still needs an event.
     const isSame =
       now.status === 'True' ? before?.status === 'True' : before?.message === now.message;
     if (!isSame)
       this.#event(pass, now.status === 'True' ? 'Normal' : 'Warning', now.reason, now.message);
   }
 
-  /** Writes the status whatever else has changed, and not into a successor of the same name. */
+  /**
+   * Writes the status. The patch tests only the uid, so it succeeds if the object has changed
+   * meanwhile, but not if it was replaced by a new object of the same name.
+   */
   async #save({ repository, signal }: Pass, verdicts: readonly Verdict[]): Promise<void> {
     const { client, clock } = this.#context;
     const { namespace, name, uid, generation } = repository.metadata;
@@ -283,7 +307,8 @@ export class Keeper {
     const conditions = verdicts.map((one) => ({ ...one, observedGeneration }));
     const timed = withTransitionTimes({ conditions }, this.#status, isoSeconds(clock.nowMs()));
     this.#status = { ...this.#status, observedGeneration, ...timed };
-    // The errors of an aborted write say nothing about the commit.
+    // After an abort, the status may hold errors of aborted writes, which are not the commit's
+    // fault.
     signal.throwIfAborted();
     const key = { namespace, name };
     if (sameStatus(client.informer(GIT_REPOSITORIES.name).get(key)?.status, this.#status)) return;
@@ -300,7 +325,10 @@ export class Keeper {
   }
 }
 
-/** Bindings outlast their account, but whoever deletes it means to end the grant. */
+/**
+ * RoleBindings outlast their ServiceAccount, so its rights would still work. But whoever deletes
+ * the account means to revoke them, so nothing is applied without it.
+ */
 const accountMissing = (account: string): Trouble => ({
   reason: 'AccountMissing',
   message: `there is no ServiceAccount ${account}`,

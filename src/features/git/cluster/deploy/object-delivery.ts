@@ -13,12 +13,15 @@ import type { Folder } from '../folder-store.ts';
 import type { Delivered, Delivery, DeliveryComponents, Rehearsal } from './delivery.ts';
 import { REPOSITORIES_PREFIX } from './dependencies.ts';
 
-/** For placeholders and overlays. Rancher Fleet gives its own cluster this name. */
+/**
+ * The site that this cluster counts as, for placeholders and overlays. Rancher Fleet also calls its
+ * own cluster `local`.
+ */
 const SITE = { name: 'local', labels: {} };
-/** Of all objects as JSON, which the leader keeps in memory. */
+/** The size limit of all rendered objects as JSON, which the leader keeps in memory. */
 const RENDERED_CHARACTERS_MAX = 16 * 1024 * 1024;
 const CORRECT = 'push a corrected commit';
-/** By reason. Those of a site speak of its hub. */
+/** Remedies by reason. They replace the remedies of the site's code, which refer to a hub. */
 const REMEDIES: Readonly<Record<string, string>> = {
   Forbidden: 'allow it, or push a corrected commit',
   ApplyFailed: CORRECT,
@@ -93,7 +96,10 @@ class ObjectDelivery implements Delivery {
   readonly prunesAtOnce = false;
   readonly verb = 'patch';
   readonly #release: ReleaseObjects;
-  /** That of the GitRepository, which would wait for itself if its commit holds it. */
+  /**
+   * The key of the GitRepository itself. It is left out of the health check, or a repository whose
+   * commit contains it would wait for itself.
+   */
   readonly #ownKey: string;
   readonly #warnings: readonly string[];
   #count = 0;
@@ -125,7 +131,7 @@ class ObjectDelivery implements Delivery {
     return { trouble: reworded(await this.#release.dryRun(signal)) };
   }
 
-  /** A failed Job runs again with each change, which may have mended its cause. */
+  /** Deletes failed Jobs so that they run again, since the new commit may have fixed the cause. */
   async prepare(before: readonly string[], signal: AbortSignal): Promise<void> {
     const uids = await this.#release.failedJobs(before);
     const trouble = uids && (await this.#release.deleteJobs(uids, signal));

@@ -1,4 +1,7 @@
-/** Who keeps an object that a GitRepository has together with a file, a Bundle or another one. */
+/**
+ * Decides who owns an object that is in a GitRepository and also in a file of the manifests folder,
+ * a Bundle or another GitRepository.
+ */
 
 import type { Owner } from '../../../../../agents/common/manifests/applier.ts';
 import { claims, manifestsOf } from '../../../../../agents/common/manifests/claims.ts';
@@ -7,13 +10,17 @@ import type { Client } from '../../../../client/types.ts';
 import { GIT_ANNOTATION } from '../../../../contracts/manifests.ts';
 import { GIT_REPOSITORIES } from '../../kinds/git-repository.ts';
 
-/** Files and Bundles prune without regard to a GitRepository, whose status its users can write. */
+/**
+ * How to move an object from a file or Bundle to git. Files and Bundles prune an object even if a
+ * GitRepository lists it, because that repository's users can write its status.
+ */
 const HOW_TO_MOVE =
   'to move it to git without its deletion, annotate it there with helm.sh/resource-policy: keep, and drop it once this cluster shows that';
 
 /**
- * Files and Bundles win, since they are the administrator's. Of two GitRepositories the first keeps
- * it. `name` is `namespace/name`. `hasHeir` is true if another one wants the object and may write it.
+ * Files and Bundles win over a GitRepository, since they belong to the administrator. Of two
+ * GitRepositories, the one that applied the object first keeps it. `name` is `namespace/name`.
+ * `hasHeir` returns true if another GitRepository wants the object and may write it.
  */
 export function gitOwner(name: string, client: Client, hasHeir: (key: string) => boolean): Owner {
   const superiorWith = (key: string): string | undefined => {

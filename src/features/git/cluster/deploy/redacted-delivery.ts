@@ -1,11 +1,14 @@
-/** Stands between a delivery and the status, which is read by more people than Secrets are. */
+/**
+ * Redacts decrypted values from a delivery's messages before they reach the status, which more
+ * people can read than Secrets.
+ */
 
 import type { Trouble } from '../../../../extension/releases/health.ts';
 import { redactorOf } from '../../checkout/secret-words.ts';
 import type { Folder } from '../folder-store.ts';
 import type { Delivery } from './delivery.ts';
 
-/** The same, but no message or warning has a word that was decrypted for these folders. */
+/** Wraps a delivery or trouble so that no message or warning has a secret word of these folders. */
 export function redacted(
   delivery: Delivery | Trouble,
   folders: readonly Folder[],

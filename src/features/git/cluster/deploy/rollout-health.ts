@@ -4,7 +4,10 @@ import { findCondition } from '../../../../resources/common/conditions.ts';
 import type { Bundle } from '../../../fleet/index.ts';
 import type { Delay } from './delivery.ts';
 
-/** Undefined once the roll-out is complete, and a site runs it. Sites that are away do not count. */
+/**
+ * Returns undefined once the roll-out is complete and at least one site is ready. Offline sites are
+ * not waited for.
+ */
 export function whyNotRolledOut(name: string, bundle: Bundle | undefined): Delay | undefined {
   const delay = (reason: string, text: string, remedy: string): Delay => ({
     reason,

@@ -1,11 +1,11 @@
-/** The conditions of a GitRepository, from how its commits stand. Pure. */
+/** Derives the conditions of a GitRepository from the state of its commits. Pure. */
 
 import type { Trouble } from '../../../../extension/releases/health.ts';
 import { printable } from '../../checkout/checkout-error.ts';
 import type { GitStatus } from '../../kinds/git-repository.ts';
 import { shortId } from '../source.ts';
 
-/** The message of a fault is `what is wrong; what to do`. */
+/** The state of a commit or a fetch. The message of a fault is `what is wrong; what to do`. */
 export type Standing = {
   readonly state: 'ready' | 'waiting' | 'fault';
   readonly reason: string;
@@ -13,11 +13,11 @@ export type Standing = {
 };
 
 export type Observed = Pick<GitStatus, 'fetched' | 'fetchFailure'> & {
-  /** Of the present spec and keys. */
+  /** The digest of the present spec and keys, from `inputsOf`. */
   readonly inputs: string;
   /** What keeps the fetched commit from being applied. */
   readonly obstacle: Standing | undefined;
-  /** Of the applied commit. */
+  /** The state of the applied commit. */
   readonly running: Standing | undefined;
 };
 
@@ -29,7 +29,7 @@ export type Verdict = {
 };
 
 const MESSAGE_CHARACTERS_MAX = 1500;
-/** The remedy ends a message. */
+/** How much of the end of a long message is kept, since the remedy is there. */
 const TAIL_CHARACTERS = 400;
 const HEALTHY_IF = { ready: 'True', waiting: 'Unknown', fault: 'False' } as const;
 
@@ -48,7 +48,7 @@ export const fault = (reason: string, problem: string, remedy: string): Standing
 export const faultOf = ({ reason, message, remedy }: Trouble): Standing =>
   fault(reason, message, remedy);
 
-/** Nothing is observed then. */
+/** The conditions while `spec.suspend` is set. Both are Unknown, since nothing is observed. */
 export const SUSPENDED: readonly Verdict[] = (['Ready', 'Healthy'] as const).map((type) => ({
   type,
   status: 'Unknown',
@@ -57,8 +57,8 @@ export const SUSPENDED: readonly Verdict[] = (['Ready', 'Healthy'] as const).map
 }));
 
 /**
- * Ready: the newest commit that is known is applied and works. Healthy: nobody needs to act. They
- * differ while a commit is on its way, and while the server is away.
+ * Ready means that the newest known commit is applied and works. Healthy means that nobody needs to
+ * act. They differ while a commit is being applied, and while the server is unreachable.
  */
 export function verdictsOf(observed: Observed): Verdict[] {
   const { fetched, fetchFailure, inputs, obstacle, running } = observed;
@@ -74,13 +74,13 @@ export function verdictsOf(observed: Observed): Verdict[] {
   ];
 }
 
-/** Says which commit the standing is about. */
+/** Prefixes the message with the short id of the commit that it is about. */
 export const ofCommit = (commit: string, standing: Standing): Standing => ({
   ...standing,
   message: `${shortId(commit)}: ${standing.message}`,
 });
 
-/** One line of a limited length, for a text that quotes a repository. */
+/** Makes one line of limited length from a text that may quote a repository. */
 export function forStatus(text: string): string {
   const cut = MESSAGE_CHARACTERS_MAX - TAIL_CHARACTERS;
   const short =

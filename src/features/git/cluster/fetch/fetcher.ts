@@ -31,7 +31,10 @@ export type Fetch = { readonly inputs: string } & (
 
 export class Fetcher {
   readonly #components: FetcherComponents;
-  /** The last tip that could not be read, if another try would end alike. */
+  /**
+   * The failure of the last tip that could not be read, if it is not retryable. It is returned
+   * again until the tip or the inputs change.
+   */
   #refused: (Fetch & { readonly kind: 'failed' }) | undefined;
 
   constructor(components: FetcherComponents) {
@@ -79,7 +82,10 @@ export class Fetcher {
     }
   }
 
-  /** In the order of `secretNamesOf`. A missing one must not pass for none, which verifies nothing. */
+  /**
+   * Returns the data of the Secrets, in the order of `secretNamesOf`. A Secret that is named but
+   * missing is an error. Treating it as not named would turn off the verification of signatures.
+   */
   #secretsOf(repository: GitRepository): (SecretData | undefined)[] {
     const { namespace } = repository.metadata;
     return Object.entries(secretNamesOf(repository)).map(([field, name]) => {

@@ -17,13 +17,16 @@ import type { CommitTree } from '../../checkout/types.ts';
 import { FOLDERS_MAX, type GitRepository, WARNINGS_MAX } from '../../kinds/git-repository.ts';
 import { type Folder, type PackedFolder, packFolder } from '../folder-store.ts';
 
-/** Of all folders together, compressed. Every replica keeps them in its store. */
+/** The size limit of all folders together, compressed. Every replica keeps them in its store. */
 const STORED_BYTES_MAX = 8 * 1024 * 1024;
 const NAME_HASH_DIGITS = 8;
-/** They mean something only among sites. */
+/** Settings of `fleet.yaml` that have an effect only when the folder is rolled out to sites. */
 const SITE_SETTINGS = ['selector', 'rollout', 'dependsOn', 'paused'] as const;
 
-/** All folders or none. Rejects with a CheckoutError, or with the reason of `signal`. */
+/**
+ * Reads all folders, and fails as a whole if one fails. Rejects with a CheckoutError, or with the
+ * reason of `signal`.
+ */
 export async function readCommit(
   repository: GitRepository,
   tree: CommitTree,
@@ -56,7 +59,10 @@ export async function readCommit(
   }
 }
 
-/** As Rancher Fleet names it: after the GitRepository and the path. */
+/**
+ * The default name of a folder's Bundle. As in Rancher Fleet, it is made of the GitRepository's
+ * name and the path.
+ */
 export function folderName(repository: string, path: string): string {
   const whole = `${repository}/${path}`;
   const name = (whole.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-');
@@ -120,7 +126,10 @@ const tooLarge = (limit: string): CheckoutError =>
     'divide them among several GitRepositories',
   );
 
-/** The reader's thread keeps only the text of an error, and not whether another try may succeed. */
+/**
+ * Remembers the CheckoutError of the tree's last call. Only the text of an error survives the
+ * reader's thread, but the caller needs to know whether it is retryable.
+ */
 class WatchedTree implements FileTree {
   /** Set if the last call has failed. */
   lastError: CheckoutError | undefined;
