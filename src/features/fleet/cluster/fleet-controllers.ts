@@ -39,7 +39,10 @@ export function createFleetControllers(
   ];
 }
 
-/** Calls `run` whenever the cluster has the role; it returns when the role ends. */
+/**
+ * Creates a controller that calls `run` whenever the cluster takes the role of a hub or a site.
+ * `run` must return when that role ends.
+ */
 export function roleController(
   deps: ControllerDeps,
   role: keyof typeof TRIGGERS,

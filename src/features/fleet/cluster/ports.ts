@@ -1,4 +1,4 @@
-/** What the fleet's controllers need of the node. src/features/fleet/wiring/ builds it at first use. */
+/** What the fleet's controllers need from the node. ../wiring/ builds these ports at first use. */
 
 import type { AccessPorts } from './access/protocol.ts';
 import type { ArtifactPorts } from './artifacts/ports.ts';
@@ -16,6 +16,9 @@ export type FleetPorts = SitePorts & {
   readonly services: ServicePorts;
   readonly bundles: BundlePorts;
   readonly rollout: RolloutPorts;
-  /** False while a replica that ignores the variants of images may lead. */
+  /**
+   * False until the cluster's feature level guarantees that every replica that may become the
+   * leader understands per-architecture variants of images.
+   */
   canUseVariants(): boolean;
 };

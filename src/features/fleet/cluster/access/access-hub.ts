@@ -7,9 +7,15 @@ import type { HubContext } from '../common/context.ts';
 import { sitesOf } from '../common/site-objects.ts';
 import { type AccessPorts, API_PROTOCOL, OPEN_MS, onClosed, openWithHello } from './protocol.ts';
 
-/** Requests, watches and sessions at one site: half of the streams of its connection. */
+/**
+ * The limit of open requests, watches and sessions at one site. It is half of the streams that the
+ * site's connection can carry.
+ */
 const SITE_REQUESTS_MAX = 128;
-/** At all sites together. A replica can have 2,048 streams of one protocol to the leader. */
+/**
+ * The limit for all sites together. Replicas forward their requests to the leader, and one replica
+ * can have at most 2,048 streams of one protocol to it.
+ */
 const HUB_REQUESTS_MAX = 2000;
 
 export async function runAccessHub(context: HubContext, ports: AccessPorts): Promise<void> {
@@ -52,7 +58,7 @@ function whyNotConnected({ client }: HubContext, name: string) {
   return { kind: 'unavailable', message: `the site ${name} ${state}; ${remedyFor(name)}` } as const;
 }
 
-/** Counts requests. An idle site has no entry. */
+/** Counts the open requests per site and in total. A site without any has no entry. */
 class OpenRequests {
   readonly #bySite = new Map<string, number>();
   #total = 0;

@@ -1,4 +1,7 @@
-/** The site's end: decides who a user of the hub is here, and ends their streams with the grant. */
+/**
+ * The site's end of API access through the hub. Maps each user of the hub to a local identity, and
+ * aborts open streams when the site withdraws the hub's access.
+ */
 
 import { once } from 'node:events';
 import * as v from 'valibot';
@@ -19,7 +22,10 @@ type Grant =
   | { readonly account: string; readonly refusal?: never }
   | { readonly refusal: string; readonly account?: never };
 
-/** Before every name of the hub, so that none is `system:masters`, a node or a service account here. */
+/**
+ * Prefixes every user and group name that the hub sends, so that the hub cannot claim to be
+ * `system:masters`, a node or a service account of this cluster.
+ */
 const PREFIX = 'hub:';
 const GROUPS_MAX = 1000;
 const USER = v.object({ name: v.string(), groups: listOf(v.string(), GROUPS_MAX) });
@@ -27,7 +33,7 @@ const USER = v.object({ name: v.string(), groups: listOf(v.string(), GROUPS_MAX)
 export async function runAccessSite(context: SiteContext, ports: AccessPorts): Promise<void> {
   const { client, channels, clock, signal, site } = context;
   const informers = [client.informer(HUBS.name), client.informer('ServiceAccount')];
-  /** The streams that were granted, with their account. */
+  /** The open streams that were allowed, each with the service account that limits it. */
   const granted = new Map<MeshStream, string>();
 
   channels.handle(API_PROTOCOL, async (stream) => {
@@ -35,7 +41,8 @@ export async function runAccessSite(context: SiteContext, ports: AccessPorts): P
     if (!v.is(USER, user)) return stream.abort();
     await Promise.all(informers.map((informer) => informer.whenSynced(signal)));
     await stream.send(new Uint8Array());
-    // No wait from here on, or the stream would miss a withdrawal.
+    // Do not await between reading the grant and recording the stream in `granted`. If access were
+    // withdrawn in between, `endWithdrawn` would miss this stream.
     signal.throwIfAborted();
     const grant = observeGrant(client, site);
     if (grant.account !== undefined) granted.set(stream, grant.account);

@@ -1,4 +1,7 @@
-/** The stream of one API request: a frame with the user, an empty one as the answer, then HTTP/1.1. */
+/**
+ * The protocol of the stream that carries one API request. The hub sends a frame that names the
+ * user, the site answers with an empty frame, and the rest is HTTP/1.1.
+ */
 
 import type { Channels, MeshStream } from '../../../../contracts/channels.ts';
 import type { OpenSite, Vouched } from '../../../../contracts/site-access.ts';
@@ -8,7 +11,7 @@ import { encode } from '../../../../lib/codec.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 
 export type AccessPorts = {
-  /** At a hub: makes `open` the way of all replicas to the sites, until `signal` fires. */
+  /** At a hub: lets all replicas reach the sites through `open`, until `signal` fires. */
   offer(open: OpenSite, signal: AbortSignal): void;
   /** At a site: hands the stream to this node's API server. */
   serve(stream: MeshStream, vouched: Vouched): void;
@@ -16,7 +19,10 @@ export type AccessPorts = {
 
 export const API_PROTOCOL = '/skein/fleet/api/1';
 
-/** For the first frame. It ends the wait on a link that is dead, but not yet known to be. */
+/**
+ * The deadline for a stream's first frame. It bounds the wait on a link that has died without
+ * either side having noticed yet.
+ */
 export const OPEN_MS = 10_000;
 
 type Wait = { readonly clock: Clock; readonly deadlineMs: number; readonly signal: AbortSignal };
@@ -34,7 +40,10 @@ export async function firstFrame(stream: MeshStream, wait: Wait): Promise<Uint8A
   }
 }
 
-/** Opens a stream, sends `hello` and reads the answer. `deadlineMs` holds for each of the two waits. */
+/**
+ * Opens a stream, sends `hello` and reads the answer. `deadlineMs` applies separately to opening
+ * the stream and to waiting for the answer.
+ */
 export async function openWithHello(
   channels: Pick<Channels, 'openStream'>,
   { peer, protocol, hello }: { peer: string; protocol: string; hello: object },
@@ -46,7 +55,7 @@ export async function openWithHello(
   return { stream, answer };
 }
 
-/** Calls `listener` once the stream is over, also if it is already. */
+/** Calls `listener` when the stream closes, or at once if it is already closed. */
 export function onClosed({ closed }: MeshStream, listener: () => void): void {
   if (closed.aborted) listener();
   else closed.addEventListener('abort', listener, { once: true });

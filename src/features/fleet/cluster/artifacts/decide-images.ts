@@ -1,4 +1,4 @@
-/** Which nodes should get or lose carried images. Pure. */
+/** Decides which nodes should get or lose the images that the hub carries to its sites. Pure. */
 
 import { plainName, platformTags } from '../../../../../agents/node/pods/images/platforms.ts';
 import { canonicalName } from '../../../../resources/core/pod/image-name.ts';
@@ -14,7 +14,7 @@ import type { NodeImages } from './ports.ts';
 
 type Release = { readonly node: string; readonly name: string };
 
-/** So many replicas hold each image and package. Other nodes copy it when they need it. */
+/** The number of replicas that hold each image and package. Other nodes copy them on demand. */
 export const COPIES = 3;
 
 /** The id of the image that has this name on the node. */
@@ -27,7 +27,10 @@ export function nodesWith(nodes: readonly NodeImages[], id: string): string[] {
   return nodes.flatMap(({ node, images }) => (images?.some((one) => one.id === id) ? node : []));
 }
 
-/** Those of `others` that should copy a tag which the leader has. */
+/**
+ * Returns the nodes among `others` that should copy `tag`, so that `COPIES` nodes have it. The
+ * leader is not in `others`, and counts as one copy.
+ */
 export function decideCopies(others: readonly NodeImages[], tag: string): string[] {
   const answering = others.filter(({ images }) => images !== undefined);
   const lacking = answering.filter((node) => idOf(node, tag) === undefined);
@@ -35,7 +38,10 @@ export function decideCopies(others: readonly NodeImages[], tag: string): string
   return lacking.slice(0, Math.max(0, COPIES - copies)).map(({ node }) => node);
 }
 
-/** The images that keep their names, except those whose name another one claims. */
+/**
+ * Returns the images with `keepName`, which must also be available under their original names. If
+ * two different images claim the same name, both are left out.
+ */
 export function keptNames(revisions: readonly Artifacts[]): CarriedImage[] {
   const kept = revisions.flatMap(({ images = [] }) => images).filter(({ keepName }) => keepName);
   return kept.filter((image) =>
@@ -47,7 +53,10 @@ export function keptNames(revisions: readonly Artifacts[]): CarriedImage[] {
   );
 }
 
-/** The nodes with another image under a kept name, and the replicas that have the image without it. */
+/**
+ * Returns the nodes that must be told that `image.name` means this image: nodes where the name
+ * points to another image, and replicas that have the image but not under that name.
+ */
 export function decideRenames(
   nodes: readonly NodeImages[],
   image: CarriedImage,
@@ -65,7 +74,11 @@ export function decideRenames(
   });
 }
 
-/** The names that no stored revision needs. A kept name comes before the tag that records it. */
+/**
+ * Returns the image names to remove from each node, because no stored revision needs them.
+ * An image's original name (`keepName`) is listed before its carried tag: that tag is the only
+ * record that the fleet gave the name, so it must be removed last.
+ */
 export function decideReleases(
   nodes: readonly NodeImages[],
   stored: readonly CarriedImage[],
@@ -93,7 +106,10 @@ export function decideReleases(
   );
 }
 
-/** True if `tag` is the carried tag of an image that keeps the name, or a platform tag of it. */
+/**
+ * True if `tag` is the carried tag of an image that keeps the original name `name`, or a platform
+ * tag of that carried tag.
+ */
 function recordsName(tag: string, name: string): boolean {
   const hex = /:fleet-([0-9a-f]{64})/.exec(tag)?.[1];
   if (hex === undefined) return false;

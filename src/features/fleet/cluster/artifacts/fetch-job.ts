@@ -1,4 +1,6 @@
-/** Repeats the fetch of one revision's artifacts until it succeeds, and says how it stands. */
+/**
+ * Retries the fetch of one revision's images and packages until it succeeds, and reports its state.
+ */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { sleep } from '../../../../lib/async.ts';
@@ -11,20 +13,26 @@ export type ArtifactsState =
 
 export type Attempt = {
   readonly signal: AbortSignal;
-  /** Names what the following progress and errors are about. */
+  /** Names the image or package that later progress and error messages refer to. */
   readonly begin: (subject: string) => void;
   readonly tell: (progress: string) => void;
 };
 
 type Context = Pick<ControllerContext, 'clock' | 'random' | 'signal'>;
 
-/** Each new message is a write at the site and at the hub. */
+/** The interval between progress messages. Each causes a status write at the site and the hub. */
 const PROGRESS_MS = 60_000;
 const BACKOFF = { initialMs: 1_000, maxMs: 2 * 60_000 };
 const FAULT_BACKOFF = { initialMs: 2_000, maxMs: 15 * 60_000 };
-/** Each of these tries costs a whole blob, perhaps over a metered link. */
+/**
+ * For a blob with a wrong digest. Each retry transfers the whole blob again, perhaps over a metered
+ * link.
+ */
 const DAMAGE_BACKOFF = { initialMs: 60_000, factor: 4, maxMs: 24 * 3_600_000 };
-/** A failure may undo a whole roll-out, so one error of Docker is not enough. */
+/**
+ * The number of errors after which the job still reports `Fetching`. `Failed` may make the hub undo
+ * a whole roll-out, and a single error of Docker should not cause that.
+ */
 const FAULTS_TOLERATED = 2;
 
 export class FetchJob {
@@ -34,7 +42,7 @@ export class FetchJob {
   #state: ArtifactsState = { state: 'Fetching', message: 'looking for its images and packages' };
   #subject = 'its images and packages';
   #toldMs = -Infinity;
-  /** Errors that end without a person, since the last progress. */
+  /** The number of transient errors, such as a cut link, since the last progress. */
   #interruptions = 0;
   #faults = 0;
   #damages = 0;
@@ -50,7 +58,7 @@ export class FetchJob {
     return this.#state;
   }
 
-  /** Ends the wait after an interruption. */
+  /** Retries at once if the job is backing off after a transient error, such as a cut link. */
   resume(): void {
     this.#wake?.abort();
   }
@@ -77,7 +85,7 @@ export class FetchJob {
     }
   }
 
-  /** Returns the time until the next try. */
+  /** Records a failed attempt, and returns the delay before the next attempt. */
   #failed(error: unknown): number {
     const { random } = this.#context;
     const message = `${this.#subject}: ${messageOf(error)}`;

@@ -16,11 +16,17 @@ type Revisions = {
 
 type Transfer = { readonly site: string; readonly sinceMs: number };
 
-/** Further sites are refused, and ask again. */
+/** The limit of concurrent transfers. Further requests are refused, and the sites retry. */
 export const TRANSFERS_MAX = 64;
-/** After this time a transfer gives way to a site that waits, or slow ones would take all slots. */
+/**
+ * When all slots are taken, a new request evicts the oldest transfer if that has run for this long.
+ * Otherwise slow transfers could occupy all slots.
+ */
 const TURN_MS = 2 * 60_000;
-/** A site reads one blob at a time, but the hub may not have seen the end of the last one yet. */
+/**
+ * The limit per site. A site reads one blob at a time, but may ask for the next before the hub has
+ * noticed that the previous transfer ended.
+ */
 const SITE_TRANSFERS_MAX = 2;
 /** However many sites ask, the hub's nodes are searched at most once in this time. */
 const SEARCH_MS = 10_000;
@@ -31,7 +37,10 @@ export class HubArtifacts {
   readonly #revisions: Revisions;
   readonly #keeper: ImageKeeper;
   readonly #transfers = new Set<Transfer>();
-  /** By digest: the last search for each package of a stored revision, if there was one. */
+  /**
+   * Has an entry for the digest of each package of a stored revision: the last search for its
+   * copies among the replicas, or undefined if this leader has not searched yet.
+   */
   #searches = new Map<
     string,
     { readonly untilMs: number; readonly copies: Promise<PackageCopies> } | undefined
@@ -59,15 +68,16 @@ export class HubArtifacts {
     }));
   }
 
-  /** Call it once `stored` is complete. Resolves when the context's signal has fired. */
+  /** Call this once `stored()` lists all revisions. Resolves when the context's signal fires. */
   run(): Promise<void> {
     this.#isRunning = true;
-    // Old packages are not copied again: a node has room for few, and they would displace new ones.
+    // Mark the packages that are already stored as known, so that `changed` does not copy them
+    // again. A node has room for few packages, and old ones would displace new ones.
     this.#searches = new Map(this.#storedPackages().map((digest) => [digest, undefined]));
     return this.#keeper.run();
   }
 
-  /** A revision has come or gone. */
+  /** Call this after a revision was added or deleted. */
   changed(): void {
     if (!this.#isRunning) return;
     this.#keeper.changed();
@@ -90,7 +100,8 @@ export class HubArtifacts {
       ? this.#packageSource(request)
       : this.#imageSource(request, signal));
     const { sizeBytes, chunks } = await source.open(request, signal).catch((error: unknown) => {
-      // A site would mistake the hub's full disk or Docker error for its own.
+      // Say where the error happened, or a full disk or a Docker error at the hub would look like
+      // the site's own.
       const { code, message, retryable } = toOperational(error, 'reading it');
       throw new SkeinError(code, `at the hub: ${message}`, { retryable });
     });
@@ -123,7 +134,8 @@ export class HubArtifacts {
   async #imageSource({ image, digest }: BlobRequest, signal: AbortSignal): Promise<BlobSource> {
     const { images, nodeName } = this.#ports;
     const digests = await images.digestsOf(image, signal);
-    // The source hands out any blob that it has at hand, whatever the image.
+    // The node's blob source serves any blob that it has, whichever image the request names. So
+    // check here that the blob belongs to the assigned image.
     if (digests?.includes(digest)) return images.blobsOf(nodeName);
     if (digests !== undefined) throw notAssigned();
     this.#keeper.lookAgain(SEARCH_MS);

@@ -1,4 +1,7 @@
-/** Keeps the images of stored revisions on a cluster's replicas, and releases all others. */
+/**
+ * Keeps the images of stored revisions on a cluster's replicas, and removes the carried images that
+ * no stored revision needs.
+ */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { type Reconciler, runReconciler } from '../../../../client/reconciler.ts';
@@ -14,14 +17,17 @@ import type { ArtifactPorts, NodeImages } from './ports.ts';
 type Options = {
   readonly prefix: TagPrefix;
   stored(): readonly Artifacts[];
-  /** While it returns false, `stored` lacks a revision, and nothing is released. */
+  /** Returns false while `stored()` lacks a revision. No image is removed during that time. */
   readonly isComplete?: (() => boolean) | undefined;
-  /** Ends each round. `absent` has the ids of images that no replica within reach has. */
+  /**
+   * Called at the end of each round. `absent` has the ids of the images that no reachable replica
+   * has.
+   */
   afterRound(absent: ReadonlySet<string>, nodes: readonly NodeImages[]): Promise<void>;
 };
 
 const KEY = 'images';
-/** Nothing tells of a replaced node or a removed image. */
+/** The interval between rounds. No event reports a replaced node or a removed image. */
 const ROUND_MS = 5 * 60_000;
 const BACKOFF = { initialMs: 2_000, maxMs: ROUND_MS };
 
@@ -30,7 +36,10 @@ export class ImageKeeper {
   readonly #ports: ArtifactPorts;
   readonly #options: Options;
   readonly #mutex = new KeyedMutex();
-  /** The tags that this leader has pinned: a crash may have come between a load and its pin. */
+  /**
+   * The tags that this leader has pinned. Seeing a tag on the node is not enough, because a crash
+   * may have happened between loading the image and pinning it.
+   */
   readonly #pinned = new Set<string>();
   #reconciler: Reconciler | undefined;
   #storedTags = '';
@@ -69,7 +78,10 @@ export class ImageKeeper {
     this.#reconciler?.addAfter(KEY, delayMs);
   }
 
-  /** Pins the image on this node, from a replica if need be. Returns false if none has it. */
+  /**
+   * Pins the image on this node, after copying it from another replica if this node lacks it.
+   * Returns false if no replica has the image.
+   */
   async hold(
     { id, tag }: HeldImage,
     nodes: readonly NodeImages[],
@@ -110,7 +122,7 @@ export class ImageKeeper {
     const stored = this.#stored();
     const failures: string[] = [];
     const fail = (error: unknown) => void failures.push(messageOf(error));
-    // First, since the disk may be full.
+    // Remove unneeded images before copying any, since the disk may be full.
     const releases = decideReleases(nodes, stored, this.#options.prefix);
     if (releases.length > 0) this.#pinned.clear();
     const mayRelease = this.#options.isComplete?.() ?? true;
@@ -137,13 +149,13 @@ export class ImageKeeper {
     return this.#options.stored().flatMap(({ images = [] }) => images);
   }
 
-  /** By tag. */
+  /** The images that the replicas should hold, by tag. */
   #held(): Map<string, HeldImage> {
     const all = this.#stored().flatMap((image) => heldImages(image, this.#options.prefix));
     return new Map(all.map((image) => [image.tag, image]));
   }
 
-  /** No node takes an image from a worker. */
+  /** Leaves out the workers, because no node copies an image from a worker. */
   #otherReplicas(nodes: readonly NodeImages[]): NodeImages[] {
     const replicas = this.#ports.replicas();
     return nodes.filter(({ node }) => node !== this.#ports.nodeName && replicas.includes(node));

@@ -14,7 +14,8 @@ export function withCarriedImages<T extends object>(object: T, { images = [] }: 
     const image = byName.get(canonicalName(name));
     if (image === undefined) continue;
     holder[nameKey] = carriedTag(image, 'fleet');
-    // No registry knows the tag, and a live object may have got Always as the default of `latest`.
+    // No registry has the carried tag, so the node must not try to pull it. The policy is set
+    // explicitly because the live object may have been defaulted to Always for a `latest` tag.
     if (policyKey !== undefined) holder[policyKey] = 'IfNotPresent';
   }
   return copy;

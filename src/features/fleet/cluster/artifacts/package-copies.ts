@@ -1,4 +1,7 @@
-/** Finds a package among the replicas, and has it copied, by the orders that an Upgrade uses. */
+/**
+ * Finds a package among the replicas and has it copied to more of them, with the same installer
+ * requests that an Upgrade uses.
+ */
 
 import { COPIES } from './decide-images.ts';
 import type { ArtifactPorts } from './ports.ts';
@@ -9,7 +12,10 @@ export type PackageCopies = {
   readonly silent: readonly string[];
 };
 
-/** Returns who has the package now. If any replica has, others begin to copy it. */
+/**
+ * Returns the replicas that have the package now. If there are any, tells others to fetch it until
+ * `COPIES` replicas would have it.
+ */
 export async function spreadPackage(
   { packages: { installers }, replicas }: ArtifactPorts,
   digest: string,

@@ -20,25 +20,32 @@ export type Receipt = {
 export type WantedImage = {
   readonly id: string;
   readonly tag: string;
-  /** An image for none of these is refused before its layers are read. Default: any is taken. */
+  /**
+   * If the image is for none of these architectures, it is refused before its layers are read.
+   * Default: any architecture is accepted.
+   */
   readonly architectures?: readonly string[];
 };
 
 export type ImagePorts = {
-  /** Of all nodes. Rejects if those of this node are unknown. */
+  /** Lists the images of all nodes. Rejects if this node's own images cannot be listed. */
   list(): Promise<readonly NodeImages[]>;
   /** The digests of the configuration and the layers, if this node has the image. */
   digestsOf(id: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
-  /** Of a replica, which may be this node. */
+  /** Returns a source for the image blobs of a replica, which may be this node. */
   blobsOf(node: string): BlobSource;
   /**
-   * Reads the blobs that this node lacks, and loads the image. Rejects at the source's first error;
-   * the next call goes on from there. Rejects with data-damaged for wrong bytes.
+   * Reads the blobs that this node lacks, and loads the image. Rejects at the source's first error,
+   * and the next call resumes from there. Rejects with data-damaged if a blob does not match its
+   * digest.
    */
   receive(image: WantedImage, receipt: Receipt): Promise<void>;
   /** Names an image of this node, and pins it. */
   tag(id: string, name: string, signal: AbortSignal): Promise<void>;
-  /** Makes a node copy and pin an image: one that it can run, unless `anyArchitecture`. */
+  /**
+   * Makes `node` copy and pin the image with this name. The image must be for the node's
+   * architecture, unless `anyArchitecture` is set.
+   */
   spread(name: string, node: string, anyArchitecture: boolean): Promise<void>;
   /** Unpins a name on a node, and removes it unless a container uses the image. */
   remove(name: string, node: string): Promise<void>;
@@ -46,9 +53,9 @@ export type ImagePorts = {
 
 export type PackagePorts = {
   readonly installers: Installers;
-  /** Of a replica, which may be this node. */
+  /** Returns a source for the packages of a replica, which may be this node. */
   blobsOf(node: string): BlobSource;
-  /** As `ImagePorts.receive`; the package goes where an Upgrade finds it. */
+  /** Like `ImagePorts.receive`. The package is stored where an Upgrade looks for it. */
   receive(digest: string, receipt: Receipt): Promise<void>;
 };
 

@@ -17,19 +17,22 @@ import { spreadPackage } from './package-copies.ts';
 import type { ArtifactPorts, Receipt } from './ports.ts';
 
 type Revisions = {
-  /** All that the site may yet apply, or return to. */
+  /** All revisions that the site runs, may still apply, or may roll back to. */
   stored(): readonly Artifacts[];
-  /** False while the content of one of them is on its way, or damaged. */
+  /** False while the content of such a revision is still being downloaded, or is damaged. */
   readonly isComplete: () => boolean;
-  /** One for each bundle. */
+  /** The applied revision of each Bundle. */
   applied(): readonly Artifacts[];
   /** True if the site grants the hub this right in all namespaces. */
   mayI(right: Right): Promise<boolean>;
-  /** `obtain` may have another answer now. */
+  /** Called when the result of `obtain` may have changed. */
   onChange(): void;
 };
 
-/** Whoever has it can change the image of every container anyway. */
+/**
+ * The right that the hub needs to point an image's original name at a carried image. That affects
+ * pods in all namespaces, but whoever may patch all pods can change their images anyway.
+ */
 const PATCH_PODS: Right = { verb: 'patch', group: '', resource: 'pods' };
 const CREATE_UPGRADES: Right = { verb: 'create', group: 'skein.io', resource: 'upgrades' };
 const COPY_RETRY_MS = 5_000;
@@ -58,12 +61,12 @@ export class SiteArtifacts {
     });
   }
 
-  /** Call it once `stored` is complete. Resolves when the context's signal has fired. */
+  /** Call this once `stored()` can list the revisions. Resolves when the context's signal fires. */
   run(): Promise<void> {
     return this.#keeper.run();
   }
 
-  /** The stored or applied revisions may have changed. */
+  /** Call this when the stored or applied revisions may have changed. */
   changed(): void {
     this.#keeper.changed();
     const names = JSON.stringify(keptNames(this.#revisions.applied()));
@@ -77,7 +80,10 @@ export class SiteArtifacts {
     }
   }
 
-  /** Starts to fetch what a stored revision carries, unless that has begun. Returns how it stands. */
+  /**
+   * Starts to fetch the images and packages of a stored revision, unless that has begun already.
+   * Returns the state of the fetch.
+   */
   obtain(revision: Artifacts): ArtifactsState {
     if (!revision.images?.length && !revision.packages?.length) return { state: 'Ready' };
     const key = keyOf(revision);
@@ -93,8 +99,10 @@ export class SiteArtifacts {
   }
 
   /**
-   * Moves the kept names to the images of a revision that is Ready and about to be applied. Rejects
-   * if its package is gone, as after the end of another Upgrade with it; `obtain` then begins anew.
+   * Points the original names of `keepName` images at the images of this revision, which must have
+   * been fetched and is about to be applied.
+   * Rejects if the revision's package is gone, for example because another Upgrade with the same
+   * package has ended and deleted it. The next `obtain` then fetches the package again.
    */
   async activate(revision: Artifacts): Promise<void> {
     for (const one of revision.packages ?? []) {
@@ -111,7 +119,11 @@ export class SiteArtifacts {
     return [...new Set(items.flatMap(({ status }) => status?.nodeInfo?.architecture || []))];
   }
 
-  /** Only a node's installer knows the format of its package. One that is silent may need either. */
+  /**
+   * True if some node needs the package for this architecture. A Node object shows only the CPU, so
+   * each node's installer is asked for its package format. A node that does not answer may need any
+   * format for its CPU, and so counts as needing this one.
+   */
   async #isNeeded(
     architecture: CarriedPackage['architecture'],
     signal: AbortSignal,
@@ -164,12 +176,16 @@ export class SiteArtifacts {
       await this.#fromHub(attempt, (receipt) => images.receive(wanted, receipt));
       await images.tag(wanted.id, wanted.tag, attempt.signal);
     }
-    // One replica's full disk does not hold the revision up.
+    // A failed copy, as to a replica with a full disk, is retried later and does not delay the
+    // revision.
     const failures = await this.#keeper.copy(image, nodes);
     if (failures.length > 0) this.#keeper.lookAgain(COPY_RETRY_MS);
   }
 
-  /** One at a time: the link is the limit, and the next image may share layers with this one. */
+  /**
+   * Runs one download from the hub at a time. The link is the bottleneck anyway, and the next image
+   * may share layers with this one.
+   */
   async #fromHub(
     { signal, tell }: Attempt,
     receive: (receipt: Receipt) => Promise<void>,
@@ -179,7 +195,10 @@ export class SiteArtifacts {
     await receive({ source, signal, tell }).finally(release);
   }
 
-  /** Fetches again what the site has lost, and corrects the names on nodes that were away. */
+  /**
+   * Fetches lost images again, and corrects the original names of `keepName` images on nodes that
+   * were offline.
+   */
   async #repair(absent: ReadonlySet<string>): Promise<void> {
     const revisions = this.#revisions;
     const architectures = absent.size > 0 ? await this.#architectures() : [];
@@ -195,7 +214,10 @@ export class SiteArtifacts {
     await this.#giveNames(() => keptNames(revisions.applied()).filter((image) => !lacks(image)));
   }
 
-  /** `wanted` is read in turn, or a repair could take back what an activation has just done. */
+  /**
+   * Points the original name of each wanted image at that image. `wanted` is evaluated again under
+   * the lock, or `#repair` could use a stale list and undo what `activate` has just done.
+   */
   async #giveNames(wanted: () => readonly CarriedImage[]): Promise<void> {
     if (wanted().length === 0) return;
     const release = await this.#mutex.take('names', this.#context.signal);
@@ -225,7 +247,7 @@ export class SiteArtifacts {
     await this.#checkName(image);
     for (const { id, tag } of names) await images.tag(id, tag, this.#context.signal);
     for (const node of nodes) if (node !== nodeName) await images.spread(name, node, !variants);
-    // A node that gets no offer in time keeps the image that it has.
+    // Check the result: a node to which no replica offers the image in time keeps its old one.
     const left = await misnamed();
     if (left.length === 0) return;
     throw new SkeinError('runtime-failed', `image ${name} has not reached ${left.join(', ')}`, {
@@ -249,7 +271,10 @@ export class SiteArtifacts {
   }
 }
 
-/** Of an image's variants, only those for the site's nodes cross the link. */
+/**
+ * Returns the image, or those of its variants that match the architectures of the site's nodes.
+ * Other variants are not downloaded.
+ */
 function neededOf(image: CarriedImage, architectures: readonly string[]): HeldImage[] {
   return heldImages(image, 'fleet').filter(
     ({ architecture }) =>
@@ -257,7 +282,10 @@ function neededOf(image: CarriedImage, architectures: readonly string[]): HeldIm
   );
 }
 
-/** Revisions with the same images share a job. Not so with packages: each Upgrade deletes its own. */
+/**
+ * The key of a revision's fetch job. Revisions with the same images share a job. Revisions with
+ * packages do not, because each Upgrade deletes its package when it ends.
+ */
 function keyOf(revision: Artifacts): string {
   return hash(
     'sha256',

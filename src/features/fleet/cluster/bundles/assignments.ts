@@ -1,4 +1,7 @@
-/** Stores the hub's assignment of one Bundle in its SiteBundle, unless the site has had a later one. */
+/**
+ * Stores the hub's assignment of one Bundle in its SiteBundle, unless the site already has an
+ * assignment with a higher sequence.
+ */
 
 import { deleteIfPresent, sameStatus } from '../../../../../agents/common/writes.ts';
 import { canonicalText, digestOfText } from '../../kinds/bundle-content.ts';
@@ -9,10 +12,13 @@ import { hubOf } from '../common/site-objects.ts';
 import { type BundleStore, SITE_BUNDLE_TYPE } from './bundle-store.ts';
 import type { SiteInputs } from './render.ts';
 
-/** SiteBundles that stay only to refuse older assignments. */
+/**
+ * How many SiteBundles of removed Bundles are kept. They remain only so that the site can refuse
+ * older assignments from a restored hub.
+ */
 const REMOVED_MAX = 64;
 
-/** Writes nothing if it is stored already. Calls for one Bundle must not overlap. */
+/** Writes nothing if the assignment is already stored. Calls for one Bundle must not overlap. */
 export async function storeAssignment(
   context: SiteContext,
   { store, canUseVariants }: { readonly store: BundleStore; readonly canUseVariants: boolean },
@@ -40,7 +46,8 @@ export async function storeAssignment(
     site: { name: context.site, labels },
     values,
   } satisfies SiteInputs);
-  // Variants change the names of images in the objects, so content that has run stays as it began.
+  // Using per-architecture variants changes the image names in the objects, which would replace the
+  // pods. So content that is applied, or is the last good one, keeps its earlier setting.
   const begun = [bundle.status?.applied, bundle.status?.lastGood].find(
     (one) => one?.contentDigest === assignment.digest,
   );

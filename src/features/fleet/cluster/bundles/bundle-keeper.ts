@@ -1,4 +1,8 @@
-/** Reconciles one SiteBundle: keeps its applied release, and begins the assigned one when it may. */
+/**
+ * Reconciles one SiteBundle: keeps its current release applied, and switches to the release that
+ * the hub has assigned once that is allowed. A release is a revision with this site's values and
+ * replicas.
+ */
 
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import { manifestsOf } from '../../../../../agents/common/manifests/claims.ts';
@@ -53,7 +57,7 @@ export type KeeperComponents = {
   readonly downloads: Downloads;
   readonly artifacts: SiteArtifacts;
   readonly timeBudget: TimeBudget;
-  /** Has changes of this object's kind reported to `concerns`. */
+  /** Watches the kind of the object with this key. Each change is checked with `concerns`. */
   watch(key: string): void;
   wakeAfter(delayMs: number): void;
 };
@@ -67,13 +71,22 @@ export type Pass = {
   readonly signal: AbortSignal;
 };
 
-/** Time for a new definition, account or webhook to take effect. */
+/**
+ * How long the API may refuse objects before the release fails. A new CustomResourceDefinition,
+ * ServiceAccount or webhook needs some time to take effect.
+ */
 const REFUSED_MS_MAX = 60_000;
-/** The wall clock may jump, so a window is not waited for in one piece. */
+/**
+ * How often to check whether a maintenance window has opened. One long timer would be wrong if the
+ * wall clock jumped.
+ */
 const WINDOW_CHECK_MS = 30_000;
-/** The applied release, and the assigned one. */
+/** The size of the cache of rendered releases: the applied release and the assigned one. */
 const RENDERED_MAX = 2;
-/** The keys of objects that hold no data, and can make the API refuse others. */
+/**
+ * Matches the keys of admission webhooks and policies, LimitRanges and ResourceQuotas. These hold
+ * no data, and can make the API refuse other objects.
+ */
 const ADMISSION_KEY = /^\/(admissionregistration\.k8s\.io|core\/(limitranges|resourcequotas))\//;
 const REMOVED: Verdict = { state: 'Removed', reason: 'Removed', message: 'the hub has removed it' };
 const CONTENT_MISSING: Trouble = {
@@ -95,7 +108,7 @@ export class BundleKeeper {
   readonly #since: Readonly<Record<'ready' | 'unready' | 'refused', Stopwatch>>;
   readonly #drift: DriftList;
   #running: ReleaseObjects | undefined;
-  /** Both are set anew by each reconcile. */
+  /** Each reconcile resets `#status` and `#needsRetry`. */
   #status: SiteBundleStatus = {};
   #needsRetry = false;
 
@@ -112,7 +125,7 @@ export class BundleKeeper {
     return this.#running?.concerns(key) ?? false;
   }
 
-  /** Resolves with `retry` if something has failed whose repair no watch would tell of. */
+  /** Resolves with `retry` after a failure whose end no watch would report. */
   async reconcile(pass: Pass): Promise<'done' | 'retry'> {
     this.#status = pass.bundle.status ?? {};
     this.#needsRetry = false;
@@ -125,7 +138,8 @@ export class BundleKeeper {
       });
       return 'retry';
     }
-    // First, so that the status lists all that an earlier leader may have created.
+    // Apply the current release before anything else, so that the status lists every object that an
+    // earlier leader may have created.
     let running = await this.#keep(pass);
     const { applied } = this.#status;
     const { release } = pass.assignment;
@@ -143,7 +157,7 @@ export class BundleKeeper {
     return this.#needsRetry ? 'retry' : 'done';
   }
 
-  /** Applies what has changed, and returns how the applied release stands. */
+  /** Applies the objects of `status.applied` that differ, and returns that release's state. */
   async #keep(pass: Pass): Promise<Verdict | undefined> {
     const { applied, phase, unreadySeconds = 0 } = this.#status;
     if (applied === undefined) return undefined;
@@ -170,7 +184,8 @@ export class BundleKeeper {
     const { lastGood } = this.#status;
     const isGood = isSameVersion(applied, lastGood);
     if (unapplied && (isGood || !lastGood)) await this.#pruneAdmission(pass);
-    // An object whose apiVersion is not served has no key, and would look as if it had been dropped.
+    // Prune only after a complete apply. An object whose apiVersion is not served has no key, so it
+    // would look as if the release had dropped it.
     const stuck = isGood && !unapplied ? await this.#prune(pass) : undefined;
     if (verdict.state !== 'Ready') return verdict;
     if (stuck?.state === 'Failed') return { ...stuck, state: 'Degraded' };
@@ -189,7 +204,8 @@ export class BundleKeeper {
     } = this.#status;
     this.#running = objects;
     const undeleted = failedJobs && (await objects.deleteJobs(failedJobs, signal));
-    // The old hooks of a good release may fail on newer data, which must not prevent a return.
+    // When the site rolls back to the last good release, that release's hooks may fail on newer
+    // data. Such a failure must not block the rollback.
     const passesFailures = isSameVersion(applied, lastGood);
     const result = await objects.apply(signal, { passesFailures });
     signal.throwIfAborted();
@@ -213,7 +229,7 @@ export class BundleKeeper {
     this.#needsRetry ||= trouble !== undefined;
     if (trouble && !result.awaited) return { ...trouble, isFinal: refusedMs >= REFUSED_MS_MAX };
     if (phase === 'Settled') return trouble;
-    // The deadline must pass even if this keeps failing.
+    // Do not throw: the release must still reach its deadline if the deletion keeps failing.
     await objects.replaceStuckPods(signal).catch((error: unknown) => {
       this.#needsRetry = true;
       logger.warn({ bundle: this.#name, error: messageOf(error) }, 'a stuck pod was not deleted');
@@ -221,7 +237,10 @@ export class BundleKeeper {
     return trouble;
   }
 
-  /** Gives carried images their names, or returns what prevents that. */
+  /**
+   * Points the original names of `keepName` images at this release's images. Returns the trouble if
+   * that fails.
+   */
   async #activate(release: Release): Promise<Trouble | undefined> {
     const { store, artifacts, context } = this.#components;
     try {
@@ -281,7 +300,8 @@ export class BundleKeeper {
     running: Verdict | undefined,
   ): Promise<Verdict | undefined> {
     const denied = await objects.dryRun(pass.signal);
-    // Without a good revision there is no return that would prune them.
+    // An obsolete webhook, policy or quota may have caused the refusal. Without a last good release
+    // there is no rollback that would prune such objects, so prune them here.
     if (denied && !this.#status.lastGood) await this.#pruneAdmission(pass);
     const held = denied ? undefined : await holdRelease(this.#remover(pass), release, objects);
     const refused = held ? undefined : (denied ?? (await this.#activate(release)));
@@ -301,7 +321,7 @@ export class BundleKeeper {
     return undefined;
   }
 
-  /** Deletes all objects, or returns what prevents that. */
+  /** Deletes all objects of a removed Bundle, or returns what prevents that. */
   async #remove(pass: Pass): Promise<Verdict | undefined> {
     const { applied, objects = [], obsolete = [] } = this.#status;
     if (applied !== undefined) {
@@ -388,11 +408,15 @@ export class BundleKeeper {
     return { client, objectApi, owner, timeBudget, watch, isAdministrator };
   }
 
-  /** A choice of releases is stored before anything is applied or pruned because of it. */
+  /**
+   * Merges `changes` into the status. A change of `applied` or `lastGood` is saved at once, so that
+   * it is durable before anything is applied or pruned because of it.
+   */
   async #commit(pass: Pass, changes: BundleProgress): Promise<void> {
     const { applied, lastGood } = this.#status;
     const isReturn = isSameVersion(changes.applied, lastGood) && !isSameVersion(applied, lastGood);
-    // A return goes on if this fails: the names follow by themselves.
+    // The rollback continues even if the images cannot get their names now, because SiteArtifacts
+    // corrects the names of applied releases in the background.
     if (isReturn && lastGood) await this.#activate(lastGood);
     this.#status = { ...this.#status, ...changes };
     if (changes.applied || !sameStatus(lastGood, this.#status.lastGood)) await this.#save(pass);
@@ -429,7 +453,8 @@ export class BundleKeeper {
 
   async #save({ bundle, signal }: Pass): Promise<void> {
     const { store } = this.#components;
-    // The errors of an aborted write say nothing about the release.
+    // After an abort, the status may hold errors of aborted writes. They say nothing about the
+    // release, so do not store them.
     signal.throwIfAborted();
     const stored = store.bundles.get({ name: this.#name })?.status;
     if (!sameStatus(stored, this.#status)) await store.write(bundle, '/status', this.#status);

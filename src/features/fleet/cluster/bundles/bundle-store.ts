@@ -18,7 +18,7 @@ const keyOf = (bundle: string, digest: string) => ({
   name: `skein-bundle.${bundle}.${digest.slice(-32)}`,
 });
 
-/** The releases that a site runs, may yet apply, or may return to. */
+/** The releases that a site runs, may still apply, or may roll back to. */
 export const releasesOf = ({ spec, status }: SiteBundle): Release[] =>
   [spec.assignment?.release, status?.applied, status?.lastGood].flatMap((one) => one ?? []);
 
@@ -26,7 +26,7 @@ export class BundleStore {
   readonly bundles: Informer<SiteBundle>;
   readonly #client: Client;
   readonly #mutex = new KeyedMutex();
-  /** What has matched its digest, by the name of its Secret. */
+  /** A cache of the parsed values that matched their digests, by the name of the Secret. */
   readonly #verified = new Map<string, unknown>();
 
   constructor(client: Client) {
@@ -34,7 +34,10 @@ export class BundleStore {
     this.bundles = client.informer(SITE_BUNDLES.name);
   }
 
-  /** Calls `listener` with the Bundle whose Secret was deleted. Returns the function that ends that. */
+  /**
+   * Calls `listener` with a Bundle's name when one of its Secrets is deleted. Returns the function
+   * that unsubscribes.
+   */
   onLoss(listener: (bundle: string) => void): () => void {
     return this.#client.informer('Secret').subscribe(
       ({ type, key }) => {
@@ -48,7 +51,10 @@ export class BundleStore {
     );
   }
 
-  /** Undefined if it is missing or damaged. Its images have variants only if the release uses them. */
+  /**
+   * Returns the release's content, or undefined if its Secret is missing or damaged. The variants
+   * of its images are left out unless the release has `usesVariants`.
+   */
   content(bundle: string, { contentDigest, usesVariants }: Release): BundleContent | undefined {
     const content = this.#read(bundle, contentDigest) as BundleContent | undefined;
     if (usesVariants || content?.images === undefined) return content;
@@ -59,7 +65,10 @@ export class BundleStore {
     return this.#read(bundle, inputsDigest) as SiteInputs | undefined;
   }
 
-  /** Stores JSON under its digest. `refer` makes the SiteBundle name it before any sweep. */
+  /**
+   * Stores the JSON in a Secret named by its digest. `refer` should make the SiteBundle name that
+   * digest. It runs under the same lock, so that `sweep` cannot delete the Secret in between.
+   */
   async put({ metadata }: SiteBundle, json: string, refer?: () => Promise<void>): Promise<void> {
     const { name, uid = '' } = metadata;
     const digest = digestOfText(json);
@@ -100,7 +109,10 @@ export class BundleStore {
     }
   }
 
-  /** Replaces one field, whatever others have written, and not in a successor of the same name. */
+  /**
+   * Replaces one field regardless of concurrent writes. Fails if the SiteBundle has been recreated
+   * under the same name.
+   */
   async write(
     { metadata }: SiteBundle,
     path: '/spec/assignment' | '/status',

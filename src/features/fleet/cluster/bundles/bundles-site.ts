@@ -62,7 +62,10 @@ class SiteBundles {
   readonly #keepers = new Map<string, BundleKeeper>();
   readonly #driftWatch: DriftWatch;
   readonly #storing = new KeyedMutex();
-  /** The hub's last assignments to this leader, and the Bundles for which it may not be stored. */
+  /**
+   * `#assigned` has the hub's last assignments to this leader. `#unstored` names the Bundles whose
+   * assignment must be stored again, because their SiteBundle or a Secret may be missing.
+   */
   #assigned = new Map<string, BundleAssignment>();
   readonly #unstored = new Set<string>();
 
@@ -123,12 +126,13 @@ class SiteBundles {
     for (const kind of READ_KINDS) await client.informer(kind).whenIndexed(signal);
   }
 
-  /** One Bundle that cannot be stored stops no other. */
+  /** Stores all assignments. If one fails, the others are still stored before this rejects. */
   async #receive(assignments: readonly BundleAssignment[]): Promise<void> {
     await this.#whenSynced();
     this.#assigned = new Map(assignments.map((one) => [one.name, one]));
     const errors: unknown[] = [];
-    // A removal must find the Bundle that takes over its objects.
+    // Store removals last. After a rename, the removal of the old Bundle must already see the new
+    // Bundle that takes over its objects.
     const removalsLast = assignments.toSorted(
       (one, other) => Number('removed' in one) - Number('removed' in other),
     );
@@ -142,7 +146,8 @@ class SiteBundles {
 
   async #storeAssignment(name: string): Promise<void> {
     const unlock = await this.#storing.take(name);
-    // Before the write, since a Secret that is lost during it needs another.
+    // Clear the flag before the write: if a Secret is deleted during the write, the flag is set
+    // again and causes another write.
     const wasUnstored = this.#unstored.delete(name);
     try {
       const assignment = this.#assigned.get(name);
@@ -208,12 +213,16 @@ class SiteBundles {
   }
 }
 
-/** A write of a status alone queues nothing, so that it does not defeat the backoff. */
+/**
+ * A write of a SiteBundle's status queues nothing unless `status.objects` changes. Otherwise the
+ * status write of a failed reconcile would start the next one at once, and defeat the backoff.
+ */
 function watches(all: () => string[]): ReconcilerWatch[] {
   const ofSpec = changeOf(({ metadata }) => [metadata.generation, confirmationsOf(metadata)]);
   return [
     { kind: SITE_BUNDLES.name, keys: OWN_KEY, filter: ofSpec },
-    // Another Bundle may wait for an object that this one has given up, or for its definitions.
+    // Another Bundle may be waiting for an object that this Bundle has given up, or for a
+    // CustomResourceDefinition that this Bundle creates.
     {
       kind: SITE_BUNDLES.name,
       keys: all,

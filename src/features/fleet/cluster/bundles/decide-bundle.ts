@@ -1,4 +1,7 @@
-/** When a site begins a release, when that is good, and when the site returns from it. Pure. */
+/**
+ * Decides when a site starts to apply a release, when the release counts as good, and when the site
+ * rolls back to the last good one. Pure.
+ */
 
 import { DEGRADED_AFTER_MS, type Trouble } from '../../../../extension/releases/health.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
@@ -16,14 +19,14 @@ export type Observation = {
   readonly trouble: Trouble | undefined;
   /** For how long there has been no trouble. */
   readonly readyMs: number;
-  /** Since the release began or, once it has settled, since it was last ready. */
+  /** The time since the release began or, once it has settled, since it was last ready. */
   readonly unreadyMs: number;
 };
 
 export type Assessment = {
   readonly verdict: Verdict;
   readonly changes: BundleProgress;
-  /** When time alone changes it. */
+  /** The delay after which the assessment changes even if nothing else happens. */
   readonly afterMs?: number;
 };
 
@@ -34,9 +37,15 @@ export type SitePolicy = {
   readonly nowMs: number;
 };
 
-/** A container without a probe is ready until it crashes. */
+/**
+ * How long a release must stay ready to count as good. A container without a readiness probe is
+ * ready from its start, even if it is about to crash.
+ */
 const STABLE_MS = 10_000;
-/** How much of a used deadline a change of leader may forget. */
+/**
+ * The time spent unready is stored in steps of this size. So a change of leader extends the
+ * deadline by at most this much.
+ */
 const RECORD_MS = 30_000;
 const STAGED: Verdict = { state: 'Waiting', reason: 'Staged', message: 'it waits for its wave' };
 const READY: Verdict = { state: 'Ready', reason: 'Ready', message: 'all objects are ready' };
@@ -48,7 +57,10 @@ export function isSameVersion(one: Release | undefined, other: Release | undefin
   );
 }
 
-/** A higher sequence asks for another attempt. */
+/**
+ * True for the same version and the same sequence. The hub asks for another attempt at a version by
+ * raising the sequence.
+ */
 export const isSameAttempt = (one: Release | undefined, other: Release | undefined): boolean =>
   isSameVersion(one, other) && one?.sequence === other?.sequence;
 
@@ -74,7 +86,10 @@ export function whyPostponed(
   return { state: 'Waiting', reason: 'OutsideWindow', message };
 }
 
-/** The changes that make `release` the applied one. Other replicas do not prolong an attempt. */
+/**
+ * Returns the status changes that make `release` the applied one. If only the replica counts of a
+ * running attempt change, its deadline does not restart.
+ */
 export function begin(release: Release, progress: BundleProgress): BundleProgress {
   const goesOn = isSameAttempt(release, progress.applied) && progress.phase !== 'Settled';
   return {
@@ -85,7 +100,10 @@ export function begin(release: Release, progress: BundleProgress): BundleProgres
   };
 }
 
-/** A site that stays on an older revision still takes over the replicas of a lost site. */
+/**
+ * Returns `applied` with the replica counts of `wanted`. In this way a site that has to stay on an
+ * older revision still takes over the replicas of a lost site.
+ */
 export function withSharesOf(wanted: Release, applied: Release): Release {
   const idOf = ({ kind, namespace, name }: ReplicaShare): string => `${kind}/${namespace}/${name}`;
   const replicas = applied.replicas.map(
@@ -94,7 +112,7 @@ export function withSharesOf(wanted: Release, applied: Release): Release {
   return { ...applied, replicas };
 }
 
-/** What follows from one check of the applied release. */
+/** Turns one health check of the applied release into a verdict and changes of the status. */
 export function assess(
   applied: Release,
   progress: BundleProgress,
@@ -128,7 +146,10 @@ export function assess(
   };
 }
 
-/** The verdict on a release that the site has given up. `running` is that on the last good one. */
+/**
+ * The verdict on a release that has failed and was rolled back. `running` is the verdict on the
+ * last good release, which the site runs again.
+ */
 export function afterReturn(
   { release, reason, message }: NonNullable<BundleProgress['failure']>,
   running: Verdict | undefined,

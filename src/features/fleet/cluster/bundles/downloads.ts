@@ -1,4 +1,7 @@
-/** Fetches contents beside the Bundles' reconciler, so that a link that stalls delays no repair. */
+/**
+ * Downloads the contents of Bundles in a queue of its own, so that a stalled link cannot delay the
+ * reconciler that repairs their objects.
+ */
 
 import { type Reconciler, runReconciler } from '../../../../client/reconciler.ts';
 import type { ReconcileResult } from '../../../../client/types.ts';
@@ -8,7 +11,7 @@ import { type Download, fetchContent } from '../common/revision-fetch.ts';
 import type { BundleStore } from './bundle-store.ts';
 import type { Verdict } from './decide-bundle.ts';
 
-/** Content that fails its check is fetched whole each time. */
+/** The longest delay is high because content that fails verification is downloaded whole again. */
 const BACKOFF = { initialMs: 1000, maxMs: 3_600_000 };
 const FETCHING: Verdict = {
   state: 'Waiting',
@@ -16,7 +19,7 @@ const FETCHING: Verdict = {
   message: 'its content has not arrived from the hub',
 };
 
-/** One at a time. The keys are the names of Bundles. */
+/** Runs one download at a time. The queue's keys are the names of Bundles. */
 export class Downloads {
   readonly stopped: Promise<void>;
   readonly #context: SiteContext;
@@ -44,7 +47,7 @@ export class Downloads {
     });
   }
 
-  /** Starts to fetch a content that is not stored, unless that has begun. Returns how it stands. */
+  /** Starts to download a missing content, unless that has begun. Returns the download's state. */
   obtain(bundle: string, digest: string): Verdict {
     const known = this.#running.get(bundle);
     if (known?.digest === digest) return known.verdict;

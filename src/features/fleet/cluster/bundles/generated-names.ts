@@ -1,6 +1,7 @@
 /**
- * Kustomize ends the name of a generated ConfigMap with a hash of its data, so that a change replaces
- * the pods that use it. It has hashed the placeholders, so a site hashes again with their values.
+ * Kustomize ends the name of a generated ConfigMap with a hash of its data, so that a change
+ * replaces the pods that use it. That hash covers the placeholders and not their values, so a site
+ * computes a new suffix after filling them in.
  */
 
 import { hash } from 'node:crypto';
@@ -13,13 +14,13 @@ import { canonicalText } from '../../kinds/bundle-content.ts';
 
 type Site = Pick<ObjectApi, 'stored'> & { readonly bundle: string; readonly namespace: string };
 
-/** In kustomize's alphabet. */
+/** Matches the hash suffix that kustomize generates, which uses only these characters. */
 const SUFFIX = /-[2456789bcdfghkmt]{10}\b/g;
 
-/** The new names of one release. */
+/** Computes the new names of the generated ConfigMaps of one release. */
 export class GeneratedNames {
   readonly #site: Site;
-  /** By the suffix that kustomize gave. */
+  /** Maps each suffix that kustomize generated to the site's own. */
   readonly #suffixes = new Map<string, string>();
 
   constructor(site: Site) {
@@ -30,7 +31,10 @@ export class GeneratedNames {
     return this.#suffixes.size;
   }
 
-  /** Takes note of a document before and after its placeholders were filled. */
+  /**
+   * Takes a document before and after its placeholders were filled. If it is a generated ConfigMap
+   * whose data has changed, records a new suffix for it.
+   */
   note(parsed: unknown, filled: unknown): void {
     const { kind, metadata, data } = filled as Partial<ConfigMap>;
     if (kind !== 'ConfigMap' || typeof metadata?.name !== 'string') return;
@@ -38,7 +42,8 @@ export class GeneratedNames {
     if (!suffix || !metadata.name.endsWith(suffix)) return;
     if (sameJson(data, (parsed as ConfigMap).data)) return;
     const { bundle, namespace, stored } = this.#site;
-    // Release 0.4.0 kept kustomize's name. Until a value changes, no pod is replaced for that.
+    // Release 0.4.0 applied the ConfigMap under kustomize's name. Keep that name as long as the
+    // live data is the same, so that upgrading Skein replaces no pods.
     const key = `/core/configmaps/${metadata.namespace || namespace}/${metadata.name}`;
     const live = stored(key)?.object as ConfigMap | undefined;
     if (live?.metadata.annotations?.[BUNDLE_ANNOTATION] === bundle && sameJson(live.data, data))
@@ -46,7 +51,7 @@ export class GeneratedNames {
     this.#suffixes.set(suffix, `-${hash('sha256', canonicalText([suffix, data])).slice(0, 10)}`);
   }
 
-  /** Returns it with the new names, wherever kustomize has put the old ones. */
+  /** Returns the object with the new suffixes, in its own name and in all references. */
   rename(object: ManifestObject): ManifestObject {
     if (this.count === 0) return object;
     const renamed = (text: string) => text.replace(SUFFIX, (old) => this.#suffixes.get(old) ?? old);

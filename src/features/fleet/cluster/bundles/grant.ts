@@ -5,7 +5,7 @@ import { serviceAccountIdentity } from '../../../../../agents/common/identity.ts
 import type { ObjectApi, Writer } from '../../../../../agents/common/manifests/object-api.ts';
 import type { Right } from '../common/context.ts';
 
-/** The API as one user. */
+/** Access to the API as one particular user. */
 export type Access = {
   readonly objectApi: ObjectApi;
   /** True if the user has the right in all namespaces. Rejects if a webhook fails. */
@@ -17,7 +17,10 @@ export type BundlePorts = { accessAs(writer: Writer): Access };
 export type Grant = Access & {
   /** As `namespace/name`. */
   readonly account: string;
-  /** Bindings outlast their account, but whoever deletes it means to end the grant. */
+  /**
+   * Whether the ServiceAccount exists. Its role bindings would still apply after its deletion, but
+   * whoever deletes the account means to end the hub's access.
+   */
   readonly exists: boolean;
   readonly isAdministrator: boolean;
 };

@@ -1,4 +1,7 @@
-/** Who keeps an object that two Bundles, or a Bundle and a file of the manifests folder, have. */
+/**
+ * Decides who owns an object that is in two Bundles, or in a Bundle and a file of the manifests
+ * folder.
+ */
 
 import type { Owner } from '../../../../../agents/common/manifests/applier.ts';
 import { claims } from '../../../../../agents/common/manifests/claims.ts';

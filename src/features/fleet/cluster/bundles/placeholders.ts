@@ -7,12 +7,15 @@ import { UNPACKED_BYTES_MAX } from '../../kinds/bundle-content.ts';
 
 export const PLACEHOLDER_START = '${fleet.';
 
-/** The groups are the `$` that escapes it, and its expression. */
+/** Group 1 is an extra `$` that escapes the placeholder. Group 2 is the expression. */
 const PLACEHOLDER = /(\$?)\$\{fleet\.([^{}]{0,512})\}/g;
 const WHOLE = /^\$\{fleet\.([^{}]{0,512})\}$/;
 const AS_TEXT = /\|\s*text\s*$/;
 const LABEL_VALUE = /^(\w[\w.-]{0,62})?$/;
-/** What is left of a placeholder with a space, a capital, another bracket or no end. */
+/**
+ * Matches a misspelt placeholder, which `PLACEHOLDER` misses: one with a space, a capital letter,
+ * the wrong bracket or no closing brace.
+ */
 const MISSPELT = /(?<!\$)\$[{(]{1,2} {0,8}\.?fleet\.(values|site|replicas)\b[\w./-]{0,128}/i;
 
 class ValueMissing extends Error {}
@@ -31,7 +34,10 @@ export class Placeholders {
     this.#scope = scope;
   }
 
-  /** Returns a copy. A string that is one placeholder takes its value's type. Throws for an unknown one. */
+  /**
+   * Returns a copy with all placeholders filled in. A string that consists of a single placeholder
+   * takes the type of its value. Throws if a placeholder has no value.
+   */
   fill(value: unknown): unknown {
     if (Array.isArray(value)) return value.map((item) => this.fill(item));
     if (isRecord(value)) {
@@ -97,7 +103,7 @@ function filtered(value: unknown, filter: string): unknown {
   return value === undefined || value === '' ? fallback : value;
 }
 
-/** The last key may have dots, as those of labels do. */
+/** Looks up a dotted path. The last key may itself contain dots, as label keys do. */
 function lookUp(scope: unknown, path: string): unknown {
   if (!isRecord(scope)) return undefined;
   if (Object.hasOwn(scope, path)) return scope[path];

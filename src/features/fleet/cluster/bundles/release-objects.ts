@@ -39,7 +39,10 @@ export type ReleaseComponents = ApplierComponents & {
 
 export const WAVE_NOT_READY = 'WaveNotReady';
 
-/** Admission also forbids, and more rights do not help there. Of helm there is only the text. */
+/**
+ * Matches a denial by the authorizer. Admission also answers Forbidden, but granting more rights
+ * does not help there. The text is matched because helm's errors are only available as text.
+ */
 const LACKS_RIGHT = /forbidden: user /i;
 const GRANT_REMEDY =
   'correct the Bundle at the hub, or grant the whole cluster at the site: skein fleet join --role cluster-admin';
@@ -57,7 +60,10 @@ export class ReleaseObjects {
   /** The keys of its StatefulSets, and of those of its charts. */
   #sets: readonly string[] = [];
 
-  /** The `namespaces` of contents are created but not claimed, so that Bundles can share them. */
+  /**
+   * `namespaces` are created if they are missing. The Bundle does not own them, so several Bundles
+   * can share one.
+   */
   constructor(
     components: ReleaseComponents,
     { objects, flaw }: Pick<Rendered, 'objects' | 'flaw'>,
@@ -95,7 +101,10 @@ export class ReleaseObjects {
     return [...(await this.byKey()).keys()].filter((key) => this.#components.objectApi.stored(key));
   }
 
-  /** Creates only the namespaces, without which the API would check nothing in them. */
+  /**
+   * Sends the objects as a dry run. Missing namespaces are really created first, because the API
+   * would not check objects in a namespace that does not exist.
+   */
   async dryRun(signal: AbortSignal): Promise<Trouble | undefined> {
     if (this.#flaw) return this.#flaw;
     const namespaces = await this.#createNamespaces(signal);
@@ -111,7 +120,7 @@ export class ReleaseObjects {
 
   /** See `Applier.apply`. */
   async apply(signal: AbortSignal, options: ApplyOptions): Promise<ApplyResult> {
-    // If that fails, so do the objects in them.
+    // The result is ignored: if a namespace cannot be created, the objects in it fail below.
     await this.#createNamespaces(signal);
     const result = await this.#applier.apply(signal, options);
     this.#keys = [...result.keys];
@@ -123,7 +132,10 @@ export class ReleaseObjects {
     return result;
   }
 
-  /** The status of a HelmChart covers the objects of its release. The key `ignored` does not count. */
+  /**
+   * Checks the health of all objects except the one with the key `ignored`. The objects that helm
+   * has installed are covered by the status of their HelmChart.
+   */
   async health(ignored?: string): Promise<Trouble | undefined> {
     const keys = this.#keys.filter((key) => key !== ignored);
     const trouble = this.#flaw ?? (await findTrouble(this.#components, keys, UPGRADE_RULES));
@@ -134,7 +146,7 @@ export class ReleaseObjects {
     return trouble && lacksRight ? { ...trouble, remedy: GRANT_REMEDY } : trouble;
   }
 
-  /** What a ready release has left undone, for its report. */
+  /** If an Upgrade in this release has left something undone, describes that for the report. */
   omission(): { readonly reason: string; readonly message: string } | undefined {
     return this.#keys
       .filter((key) => key.startsWith('/skein.io/upgrades/'))
@@ -148,8 +160,9 @@ export class ReleaseObjects {
   }
 
   /**
-   * A StatefulSet waits for a broken pod that was once ready, even after its template was mended,
-   * and a site has nobody to delete that. Pods that this account may not delete stay.
+   * Deletes the pods that block the update of a StatefulSet. A StatefulSet waits for a broken pod
+   * that was once ready, even after its template was fixed, and a site has no operator who would
+   * delete that pod. Pods that the hub's account may not delete stay.
    */
   async replaceStuckPods(signal: AbortSignal): Promise<void> {
     for (const key of this.#sets) {
@@ -171,7 +184,10 @@ export class ReleaseObjects {
     }
   }
 
-  /** The uids of its failed Jobs among `own`, the keys of the Bundle's objects. Undefined for none. */
+  /**
+   * Returns the uids of the release's failed Jobs, or undefined if there are none. Only Jobs in
+   * `own`, the keys of the objects that the Bundle owns, are included.
+   */
   async failedJobs(own: readonly string[]): Promise<string[] | undefined> {
     const uids = (await this.#jobs())
       .filter(({ key, job }) => own.includes(key) && isConditionTrue(job, 'Failed'))
@@ -179,7 +195,10 @@ export class ReleaseObjects {
     return uids.length > 0 ? uids : undefined;
   }
 
-  /** The next apply runs these Jobs again. Returns a trouble if a retry may help. */
+  /**
+   * Deletes these Jobs, so that the next apply runs them again. Returns a trouble only for a
+   * transient error.
+   */
   async deleteJobs(uids: readonly string[], signal: AbortSignal): Promise<Trouble | undefined> {
     const errors: string[] = [];
     for (const { key, job } of await this.#jobs()) {
@@ -203,7 +222,10 @@ export class ReleaseObjects {
     });
   }
 
-  /** The deadline of a Bundle passes just before helm would say what it has waited for. */
+  /**
+   * Adds the workload that a running helm is waiting for to the message. Helm would name it when it
+   * times out, but the Bundle's deadline passes just before that.
+   */
   async #withAwaitedWorkload(trouble: Trouble): Promise<Trouble> {
     const { objectApi, timeBudget } = this.#components;
     const chart = this.#charts().find(({ status }) => status?.attempt?.phase === 'Running');
@@ -229,12 +251,15 @@ export class ReleaseObjects {
     return new Applier(this.#components, this.#components.owner, missing).apply(signal);
   }
 
-  /** True if another object of the release may lift the refusal. */
+  /**
+   * True if the dry run may have been refused only because another object of the release does not
+   * exist yet.
+   */
   #mayPass({ object, error }: Refusal): boolean {
     const has = (...kinds: string[]) => this.#objects.filter(({ kind }) => kinds.includes(kind));
     if (object.kind.endsWith('RoleBinding'))
       return isNotFound(error) && has('Role', 'ClusterRole').length > 0;
-    // Its ServiceAccount, PriorityClass or RuntimeClass must exist.
+    // A Pod is forbidden until its ServiceAccount, PriorityClass and RuntimeClass exist.
     if (object.kind === 'Pod') return isForbidden(error);
     const [group] = object.apiVersion.split('/');
     if (
@@ -292,7 +317,8 @@ export function applyTrouble({
     return { reason: 'ApplyFailed', message, remedy: 'give it a new name in the Bundle' };
   }
   const message = `${title}: ${messageOf(first.error)}`;
-  // The site lacks its kind, or has given it to another owner.
+  // An error that is not from the API means that the site does not serve the object's kind, or that
+  // the object has another owner.
   const reason = first.error instanceof ApiError ? 'ApplyFailed' : 'NotApplicable';
   return isForbidden(first.error)
     ? {
@@ -305,13 +331,20 @@ export function applyTrouble({
     : { reason, message, remedy: 'correct the Bundle at the hub' };
 }
 
-/** The API's own message quotes the whole template. */
+/**
+ * True if the API refused a change of a Job's pod template. That case gets a message of its own,
+ * because the API's message quotes the whole template.
+ */
 function isChangeOfJob({ object, error }: Refusal): boolean {
   const causes = error instanceof ApiError ? (error.status.details?.causes ?? []) : [];
   return object.kind === 'Job' && causes.some(({ field }) => field === 'spec.template');
 }
 
-/** Unready, and of an update that was given up; or of the only revision, if no pod is ready. */
+/**
+ * True for an unready pod that the StatefulSet's rolling update would keep waiting for. Such a pod
+ * belongs to an abandoned update (neither `currentRevision` nor `updateRevision`), or to an
+ * outdated `currentRevision` while no pod of the set is ready.
+ */
 function isStuck(pod: Pod, { metadata, spec, status }: StatefulSet): boolean {
   if (controllerOf(pod)?.uid !== metadata.uid || pod.metadata.deletionTimestamp || isPodReady(pod))
     return false;

@@ -1,4 +1,7 @@
-/** What one Bundle may remove: with whose confirmation, and what it leaves to other Bundles. */
+/**
+ * Decides which objects a Bundle may delete, which deletions need a confirmation, and which objects
+ * are left for other Bundles to take over.
+ */
 
 import type { Owner } from '../../../../../agents/common/manifests/applier.ts';
 import {
@@ -27,7 +30,7 @@ import { isSameVersion, type Verdict } from './decide-bundle.ts';
 import type { ReleaseObjects } from './release-objects.ts';
 import { render } from './render.ts';
 
-/** One Bundle at one moment of a reconcile. */
+/** The state of one Bundle at one moment of a reconcile, and the means to delete its objects. */
 export type Remover = Reader & {
   readonly store: BundleStore;
   readonly owner: Owner;
@@ -52,7 +55,11 @@ export async function holdRelease(
   return large && unlessConfirmed(remover, release, large);
 }
 
-/** Passes confirmations on to the HelmCharts of the applied release, or says which one waits. */
+/**
+ * A HelmChart of the applied release may itself be holding back a large removal. Annotates the
+ * chart with the confirmation if the Bundle has one, or if this is a rollback. Otherwise returns
+ * the verdict that asks for the confirmation.
+ */
 export async function confirmCharts(
   remover: Remover,
   applied: Release,
@@ -73,7 +80,10 @@ export async function confirmCharts(
   return undefined;
 }
 
-/** A new Bundle whose content has not arrived may be this one under another name. */
+/**
+ * Returns a verdict that postpones this Bundle's removal while a new Bundle's content is still
+ * being downloaded. The new Bundle may be this one renamed, and would then take over its objects.
+ */
 export function awaitHeir({ store }: Remover): Verdict | undefined {
   const heir = store.bundles.list().find(({ metadata, spec, status }) => {
     const release = spec.assignment?.release;
@@ -84,7 +94,10 @@ export function awaitHeir({ store }: Remover): Verdict | undefined {
   return heir && { state: 'Waiting', reason: 'Fetching', message };
 }
 
-/** Deletes the chosen obsolete objects, except those that only a failed release had adopted. */
+/**
+ * Deletes the obsolete objects whose keys match `chosen`. Objects in `status.adopted` stay: they
+ * existed before the Bundle, and have only been in a release that failed.
+ */
 export async function pruneObsolete(remover: Remover, chosen = /./): Promise<Pruned> {
   const { obsolete = [], adopted } = remover.progress;
   const before = [...new Set(obsolete).difference(new Set(adopted))].filter((key) =>
@@ -95,8 +108,10 @@ export async function pruneObsolete(remover: Remover, chosen = /./): Promise<Pru
 }
 
 /**
- * A hub undoes a failed roll-out with nobody present to confirm. Its flag outlasts the undo, and must
- * not cover a later change of the site's values.
+ * True if the hub has assigned this release to undo a roll-out. An undo needs no confirmation,
+ * because it happens with nobody present to give one. The hub's `isUndo` flag stays set afterwards,
+ * so it is ignored once that revision is the last good one. Otherwise it would also cover a later
+ * change of the site's values.
  */
 function isUndo({ bundle: { spec }, progress }: Remover, release: Release): boolean {
   return (
@@ -106,7 +121,11 @@ function isUndo({ bundle: { spec }, progress }: Remover, release: Release): bool
   );
 }
 
-/** The token is the same at all sites that would lose the same objects by this revision. */
+/**
+ * Returns a Held verdict unless the removal was confirmed at the hub or on the SiteBundle. The
+ * token depends only on the objects and the revision, so one confirmation covers all sites that
+ * would lose the same objects.
+ */
 function unlessConfirmed(
   { bundle: { metadata, spec } }: Remover,
   release: Release,
@@ -120,7 +139,11 @@ function unlessConfirmed(
   return { state: 'Held', reason, message: `${problem}; ${remedy}`, removalToken: token };
 }
 
-/** Another Bundle claims the objects of its assigned release, which it cannot apply while they are ours. */
+/**
+ * Returns an owner that also treats the objects in other Bundles' assigned releases as claimed.
+ * Those Bundles cannot apply an object while this Bundle owns it, so their status does not list it
+ * yet, and it would be deleted instead of being handed over.
+ */
 async function withHeirs(remover: Remover): Promise<Owner> {
   const { store, owner, objectApi, timeBudget, isAdministrator } = remover;
   const claimed = new Set<string | undefined>();

@@ -43,7 +43,11 @@ export type RenderSource = {
 export type Rendered = {
   /** In the order in which to apply them. */
   readonly objects: readonly ManifestObject[];
-  /** Why it is no success, though it could be applied. One that runs already is still repaired. */
+  /**
+   * A defect that keeps the release from counting as a success, although its objects could be
+   * applied: it is empty, or has an unfilled placeholder. If such a release is already running, its
+   * objects are still repaired.
+   */
   readonly flaw: string | undefined;
   /** True if a generated ConfigMap has got another name. */
   readonly hasRenamed: boolean;
@@ -103,13 +107,13 @@ export async function render(
   };
 }
 
-/** An object that is in no file. */
+/** Builds a manifest object that does not come from a file of the Bundle. */
 export function manifestOf(id: ObjectName, fields: object = {}): ManifestObject {
   const { apiVersion, kind, name } = id;
   return { ...id, json: JSON.stringify({ apiVersion, kind, metadata: { name }, ...fields }) };
 }
 
-/** False if the workload is not among the objects. */
+/** Sets the replicas of the share's workload. Returns false if it is not among the objects. */
 function setReplicas(objects: ManifestObject[], share: Required<ReplicaShare>): boolean {
   const { kind, namespace, name, replicas } = share;
   const at = objects.findIndex(
@@ -123,8 +127,10 @@ function setReplicas(objects: ManifestObject[], share: Required<ReplicaShare>): 
 }
 
 /**
- * A HelmChart, whose namespace sets its rights. Its Secrets are named by their data, so that each
- * change is a new generation of it, and its old status is never taken for that of the change.
+ * Returns the HelmChart of a Bundle with a chart, and the Secrets with its archive and values. The
+ * HelmChart's namespace determines helm's rights.
+ * Each Secret's name contains a hash of its data. So every change gives the HelmChart a new
+ * generation, and its old status cannot be mistaken for the result of that change.
  */
 function chartObjects(
   source: RenderSource,

@@ -1,4 +1,4 @@
-/** What a site says of its Bundles: to the hub, and in their condition Healthy. Pure. */
+/** Builds a site's reports on its Bundles for the hub, and their condition Healthy. Pure. */
 
 import {
   BUNDLES_PER_SITE_MAX,
@@ -13,7 +13,7 @@ import { isSameAttempt, type Verdict } from './decide-bundle.ts';
 /** How a Bundle stands after a reconcile. `running` is the verdict on the applied release. */
 export type Standing = { readonly verdict: Verdict; readonly running: Verdict | undefined };
 
-/** The reasons of failures that another site need not have. */
+/** The reasons of failures that are specific to this site, and say nothing about the revision. */
 const OWN_FAULTS = [
   'AccountMissing',
   'ContentMissing',
@@ -24,7 +24,7 @@ const OWN_FAULTS = [
   'NotApplicable',
   'ValueMissing',
 ];
-/** Below the limit of a report section. */
+/** Stays below the size limit of a report section (`REPORT_BYTES_MAX`). */
 const REPORTS_BYTES_MAX = 30 * 1024;
 const ELLIPSIS = ' ... ';
 
@@ -35,7 +35,10 @@ export function shorten(text: string, lengthMax = MESSAGE_CHARACTERS_MAX): strin
   return `${text.slice(0, lengthMax - tail - ELLIPSIS.length)}${ELLIPSIS}${text.slice(-tail)}`.toWellFormed();
 }
 
-/** A release that waits must not hide that the running one is broken. */
+/**
+ * Returns the condition Healthy. It considers both verdicts, so that an assigned release that is
+ * still waiting does not hide that the running release is broken.
+ */
 export function healthyOf({ verdict, running }: Standing) {
   const fault = [verdict, running].find(
     (one) => one?.state === 'Failed' || one?.state === 'Degraded' || one?.removalToken,

@@ -15,11 +15,14 @@ export type HubContext = ControllerContext & {
   onConnection(listener: (site: string) => void): void;
   /** Stores what a site reports in this section as `status[section.name]` of its Site. */
   accept<T>(section: Section<T>): void;
-  /** Sets what a site is told, now or when it returns. Before the first call it is told nothing. */
+  /**
+   * Sets a section's value for a site. It is sent now, or when the site next connects. Nothing is
+   * sent for the section before the first call.
+   */
   assign<T>(site: string, section: Section<T>, value: T): void;
   /** Signs with the hub's key. */
   sign(text: string): Promise<string>;
-  /** Returns a stored signature, made anew if it is by a former key of the hub. */
+  /** Returns `signature`, or a new signature if a former key of the hub made the given one. */
   renewSignature(text: string, signature: string): Promise<string>;
 };
 
@@ -31,9 +34,12 @@ export type SiteContext = ControllerContext & {
   isConnected(): boolean;
   /** Calls the listener when a connection begins, and when it ends. */
   onConnection(listener: () => void): void;
-  /** Sets what the hub is told. Only a change is sent, and only the newest value. */
+  /** Sets a section's value for the hub. Only changes are sent, and only the newest value. */
   report<T>(section: Section<T>, value: T): void;
-  /** `store` resolves when the value is durable. It may get a value again, and does if it rejects. */
+  /**
+   * Registers the receiver of a section. `store` must resolve only when the value is durable. It
+   * may be called again with the same value, and always is after it has rejected.
+   */
   onAssignment<T>(section: Section<T>, store: (value: T) => Promise<void>): void;
   /** True if the hub that this site joined has signed the text. Needs no connection. */
   verify(text: string, signature: string): Promise<boolean>;
@@ -45,5 +51,5 @@ export type SiteContext = ControllerContext & {
  */
 export type FleetPart<Context> = (context: Context) => Promise<void>;
 
-/** What a site may let its hub do in all namespaces. */
+/** A permission that a site may grant to its hub in all namespaces. */
 export type Right = { readonly verb: string; readonly group: string; readonly resource: string };

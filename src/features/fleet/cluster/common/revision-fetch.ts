@@ -12,14 +12,17 @@ import {
 import { signedText } from '../../kinds/bundle-revision.ts';
 import { HUB, type HubContext, type SiteContext } from './context.ts';
 
-/** `pieces` starts empty, and lets a later call go on where a broken link ended this one. */
+/**
+ * The state of one download. `pieces` starts empty and collects the received bytes, so that a later
+ * call of `fetchContent` can resume after a broken link.
+ */
 export type Download = {
   readonly bundle: string;
   readonly digest: string;
   readonly pieces: Uint8Array[];
 };
 
-/** What the sites of a revision get, or those of one of its overlays. */
+/** The content of a revision, or of one of its overlays, with the hub's signature. */
 export type SignedContent = {
   readonly signature: string;
   /** Undefined while the revision is not stored. */
@@ -34,7 +37,7 @@ const PIECES_MAX = Math.ceil(CONTENT_BYTES_MAX / PIECE_BYTES);
 /** Enough for 5 kbit/s. */
 const PIECE_DEADLINE_MS = 120_000;
 
-/** Of the encoded contents that the hub keeps for the next piece. */
+/** The size of the hub's cache of encoded contents, which saves encoding them for each piece. */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 
 const QUESTION = v.object({ bundle: v.string(), digest: v.string(), offset: amount });

@@ -1,4 +1,7 @@
-/** One pass over a Bundle: it decides, stores the decision, and only then lets sites know. */
+/**
+ * Reconciles one Bundle at the hub: decides the next step of its roll-out, stores that decision in
+ * the status, and only then tells the sites.
+ */
 
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import { isDataKind } from '../../../../../agents/common/manifests/kept.ts';
@@ -48,12 +51,18 @@ type Memory = {
 };
 
 const FINALIZER = 'skein.io/tombstone';
-/** No event marks when an offline site stops being expected back, so the pass is repeated. */
+/**
+ * How often a Waiting roll-out is reconciled. After a day an offline site is no longer expected
+ * back (see census.ts), and no event marks that moment.
+ */
 const WAITING_CHECK_MS = 3_600_000;
 /** How long a deletion waits for the Bundle that may take over its objects. */
 const SUCCESSOR_WAIT_MS = 30_000;
 
-/** How long reports are gathered for one pass. It grows with the sites, as a pass's cost does. */
+/**
+ * How long reports of sites are collected before the next reconcile. The time grows with the number
+ * of sites, because the cost of a reconcile does.
+ */
 export const gatherMs = (sites: number): number => 200 + sites;
 
 export class BundleReconciler {
@@ -68,7 +77,7 @@ export class BundleReconciler {
     this.#revisions = revisions;
   }
 
-  /** Gives the roster what is stored under this name, and returns the Bundle. */
+  /** Passes the stored state or the tombstone of this Bundle to the roster. Returns the Bundle. */
   async load(name: string): Promise<Bundle | undefined> {
     const bundle = this.#context.client.informer(BUNDLES.name).get({ name });
     const state = bundle && this.#stateOf(bundle);
@@ -117,7 +126,8 @@ export class BundleReconciler {
     const standings = this.#roster.standings(name);
     if (request && !sameStatus(request, stored?.request)) {
       const state = decideRequest(stored, { request, round: this.#nextRound(bundle), standings });
-      // The counts are still those of the old state, and so observedGeneration stays too.
+      // The site counts in the status still describe the old state, so observedGeneration is not
+      // advanced yet either.
       await this.#write(bundle, {
         ...bundle.status,
         wave: undefined,
@@ -192,7 +202,10 @@ export class BundleReconciler {
     return { ...decision, hold: describeHold(name, holds) };
   }
 
-  /** Empty if the hub cannot read it. */
+  /**
+   * Names the objects that a removal would delete. The files' objects are left out if the hub
+   * cannot read them.
+   */
   async #objectsOf(bundle: string, content: BundleContent): Promise<string[]> {
     const objects = await this.#context.objectNamesOf(content).catch(() => []);
     const names = objects
@@ -201,7 +214,11 @@ export class BundleReconciler {
     return content.chart ? [`the release of the chart in ${bundle}`, ...names] : names;
   }
 
-  /** A site hands objects over only to a Bundle that it has been assigned by then. */
+  /**
+   * True if a deleted Bundle may have been renamed: it was deleted a moment ago, and another
+   * Bundle's spec has not been processed yet. The removal then waits, because a site hands the
+   * objects over only to a Bundle that it has already been assigned.
+   */
   #mayBeRenamed(deletionTimestamp: string): boolean {
     const { client, clock } = this.#context;
     if (Math.abs(clock.nowMs() - Date.parse(deletionTimestamp)) >= SUCCESSOR_WAIT_MS) return false;
@@ -214,7 +231,7 @@ export class BundleReconciler {
       );
   }
 
-  /** Checks and hashes the spec once a generation, and ensures that its revision exists. */
+  /** Validates and hashes the spec once per generation, and ensures that its revision exists. */
   async #readSpec({ metadata, spec }: Bundle): Promise<Memory> {
     const { name } = metadata;
     const generation = `${metadata.uid}/${metadata.generation}`;
@@ -294,7 +311,10 @@ const removalsOf = ({ metadata, status }: Bundle) => ({
   confirmations: confirmationsOf(metadata),
 });
 
-/** The time until a soak ends or a site is overdue; Infinity if neither is ahead. */
+/**
+ * The time until the roll-out must be checked again without an event, as when a soak ends or a site
+ * becomes overdue. Infinity if there is no such time.
+ */
 function nextTimerMs(
   { spec: { rollout } }: Bundle,
   {

@@ -35,7 +35,10 @@ export const fault = (reason: string, message: string): Verdict => ({
 });
 const fine = (reason: string, message: string): Verdict => ({ isHealthy: true, reason, message });
 
-/** The condition lacks its time. A ready site that comes and goes changes nothing here. */
+/**
+ * Builds the Bundle's status, without the transition times of its conditions. The result does not
+ * change when a ready site disconnects or reconnects.
+ */
 export function describeBundle(bundle: Bundle, observed: Observed): BundleStatus {
   const { decision, standings, monotonicMs, hold, problem, unknownSites = [] } = observed;
   const { waves, deadlineSeconds } = bundle.spec.rollout;
@@ -81,12 +84,14 @@ export function describeBundle(bundle: Bundle, observed: Observed): BundleStatus
     observedGeneration,
     ...words,
   };
-  // Another fault must not hide the command that confirms.
+  // If Healthy shows another fault, a held removal gets a condition of its own, so that the command
+  // that confirms it stays visible.
   const hidden =
     held && words.reason !== REMOVAL_HELD
       ? [{ ...healthy, type: REMOVAL_HELD, status: 'True', reason: REMOVAL_HELD, message: hold }]
       : [];
-  // No fault: values may be given before their site joins.
+  // An unknown site name does not make the Bundle unhealthy, because values may be given before the
+  // site joins.
   const unknown = unknownSites.slice(0, 1).map(([site, field]) => ({
     ...healthy,
     type: 'UnknownSites',
@@ -97,7 +102,10 @@ export function describeBundle(bundle: Bundle, observed: Observed): BundleStatus
   return { ...status, conditions: [healthy, ...hidden, ...unknown] as Condition[] };
 }
 
-/** A dependency that may yet become ready is told of only while nothing else happens. */
+/**
+ * Describes the sites that wait for another Bundle. A dependency that cannot become ready is a
+ * fault. A dependency that still may is mentioned only in the phases Waiting and Complete.
+ */
 function blockOf(
   standings: readonly TimedStanding[],
   { phase }: BundleStatus,

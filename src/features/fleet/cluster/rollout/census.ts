@@ -7,26 +7,35 @@ export type Times = { readonly nowMs: number; readonly monotonicMs: number };
 export type Census = Record<Role, TimedStanding[]>;
 
 type Role =
-  /** Admitted. A silent site is offline or overdue, without a result. */
+  /**
+   * These four roles are for sites that may apply the revision. A `silent` site has reported no
+   * result, and is offline, overdue or not applying it.
+   */
   | 'ready'
   | 'applying'
   | 'silent'
   | 'failed'
   /** Failed, in a way that says nothing about the revision. */
   | 'excused'
-  /** Not admitted. An absent site is expected back, and one that is gone is not. */
+  /**
+   * These four roles are for sites that no wave has admitted yet. An `absent` site is expected to
+   * become available. A `gone` site is not: it holds the Bundle, or has been offline for a day.
+   */
   | 'staged'
   | 'preparing'
   | 'absent'
   | 'gone';
 
-/** However small a wave is, it may replace or do without so many sites. */
+/** Even the smallest wave may replace this many silent sites, or pass without this many sites. */
 export const SPARE_SITES = 2;
-/** A site enforces the deadline itself; this is the time for its report to arrive. */
+/** Added to the deadline, which a site enforces itself, so that its report has time to arrive. */
 const REPORT_MS = 60_000;
 const GONE_AFTER_MS = 86_400_000;
 
-/** The monotonic time from which nothing waits for a site. A person may take any time to confirm. */
+/**
+ * The monotonic time at which a site is overdue, and the roll-out stops waiting for it. A site that
+ * awaits the confirmation of a removal is never overdue, since a person may take any time.
+ */
 export const overdueAtMs = (
   { sinceMs, removalToken }: TimedStanding,
   deadlineSeconds: number,
@@ -52,7 +61,11 @@ export function takeCensus(
   return census;
 }
 
-/** Sites whose result says the most about the revision go first; then those that have waited longest. */
+/**
+ * Chooses up to `count` staged sites to admit. Excused sites and sites without replicas come last,
+ * because their result says little about the revision. Otherwise the site that has waited longest
+ * comes first.
+ */
 export function choose({ staged, preparing }: Census, count: number): TimedStanding[] {
   if (count <= 0) return [];
   const doubt = (one: TimedStanding) => Number(Boolean(one.isExcused || one.isIdle));

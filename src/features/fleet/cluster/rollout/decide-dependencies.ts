@@ -11,8 +11,9 @@ export type Neighbours = {
 };
 
 /**
- * Stages the assignment if the site has to wait, which sites of any release obey. What a site has
- * begun goes on, and so does an undo.
+ * Marks the assignment as `staged` (fetch, but do not apply) while a dependency is not ready at the
+ * site. Sites of every Skein release obey that flag. An assignment that the site has already begun
+ * to apply is not held back, and neither is an undo at a site that runs the Bundle.
  */
 export function withDependencies(
   bundle: string,
@@ -34,7 +35,9 @@ export function withDependencies(
     !report.staged &&
     (report.applied === assignment.revision || !['Waiting', 'Held'].includes(report.state));
   if (hasBegun || (assignment.isUndo && report?.applied !== undefined)) return decision;
-  // A site that has staged something is no newcomer, and would no longer get the last good revision.
+  // A new site is first assigned the last good revision (see `isNewcomer` in decide-site.ts). Once
+  // it had reported a staged assignment it would no longer count as new, and would not get that
+  // revision. So assign nothing to it until the dependency is ready.
   const staysNew = report === undefined && roundOf(assignment.sequence) < plan.round;
   return {
     ...(!staysNew && { assignment: { ...assignment, staged: true } }),
@@ -55,7 +58,8 @@ function obstacleOf(
   const { state = 'removing' } = decisions.get(other)?.standing ?? {};
   const plan = planOf(other);
   if (plan?.kind !== 'rollout') return because('the hub does not roll out');
-  // It is ready again, but without the change that a new revision of this one may rely on.
+  // After its undo the dependency is ready again, but it lacks the change that this Bundle's new
+  // revision may rely on.
   if (plan.isUndone && isUntried) return because('has failed and was undone');
   if (state === 'ready') return undefined;
   if (state === 'removing') return because('does not select that site');
@@ -63,7 +67,7 @@ function obstacleOf(
   return because('is not ready there', false);
 }
 
-/** Also the indirect ones. */
+/** Returns the Bundle itself and its direct and transitive dependencies. */
 function dependenciesOf(bundle: string, planOf: Neighbours['planOf']): Set<string> {
   const found = new Set([bundle]);
   for (const name of found) {

@@ -5,17 +5,20 @@ import type { Standing } from './plan.ts';
 
 export type Change = {
   readonly request: RolloutState['request'];
-  /** A new one. */
+  /** The new round for this change, from `nextRound`. */
   readonly round: number;
-  /** Under the state before the change. */
+  /** The standings of the sites before the change. */
   readonly standings: readonly Standing[];
 };
 
-/** A return to one of so many newest good revisions skips the waves. */
+/** Going back to one of this many newest good revisions counts as an undo, and skips the waves. */
 const UNDO_DEPTH = 2;
 const RECENT_REVISIONS_MAX = 16;
 
-/** `request` differs from that of `state`, which is undefined for a new Bundle. */
+/**
+ * Returns the roll-out's state after a change of the spec. `request` must differ from
+ * `state.request`. `state` is undefined for a new Bundle.
+ */
 export function decideRequest(
   state: RolloutState | undefined,
   { request, round, standings }: Change,

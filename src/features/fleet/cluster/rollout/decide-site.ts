@@ -36,11 +36,12 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
   }
   const { revision, gate } = plan;
   const replicas = plan.shares.get(site.name);
-  // It has just been selected; the next pass gives it a share.
+  // The site has just been selected. The next reconcile gives it a share of the replicas.
   if (revision.settings.divide && replicas === undefined)
     return { standing: { site, state: 'preparing' } };
 
-  // Divided replicas leave the other sites at once, and so cannot wait for a wave here.
+  // A site that a wider selector has added normally waits for a wave. With divided replicas it
+  // cannot, because its share is taken from the other sites at once.
   const isTried =
     matchesSelector(plan.goodAt, site.labels) || revision.settings.divide !== undefined;
   const good = isTried ? plan.lastGood?.at(site) : undefined;
@@ -104,7 +105,11 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
   return { assignment, standing };
 }
 
-/** Until it is admitted the site is told nothing, and silence deletes nothing in any release. */
+/**
+ * Decides for a site that has a Bundle which was deleted or no longer selects it. Until its removal
+ * is admitted, the site gets no assignment. That is safe, because sites of every Skein release
+ * leave a Bundle without an assignment as it is.
+ */
 function decideRemoval(plan: Plan, site: SiteFacts, report: BundleReport): SiteDecision {
   const { name, applied, revision, staged } = report;
   const sequence = sequenceOf(plan.round, site.labelChanges);
@@ -117,24 +122,37 @@ function decideRemoval(plan: Plan, site: SiteFacts, report: BundleReport): SiteD
     const assignment = { name, sequence, removed: true } as const;
     return { assignment, standing: { ...standing, postponement: postponementOf(report) } };
   }
-  // In one history, a site stops matching only with a higher sequence.
+  // A site normally stops matching through a change of the spec or of its labels, and both raise
+  // the sequence. If the sequence is unchanged, or the site has seen more label changes than the
+  // hub knows of, the hub has lost a change of labels, as in a restore.
   const hasStaleLabels =
     report.sequence === sequence || labelChangesIn(report.sequence) > site.labelChanges;
   return { standing: { ...standing, hasStaleLabels } };
 }
 
-/** Confirming a revision does not confirm what it drops under the values of later labels. */
+/**
+ * Returns the confirmations of removals to send to the site. A confirmed revision may delete
+ * anything, but only if the site's labels have not changed since the round began. New labels can
+ * select other values, which may drop objects that nobody has agreed to.
+ */
 function confirmationsAt({ relabelledAt = 0 }: SiteFacts, plan: RolloutPlan): readonly string[] {
   return plan.isRevisionConfirmed && relabelledAt < plan.round ? [ALWAYS] : plan.confirmations;
 }
 
-/** A site whose pruner holds a removal has begun, and so has postponed nothing. */
+/**
+ * Why the site postpones its assignment, if it does. A site that awaits the confirmation of a large
+ * removal also reports Held, but it has begun, so that is no postponement.
+ */
 function postponementOf({ state, reason }: BundleReport): Standing['postponement'] {
   if (state === 'Held' && reason !== REMOVAL_HELD) return 'held';
   return reason === 'OutsideWindow' ? 'outside-window' : undefined;
 }
 
-/** A site scales what it runs to the shares of a staged revision, so new counts wait for its wave. */
+/**
+ * Returns `shares` with the replica counts of the last good revision, where that has the same
+ * workload. A site scales its running workloads to the shares in an assignment even if that is only
+ * staged, so the new counts must not be sent before the site's wave.
+ */
 function withCountsOf(
   shares: readonly ReplicaShare[],
   good: readonly ReplicaShare[] = [],
@@ -174,7 +192,10 @@ function hasHadTurn(plan: RolloutPlan, site: SiteFacts, report: BundleReport | u
   );
 }
 
-/** A site that runs nothing yet gets the last good revision first: a roll-out may stand for days. */
+/**
+ * True for a site that runs no revision of the Bundle yet. It gets the last good revision first,
+ * because the current roll-out may stall for days.
+ */
 function isNewcomer({ round }: RolloutPlan, report: BundleReport | undefined): boolean {
   if (report === undefined) return true;
   const isInstalling = report.applied === undefined && report.state !== 'Failed';

@@ -1,6 +1,7 @@
 /**
- * Success with one overlay says little about another. So after the first wave an overlay goes to one
- * site, and to its others once that has soaked. The Bundle's own content counts as one. Pure.
+ * Success with one overlay says little about another. So after the first wave, each overlay is
+ * first tried at one of its sites. Its other sites follow once that site has stayed ready for the
+ * soak time. The sites without an overlay form one more such group. Pure.
  */
 
 import type { RolloutPolicy } from '../../kinds/bundle.ts';
@@ -8,19 +9,22 @@ import { type Census, choose, SPARE_SITES, type Times, takeCensus, total } from 
 import type { TimedStanding } from './plan.ts';
 
 export type Trials = {
-  /** The staged sites that wait for another site of their overlay. */
+  /** The staged sites that must wait until another site with the same overlay has tried it. */
   readonly followers: ReadonlySet<TimedStanding>;
   /** True if sites wait for a trial that is under way, or about to begin. */
   readonly isRunning: boolean;
   /** Why an overlay of many sites cannot be tried now. */
   readonly obstacle: 'SitesAway' | 'SitesSilent' | undefined;
-  /** Monotonic: when the next trial has soaked. */
+  /** The monotonic time at which the soak of the next trial ends. */
   readonly againAtMs: number | undefined;
 };
 
 type Terms = Times & { readonly policy: RolloutPolicy };
 
-/** One for each overlay among the sites; none if all have the same, since the waves try that. */
+/**
+ * Returns a census of the sites of each overlay. Returns none if all sites have the same overlay,
+ * because the ordinary waves then test it.
+ */
 export function censusByOverlay(affected: readonly TimedStanding[], input: Terms): Census[] {
   const groups = [...Map.groupBy(affected, (one) => one.overlay).values()];
   if (groups.length < 2) return [];

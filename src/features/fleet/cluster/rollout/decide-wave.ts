@@ -11,7 +11,7 @@ export type WaveInput = Times & {
   readonly policy: RolloutPolicy;
   readonly isPaused: boolean;
   readonly standings: readonly TimedStanding[];
-  /** That of the previous decision. */
+  /** When the current soak began, as returned by the previous decision. */
   readonly soakSinceMs: number | undefined;
 };
 
@@ -20,18 +20,21 @@ export type WaveDecision = {
   /** Why the phase is Waiting. */
   readonly obstacle?: 'NoSites' | 'SitesAway' | 'SitesSilent';
   readonly soakSinceMs?: number | undefined;
-  /** Monotonic: when an overlay has soaked at its first site. Default: none does. */
+  /** The monotonic time at which an overlay's trial ends its soak. Absent if none is soaking. */
   readonly againAtMs?: number;
 };
 
-/** The sites that count for a wave, how many are to have the revision, and where more come from. */
+/**
+ * `sites` count towards the wave, `goal` is how many of them should have the revision, and `source`
+ * has the sites from which more can be admitted.
+ */
 type Pool = { readonly sites: Census; readonly goal: number; readonly source: Census };
 
 /** The most sites that apply a revision at one time, until the waves are over. */
 export const ADMITTED_MAX = 256;
 export const GOOD_REVISIONS_MAX = 5;
 
-/** The standings must be those under `state`. */
+/** `input.standings` must have been computed from `state`. */
 export function decideWave(state: RolloutState, input: WaveInput): WaveDecision {
   const { wave } = state;
   const { policy, standings } = input;
@@ -47,7 +50,8 @@ export function decideWave(state: RolloutState, input: WaveInput): WaveDecision 
   }
 
   const going: RolloutState = { ...state, phase: 'Progressing', failure: undefined };
-  // A site whose window closed, or that was held or blocked just before its turn must not begin unwatched.
+  // A site may have left its maintenance window, or become held or blocked, just before its turn.
+  // Take its admission back, or it would begin later, outside the control of any wave.
   const stays = ({ state: its, site }: TimedStanding) =>
     site.link !== 'up' || !['held', 'outside-window', 'blocked'].includes(its);
   const staying = new Set(affected.filter(stays).map(({ site }) => site.name));
@@ -74,7 +78,8 @@ function stepWave(
   const { ready, applying, silent, failed, staged, preparing, absent } = pool.sites;
   const { readyBefore, index } = state.wave;
   const hasNews = all.ready.length !== readyBefore;
-  // Only a connected site can tell that it has stayed ready.
+  // Only a connected site can report a later failure, so the soak needs a ready site that is
+  // connected, unless the wave has added no ready site.
   const hasProof = ready.some(({ site }) => !hasNews || site.link === 'up');
   const expectsProof = applying.length > 0 || ready.some(({ site }) => site.link === 'unsure');
   const wanted = Math.max(
@@ -97,7 +102,7 @@ function stepWave(
     total(applying, silent, staged, preparing, absent),
   );
   const isThin = lacking > mayLack;
-  // Latecomers do not prolong a soak: in a large fleet there is always one.
+  // Sites that are admitted late do not restart a running soak. A large fleet always has some.
   if (isBusy && (isThin || !hasProof || input.soakSinceMs === undefined)) return { state: next };
   if (!hasProof && expectsProof) return { state: next };
   const isSpent = wanted > 0 && room <= 0;
@@ -107,14 +112,16 @@ function stepWave(
 
   const { soakSinceMs = input.monotonicMs, policy } = input;
   const isSoaking = hasNews && input.monotonicMs < soakSinceMs + policy.soakSeconds * 1000;
-  // A site whose pods have crashed takes a while to call that a failure. One that holds a removal
-  // has yet to show what that does.
+  // Also wait for a site that was ready and is applying again: its pods may have crashed, and it
+  // takes a while to report that as a failure. And wait for a site that awaits the confirmation of
+  // a removal, because the effect of that removal is not known yet.
   if (isSoaking || all.applying.some((one) => one.wasReady || one.removalToken))
     return { state: next, soakSinceMs };
-  // An open wave then delays nobody, and sites that return still go wave by wave.
+  // Many sites are missing, and no site is ready to be admitted. Keeping the wave open then delays
+  // nobody, and the missing sites still go wave by wave when they return.
   if (isThin && all.staged.length === 0) return { ...waiting('SitesAway'), soakSinceMs };
   if (index >= policy.waves.length) {
-    // Once it is complete, all sites of an untried overlay would begin at once.
+    // Do not complete while an overlay is untried, or all of its sites would begin at once.
     if (trials.obstacle) return { ...waiting(trials.obstacle), soakSinceMs };
     return trials.isRunning ? { state: next, soakSinceMs } : { state: complete(next) };
   }
@@ -151,7 +158,7 @@ function poolOf(
       source: sites,
     };
   }
-  // All of its sites are away: one site of the next wave stands in for them.
+  // No site that the wave's selector matches is available, so one site of a later wave stands in.
   const everyone = censusOf({});
   const source =
     waves
@@ -162,7 +169,10 @@ function poolOf(
   return { sites: everyone, goal: readyBefore + 1, source };
 }
 
-/** The revision may be why sites fall silent or refuse it, so a wave replaces only some of them. */
+/**
+ * Returns how many more sites the wave may admit. Sites that fall silent or refuse the revision are
+ * replaced by others, but only up to a limit, because the revision may be the cause.
+ */
 function exposureLeft({ sites, goal }: Pool): number {
   const { ready, applying, silent, failed, excused } = sites;
   const refused = ready.length > 0 ? [] : excused.filter((one) => one.isAdmitted);
@@ -194,7 +204,10 @@ function failureOf(all: Census, { toleratedFailures }: RolloutPolicy): string | 
   return describeFailures(failures);
 }
 
-/** Its sites may be too few to exceed the tolerance. */
+/**
+ * Fails the roll-out if an overlay has failed at several sites and works at none. An overlay may
+ * have too few sites ever to exceed `toleratedFailures`.
+ */
 function failureOfOverlay(overlays: readonly Census[]): string | undefined {
   const broken = overlays.find(
     ({ ready, applying, failed }) => total(ready, applying) === 0 && failed.length > SPARE_SITES,
@@ -207,7 +220,10 @@ function describeFailures([first, ...others]: readonly TimedStanding[]): string 
   return `at site ${first?.site.name}${more}: ${first?.message}`;
 }
 
-/** True if most sites run a revision that the hub never made: its good ones are those of a backup. */
+/**
+ * True if most connected sites that run another revision run one that the hub does not know. The
+ * hub was then restored from a backup, and its good revisions are too old for an undo.
+ */
 function isOutdated(
   { revision, goodRevisions, recentRevisions = [] }: RolloutState,
   standings: readonly TimedStanding[],

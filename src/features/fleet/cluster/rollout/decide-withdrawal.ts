@@ -10,7 +10,7 @@ import type { WaveInput } from './decide-wave.ts';
 import type { TimedStanding } from './plan.ts';
 
 export type WithdrawalInput = WaveInput & {
-  /** Both are the Bundle's. */
+  /** The Bundle's confirmations of removals, and the generation of its spec. */
   readonly confirmations: readonly string[];
   readonly generation: number;
 };
@@ -20,13 +20,13 @@ export type WithdrawalDecision = {
   /** The sites that keep the Bundle until this token is confirmed. */
   readonly held: { readonly sites: readonly TimedStanding[]; readonly token: string } | undefined;
   readonly soakSinceMs?: number;
-  /** Monotonic: when time alone changes the decision. Default: never. */
+  /** The monotonic time at which the decision changes without any event. Default: never. */
   readonly againAtMs?: number;
 };
 
 const NONE: Withdrawal = { confirmed: [], admitted: [], nextWave: 0, reached: 0 };
 
-/** The standings must be those under `stored`. */
+/** `input.standings` must have been computed from `stored`. */
 export function decideWithdrawal(
   stored: Withdrawal | undefined,
   input: WithdrawalInput,
@@ -45,7 +45,8 @@ export function decideWithdrawal(
   const confirmed = [...new Set(untold).difference(new Set(held?.sites))];
   if (confirmed.length + admitted.length === 0) return { withdrawal: undefined, held };
 
-  // Further sites begin with the first wave again, or a straggler would keep the last one open.
+  // When more sites are confirmed, start again with the first wave. Otherwise one straggler of an
+  // earlier withdrawal would keep the last wave open, and the new sites would all go at once.
   const hasGrown = confirmed.some(({ site }) => !wasConfirmed.has(site.name));
   const withdrawal: Withdrawal = {
     ...before,
@@ -72,7 +73,8 @@ function holdOf(
   { confirmations, generation }: WithdrawalInput,
 ): WithdrawalDecision['held'] {
   const words = new Set(confirmations);
-  // What was confirmed beforehand relied on the labels.
+  // A confirmation that was given in advance relied on the labels that the hub knew. It does not
+  // cover a site whose later labels the hub has lost.
   const sites = unconfirmed.filter(
     ({ site, hasStaleLabels }) =>
       hasStaleLabels || !(words.has(ALWAYS) || words.has(advanceToken(site, generation))),
@@ -85,7 +87,11 @@ function holdOf(
   return words.has(token) ? undefined : { sites, token };
 }
 
-/** If waves passed by day, all sites would remove the Bundle when their window opens. */
+/**
+ * The monotonic time until which the next wave waits for this admitted site. A site outside its
+ * maintenance window is awaited without limit. Otherwise all waves could pass during the day, and
+ * all sites would remove the Bundle together when their window opens.
+ */
 function awaitedUntilMs(one: TimedStanding, deadlineSeconds: number): number {
   if (one.site.link === 'down' || one.postponement === 'held') return -Infinity;
   return one.postponement === 'outside-window' ? Infinity : overdueAtMs(one, deadlineSeconds);
@@ -103,7 +109,8 @@ function openWave(
     const earlier = selector ? 0 : reached;
     const goal = scaledValue(sites, pool.length + earlier, 'up') ?? Infinity;
     const connected = pool.filter(({ site }) => site.link === 'up');
-    // One site goes first even if all of the first waves' own are away, or stay.
+    // If the earlier waves had no site to admit, because theirs are offline or keep the Bundle,
+    // still let a single site go before all the rest.
     const count = reached === 0 && index === waves.length && index > 0 ? 1 : goal - earlier;
     const chosen = new Set(connected.slice(0, Math.max(0, count)));
     if (chosen.size === 0) continue;

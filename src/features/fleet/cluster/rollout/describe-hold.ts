@@ -5,7 +5,7 @@ import type { WithdrawalDecision } from './decide-withdrawal.ts';
 import type { Standing } from './plan.ts';
 
 export type Holds = Pick<WithdrawalDecision, 'held'> & {
-  /** Those that the held sites would lose. */
+  /** The names of the objects that the held sites would lose. */
   readonly objects: readonly string[];
   readonly standings: readonly Standing[];
   /** True if the Bundle has an overlay that skips sites. Default: false. */
@@ -36,7 +36,8 @@ export function describeHold(
   if (removalToken === undefined) return undefined;
   const alike = holding.filter((one) => one.removalToken === removalToken);
   const others = holding.length - alike.length;
-  // A site may be stolen, so its own remedy is not passed on.
+  // Cut off the remedy at the end of the site's message. A site may be stolen, so the hub does not
+  // show its users a command that the site has written.
   const cause = message.replace(/; [^;]*$/, '');
   const more = others > 0 ? `. Other removals are held at ${others} more` : '';
   return `A removal is held at ${sitesIn(alike)}: ${cause}${more}; correct the Bundle or the Sites' labels, or confirm with: ${command(removalToken)}`;

@@ -11,7 +11,7 @@ type Candidate = Pick<SiteFacts, 'name' | 'labels' | 'link' | 'lastContactTime'>
 
 export type Losses = {
   readonly lostUntil: string | undefined;
-  /** Until the next site is lost; Infinity if none is away. */
+  /** The time until the next offline site counts as lost; Infinity if there is none. */
   readonly nextInMs: number;
 };
 
@@ -38,15 +38,17 @@ export function* divideReplicas(
 }
 
 /**
- * Sites are lost in the order of their last contact, so one time stands for all of them. `awayMs`
- * is how long this leader has missed a site while it heard others.
+ * Decides which offline sites lose their replicas to the others. Sites are lost in the order of
+ * their last contact, so one timestamp describes them all: an offline site is lost if its last
+ * contact was at or before `lostUntil`.
+ * `awayMs` is how long this leader has seen a site offline while other sites were connected.
  */
 export function decideLosses(
   sites: readonly SiteFacts[],
   { moveAfterSeconds, lostUntil }: { moveAfterSeconds: number; lostUntil: string | undefined },
   awayMs: (site: string) => number,
 ): Losses {
-  // With nobody to take them, the replicas stay where they may still run.
+  // If no site is connected to take the replicas over, leave them where they may still be running.
   if (!sites.some(({ link }) => link === 'up')) return { lostUntil, nextInMs: Infinity };
   let latest = '';
   let nextInMs = Infinity;
@@ -63,8 +65,9 @@ const isLost = ({ link, lastContactTime }: Candidate, lostUntil = ''): boolean =
   link !== 'up' && lastContactTime !== undefined && lastContactTime <= lostUntil;
 
 /**
- * D'Hondt's method: when a site comes or goes, no replica moves between two others. Each site gets
- * at least its quota rounded down, which leaves at most two claims a site to be sorted.
+ * Divides a workload's replicas by D'Hondt's method, under which no replica moves between two other
+ * sites when a site comes or goes. Each site gets at least its exact quota rounded down. Only the
+ * remaining replicas are decided by sorting claims, on average at most two per site.
  */
 function apportion(
   { name, replicas }: ReplicaShare,

@@ -1,4 +1,4 @@
-/** What the decisions of this folder share. Pure. */
+/** The types that the roll-out's decisions share. Pure. */
 
 import type { Selector } from '../../../../resources/common/labels.ts';
 import type { Artifacts } from '../../kinds/artifacts.ts';
@@ -25,7 +25,7 @@ export type Revision = {
 
 export type SiteFacts = NamedSite & {
   readonly labelChanges: number;
-  /** When they last changed, in seconds, as rounds are. Default: never. */
+  /** When the site's labels last changed, in seconds since 1970, like a round. Default: never. */
   readonly relabelledAt?: number;
   readonly reports: readonly BundleReport[];
   /** `unsure`: not connected, but its Site does not say so yet, as after a change of leader. */
@@ -42,18 +42,25 @@ export type RolloutPlan = {
   readonly selector: Selector;
   readonly revision: Revision;
   readonly lastGood: Revision | undefined;
-  /** The sites for which `lastGood` has passed its waves. */
+  /** The selector with which `lastGood` passed its waves. It is untested at other sites. */
   readonly goodAt: Selector;
-  /** Who may apply it: all, the admitted sites, or also those which report that they do. */
+  /**
+   * Which sites may apply the revision. `open`: all, since there are no waves. `listed`: the sites
+   * in `admitted`. `trimmed`: that list was cut to its limit, so a site also counts as admitted if
+   * it reports that it has begun.
+   */
   readonly gate: 'open' | 'listed' | 'trimmed';
   readonly admitted: ReadonlySet<string>;
   /** The sites that are no longer selected, and may remove the Bundle. */
   readonly withdrawn: ReadonlySet<string>;
-  /** The Bundle's confirmations for its sites, and whether all that this revision drops is confirmed. */
+  /**
+   * The Bundle's confirmations of removals that are passed on to its sites. `isRevisionConfirmed`
+   * is true if the deletion of everything that this revision drops has been confirmed.
+   */
   readonly confirmations: readonly string[];
   readonly isRevisionConfirmed: boolean;
   readonly shares: ReadonlyMap<string, readonly ReplicaShare[]>;
-  /** Those of `lastGood`, while there are waves. */
+  /** Each site's shares of the replicas under `lastGood`. Empty unless waves are under way. */
   readonly goodShares: ReadonlyMap<string, readonly ReplicaShare[]>;
   readonly dependsOn: readonly string[];
   /** The Bundle's spec has failed, and `revision` is an earlier one. */
@@ -71,8 +78,10 @@ export type Plan = RolloutPlan | { readonly kind: 'removal'; readonly round: num
 export type Standing = {
   readonly site: SiteFacts;
   /**
-   * `preparing`: it fetches or has not answered. `staged`: it could apply the revision now.
-   * `blocked`: a Bundle that this one depends on is not ready there.
+   * `preparing`: the site is fetching the revision, or has not answered.
+   * `staged`: the site could apply the revision now.
+   * `blocked`: a Bundle that this one depends on is not ready at the site.
+   * `ahead`: the site has a higher sequence than the hub assigns, as after a restore of the hub.
    */
   readonly state:
     | 'preparing'
@@ -85,39 +94,42 @@ export type Standing = {
     | 'failed'
     | 'ahead'
     | 'removing';
-  /** It may apply the revision or, if it is `removing`, remove the Bundle. */
+  /** The site may apply the revision or, in the state `removing`, remove the Bundle. */
   readonly isAdmitted?: boolean;
-  /** It is `blocked`, and waiting will not end that. */
+  /** The site is `blocked` by a dependency that will not become ready just by waiting. */
   readonly isStuck?: boolean;
-  /** Why it does not carry out a removal. */
+  /** Why the site postpones the removal of the Bundle. */
   readonly postponement?: 'held' | 'outside-window' | undefined;
-  /** It got the Bundle with labels that the hub does not know. */
+  /** The site got the Bundle under labels that the hub has lost, as in a restore. */
   readonly hasStaleLabels?: boolean;
-  /** Confirms what its pruner holds. */
+  /** The token that confirms a large removal which the site is holding back. */
   readonly removalToken?: string | undefined;
-  /** The revision differs there from the last good one. */
+  /** At this site, the revision differs from the last good one. */
   readonly isAffected?: boolean;
-  /** The name of the overlay that it gets. */
+  /** The name of the overlay that applies to the site. */
   readonly overlay?: string | undefined;
-  /** Its failure would say nothing about the revision. */
+  /** A failure at this site would say nothing about the revision. */
   readonly isExcused?: boolean;
-  /** It has none of the divided replicas, so that its success says little. */
+  /** The site has none of the divided replicas, so its success says little about the revision. */
   readonly isIdle?: boolean;
-  /** The revision that it runs. */
+  /** The revision that the site runs. */
   readonly applied?: string | undefined;
   readonly message?: string | undefined;
 };
 
 export type TimedStanding = Standing & {
-  /** Monotonic: when this leader staged the revision there, admitted the site, or saw it relapse. */
+  /**
+   * The monotonic time from which the site's deadline counts: when this leader staged the revision
+   * there, admitted the site, or saw it go from ready back to applying.
+   */
   readonly sinceMs: number;
-  /** It has been ready in this round. */
+  /** The site has been ready at some time in this round. */
   readonly wasReady: boolean;
-  /** Monotonic: since when this leader has seen it ready. */
+  /** The monotonic time since which this leader has seen the site ready. */
   readonly readySinceMs?: number | undefined;
 };
 
-/** `variants` has those of the overlays that change the content, by their names. */
+/** `variants` has the content of each overlay that changes it, by the name of the overlay. */
 export function revisionOf(
   { name, settings }: Omit<Revision, 'at'>,
   base: Variant,

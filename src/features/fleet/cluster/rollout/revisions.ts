@@ -1,4 +1,7 @@
-/** The hub's BundleRevisions: an outline of each in memory, their history, and tombstones. */
+/**
+ * Manages the hub's BundleRevisions: keeps an outline of each in memory, prunes old ones, and
+ * creates tombstones. A tombstone is an empty revision that records the deletion of a Bundle.
+ */
 
 import { createUnlessPresent, deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import type { Informer } from '../../../../client/types.ts';
@@ -24,11 +27,14 @@ type SignedVariant = Variant & SignedContent;
 type Outline = Revision & {
   readonly bundle: string;
   readonly variants: readonly SignedVariant[];
-  /** Of a tombstone. */
+  /** Set only for a tombstone: the round in which the Bundle was deleted. */
   readonly removedInRound: number | undefined;
 };
 
-/** Tombstones kept beyond those of reported Bundles: a site may have one that it never reported. */
+/**
+ * This many newest tombstones are kept even if no site reports their Bundles, because a site may
+ * have a Bundle that it has never reported.
+ */
 const TOMBSTONES_MAX = 100;
 const TOMBSTONE = {
   files: [{ name: 'deleted', text: '# Sites that still have this Bundle remove it.' }],
@@ -46,7 +52,7 @@ export class Revisions {
     return this.#context.client.informer(BUNDLE_REVISIONS.name);
   }
 
-  /** Resolves once all are known, and follows them until the context ends. */
+  /** Resolves once all BundleRevisions are known, and keeps watching until the context ends. */
   async watch(onChange: (bundle: string) => void): Promise<void> {
     const { signal } = this.#context;
     const unsubscribe = this.#informer.subscribe(({ type, key, object }) => {
@@ -85,7 +91,7 @@ export class Revisions {
   async create(source: RevisionSource): Promise<void> {
     const timeBudget = new TimeBudget(this.#context.clock);
     const revision = await makeRevision(source, async (text) => {
-      // The content of each overlay is hashed whole.
+      // Yield between signatures, since the whole content is hashed for each overlay.
       if (timeBudget.isSpent) await timeBudget.yieldNow();
       return this.#context.sign(text);
     });
@@ -97,13 +103,19 @@ export class Revisions {
     return this.create({ bundle, content: TOMBSTONE, settings: { removedInRound } });
   }
 
-  /** Keeps those that the stored state names. A site has its own copy of what it runs. */
+  /**
+   * Deletes the Bundle's revisions that its stored state does not name. A site may still run one of
+   * them, but has its own copy.
+   */
   prune(bundle: string, { revision, request, goodRevisions }: RolloutState): Promise<void> {
     const needed = [revision, request.revision, ...goodRevisions];
     return this.#delete((one) => one.bundle === bundle && !needed.includes(one.name));
   }
 
-  /** Leaves only the tombstone of a deleted Bundle, and drops the oldest that no site needs. */
+  /**
+   * Deletes all revisions of a deleted Bundle except its tombstone. Also deletes the tombstones
+   * beyond `TOMBSTONES_MAX` whose Bundles no site reports.
+   */
   pruneDeleted(bundle: string, isReported: (bundle: string) => boolean): Promise<void> {
     const all = this.#tombstones();
     const own = all.find((one) => one.bundle === bundle);
@@ -149,7 +161,8 @@ export class Revisions {
     for (const { name: overlay, content } of settings.overlays ?? []) {
       if (content === undefined) continue;
       const signed = spec.overlays?.find((one) => one.name === overlay);
-      // It counts as missing, or the overlay's sites would get the content of the others.
+      // Without a signature for this overlay, treat the whole revision as missing. Otherwise the
+      // overlay's sites would get the base content.
       if (signed === undefined) return;
       variants.set(overlay, variantOf(content, signed));
     }
@@ -162,11 +175,14 @@ export class Revisions {
   }
 }
 
-/** One that was written by hand may hold anything. No Bundle names it, and so it is pruned. */
+/**
+ * Parses a revision's settings, or returns none if they are malformed. A BundleRevision that was
+ * written by hand may hold anything. No Bundle names such a revision, so it will be pruned.
+ */
 function settingsOf(json: string): RevisionSettings & { readonly removedInRound?: number } {
   try {
     const settings: RevisionSettings = parseJson(json) ?? {};
-    // Throws for rules of another shape.
+    // Called only to validate the settings: it throws if their rules are malformed.
     settingsBySite(settings);
     return settings;
   } catch {

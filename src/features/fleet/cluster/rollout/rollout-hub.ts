@@ -66,7 +66,7 @@ export async function runRolloutHub(
   await Promise.all([queue.stopped, stampLabels(context), artifacts.run()]);
 }
 
-/** False for a change of the status: the pass that wrote it has scheduled the next. */
+/** Ignores a change of the status alone: the reconcile that wrote it has scheduled the next. */
 const needsPass = changeOf(({ metadata }) => [
   metadata.generation,
   metadata.deletionTimestamp,

@@ -26,7 +26,7 @@ export type RosterPorts = {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   revision(name: string): Revision | undefined;
   assign(site: string, assignments: readonly BundleAssignment[]): void;
-  /** A site of this Bundle has changed. */
+  /** Called when the standing of a site with this Bundle has changed. */
   onChange(bundle: string): void;
 };
 
@@ -44,7 +44,7 @@ type Entry = {
 };
 type Planned = { readonly plan: Plan; readonly standings: Map<string, TimedStanding> };
 
-/** Below the limit of a section. */
+/** Stays below the size limit of an assignment section (`ASSIGNMENT_BYTES_MAX`). */
 const ASSIGNMENTS_KIB_MAX = 500;
 const NO_ROOM = {
   state: 'failed',
@@ -65,7 +65,7 @@ export class Roster {
     this.#ports = ports;
   }
 
-  /** Call it when all sites and Bundles are known. Until then no site is told anything. */
+  /** Call this once all sites and Bundles are known. Until then no site gets an assignment. */
   *open(): Steps<void> {
     this.#isOpen = true;
     yield* this.#refreshAll(this.#sites.keys());
@@ -85,7 +85,8 @@ export class Roster {
     const awaySinceMs = known && known.facts.link !== 'up' ? known.awaySinceMs : nowMs;
     this.#sites.set(facts.name, { facts, awaySinceMs, assignments: known?.assignments ?? [] });
     const changed = this.#refresh(facts.name, nowMs);
-    // A Bundle may have named the site before it existed, also to skip it.
+    // A new site concerns all Bundles, even those without a standing for it: a spec may have named
+    // the site before it existed, if only to skip it.
     for (const bundle of known ? changed : this.#bundles.keys()) this.#ports.onChange(bundle);
   }
 
@@ -96,7 +97,7 @@ export class Roster {
       if (standings.delete(name)) this.#ports.onChange(bundle);
   }
 
-  /** For how long an offline site has been missed while others were connected. */
+  /** How long a site has been offline, counted only since other sites have been connected. */
   awayMs(site: string): number {
     const sinceMs = Math.max(this.#sites.get(site)?.awaySinceMs ?? 0, this.#heardSinceMs);
     return this.#ports.clock.monotonicMs() - sinceMs;
@@ -106,7 +107,7 @@ export class Roster {
     return [...(this.#bundles.get(bundle)?.standings.values() ?? [])];
   }
 
-  /** The number of its standings. */
+  /** The number of sites that have a standing with the Bundle. */
   count(bundle: string): number {
     return this.#bundles.get(bundle)?.standings.size ?? 0;
   }
@@ -132,7 +133,7 @@ export class Roster {
     return (this.#sites.get(site)?.assignments ?? []).filter((one) => 'revision' in one);
   }
 
-  /** Brings the sites in line with a stored state. */
+  /** Updates the sites' assignments and standings to match a Bundle's stored state. */
   *follow(bundle: string, state: RolloutState & Conditions, policy: RolloutPolicy): Steps<void> {
     const { round, wave, request, goodRevisions, lostUntil, confirmations = [] } = state;
     const revision = this.#ports.revision(state.revision);
@@ -168,7 +169,10 @@ export class Roster {
     });
   }
 
-  /** Sites are told to remove the Bundle if it has a tombstone, of this round, and otherwise nothing. */
+  /**
+   * Stops rolling out a Bundle. If it has a tombstone, `round` is the tombstone's round, and sites
+   * are told to remove the Bundle. If `round` is undefined, they are told nothing about it.
+   */
   *retire(bundle: string, round: number | undefined): Steps<void> {
     yield* this.#setPlan(bundle, round === undefined ? undefined : { kind: 'removal', round });
   }
@@ -182,7 +186,10 @@ export class Roster {
       yield* this.#refreshAll(touchedSites(known?.plan, plan) ?? this.#sites.keys(), bundle);
   }
 
-  /** The caller knows that the standings of `cause` change. */
+  /**
+   * Refreshes these sites, and calls `onChange` for each affected Bundle except `cause`, whose
+   * change the caller already knows of.
+   */
   *#refreshAll(sites: Iterable<string>, cause?: string): Steps<void> {
     const nowMs = this.#ports.clock.monotonicMs();
     for (const site of sites) {
@@ -246,7 +253,7 @@ function timed(
   return { ...standing, sinceMs: goesOn ? before.sinceMs : nowMs, wasReady, readySinceMs };
 }
 
-/** Without the reports, which are also about other Bundles. */
+/** A standing for comparison, without the site's reports, which also cover other Bundles. */
 const gistOf = (one: TimedStanding | undefined) =>
   one && { ...one, site: { ...one.site, reports: [] } };
 
@@ -255,7 +262,7 @@ function selectorOf(text: string): Selector | undefined {
   return parsed.kind === 'ok' ? parsed.selector : undefined;
 }
 
-/** The sites for which two plans differ; undefined for all. */
+/** Returns the sites for which two plans differ, or undefined if any site may be affected. */
 function touchedSites(
   before: Plan | undefined,
   after: Plan | undefined,
@@ -274,7 +281,10 @@ function touchedSites(
   return touched;
 }
 
-/** Those that fit into one section, by name. What the site has already goes first. */
+/**
+ * Returns the assignments that fit within the limits of one section, sorted by name. Bundles that
+ * the site already has take precedence.
+ */
 function fitting(all: BundleAssignment[], { reports }: SiteFacts): BundleAssignment[] {
   const present = new Set(reports.map(({ name }) => name));
   const isNew = ({ name }: BundleAssignment) => Number(!present.has(name));

@@ -24,7 +24,8 @@ export async function watchSites(context: HubContext, roster: Roster): Promise<v
       return;
     }
     const { count, stamp } = labelChangesOf(site);
-    // New labels take effect once their count is stored, or it could fall again.
+    // Keep using the old labels until the new count of label changes is stored on the Site. A count
+    // that is not stored could fall again, and sites refuse a lower sequence.
     const { labels = site.metadata.labels ?? {}, labelChanges = count } =
       (stamp && roster.site(name)) || {};
     const { bundles: reports = [], lastContactTime } = site.status ?? {};
@@ -48,7 +49,10 @@ export async function watchSites(context: HubContext, roster: Roster): Promise<v
   await sites.whenSynced(context.signal);
 }
 
-/** Resolves when the context has ended. */
+/**
+ * Stores the count and the time of label changes in each Site's annotations. Resolves when the
+ * context has ended.
+ */
 export function stampLabels(context: HubContext): Promise<void> {
   const { client, clock } = context;
   return runReconciler({

@@ -1,4 +1,4 @@
-/** What this part needs of the node. */
+/** What the sharing of Services between clusters needs from the node. */
 
 import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
 import type { NetworkPolicy, Node, Pod } from '../../../../resources/generated/kinds.ts';
@@ -14,6 +14,9 @@ export type Dial = {
 
 export type ServicePorts = {
   readonly nodeName: string;
-  /** The key of a policy that would stop the dial if the pod ran on another node. */
+  /**
+   * Returns the key of a NetworkPolicy that would block the connection if the pod ran on another
+   * node, or undefined if none would.
+   */
   findDenyingPolicy(dial: Dial, policies: Iterable<NetworkPolicy>): Steps<string | undefined>;
 };

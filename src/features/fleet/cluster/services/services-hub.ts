@@ -24,9 +24,12 @@ import { Router } from './hub/router.ts';
 import { EXPORTING_SITES, IMPORTING_SITES, sharingPolicyOf } from './hub/sharing-policy.ts';
 import type { ServicePorts } from './ports.ts';
 
-/** For a site to connect to a pod. */
+/** How long the hub waits for a site to connect to one of its pods. */
 const SITE_ANSWER_MS = 5000;
-/** After a round of assignments: a change that concerns 3,000 sites goes out twice a minute at most. */
+/**
+ * The pause after a round of assignments is REST_MS, plus REST_MS_PER_CLUSTER for each cluster that
+ * was addressed. So a change that concerns 3,000 sites goes out at most twice a minute.
+ */
 const REST_MS = 250;
 const REST_MS_PER_CLUSTER = 10;
 const ROUND = 'round';
@@ -63,7 +66,8 @@ export async function runServicesHub(context: HubContext, ports: ServicePorts): 
     concurrency: 1,
     watches: [],
     async reconcile() {
-      // A new leader that knew only some exports would have sites delete the other imports.
+      // Assign nothing until all exports are known; the hub's own report comes last. With only some
+      // of the exports, a new leader would make sites delete the other imports.
       if (!hasOwnReport) return { kind: 'done' };
       const afterMs = Math.ceil(restUntilMs - clock.monotonicMs());
       if (afterMs > 0) return { kind: 'again', afterMs };
@@ -103,7 +107,7 @@ export async function runServicesHub(context: HubContext, ports: ServicePorts): 
   await Promise.all([rounds.stopped, takePart()]);
 }
 
-/** Keeps the catalog equal to the Sites and Namespaces. Resolves when it has all that exist. */
+/** Keeps the catalog in sync with the Sites and Namespaces. Resolves after the initial sync. */
 async function follow(context: HubContext, catalog: Catalog, changed: () => void): Promise<void> {
   const { client, events, signal } = context;
   const sites = sitesOf(client);
@@ -112,7 +116,7 @@ async function follow(context: HubContext, catalog: Catalog, changed: () => void
     if (key.name === HUB) return;
     const { metadata, status } = sites.get(key) ?? {};
     const report = metadata?.deletionTimestamp ? undefined : status?.services;
-    // An administrator may write a status too.
+    // Validate the report again, because an administrator can also write a Site's status.
     const isSound = fits(SERVICES_REPORT.schema, report);
     catalog.setCluster(key.name, isSound ? { labels: metadata?.labels ?? {}, report } : undefined);
     changed();

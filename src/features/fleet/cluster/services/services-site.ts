@@ -7,7 +7,7 @@ import { SITE_FLOWS_MAX } from './flows/flow.ts';
 import { connectThrough, serveFlows } from './flows/protocol.ts';
 import type { ServicePorts } from './ports.ts';
 
-/** Longer than all attempts of the hub. */
+/** How long a site waits for a connection. It exceeds the time for all of the hub's attempts. */
 const HUB_ANSWER_MS = 18_000;
 
 /** Runs until the context's signal fires. */

@@ -1,4 +1,4 @@
-/** The two conditions that a Site and a Hub have. */
+/** The conditions Connected and Healthy, which both a Site and a Hub object have. */
 
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
 import type { EventRecorder } from '../../../../client/events.ts';

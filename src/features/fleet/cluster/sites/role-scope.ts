@@ -1,10 +1,13 @@
-/** The time for which a cluster is a hub, or a site, within one leadership. */
+/** The period during which a cluster is a hub, or a site, under one leader. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { sleep, withDeadline } from '../../../../lib/async.ts';
 import type { FleetPart } from '../common/context.ts';
 
-/** A task that ignored the end would keep the cluster from taking the role again. */
+/**
+ * How long tasks get to stop after the role has ended. Without this limit, a task that ignored the
+ * signal would keep the cluster from taking the role again.
+ */
 const ENDING_MS = 30_000;
 const RESTART_GAP_MS = 60_000;
 
@@ -31,7 +34,10 @@ export class RoleScope {
     return new Promise((resolve) => this.onEnd(resolve));
   }
 
-  /** Waits for the end and for all tasks. The first that fails ends the role, and its error is thrown. */
+  /**
+   * Waits until the role has ended and all tasks have stopped. The first task that fails ends the
+   * role, and its error is thrown.
+   */
   async awaitAll(tasks: readonly Promise<void>[]): Promise<void> {
     const failures: unknown[] = [];
     const fail = (error: unknown): void => {
@@ -47,8 +53,9 @@ export class RoleScope {
 }
 
 /**
- * Holds back the failure of a part that has just started. A restart ends all connections, so a part
- * that fails at every start would put a site out of reach of whoever could repair it.
+ * Delays a part's failure until `RESTART_GAP_MS` after its start. A failure restarts the
+ * controller, which ends all connections. Without the delay, a part that fails at every start would
+ * make a site unreachable for whoever could repair it.
  */
 export function withLateFailure<Context extends ControllerContext>(
   part: FleetPart<Context>,

@@ -1,4 +1,7 @@
-/** A JSON record in a Secret: so it is encrypted at rest, moves with leadership, and is in backups. */
+/**
+ * Stores a JSON record in a Secret, so that the record is encrypted at rest, is available to every
+ * leader, and is included in backups.
+ */
 
 import type { KindMap, ObjectKey } from '../../../../client/types.ts';
 import type { SchemaOf } from '../../kinds/messages.ts';
@@ -14,7 +17,7 @@ export const textIn = (secret: Secret | undefined, field: string): string =>
 export const recordIn = <T>(secret: Secret | undefined, schema: SchemaOf<T>): T | undefined =>
   parseChecked(textIn(secret, 'record'), schema);
 
-/** The Secret to create, or with the metadata of an existing one, to update. */
+/** Builds a Secret with the record. To update a Secret, pass its existing metadata. */
 export function secretWith(metadata: ObjectKey, record: object): Secret {
   return {
     metadata: metadata as Secret['metadata'],

@@ -17,9 +17,15 @@ const LINGER_MS = 60_000;
 const REWORD_MS = 3_600_000;
 const BYTES_PER_DAY = 500_000;
 const BURST_BYTES = 64_000;
-/** A reserve, so that flapping pods cannot delay the report of a lost node. */
+/**
+ * The part of the budget that is reserved for changes of nodes and versions, so that flapping pods
+ * cannot delay the report of a lost node.
+ */
 const RESERVE_BYTES = BURST_BYTES / 2;
-/** The packets around a report. It also bounds the writes at the hub. */
+/**
+ * Charged for each report, for the packets around it. This also limits the number of reports, and
+ * so the writes at the hub.
+ */
 const OVERHEAD_BYTES = 1_000;
 
 export class Damper {

@@ -13,7 +13,7 @@ import {
   WORD_LENGTH_MAX,
 } from '../../kinds/summary.ts';
 
-/** Those of the cluster as a whole have no subject. */
+/** A problem of the cluster as a whole has no `subject`. */
 export type FoundProblem = Pick<Problem, 'severity' | 'reason' | 'part' | 'cause' | 'remedies'> & {
   readonly subject?: ObjectRef;
 };
@@ -21,11 +21,11 @@ export type FoundProblem = Pick<Problem, 'severity' | 'reason' | 'part' | 'cause
 export type Observation = {
   readonly members: readonly { readonly ready: string; readonly version?: string }[];
   readonly problems: readonly FoundProblem[];
-  /** Of each BackupSchedule that has had a complete run. */
+  /** The time of the last successful backup of each BackupSchedule that has had one. */
   readonly backupTimes: readonly string[];
 };
 
-/** Enough for one problem of any length. */
+/** The size limit of the listed problems. A single problem always fits, however long it is. */
 const PROBLEMS_BYTES_MAX = 6_400;
 
 export function summarize({ members, problems, backupTimes }: Observation): SiteSummary {
@@ -54,7 +54,10 @@ function mostSevere(problems: readonly FoundProblem[]): SiteProblem[] {
   return listed;
 }
 
-/** A command is whole or absent: half of one might do harm. */
+/**
+ * Shortens a problem's texts to single lines. A command that would have to be changed is left out,
+ * because running a part of it might do harm.
+ */
 function wordsOf({ reason, cause, remedies }: FoundProblem): Omit<SiteProblem, 'severity'> {
   return {
     reason: toLine(reason, WORD_LENGTH_MAX),

@@ -10,7 +10,7 @@ import { sitesOf } from '../common/site-objects.ts';
 
 export type SummaryHubPorts = { readonly instruments: Pick<Instruments, 'collect'> };
 
-// No label holds a site's text, so no site can add a series.
+// No metric label holds text from a site, so a site cannot add time series.
 const SITES = gauge('skein_fleet_sites', 'Sites of this hub, connected or offline.', ['state']);
 const UNHEALTHY = gauge('skein_fleet_unhealthy_sites', 'Sites whose condition Healthy is False.');
 const DRIFTED = gauge('skein_fleet_drifted_sites', 'Sites that have repaired drift lately.');
@@ -24,7 +24,7 @@ export async function runSummaryHub(
 ): Promise<void> {
   const { client, signal } = context;
   context.accept(SUMMARY_REPORT);
-  // A scrape must not parse every Site.
+  // Keep each Site's facts up to date here, so that a scrape need not parse every Site.
   const sites = new Map<string, SiteFacts>();
   const sum = (of: (site: SiteFacts) => number | boolean) =>
     sites.values().reduce((total, site) => total + Number(of(site)), 0);

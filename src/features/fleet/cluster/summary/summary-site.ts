@@ -21,7 +21,10 @@ export type SummarySitePorts = {
 };
 
 const PERIOD_MS = 15_000;
-/** A large site checks less often. */
+/**
+ * The pause after a check is this many times the check's duration, within PERIOD_MS and
+ * PAUSE_MAX_MS. So a large site checks less often.
+ */
 const PAUSE_PER_COST = 10;
 const PAUSE_MAX_MS = 60_000;
 const SURVEY_FAILED: FoundProblem = {
@@ -41,7 +44,7 @@ export async function runSummarySite(context: SiteContext, ports: SummarySitePor
     const summary = observation && damper.next(observation, clock.monotonicMs());
     if (summary) context.report(SUMMARY_REPORT, summary);
     const fairMs = Math.min((clock.monotonicMs() - begunMs) * PAUSE_PER_COST, PAUSE_MAX_MS);
-    // Only the signal rejects it.
+    // The sleep rejects only when the signal fires, which ends the loop.
     await sleep(Math.max(PERIOD_MS, fairMs), clock, signal).catch(() => {});
   }
 }

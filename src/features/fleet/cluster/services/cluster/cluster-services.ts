@@ -1,4 +1,4 @@
-/** One cluster's share in the Services of the fleet: the watches and queues of exports and imports. */
+/** Runs the exports and imports of one cluster, a site or the hub: their watches and queue. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import { preinstall } from '../../../../../../agents/cluster/common/preinstall.ts';
@@ -31,9 +31,12 @@ import { selectingService } from './local-service.ts';
 import { type FleetSide, publishStatus, standsAside, whyNot } from './objects.ts';
 import { readAssignment, writeAssignment } from './stored-assignment.ts';
 
-/** Counts the released changes of kinds/multicluster.ts. */
+/** The revision of the definitions in kinds/multicluster.ts. Raise it with each released change. */
 const REVISION = 1;
-/** Keys of the queue, beside those of imports. The exports are one key, since they share limits. */
+/**
+ * Special keys of the queue; all other keys name imports. All exports are reconciled under one key,
+ * because they share limits on their number and size.
+ */
 const EXPORTS = 'exports';
 const EVERYTHING = 'everything';
 
@@ -128,7 +131,8 @@ export class ClusterServices {
     const before = this.#exporter.valid;
     const outcomes = await runInSharedBudget(context, this.#exporter.refresh());
     const { valid } = this.#exporter;
-    // Imports have waited for this: they would have lost their local endpoints.
+    // Imports are not reconciled until the exports are known, or they would lose their local
+    // endpoints. So queue them all after the first refresh.
     if (!this.#knowsExports) this.reconcileAll();
     this.#knowsExports = true;
     for (const key of [...before.keys(), ...valid.keys()]) {
@@ -181,7 +185,10 @@ export class ClusterServices {
   }
 }
 
-/** As the API server, like all preinstalled definitions: the fleet's accounts may write none. */
+/**
+ * Installs the definitions of ServiceExport and ServiceImport. Like all preinstalled definitions
+ * they are written as the API server, because the fleet's accounts may not write definitions.
+ */
 function installDefinitions(context: ControllerContext): Promise<void> {
   const name = 'multicluster-definitions';
   const { user, groups } = identityOf(API_SERVER);

@@ -24,7 +24,7 @@ import {
 } from '../../../kinds/services.ts';
 import { hostnameOf, type LocalService, readyEndpoints } from './local-service.ts';
 
-/** The entry of the report, or why the export is not valid. */
+/** Returns the export's entry in the report to the hub, or the reason why it is not valid. */
 export function decideExport(
   exported: ServiceExport,
   local: LocalService | undefined,
@@ -51,7 +51,7 @@ export function decideExport(
   );
 }
 
-/** Valid, Ready and Conflict, by the hub's last verdict. */
+/** Returns the conditions Valid, Ready and Conflict, based on the hub's last verdict. */
 export function exportConditions(
   decided: ExportedService | Problem,
   verdict: ExportVerdict | undefined,

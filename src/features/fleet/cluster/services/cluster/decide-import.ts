@@ -26,7 +26,7 @@ import {
   targetPortOf,
 } from './local-service.ts';
 
-/** What gets a cluster IP: the whole import, or each pod of a headless one. */
+/** Something that gets its own Service and cluster IP: an import, or one pod of a headless one. */
 export type Frontend = {
   readonly owner: ServiceImport;
   readonly properties: ServiceProperties;
@@ -50,7 +50,11 @@ export function importOfDerived(object: KubeObject): string[] {
   return name && controllerOf(object)?.kind === 'ServiceImport' ? [`${namespace}/${name}`] : [];
 }
 
-/** The hub's import with the current pods of this cluster. An export needs no hub to be imported here. */
+/**
+ * Returns the import that the hub has assigned, with this cluster's hosts replaced by the current
+ * ones. Without an assignment, the cluster's own export is imported alone, so that this works
+ * without the hub.
+ */
 export function withOwnExport(
   assigned: ImportedService | undefined,
   own: ExportedService | undefined,
@@ -69,7 +73,9 @@ export function derivedName(name: string, host?: Host): string {
   return `derived-${shortHash(host ? `${host.hostname}.${host.cluster}.${name}` : name)}`;
 }
 
-/** `derived` gives the ClusterSet IPs, once it exists. */
+/**
+ * Builds the ServiceImport. Its ClusterSet IPs are those of the Service `derived`, if it exists.
+ */
 export function serviceImportOf(
   { service, properties }: ImportedService,
   derived: Service | undefined,
@@ -97,7 +103,11 @@ export function serviceImportOf(
   };
 }
 
-/** It has the families of the local Service, so that no client leaves a cluster that can serve it. */
+/**
+ * Builds the Service of a frontend. If this cluster exports the Service too, the same IP families
+ * are used. Otherwise clients of the other family would be sent to another cluster although local
+ * pods could serve them.
+ */
 export function derivedService({ owner, properties, host, local }: Frontend): Service {
   const ipFamilies = local?.service.spec.ipFamilies;
   const annotations = host
@@ -122,7 +132,10 @@ export function derivedService({ owner, properties, host, local }: Frontend): Se
   };
 }
 
-/** Copies of the ready local endpoints; for the ports that have none, the gateway. */
+/**
+ * Builds the EndpointSlices of a frontend: copies of the ready local endpoints, and for ports
+ * without such an endpoint, slices that point to the gateway to other clusters.
+ */
 export function derivedSlices(frontend: Frontend, gateway: GatewayEndpoint): EndpointSlice[] {
   const { owner, properties, host, local } = frontend;
   const service = derivedName(owner.metadata.name, host);
@@ -165,7 +178,10 @@ function routingOf({ affinitySeconds: timeoutSeconds, internalTrafficPolicy }: S
   } as const;
 }
 
-/** A union may have a port without a name among others, which a Service may not. */
+/**
+ * The ports of an import are the union of several exports, so an unnamed port may be among others.
+ * A Service with several ports must name them all.
+ */
 function namedPorts({ ports }: ServiceProperties): readonly SharedPort[] {
   return ports.length > 1
     ? ports.map((one) => ({ ...one, name: one.name ?? `unnamed-${one.port}` }))

@@ -29,9 +29,9 @@ import { type FleetSide, standsAside, whyNot } from './objects.ts';
 type Backend = SocketAddress & { readonly pod: string };
 
 const BY_SERVICE = 'fleet-selecting-service';
-/** Fits a report. */
+/** The size limit of all exports together, so that they fit into one report to the hub. */
 const EXPORTS_BYTES_MAX = 30 * 1024;
-/** Pods that are tried for one connection. */
+/** The number of pods that are tried for one connection. */
 const ATTEMPTS_MAX = 2;
 const TOO_MANY = new Problem(
   'TooManyExports',
@@ -50,7 +50,7 @@ export class Exporter {
     this.#side = side;
   }
 
-  /** By key, as of the last `refresh`. */
+  /** The valid exports by `namespace/name`, as of the last `refresh`. */
   get valid(): ReadonlyMap<string, ExportedService> {
     return this.#valid;
   }
@@ -78,7 +78,8 @@ export class Exporter {
       else outcomes.set(one, TOO_MANY);
     }
     this.#valid = valid;
-    // Unlike a connection, datagrams would go to a former pod's address for as long as they come.
+    // End UDP flows to addresses that are no longer backends. A TCP connection breaks when its pod
+    // goes away, but datagrams would go to the old address for as long as the client sends them.
     for (const [flow, { request, address }] of this.#udpFlows) {
       if (!this.#backendsOf(request).some((one) => one.address === address)) flow.abort();
       yield;
@@ -91,7 +92,10 @@ export class Exporter {
     return this.#valid.has(key) ? this.#read(key) : undefined;
   }
 
-  /** Connects to a ready pod behind an exported port, whatever the hub believes to be exported. */
+  /**
+   * Connects to a ready pod behind an exported port. The request is checked against this cluster's
+   * own exports, whatever the hub believes to be exported.
+   */
   connect(request: FlowRequest): Promise<Flow> {
     const { namespace } = parseKey(request.service);
     const limits = {
@@ -130,8 +134,10 @@ export class Exporter {
   }
 
   /**
-   * The pods to try. The node dials, and may reach more than the namespace: so it does not take an
-   * EndpointSlice's word, and applies the NetworkPolicies that the kernel skips for its own pods.
+   * Chooses the pods to try. The connection comes from the node, which can reach more than the
+   * namespace's pods can. So each address in an EndpointSlice must really belong to a pod of that
+   * namespace. NetworkPolicies are also checked here, because the kernel does not apply them to
+   * connections from a node to its own pods.
    */
   *#choose(request: FlowRequest): Steps<Backend[]> {
     const { client, random } = this.#context;
@@ -179,7 +185,7 @@ export class Exporter {
     const { client } = this.#context;
     const service = client.informer('Service').get(parseKey(key));
     const slices = client.informer('EndpointSlice');
-    // Here, so that a cluster without exports has no index.
+    // The index is added on first use, so that a cluster without exports does not pay for it.
     slices.addIndex(BY_SERVICE, selectingService);
     return service && { service, slices: slices.byIndex(BY_SERVICE, key) };
   }

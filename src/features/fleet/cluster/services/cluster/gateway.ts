@@ -28,7 +28,7 @@ const BY_PORT = 'fleet-gateway-port';
 const BY_ADDRESS = 'fleet-client-address';
 const UDP_RETRY_MS = 1000;
 const PORT_COUNT = IMPORT_GATEWAY_PORTS.last - IMPORT_GATEWAY_PORTS.first + 1;
-/** One headless Service could otherwise take all ports. */
+/** The limit of ports per namespace. Without it, one headless Service could take all ports. */
 const NAMESPACE_PORTS_MAX = PORT_COUNT / 2;
 
 /** The ranges from which a node and its pods connect. */
@@ -42,7 +42,7 @@ export class Gateway {
   readonly #side: FleetSide;
   readonly #splicer: Splicer;
   readonly #limits = new FlowLimits();
-  /** By import, and by `#idOf` their target. */
+  /** The listeners by the key of the import, and then by the `#idOf` of their target. */
   readonly #listeners = new Map<string, Map<string, Listener>>();
   readonly #usedPorts = new Set<number>();
   #nextOffset: number;
@@ -70,7 +70,7 @@ export class Gateway {
     this.#sources = undefined;
   }
 
-  /** Undefined unless the target is open. */
+  /** Returns the gateway's port for the target, or undefined if `open` has not given it one. */
   portOf(target: Target): number | undefined {
     return this.#listeners.get(target.service)?.get(this.#idOf(target))?.port;
   }
@@ -88,7 +88,8 @@ export class Gateway {
     const slices = this.#context.client.informer('EndpointSlice');
     for (let tried = 0; tried < PORT_COUNT; tried++) {
       const port = IMPORT_GATEWAY_PORTS.first + (this.#nextOffset++ % PORT_COUNT);
-      // A slice of an earlier term may still send the clients of another import to this port.
+      // Skip ports that a stored EndpointSlice names. A slice written by an earlier leader may
+      // still send the clients of another import to that port.
       if (this.#usedPorts.has(port) || slices.byIndex(BY_PORT, `${port}`).length > 0) continue;
       try {
         return await this.#listen(target, port);
@@ -118,7 +119,10 @@ export class Gateway {
       );
   }
 
-  /** With the addresses, so that a node that gains a family listens anew. */
+  /**
+   * Identifies a listener. The id includes the node's addresses, so that a node that gains an IP
+   * family opens new listeners.
+   */
   #idOf(target: Target): string {
     return [portId(target), target.host?.cluster, target.host?.hostname, ...this.addresses].join();
   }
@@ -165,7 +169,7 @@ export class Gateway {
       };
       await this.#splicer.splice(near, await this.#limits.within(limits, () => connect(request)));
     } catch (error) {
-      // The flow of a UDP client stays a moment, or each of its datagrams would ask the hub again.
+      // Keep a refused UDP flow for a moment, or each datagram would cause a request to the hub.
       if (target.protocol === 'TCP') near.abort();
       else this.#context.clock.after(UDP_RETRY_MS, () => near.abort());
       const message = `A connection to the port ${portId(target)} was refused: ${messageOf(error)}.`;
@@ -173,17 +177,23 @@ export class Gateway {
     }
   }
 
-  /** Nodes, and pods whose status lacks the address so far, share one limit. */
+  /**
+   * Names whose connection limit a client address counts against: that of its pod's namespace.
+   * Nodes, and pods whose status does not have the address yet, share one limit.
+   */
   async #ownerOf(address: string): Promise<string> {
     const pods = this.#context.client.informer('Pod');
-    // Here, so that a cluster without such connections has no index.
+    // The index is added on first use, so that a cluster without such connections has none.
     pods.addIndex(BY_ADDRESS, ownAddressesOf, ['podIPs']);
     await pods.whenIndexed(this.#context.signal);
     const [pod] = pods.byIndex(BY_ADDRESS, address);
     return pod ? `the namespace ${pod.metadata.namespace}` : 'the nodes';
   }
 
-  /** Linux takes packets for the tunnel address on every link, also from the local network. */
+  /**
+   * True if the client is a node or a pod of this cluster. The check is needed because Linux
+   * accepts packets for the tunnel address on every interface, including the local network.
+   */
   #admits(client: string): boolean {
     this.#sources ??= this.#readSources();
     return this.#sources.check(client, typeOf(client));
@@ -194,7 +204,7 @@ export class Gateway {
     const ofNodes = this.#context.client.informer('Node').list().flatMap(sourcesOf);
     for (const { address, bits } of ofNodes.flatMap((cidr) => parseCidr(cidr) ?? []))
       sources.addSubnet(address, bits, typeOf(address));
-    // A client in this host's network is masqueraded to any of its addresses.
+    // A client in this host's network namespace may be masqueraded to any address of the host.
     for (const { address } of Object.values(networkInterfaces()).flatMap((link) => link ?? []))
       sources.addAddress(address, typeOf(address));
     return sources;
@@ -204,7 +214,10 @@ export class Gateway {
 const ownAddressesOf = (pod: Pod): string[] => (pod.spec.hostNetwork ? [] : addressesOf(pod));
 const typeOf = (address: string) => (isIPv4(address) ? 'ipv4' : 'ipv6');
 
-/** Of the slices that name a gateway: copies of local endpoints name pods. */
+/**
+ * Returns the ports of a derived slice that points to a gateway. Returns none for a copy of local
+ * endpoints, which is recognized by its `targetRef`.
+ */
 function gatewayPorts(slice: EndpointSlice): string[] {
   if (importOfDerived(slice).length === 0 || slice.endpoints?.[0]?.targetRef) return [];
   return slice.ports?.map(({ port }) => `${port}`) ?? [];

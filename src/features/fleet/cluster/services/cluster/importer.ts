@@ -100,7 +100,8 @@ export class Importer {
       services.push(derived);
       failure = (await this.#putService(derived)) ?? failure;
       if (!this.#derived('Service', derived)) continue;
-      // Also open beside local endpoints: the nodes' rules follow a change of the slices later.
+      // Open the gateway's ports even while there are local endpoints. The nodes' rules lag behind
+      // a change of the slices, so connections may still arrive at the gateway.
       const ports = mayLeave && !isOwnHost ? properties.ports : [];
       const remote = ports.map(({ protocol, port }) => ({ service, protocol, port, host }));
       targets.push(...remote);
@@ -132,20 +133,20 @@ export class Importer {
     });
   }
 
-  /** At a site, with the rights that it has granted to the hub. */
+  /** Writes a derived Service. At a site, this uses the account that is granted to the hub. */
   async #putService(wanted: Service): Promise<Problem | undefined> {
     const { client } = this.#context;
     if (await isGrantEnded(this.#context)) return NO_ACCOUNT;
     const { ipFamilies } = wanted.spec;
     let present = this.#derived('Service', wanted);
-    // The first family of a Service cannot change.
+    // The primary IP family of a Service cannot change, so the Service is recreated.
     if (present && ipFamilies && ipFamilies[0] !== present.spec.ipFamilies?.[0]) {
       await deleteIfPresent(client, 'Service', present);
       present = undefined;
     }
     const clusterIPs = present?.spec.clusterIPs?.slice(0, ipFamilies?.length);
     const spec = { ...present?.spec, ...wanted.spec, clusterIPs };
-    // Others may add their own.
+    // Keep the labels and annotations that others have added.
     const labels = { ...present?.metadata.labels, ...wanted.metadata.labels };
     const annotations = { ...present?.metadata.annotations, ...wanted.metadata.annotations };
     const metadata = { ...wanted.metadata, labels, annotations };
@@ -168,7 +169,8 @@ export class Importer {
       return undefined;
     } catch (error) {
       this.#context.signal.throwIfAborted();
-      // The system's message has the port, and would change the status at each attempt.
+      // Use only the error's code. The system's message contains the port, which differs at each
+      // attempt and would change the status each time.
       const { syscall, code } = error as NodeJS.ErrnoException;
       const why = syscall ? `${code} at its address in the pod network` : messageOf(error);
       return new Problem(
@@ -178,7 +180,10 @@ export class Importer {
     }
   }
 
-  /** Without the hub no slice names the gateway, so the kernel refuses connections at once. */
+  /**
+   * Writes a frontend's EndpointSlices. While the hub is unreachable, no slice points to the
+   * gateway, so that the kernel refuses connections at once.
+   */
   async #putSlices(
     service: string,
     frontend: Frontend,
@@ -197,7 +202,7 @@ export class Importer {
     return slices;
   }
 
-  /** The stored object of that name, unless it is a user's. */
+  /** Returns the stored object of that name, unless it was not derived from an import. */
   #derived<K extends 'Service' | 'EndpointSlice'>(
     kind: K,
     { metadata }: KubeObject,
@@ -237,7 +242,10 @@ function asGranted(client: Client): Client {
   return client.as(user, groups);
 }
 
-/** Bindings outlast their account, but whoever deletes it means to end the grant. */
+/**
+ * True if the hub's ServiceAccount was deleted. Its role bindings would still apply, but whoever
+ * deletes the account means to end the hub's access.
+ */
 async function isGrantEnded({ client, signal }: ControllerContext): Promise<boolean> {
   const account = hubOf(client)?.spec.serviceAccount;
   if (account === undefined) return false;

@@ -22,15 +22,18 @@ export function selectingService({ metadata: { namespace, labels } }: EndpointSl
   return isSelected ? [`${namespace}/${labels[SERVICE_LABEL]}`] : [];
 }
 
-/** None once the pod has ended: its status keeps them, but another pod may have them. */
+/**
+ * Returns the pod's IPs, or none if it has finished. The status of a finished pod keeps its IPs,
+ * but another pod may have them by now.
+ */
 export function addressesOf(pod: Pod): string[] {
   return isPodFinished(pod) ? [] : (pod.status?.podIPs?.map(({ ip }) => ip) ?? []);
 }
 
-/** A part of a name that stands for the text. */
+/** A short hash of the text, for use in names. */
 export const shortHash = (text: string): string => hash('sha256', text).slice(0, 10);
 
-/** A DNS label for the pod, which is the same in both families. */
+/** A DNS label for the endpoint's pod, which is the same in its IPv4 and IPv6 slices. */
 export function hostnameOf({ hostname, targetRef }: Endpoint): string {
   const name = hostname ?? targetRef?.name ?? '';
   return v.is(DNS_LABEL, name) ? name : shortHash(name);
@@ -44,7 +47,10 @@ export function readyEndpoints({ endpoints }: EndpointSlice, hostname?: string):
   );
 }
 
-/** Where the slice's pods serve a port of the Service; undefined if either lacks it. */
+/**
+ * Returns the port on which the slice's pods serve a port of the Service, or undefined if the
+ * Service or the slice lacks that port.
+ */
 export function targetPortOf(
   { spec }: Service,
   slice: EndpointSlice,

@@ -1,4 +1,4 @@
-/** What the files of this folder share: their side of the fleet, and status writes. */
+/** Shared by exports and imports: the interface to the rest of the fleet, and status writes. */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../../../agents/cluster/common/transition-times.ts';
@@ -24,9 +24,9 @@ import type { ServicePorts } from '../ports.ts';
 export type FleetSide = ServicePorts & {
   /** The name of the Site, or HUB. */
   readonly cluster: string;
-  /** In each direction. */
+  /** The limit of concurrent connections, separately for incoming and outgoing ones. */
   readonly flowsMax: number;
-  /** To a pod of another cluster. */
+  /** Opens a connection to a pod of another cluster. */
   readonly connect: Connect;
   isConnected(): boolean;
   report(report: ServicesReport): void;
@@ -37,7 +37,10 @@ type Status = {
   readonly clusters?: readonly { readonly cluster: string }[] | undefined;
 };
 
-/** True if a definition is not Skein's: another implementation serves the API here. */
+/**
+ * True if the definition of ServiceExport or ServiceImport was not installed by Skein. Another
+ * implementation then serves that API in this cluster.
+ */
 export function standsAside(client: Client): boolean {
   return [SERVICE_EXPORTS.name, SERVICE_IMPORTS.name].some((name) => {
     const metadata = client.definitionOutlines().get({ name })?.metadata;
@@ -54,7 +57,10 @@ export function whyNot(client: Client, direction: 'Import' | 'Export'): string |
   return `The Hub of this site has spec.services: ${sharing}. Change it with "kubectl edit hub hub".`;
 }
 
-/** The owner of what a site has from its hub, so that leaving removes it. None at the hub. */
+/**
+ * The owner references for objects that a site creates on behalf of its hub. The owner is the Hub
+ * object, so they are garbage-collected when the site leaves. Undefined at the hub.
+ */
 export function hubOwners(client: Client): OwnerReference[] | undefined {
   const { name, uid = '' } = hubOf(client)?.metadata ?? {};
   return name === undefined ? undefined : [{ apiVersion: 'skein.io/v1', kind: 'Hub', name, uid }];

@@ -17,14 +17,14 @@ import { hubOwners } from './objects.ts';
 
 const FIELD = 'assignment.json';
 
-/** NOTHING_ASSIGNED if none is stored, or if it was edited into something else. */
+/** Returns NOTHING_ASSIGNED if no assignment is stored, or if the stored one is not valid. */
 export function readAssignment(client: Client): ServicesAssignment {
   const text = client.informer('ConfigMap').get(ASSIGNMENT_CONFIG_MAP)?.data?.[FIELD];
   const value = jsonOrUndefined(text);
   return fits(SERVICES_ASSIGNMENT.schema, value) ? value : NOTHING_ASSIGNED;
 }
 
-/** Writes only a change. */
+/** Writes the ConfigMap only if the assignment or its owner has changed. */
 export async function writeAssignment(
   client: Client,
   assignment: ServicesAssignment,

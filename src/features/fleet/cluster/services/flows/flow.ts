@@ -27,19 +27,28 @@ export type Sockets = {
   dial(to: SocketAddress, clock: Clock): Promise<Flow>;
 };
 
-/** Holds the largest datagram. */
+/** Large enough for the largest UDP datagram. */
 export const FRAME_BYTES_MAX = 65_536;
-/** Of one site, in each direction. The fleet connection needs its other streams for other parts. */
+/**
+ * The limit of flows of one site, in each direction. Each flow uses a stream of the site's
+ * connection to the hub, and the other parts of the fleet need the remaining streams.
+ */
 export const SITE_FLOWS_MAX = 120;
 /** The flows that a hub carries at once. */
 export const HUB_FLOWS_MAX = 8192;
-/** Each is less than the one before, so that whoever uses up a share leaves some of the wider ones. */
+/**
+ * Shares of a cluster's limit, in twelfths. Each is smaller than the one before, so that a client
+ * that uses up its own share leaves room for others within the wider shares.
+ */
 const TWELFTHS = { toNamespace: 11, fromCluster: 10, fromNamespace: 9 };
 /** The part of a cluster's limit that one namespace, or one other cluster, may use up. */
 export const shareOf = (flowsMax: number, share: keyof typeof TWELFTHS): number =>
   Math.floor((flowsMax * TWELFTHS[share]) / 12);
 
-/** Copies between flows. All share one time budget, and are reset when the signal fires. */
+/**
+ * Copies data between pairs of flows. All pairs share one time budget on the event loop, and are
+ * reset when the signal fires.
+ */
 export class Splicer {
   readonly #signal: AbortSignal;
   readonly #timeBudget: TimeBudget;
@@ -66,7 +75,8 @@ export class Splicer {
   }
 
   async #copy(from: Flow, to: Flow, reset: () => void): Promise<void> {
-    // Nobody reads a flow after its half-close, so only this shows that it broke afterwards.
+    // After a flow's half-close nobody reads from it, so no read would report a later failure.
+    // Watch its `closed` signal instead.
     to.closed.throwIfAborted();
     to.closed.addEventListener('abort', reset);
     for (let bytes = await from.read(); bytes !== undefined; bytes = await from.read()) {
@@ -83,8 +93,9 @@ export class FlowLimits {
   readonly #counts = new Map<string, number>();
 
   /**
-   * Opens a flow, and counts it until it is closed. `limits` are by what they count (`from north`).
-   * Rejects with code overloaded if one is reached.
+   * Opens a flow, and counts it until it is closed. Each key of `limits` names a counter, such as
+   * `from north`, and its value is the maximum. Rejects with the code `overloaded` if any limit is
+   * reached.
    */
   async within(limits: Readonly<Record<string, number>>, open: () => Promise<Flow>): Promise<Flow> {
     for (const [what, max] of Object.entries(limits)) {

@@ -24,7 +24,10 @@ type Link = { readonly channels: Channels; readonly clock: Clock; readonly signa
 
 const PROTOCOL = '/skein/fleet/services/1';
 const STREAM_OPTIONS = { frameBytesMax: FRAME_BYTES_MAX };
-/** For the opener's request, and for its reset after a refusal. */
+/**
+ * How long the serving side waits for the request on a new stream, and for the opener to reset the
+ * stream after a refusal.
+ */
 const OPENER_WAIT_MS = 10_000;
 
 const REQUEST = v.object({
@@ -40,7 +43,7 @@ const ANSWER = v.pipe(anyObject(), v.object({ refusal: v.optional(v.string()) })
 /** The error of a connection that nobody takes. */
 export const refused = (why: string): SkeinError => new SkeinError('peer-unreachable', why);
 
-/** A number that depends only on the text. The factor scatters the CRCs of similar texts. */
+/** A 32-bit hash of the text. The multiplication spreads out the CRCs of similar texts. */
 export const hashOf = (text: string): number => Math.imul(crc32(text), 0x9e3779b1) >>> 0;
 
 /** Rendezvous hashing: a client keeps its first choice for as long as that is a candidate. */
@@ -55,7 +58,7 @@ export function byAffinity<T>(
     .map(({ candidate }) => candidate);
 }
 
-/** Asks `peer` for connections, each within the deadline. */
+/** Returns a function that opens connections through `peer`, each within the deadline. */
 export function connectThrough(link: Link, peer: string, deadlineMs: number): Connect {
   const open = async (request: FlowRequest, signal: AbortSignal): Promise<Flow> => {
     const options = { ...STREAM_OPTIONS, deadlineMs, signal };
@@ -96,7 +99,7 @@ export function serveFlows(
       await near.send(encode({})).catch(near.abort);
       return splicer.splice(near, far);
     }
-    // A reset from this side could overtake the refusal.
+    // Wait for the opener to reset the stream. A reset from this side could overtake the refusal.
     const refuse = () => near.send(encode({ refusal: far })).then(near.read);
     await withDeadline(refuse, deadline).then(near.abort, near.abort);
   };

@@ -13,7 +13,10 @@ type Transmit = (datagram: Uint8Array, done: () => void) => void;
 const IDLE_MS = 30_000;
 const QUEUED_MAX = 256;
 const QUEUED_BYTES_MAX = 256 * 1024;
-/** Flows of one listener. The longest idle one is ended, since many clients use a port only once. */
+/**
+ * The limit of flows per listener. Beyond it, the flow that has been idle longest is ended, because
+ * many clients use each source port only once.
+ */
 const CLIENTS_MAX = 48;
 
 export const UDP: Sockets = {
@@ -37,7 +40,7 @@ export const UDP: Sockets = {
     });
     socket.bind(at);
     await closeUnless(socket, 'listening');
-    // An error concerns one datagram.
+    // An error concerns only one datagram, so keep listening.
     socket.on('error', () => {});
     return () => {
       for (const flow of flows.values()) flow.abort();

@@ -1,4 +1,4 @@
-/** The exports of all clusters, and what follows from them for each. Pure. */
+/** Keeps the exports of all clusters, and computes each cluster's assignment from them. Pure. */
 
 import { parseKey } from '../../../../../client/keys.ts';
 import type { Steps } from '../../../../../lib/event-loop/time-budget.ts';
@@ -21,7 +21,7 @@ export type ClusterState = { readonly labels: Labels; readonly report: ServicesR
 type Imports = Omit<ServicesAssignment, 'exports'>;
 
 const DEFAULT_POLICY = sharingPolicyOf();
-/** With the verdicts, this fits an assignment. */
+/** The size limit of a cluster's imports. It leaves room in the assignment for export verdicts. */
 const IMPORTS_BYTES_MAX = 256 * 1024;
 
 const namespaceOf = (service: string): string => parseKey(service).namespace ?? '';
@@ -29,10 +29,13 @@ const namespaceOf = (service: string): string => parseKey(service).namespace ?? 
 export class Catalog {
   readonly #clusters = new Map<string, ClusterState>();
   readonly #policies = new Map<string, SharingPolicy>();
-  /** By Service and cluster, with those that the policy refuses. */
+  /** All exports by Service and then by cluster, including those that the policy refuses. */
   readonly #exports = new Map<string, Map<string, ClusterExport>>();
   readonly #merged = new Map<string, Merged>();
-  /** By the namespaces that are closed to them: most clusters share one list. */
+  /**
+   * A cache of import lists, keyed by the namespaces that a cluster may not import from. Most
+   * clusters share one list.
+   */
   readonly #importLists = new Map<string, Imports>();
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyClusters = new Set<string>();
@@ -78,7 +81,7 @@ export class Catalog {
     return this.#may('mayImport', cluster, namespaceOf(service));
   }
 
-  /** The admitted exports of a Service, the longest unused first. */
+  /** The exports of a Service that the policy allows, the least recently used first. */
   *exportsOf(service: string): Generator<ClusterExport, void> {
     const namespace = namespaceOf(service);
     for (const one of this.#exports.get(service)?.values() ?? []) {
@@ -150,7 +153,10 @@ export class Catalog {
     return imports;
   }
 
-  /** The hub's own come first, so that no site can crowd them out; then the oldest. */
+  /**
+   * Lists the imports that fit within the limits. Services that the hub itself exports take
+   * precedence, so that no site can crowd them out. The oldest exports come next.
+   */
   #listImports(closed: ReadonlySet<string>): Imports {
     const ranked = [...this.#merged]
       .filter(([service]) => !closed.has(namespaceOf(service)))

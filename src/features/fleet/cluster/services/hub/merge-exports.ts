@@ -18,9 +18,12 @@ export type ClusterExport = ExportedService & { readonly cluster: string };
 
 export type Merged = {
   readonly imported: ImportedService;
-  /** Its properties win. */
+  /** The oldest export, whose properties win in a conflict. */
   readonly oldest: Pick<ClusterExport, 'cluster' | 'created' | 'properties'>;
-  /** The conflicts of which every exporter is told. Among many, each is told only of its own. */
+  /**
+   * The conflicts that are reported to every exporter. Empty with more than `CLUSTERS_LISTED_MAX`
+   * exporters: each is then told only how it differs from the oldest export.
+   */
   readonly sharedConflicts: readonly string[];
 };
 
@@ -31,7 +34,7 @@ const differIn =
   (one, other) =>
     !sameJson(read(one), read(other));
 
-/** By the reason of the condition Conflict. */
+/** The check for each kind of conflict, keyed by its reason in the condition Conflict. */
 const CONFLICTS: Readonly<Record<string, Differs>> = {
   PortConflict: differIn(({ ports }) => Object.fromEntries(ports.map((one) => [portId(one), one]))),
   TypeConflict: differIn(({ type }) => type),

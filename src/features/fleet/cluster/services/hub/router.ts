@@ -18,9 +18,12 @@ export type RouterDeps = {
 };
 
 const ATTEMPTS_MAX = 3;
-/** Of the exporters, without session affinity. */
+/** How many exporters are considered for a connection without session affinity. */
 const CONSIDERED_MAX = 16;
-/** A cluster that did not answer is tried last for so long: its link may be dead without a sign. */
+/**
+ * For this long, a cluster that did not answer is tried last. Its link may be dead although it
+ * still counts as connected.
+ */
 const SUSPECT_MS = 60_000;
 
 const flowsMaxOf = (cluster: string): number => (cluster === HUB ? HUB_FLOWS_MAX : SITE_FLOWS_MAX);
@@ -44,7 +47,7 @@ export class Router {
 
   async #tryInTurn(request: FlowRequest, origin: string): Promise<Flow> {
     const { catalog, clock, connectAt } = this.#deps;
-    // With session affinity, a choice reads all exporters of the name.
+    // Yield if the time budget is spent: with session affinity, the choice reads all exporters.
     while (this.#timeBudget.isSpent) await this.#timeBudget.yieldNow();
     const failures: string[] = [];
     for (const cluster of this.#candidates(request, origin)) {
@@ -74,7 +77,8 @@ export class Router {
     const { catalog, isConnected } = this.#deps;
     const { service, host, affinity } = request;
     if (!catalog.mayImport(origin, service)) return [];
-    // Never the origin: through the gateway, its pods would evade their own NetworkPolicies.
+    // Never choose the cluster that the connection comes from. Its pods could otherwise reach each
+    // other through the gateway, and so evade their own NetworkPolicies.
     const serves = ({ cluster, ready, properties }: ClusterExport): boolean =>
       ready &&
       cluster !== origin &&

@@ -6,13 +6,16 @@ import type { Labels } from '../../../kinds/messages.ts';
 export type SharingPolicy = {
   mayExport(site: Labels): boolean;
   mayImport(site: Labels): boolean;
-  /** Of annotations that are malformed, and therefore select no site. */
+  /** A message for each malformed annotation. Such an annotation selects no site. */
   readonly problems: readonly string[];
 };
 
-/** Default: none, or a stolen site could take the traffic of any name. */
+/**
+ * Selects the sites that may export from the namespace. The default is `none`, because a stolen
+ * site could otherwise export any Service name and receive its traffic.
+ */
 export const EXPORTING_SITES = 'skein.io/exporting-sites';
-/** Default: all. */
+/** Selects the sites that may import from the namespace. The default is `all`. */
 export const IMPORTING_SITES = 'skein.io/importing-sites';
 
 /** Each annotation is `all`, `none` or a label selector of Sites. */

@@ -69,7 +69,10 @@ export async function holdsWithin(
   return true;
 }
 
-/** Opens a connection that serves nothing, to the hub with this key or with a successor of it. */
+/**
+ * Opens a connection without handlers to the hub whose key is `peerId`. If the hub has rotated that
+ * key, follows it to the new one.
+ */
 export function dialHub(
   { transport, clock }: CommandComponents,
   target: Pick<DialOptions, 'key' | 'addresses'> & { readonly peerId: string },

@@ -14,7 +14,10 @@ export const HUB_ACCOUNT = { namespace: 'skein-fleet', name: 'hub' } as const;
 /** Marks the bindings that a join has made; those of the site's administrator are left alone. */
 const LABEL = 'skein.io/fleet-grant';
 const NAMESPACE_ROLES = ['admin', 'system:skein:fleet-applications'];
-/** No default in a namespace, where it would let the hub lift Pod Security and quotas. */
+/**
+ * The default role for a grant in the whole cluster. It is not the default for a grant in
+ * namespaces, where it would let the hub lift Pod Security and quotas.
+ */
 const CLUSTER_ROLE = 'cluster-admin';
 
 /** Creates what is missing, and deletes the bindings of an earlier grant. */

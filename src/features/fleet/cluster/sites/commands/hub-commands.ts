@@ -35,11 +35,17 @@ import {
 const TTL_DAYS_MAX = 365;
 /** Bounds the Sites that a leaked token can make. */
 const USES_MAX = 5000;
-/** So that the hub still recognizes a site that comes late, and shows it in an event. */
+/**
+ * How long an expired token is kept, so that the hub still recognizes a site that tries to join too
+ * late, and can show it in an event.
+ */
 const EXPIRED_KEPT_MS = 30 * 86_400_000;
 const LEADER_WAIT_MS = 20_000;
 
-/** Makes the cluster a hub, if it is none, and deletes the tokens that expired long ago. */
+/**
+ * Issues a join token. Also makes the cluster a hub if it is not one yet, and deletes the tokens
+ * that expired long ago.
+ */
 export async function createToken(
   components: CommandComponents,
   order: TokenOrder,
@@ -95,7 +101,7 @@ export function listTokens({ client }: CommandComponents): TokenRow[] {
 }
 
 export async function withdrawToken({ client }: CommandComponents, id: string): Promise<Outcome> {
-  // The text is not repeated, since it may be a whole token.
+  // The error does not quote `id`, because the user may have passed a whole, secret token.
   const secret = client.informer('Secret').get(tokenSecret(id));
   if (secret === undefined) throw invalid('no token has that id; see: skein fleet token list');
   await client.delete('Secret', tokenSecret(id));
@@ -136,7 +142,10 @@ export async function revokeSite(components: CommandComponents, name: string): P
   };
 }
 
-/** Lets all sites return that wait after a restore of the hub. Stale labels still keep one out. */
+/**
+ * Accepts all sites that are Pending after a restore of the hub. A site whose later labels the hub
+ * has lost is still refused.
+ */
 export async function readmitSites(components: CommandComponents): Promise<Outcome> {
   const { client } = components;
   await requireHubKey(client);
@@ -157,7 +166,10 @@ export async function readmitSites(components: CommandComponents): Promise<Outco
   };
 }
 
-/** Ends the refusal that a Site shows, of itself or its copy; or, with a key, creates a Site. */
+/**
+ * Implements `skein fleet accept`. Readmits a site after a restore of the hub, or accepts the
+ * refused copy in `status.copy` as the site. With any other key than that copy's, creates a Site.
+ */
 export async function acceptSite(
   components: CommandComponents,
   order: AcceptOrder,
@@ -198,7 +210,8 @@ export async function acceptSite(
   }
   const status = { copy: null, ratchet: { count: (ratchet?.count ?? 0) + 1, mark: copy.mark } };
   await patchSiteStatus(client, name, status);
-  // After the mark, without which the other cluster would put its own key back.
+  // Replace the key only after the ratchet's mark. With the old mark, the cluster that has been the
+  // site so far would still be admitted, and would put its own key back.
   if (key !== undefined) await replaceSiteKey(client, site, key);
   return {
     lines: [
@@ -208,7 +221,10 @@ export async function acceptSite(
   };
 }
 
-/** A hub that has just been restored would undo what a command grants. */
+/**
+ * Waits until a restored hub has voided its tokens and set its Sites to Pending (see
+ * `HubHistory.distrustAll`). That would undo whatever a command had granted before.
+ */
 export async function awaitDistrust({ client, clock }: CommandComponents): Promise<void> {
   if (!(await holdsWithin(clock, LEADER_WAIT_MS, () => !isMarkedRestored(client))))
     throw invalid('this hub was restored, and is still going through its Sites; try again');

@@ -14,7 +14,7 @@ import {
 import { rotateHub, rotateSite } from './rotate-commands.ts';
 import { joinFleet, leaveFleet } from './site-commands.ts';
 
-/** They read informers, so the caller passes a read barrier first. */
+/** The commands read from informers, so the caller must pass a read barrier first. */
 export function membershipCommands(components: CommandComponents): MembershipCommands {
   return {
     token: (order) => createToken(components, order),

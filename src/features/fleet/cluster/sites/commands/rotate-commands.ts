@@ -1,4 +1,7 @@
-/** The node's side of `skein fleet rotate`. A key changes in one write; the controllers do the rest. */
+/**
+ * The node's side of `skein fleet rotate`. A command replaces the key in a single write, and the
+ * controllers then reconnect with the new key.
+ */
 
 import { sleep } from '../../../../../lib/async.ts';
 import { hasCode, SkeinError } from '../../../../../lib/errors.ts';
@@ -19,7 +22,10 @@ import { awaitDistrust, requireHubKey, withdrawToken } from './hub-commands.ts';
 
 type HubOutcome = Outcome & { readonly pending: number };
 
-/** Longer than the longest pause between two dials of a site that is not refused. */
+/**
+ * How long to wait for sites to reconnect. It exceeds the longest pause between two dials of a site
+ * that has not been refused.
+ */
 const RETURN_WAIT_MS = 90_000;
 const LOOK_MS = 1000;
 const NAMES_MAX = 20;
@@ -35,7 +41,7 @@ export async function rotateHub(
   await awaitDistrust(components);
   const fresh = await newKey(transport);
   if (action === 'revoke') {
-    // An intruder may have made some.
+    // Withdraw all tokens, because an intruder may have issued some.
     for (const id of tokenIds(client)) await withdrawToken(components, id);
     await replaceHubKey(components, fresh);
     return awaitSites(components, [
@@ -84,7 +90,7 @@ export async function rotateSite(components: CommandComponents): Promise<Outcome
   await refuseUnableHub(components, before);
   const key = await newKey(transport);
   const succession = await signSuccession(transport, before.key, key);
-  // The ratchet may have moved meanwhile.
+  // Read the identity again, because the controller may have advanced its ratchet meanwhile.
   const stored = identityIn(client);
   if (stored?.key !== before.key) throw invalid("another command has changed the site's key");
   await saveIdentity(client, { ...stored, key, successions: [...successions, succession] });
@@ -125,7 +131,10 @@ async function refuseUnableSites(components: CommandComponents): Promise<void> {
   );
 }
 
-/** Waits only for the sites that were connected, and can follow. */
+/**
+ * Waits for sites to connect with the hub's new key, and describes the result. Only connected sites
+ * are awaited, and not those of release 0.4.0, which cannot follow a rotation.
+ */
 async function awaitSites(
   components: CommandComponents,
   advice: readonly string[],

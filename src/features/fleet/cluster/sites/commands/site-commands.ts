@@ -1,4 +1,6 @@
-/** The node's side of `skein fleet join` and `leave`. Either can be repeated after any step. */
+/**
+ * The node's side of `skein fleet join` and `leave`. Both can be repeated after an interruption.
+ */
 
 import { ifFound } from '../../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../../client/types.ts';
@@ -26,7 +28,7 @@ import {
 } from './command-support.ts';
 import { applyGrant, describeGrant, HUB_ACCOUNT, removeGrant } from './grant.ts';
 
-/** `given`: the Site's labels, if the hub was asked. */
+/** `given` has the labels of the Site at the hub. It is absent if the hub was not asked. */
 type Membership = Pick<HubSpec, 'site' | 'addresses'> & { readonly given?: Labels };
 
 /** A change of the Hub's annotations makes a site dial at once. */
@@ -35,8 +37,9 @@ const CONNECT_WAIT_MS = 45_000;
 const MANIFESTS_MANAGER = 'skein-manifests';
 
 /**
- * Checks the order, asks the hub, and only then grants rights and writes the Hub object. A repetition
- * changes only what the order names. The token is not stored.
+ * Validates the order and asks the hub to admit the site. Only then grants rights to the hub and
+ * writes the Hub object. Joining again changes only the settings that the order names. The token is
+ * not stored.
  */
 export async function joinFleet(components: CommandComponents, order: JoinOrder): Promise<Outcome> {
   const { client } = components;
@@ -130,7 +133,7 @@ const joinedOtherwise = ({ spec }: Hub): SkeinError =>
     `this cluster is the site ${spec.site} of the hub at ${spec.addresses[0]}; run "skein fleet leave" first`,
   );
 
-/** The manifests folder would undo the command. */
+/** Throws if the Hub object comes from the manifests folder, which would undo the command. */
 function refuseIfDeclared(hub: Hub | undefined): void {
   const entries = (hub?.metadata.managedFields ?? []) as readonly { manager?: string }[];
   if (!entries.some(({ manager }) => manager === MANIFESTS_MANAGER)) return;
@@ -150,7 +153,10 @@ function checkGrant(client: Client, { role, access, namespaces = [] }: JoinOrder
   }
 }
 
-/** Returns the Site's labels. The key is stored first, since the hub's answer may be lost. */
+/**
+ * Asks the hub to create the Site, and returns its labels. The site's key is stored first, so that
+ * the command can be repeated with the same key if the hub's answer is lost.
+ */
 async function enrol(
   components: CommandComponents,
   request: FleetToken & JoinRequest,

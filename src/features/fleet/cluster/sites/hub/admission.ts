@@ -1,4 +1,7 @@
-/** Answers a site's hello, and keeps the hub's half of its ratchet. See ../README.md. */
+/**
+ * Answers a site's hello, and keeps the hub's half of the ratchet, which tells a site from a copy
+ * that has the same key. See "The ratchet" in ../README.md.
+ */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import type { FleetConnection, FleetTransport } from '../../../../../contracts/fleet-transport.ts';
@@ -34,9 +37,15 @@ type AdmissionComponents = Pick<ControllerContext, 'client' | 'clock' | 'events'
   readonly hubKey: HubKey;
 };
 
-/** A site's new leader waits this long for its dead predecessor. */
+/**
+ * How long the hub waits for the connected process to answer a challenge. A site's new leader is
+ * delayed this long if its predecessor has died.
+ */
 const CHALLENGE_MS = 5000;
-/** Of several copies the status keeps one, for as long as it calls. */
+/**
+ * `status.copy` records only one refused copy. Another copy can replace it only after the recorded
+ * one has not called for this long.
+ */
 const COPY_SILENT_MS = 360_000;
 
 const ticketText = (site: string, key: string, { count, mark }: RatchetPosition): string =>
@@ -54,7 +63,10 @@ export class Admission {
     this.#formerSites = new RefusalEvents(components, UNKNOWN_SITE);
   }
 
-  /** With a Welcome, the connection has become that of the site. An ordinary one writes nothing. */
+  /**
+   * Admits or refuses a site. After a Welcome, `connection` is the site's connection. An ordinary
+   * hello causes no write.
+   */
   async hello(
     connection: FleetConnection,
     sent: Hello,
@@ -79,14 +91,16 @@ export class Admission {
     const compare = () => (standing() === 'retired' ? 'copy' : compareRatchet(position(), hello));
     const { session } = peer;
     if (session && session.instance !== hello.instance && compare() !== 'copy') {
-      // If the connected process still leads a cluster, its step voids the caller's ticket.
+      // Another process is connected as this site, so ask it to advance the ratchet. If it still
+      // leads a cluster, that voids the caller's ticket. A deposed or dead leader cannot do so.
       const options = { deadlineMs: CHALLENGE_MS, signal };
       await session.connection.request(METHODS.challenge, {}, options).catch(() => undefined);
     }
     return table.locked(name, async () => {
       if (table.peer(name) !== peer) return this.#refuseUnknown(hello, connection.peerId);
       const verdict = compare();
-      // Before the readmission, so that a restored hub retires the old key before it admits anyone.
+      // Adopt a rotated key before the readmission check, so that a restored hub retires the site's
+      // old key before it admits anyone.
       if (verdict !== 'copy' && standing() === 'successor')
         await this.#adoptKey(name, connection.peerId);
       const doubt = await this.#checkReadmission(name, receipt, verdict === 'ahead');
@@ -142,7 +156,10 @@ export class Admission {
     events.event(site, 'Normal', 'KeyReplaced', `The site has replaced its key with ${key}.`);
   }
 
-  /** A site dials only a key that it has stored, so its hello shows that it trusts no former one. */
+  /**
+   * Clears the Site's readmission state, and records which key of the hub the site trusts. A site
+   * dials only the key that it has stored, so its hello proves that it trusts no former key.
+   */
   async #recordWelcome(name: string): Promise<void> {
     const { table, hubKey: own } = this.#components;
     const hubKey = own.successions.at(-1)?.to;
@@ -164,7 +181,8 @@ export class Admission {
     const site = table.site(name);
     if (site === undefined) return undefined;
     const { ratchet, readmission } = site.status ?? {};
-    // A Site without a position was made for a cluster that had one before, and proves nothing.
+    // A ticket ahead of the stored position proves that the hub was restored. Not so if the Site
+    // has no position: it was then created for a cluster that already had a ticket.
     if (isAhead && ratchet && !readmission) await history.markRestored();
     history.throwIfRestored();
     const laterLabels = laterLabelsIn(receipt, site);
@@ -178,7 +196,11 @@ export class Admission {
     return { ...position, signature };
   }
 
-  /** The ticket may be older than a rotation on either side. */
+  /**
+   * Returns the hello's ticket if this hub has signed it. The ticket may predate a key rotation on
+   * either side, so the site's former keys are tried too. A former key of the hub counts only if
+   * the ticket has the Site's current mark.
+   */
   async #verifiedTicket(
     { site: name, ticket }: Hello,
     lineage: readonly string[],
@@ -196,7 +218,7 @@ export class Admission {
     return undefined;
   }
 
-  /** The answer does not tell a stranger whether the name exists. */
+  /** Refuses a caller that matches no Site. The answer does not reveal whether the name exists. */
   #refuseUnknown({ site: name, ticket }: Hello, key: string): Refusal {
     const why = `The hub has no Site ${name} with this key: it was revoked, or joined after the backup that the hub was restored from`;
     if (ticket !== undefined) {
@@ -206,7 +228,10 @@ export class Admission {
     return refusal(UNKNOWN_SITE, `${why}; join with a new token, or run "skein fleet leave".`);
   }
 
-  /** Without `isCopy` the caller may be a deposed leader, which is no reason for an alarm. */
+  /**
+   * Refuses a copy of the site. It is recorded in `status.copy`, which makes the Site unhealthy,
+   * only if the hello has `isCopy`. Any other caller may just be a deposed leader of the real site.
+   */
   async #refuseCopy(
     peer: SitePeer,
     { site, isCopy, nextMark: mark }: Hello,

@@ -14,7 +14,10 @@ import { conditionsFor } from '../conditions.ts';
 import { COPY_DETECTED, type RatchetClaim, SECTION_REMEDY } from '../wire/protocol.ts';
 import { readmissionFault } from './decide-readmission.ts';
 
-/** `unseen`: it has not connected to this leader. Ages are by the monotonic clock. */
+/**
+ * `unseen`: the site has not connected to this leader. `lost`: its connection has ended. `left`: it
+ * has left the fleet. Ages are measured with the monotonic clock.
+ */
 export type Presence =
   | { readonly kind: 'connected'; readonly version: string }
   | { readonly kind: 'unseen' | 'lost' | 'left'; readonly ageMs: number };
@@ -22,29 +25,30 @@ export type Presence =
 export type SiteFacts = {
   readonly nowMs: number;
   readonly presence: Presence;
-  /** Since the copy in the status last called, or else since this leader began. */
+  /** The time since the copy in `status.copy` last called, or else since this leader began. */
   readonly copyAgeMs: number;
-  /** Since the site last exceeded a rate; Infinity if it never has. */
+  /** The time since the site last exceeded a rate limit; Infinity if it never has. */
   readonly throttledAgeMs: number;
   readonly assignmentProblem: string | undefined;
-  /** What the site's reports show. */
+  /** The fault that the site's own reports show, if any. */
   readonly reported: Fault | undefined;
   /** Why the hub accepts no connections. */
   readonly listenProblem: string | undefined;
 };
 
 /**
- * How long a site still counts as connected. After the death of the hub's leader it has to notice
- * that, back off, and queue with all others.
+ * How long a site without a connection still counts as connected. `unseen` is long because after
+ * the hub's leader has died, a site must notice that, back off, and queue with all other sites.
  */
 const GRACE_MS = { lost: 20_000, unseen: 300_000, left: 0 };
-/** A refused copy calls every five minutes. */
+/** `status.copy` is cleared after this long without a call. A live copy calls every 5 minutes. */
 const COPY_FORGOTTEN_MS = 3_600_000;
 const THROTTLE_SHOWN_MS = 60_000;
 
 /**
- * Compares the hub's position with a site's claim, whose ticket has been verified. `ahead`: the hub
- * has signed a later position than it knows, so it is the hub that was restored.
+ * Compares the ratchet position stored at the hub with a site's claim, whose ticket must have been
+ * verified. `ahead` means that the hub has signed a later position than it has stored, so it is the
+ * hub that was restored, and not the site.
  */
 export function compareRatchet(
   stored: RatchetPosition | undefined,
@@ -57,7 +61,7 @@ export function compareRatchet(
   return ticket.count > stored.count ? 'ahead' : 'copy';
 }
 
-/** Returns the status, and when time alone will change it (Infinity: never). */
+/** Returns the status, and the delay after which it changes without any event, or Infinity. */
 export function decideSiteStatus(
   site: Site,
   facts: SiteFacts,
@@ -129,7 +133,10 @@ const THROTTLED: Fault = {
     'The site reports or reconnects too often, so its status lags; look for something that flaps there.',
 };
 
-/** A retired key has to be named, so that nobody puts a stolen one back in use by habit. */
+/**
+ * The command that accepts a site or its copy. If the copy has a retired key, the command must name
+ * that key, so that nobody puts a stolen key back in use out of habit.
+ */
 export const acceptCommand = (name: string, retiredKey: string | undefined): string =>
   `skein fleet accept ${name}${retiredKey === undefined ? '' : ` --key ${retiredKey}`}`;
 
@@ -158,7 +165,10 @@ function sectionFault({ refusedReports = {} }: SiteStatus, facts: SiteFacts): Fa
       );
 }
 
-/** Diagnostics take what follows the last semicolon for the remedy, so that is never a site's text. */
+/**
+ * Diagnostics show the text after a message's last semicolon as the remedy. Each message therefore
+ * ends with one of these, so that text from a site is never shown as a remedy.
+ */
 const REMEDIES = {
   HubNotListening: 'free the port on its leader, or change --fleet-port',
   AssignmentRefused: SECTION_REMEDY,

@@ -1,4 +1,7 @@
-/** Creates the Site of a cluster that presents a token, and bars a deleted one from all tokens. */
+/**
+ * Creates the Site of a cluster that presents a token. When a Site is deleted, bars its name and
+ * keys from all existing tokens.
+ */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import { TimeBudget } from '../../../../../lib/event-loop/time-budget.ts';
@@ -35,7 +38,10 @@ export class Enrolment {
     this.#refusals = new RefusalEvents(context, 'JoinRefused');
   }
 
-  /** The refusal of a genuine token is shown at the hub, since nobody may be at the site. */
+  /**
+   * Answers a join request. If a cluster with a genuine token is refused, an event is recorded at
+   * the hub, since there may be nobody at the site to read the refusal.
+   */
   async join(request: JoinRequest, key: string, signal: AbortSignal): Promise<Joined | Refusal> {
     const { site, id, secret } = request;
     const answer = await this.#enrol(request, key, signal);
@@ -76,7 +82,10 @@ export class Enrolment {
     return { kind: 'joined', labels };
   }
 
-  /** Adds the finalizer to a Site that a user made, and does its work for one that is deleted. */
+  /**
+   * Adds the finalizer to a Site that a user has created. For a deleted Site, bars it from all
+   * tokens, records the revocation, and removes the finalizer.
+   */
   async reconcileFinalizer(site: Site): Promise<void> {
     const { metadata } = site;
     const { name, resourceVersion, finalizers: before = [] } = metadata;

@@ -17,14 +17,17 @@ import { findToken, saveToken, tokenIds, tokenSecret } from './tokens.ts';
 
 export class HubHistory {
   readonly #context: ControllerContext;
-  /** The revocations that have been looked up: thousands of sites bring the same ones. */
+  /** The revocations that have already been looked up. Thousands of sites present the same ones. */
   readonly #checked = new Set<string>();
 
   constructor(context: ControllerContext) {
     this.#context = context;
   }
 
-  /** Returns the receipt of a hello if it is genuine, and stores the revocations that were lost. */
+  /**
+   * Returns the receipt in a hello if this hub has issued it. If the receipt lists revocations of
+   * Sites or tokens that still exist, the hub has lost them in a restore, and stores them again.
+   */
   async learnFrom(text: string | undefined): Promise<Receipt | undefined> {
     const { client } = this.#context;
     const identity = hubIdentityIn(client);
@@ -34,7 +37,8 @@ export class HubHistory {
     const unknown = new Set(receipt.revoked).difference(known).difference(this.#checked);
     const lost = unknown.size > 0 ? await this.#stillExisting(unknown) : [];
     if (lost.length > 0) {
-      // A receipt of an earlier epoch tells of a restore that is known already.
+      // The epoch grows with each known restore. If the receipt is from an earlier epoch, such a
+      // restore explains the loss, and the hub is not marked as restored again.
       const isNews = receipt.epoch >= (identity.epoch ?? 0);
       await changeIdentity(client, withRevoked(lost), isNews ? { isRestored: true } : {});
     }
@@ -42,7 +46,7 @@ export class HubHistory {
     return receipt;
   }
 
-  /** Ends this run of the hub. The next one begins with `distrustAll`. */
+  /** Marks the hub as restored, which ends `runHub`. Its next run begins with `distrustAll`. */
   markRestored(): Promise<void> {
     return changeIdentity(this.#context.client, (same) => same, { isRestored: true });
   }
@@ -54,7 +58,10 @@ export class HubHistory {
       throw new SkeinError('not-admitted', 'the hub is starting again', { retryable: true });
   }
 
-  /** Voids all tokens and lets all Sites wait. The mark goes last, so a crash repeats the rest. */
+  /**
+   * Voids all tokens, and sets all Sites to Pending until a person accepts them. The mark of the
+   * restore is removed last, so that all of this is repeated after a crash.
+   */
   async distrustAll(): Promise<void> {
     const { client, clock, logger } = this.#context;
     logger.warn({}, 'this hub was restored, and refuses its sites; see "skein fleet status"');

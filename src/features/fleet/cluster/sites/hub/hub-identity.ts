@@ -16,22 +16,28 @@ export type HubIdentity = Infer<typeof IDENTITY>;
 
 export const DAMAGED_KEY = `the Secret ${HUB_KEY_SECRET.namespace}/${HUB_KEY_SECRET.name} holds no key of a hub; restore its data from a backup, or delete it if there are no Sites`;
 
-/** Revocations are part of each hello, whose size is limited. */
+/**
+ * How many revocations are kept. They are in each site's receipt, and so in each hello, whose size
+ * is limited.
+ */
 const REVOKED_MAX = 256;
 const CONFLICTS_MAX = 8;
 
 const IDENTITY = v.object({
   /** The private key, in base64. */
   key: v.string(),
-  /** Replaces `key` when the rotation is finished. Until then it is only in backups. */
+  /**
+   * The prepared key, which replaces `key` when the rotation is finished. Until then it is unused,
+   * and is stored only so that backups contain it.
+   */
   nextKey: v.optional(v.string()),
-  /** Those that lead to `key`. Default: none. */
+  /** The signed statements that lead from former keys to `key`. Default: none. */
   successions: v.optional(v.array(SUCCESSION)),
-  /** Those that the hub announces to its sites. */
+  /** The addresses that the hub announces to its sites. */
   addresses: v.optional(HUB_ADDRESSES.schema),
   /** The `revocationOf` the Sites and tokens that were revoked last. Default: none. */
   revoked: v.optional(v.array(v.string())),
-  /** Grows with each restore that the hub knows of, to the time in ms. Default: 0. */
+  /** Raised to the current time in ms at each restore that the hub knows of. Default: 0. */
   epoch: v.optional(amount),
 });
 
@@ -56,11 +62,14 @@ export async function becomeHub(client: Client, transport: FleetTransport): Prom
 export const isMarkedRestored = (client: Client): boolean =>
   client.informer('Secret').get(HUB_KEY_SECRET)?.metadata.annotations?.[HUB_RESTORED] !== undefined;
 
-/** Stands for a Site, or the Secret of a token, and tells other sites nothing about it. */
+/**
+ * Identifies a revoked Site or token Secret by a digest of its uid. All sites get this value in
+ * their receipts, and it tells them nothing about the object.
+ */
 export const revocationOf = ({ metadata }: Pick<KubeObject, 'metadata'>): string =>
   digestOf(metadata.uid ?? '');
 
-/** The change that records revocations. */
+/** Returns a change for `changeIdentity` that adds these revocations. */
 export const withRevoked =
   (more: readonly string[]) =>
   (identity: HubIdentity): HubIdentity => ({
@@ -68,7 +77,10 @@ export const withRevoked =
     revoked: [...new Set([...(identity.revoked ?? []), ...more])].slice(-REVOKED_MAX),
   });
 
-/** Changes the record and, in the same write, the mark of a restore. Default: the mark stays. */
+/**
+ * Updates the hub's identity, and retries on conflicts. `isRestored` sets or removes the annotation
+ * that marks a restore in the same write. By default that annotation stays as it is.
+ */
 export async function changeIdentity(
   client: Client,
   change: (identity: HubIdentity) => HubIdentity | Promise<HubIdentity>,

@@ -9,7 +9,7 @@ import { changeIdentity, type HubIdentity, hubIdentityIn } from './hub-identity.
 
 type Components = { readonly client: Client; readonly transport: FleetTransport };
 
-/** For one run of the hub, which a new key ends. */
+/** The key during one run of the hub. Replacing the key ends that run. */
 export class HubKey {
   readonly peerId: string;
   readonly successions: readonly Succession[];
@@ -31,7 +31,10 @@ export class HubKey {
     return this.#transport.verify(this.peerId, text, signature);
   }
 
-  /** A former key may be stolen, so this proves only what the hub's own state confirms. */
+  /**
+   * True if a former key of the hub made the signature. That key may have been stolen, so trust the
+   * text only if the hub's own state confirms it.
+   */
   async hasFormerlySigned(text: string, signature: string): Promise<boolean> {
     for (const { from } of this.successions.toReversed()) {
       if (await this.#transport.verify(from, text, signature)) return true;
@@ -40,7 +43,7 @@ export class HubKey {
   }
 }
 
-/** Puts `nextKey`, or else the prepared key, in use. The same write deletes the present one. */
+/** Makes `nextKey`, or else the prepared key, the hub's key. The same write deletes the old key. */
 export function replaceHubKey({ client, transport }: Components, nextKey?: string): Promise<void> {
   return changeIdentity(client, async ({ nextKey: prepared, ...identity }) => {
     const key = nextKey ?? prepared ?? identity.key;
@@ -52,8 +55,9 @@ export function replaceHubKey({ client, transport }: Components, nextKey?: strin
 }
 
 /**
- * Nobody is told of a prepared key. So a caller that trusts it shows that the rotation was finished
- * in a state that the hub has lost.
+ * Finishes a prepared rotation if a caller already trusts the prepared key. That key is never
+ * revealed before the rotation, so the hub must have finished the rotation once, and then been
+ * restored from an earlier backup.
  */
 export async function maybeResumeRotation(components: Components, trusted: unknown): Promise<void> {
   const { nextKey } = hubIdentityIn(components.client) ?? {};

@@ -1,4 +1,7 @@
-/** What a hub leaves with each site, so that it can learn what a restore has made it forget. Pure. */
+/**
+ * A receipt is an authenticated record that the hub gives to each site, and that the site presents
+ * in each hello. From it, a restored hub learns the revocations and labels that it has lost. Pure.
+ */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { canonicalText } from '../../../kinds/bundle-content.ts';
@@ -8,10 +11,10 @@ import type { Site } from '../../../kinds/site.ts';
 import type { HubIdentity } from './hub-identity.ts';
 
 export type Receipt = {
-  /** As in the HubIdentity. */
+  /** `epoch` and `revoked` are copied from the HubIdentity. */
   readonly epoch: number;
   readonly revoked: readonly string[];
-  /** Of the Site. */
+  /** The Site's uid, followed by the count of its label changes and its labels. */
   readonly uid: string | undefined;
   readonly labelChanges: number;
   /** Absent if they would not fit into a hello. */
@@ -21,7 +24,10 @@ export type Receipt = {
 const LABELS_CHARACTERS_MAX = 4096;
 const MAC_CHARACTERS = 64;
 
-/** The text for a site to keep. Undefined until the count of its labels is stored. */
+/**
+ * Returns the receipt for a site to keep, or undefined while the count of the Site's label changes
+ * is not stored yet.
+ */
 export function issueReceipt(identity: HubIdentity, site: Site): string | undefined {
   const { count: labelChanges, stamp } = labelChangesOf(site);
   if (stamp !== undefined) return undefined;
@@ -33,7 +39,7 @@ export function issueReceipt(identity: HubIdentity, site: Site): string | undefi
   return macOf(key, text) + text;
 }
 
-/** Undefined unless this hub has issued it. */
+/** Parses a receipt. Returns undefined unless this hub has issued it with its current key. */
 export function readReceipt({ key }: HubIdentity, given = ''): Receipt | undefined {
   const text = given.slice(MAC_CHARACTERS);
   const mac = Buffer.from(given.slice(0, MAC_CHARACTERS));
@@ -42,7 +48,7 @@ export function readReceipt({ key }: HubIdentity, given = ''): Receipt | undefin
   return isGenuine ? (JSON.parse(text) as Receipt) : undefined;
 }
 
-/** The labels in a receipt, if the Site got them after those that it has. */
+/** Returns the labels in the receipt if they are newer than the Site's, as after a restore. */
 export function laterLabelsIn(receipt: Receipt | undefined, site: Site): Labels | undefined {
   if (receipt === undefined || receipt.uid !== site.metadata.uid) return undefined;
   return receipt.labelChanges > labelChangesOf(site).count ? receipt.labels : undefined;

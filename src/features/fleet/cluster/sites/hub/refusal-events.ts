@@ -1,12 +1,18 @@
-/** Events about refused clusters that have no Site. Only these tell the hub's users a key to accept. */
+/**
+ * Records events about refused clusters that have no Site. Only from these events can the hub's
+ * users learn the key to pass to `skein fleet accept`.
+ */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 
 type Components = Pick<ControllerContext, 'clock' | 'events'>;
 
-/** An event is deleted after an hour, and a person may come days later. */
+/**
+ * How often the event for a key is repeated. Events are deleted after an hour, but a person may
+ * look only days later.
+ */
 const REPEAT_MS = 1_200_000;
-/** In that time; the holder of a token can make up any number of keys. */
+/** The limit of events per `REPEAT_MS`. The holder of a token can make up any number of keys. */
 const EVENTS_MAX = 500;
 
 export class RefusalEvents {

@@ -25,7 +25,8 @@ export async function storeReport(table: SiteTable, site: string, push: Push): P
   const refuse = async (answer: Refusal): Promise<Refusal> => {
     await table.write(site, (status) => ({
       ...status,
-      // So that the last good value, if the site returns to it, is sent and ends the refusal.
+      // Clear the digest. If the site goes back to the last good value, that value is then sent
+      // again, which ends the refusal.
       digests: { ...status.digests, [name]: '' },
       refusedReports: { ...status.refusedReports, [name]: answer.message },
     }));

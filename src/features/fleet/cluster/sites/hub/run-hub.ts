@@ -52,7 +52,10 @@ type HubComponents = ControllerContext &
   };
 
 const LISTEN_RETRY = { initialMs: 200, maxMs: 10_000 };
-/** The port may still be closing after an earlier leadership. */
+/**
+ * The number of failures to listen that are not reported, because the listener of an earlier
+ * leadership may still be closing.
+ */
 const QUIET_LISTEN_FAILURES = 5;
 
 /** Resolves when the hub's key is gone, replaced or marked as restored, or the signal has fired. */
@@ -125,7 +128,10 @@ export async function runHub(
   ]);
 }
 
-/** Until its welcome a connection may only ask for keys, and join and say hello under one name. */
+/**
+ * Returns the handlers of a new connection. Until it is welcomed, the connection may only ask for
+ * the hub's keys, join, and say hello, and it must always use the same site name.
+ */
 function handlersOf(hub: HubComponents, connection: FleetConnection): ConnectionHandlers {
   const { table, channels, admission, enrolment } = hub;
   let name: string | undefined;

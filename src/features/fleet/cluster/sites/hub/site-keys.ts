@@ -5,8 +5,8 @@ import { ROTATIONS_MAX, SITES, type Site } from '../../../kinds/site.ts';
 import { patchSiteStatus } from '../../common/site-objects.ts';
 
 /**
- * `successor`: the Site's key has named it. `retired`: it is a former key, or one that a former key
- * has named, as in a backup or in the hands of a thief.
+ * `successor`: the caller's key is proven to replace the Site's key. `retired`: the caller has a
+ * former key of the Site, or a successor of such a key, as a restored backup or a thief would.
  */
 export type KeyStanding = 'current' | 'successor' | 'retired' | 'unknown';
 
@@ -15,17 +15,21 @@ export const keysOf = ({ spec, status }: Site): string[] => [
   ...new Set([...(status?.formerKeys ?? []), spec.key]),
 ];
 
-/** What a caller with this `lineageOf` is to the Site. Pure. */
+/** Classifies a caller's key, given with the keys that it replaces (see `lineageOf`). Pure. */
 export function standingOf(site: Site | undefined, lineage: readonly string[]): KeyStanding {
   if (site === undefined) return 'unknown';
   if (lineage[0] === site.spec.key) return 'current';
   const keys = keysOf(site);
-  // No key is forgotten, or a thief could rotate until the real site raises no alarm.
+  // At the limit, refuse further rotations instead of forgetting old keys. Otherwise a thief could
+  // rotate until the real site's key is forgotten, and its calls would raise no alarm.
   if (lineage.includes(site.spec.key) && keys.length <= ROTATIONS_MAX) return 'successor';
   return keys.some((key) => lineage.includes(key)) ? 'retired' : 'unknown';
 }
 
-/** Records the present key as a former one, without which the API refuses the change. */
+/**
+ * Replaces the Site's key. The present key is first added to `status.formerKeys`, because the API
+ * refuses the change otherwise.
+ */
 export async function replaceSiteKey(client: Client, site: Site, key: string): Promise<void> {
   const { name, uid } = site.metadata;
   await patchSiteStatus(client, name, { formerKeys: keysOf(site) });

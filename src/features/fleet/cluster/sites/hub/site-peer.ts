@@ -10,17 +10,23 @@ import type { SiteFacts } from './decide-site.ts';
 
 export type Session = Pick<Hello, 'instance' | 'version'> & {
   readonly connection: FleetConnection;
-  /** Where its ratchet stands. If the Site says otherwise, a person has accepted a copy. */
+  /**
+   * The ratchet's mark for this session. If the Site has another mark, a person has accepted a copy
+   * in place of this cluster.
+   */
   mark: string | undefined;
 };
 
 type PeerListeners = { readonly onFacts: () => void; readonly onConnection: () => void };
 
-/** Token buckets. Hellos have their own, so that a copy cannot use up those of the original. */
+/**
+ * The rate limits of one site, as token buckets. Hellos have a bucket of their own, so that a copy
+ * that keeps calling cannot use up the reports and steps of the original.
+ */
 const RATES = {
   reports: { burst: 60, everyMs: 2000 },
   hellos: { burst: 30, everyMs: 10_000 },
-  // The thief of a replaced key must not keep the site out.
+  // Hellos with a retired key count separately, so that its thief cannot lock the site out.
   retiredHellos: { burst: 30, everyMs: 10_000 },
   steps: { burst: 60, everyMs: 5000 },
 };
@@ -64,7 +70,7 @@ export class SitePeer {
     };
   }
 
-  /** Takes one from a bucket and returns 0, or returns the time until it has one. */
+  /** Takes a token from the bucket and returns 0, or returns the time until it has a token. */
   throttleMs(name: keyof typeof RATES): number {
     const atMs = this.#clock.monotonicMs();
     this.#buckets[name] ??= new TokenBucket(RATES[name]);

@@ -88,7 +88,10 @@ export class SiteTable {
     }
   }
 
-  /** Nothing awaits the end of a connection, so a listener's error would end the process. */
+  /**
+   * Calls the connection listeners, and logs their errors. Nothing awaits the end of a connection,
+   * so an error that escaped would be an unhandled rejection and end the process.
+   */
   #notify(site: string): void {
     if (this.#context.signal.aborted) return;
     for (const listener of this.connectionListeners) {

@@ -23,14 +23,19 @@ const RECORD = v.object({
   expiresMs: amount,
   usesMax: amount,
   uses: amount,
-  /** Absent: the site chooses. */
+  /**
+   * The name and the labels that the token fixes. If one is absent, the joining site chooses it.
+   */
   site: v.optional(v.string()),
   labels: v.optional(recordOf(v.string())),
-  /** Digests of the last names and keys, so that an interrupted join costs no second use. */
+  /**
+   * Digests of the latest pairs of name and key that used the token, so that repeating an
+   * interrupted join does not count as a second use.
+   */
   recent: v.array(v.string()),
   /** Digests of the names and of the keys of the sites that were revoked since it was issued. */
   barred: v.array(v.string()),
-  /** The hub was restored, so it may have been used or withdrawn. */
+  /** Set after a restore of the hub: the token may have been used or withdrawn since the backup. */
   isVoid: v.optional(v.boolean()),
 });
 
@@ -66,7 +71,10 @@ export function tokenIds(client: Client): string[] {
 export const findToken = (client: Client, id: string): TokenRecord | undefined =>
   recordIn(client.informer('Secret').get(tokenSecret(id)), RECORD);
 
-/** Replaces the record that `findToken` has returned in this turn of the event loop. */
+/**
+ * Replaces a token's record. Call this in the same turn of the event loop as `findToken`, so that
+ * the update carries the resourceVersion of the record that was read.
+ */
 export async function saveToken(client: Client, record: TokenRecord): Promise<void> {
   const key = tokenSecret(record.id);
   const metadata = client.informer('Secret').get(key)?.metadata ?? key;
@@ -105,7 +113,10 @@ export function decideUse(
   return { kind: 'admitted', record: { ...record, uses: record.uses + 1, recent } };
 }
 
-/** Returns a record that admits neither the name nor the key; undefined if this one will do. Pure. */
+/**
+ * Returns the record with the site's name and key barred. Returns undefined if no change is needed:
+ * both are barred already, or the token is used up or is for another name. Pure.
+ */
 export function withBarred(
   record: TokenRecord,
   site: string,

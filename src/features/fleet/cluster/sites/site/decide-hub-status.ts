@@ -19,7 +19,10 @@ type HubFacts = {
 };
 
 const SECRET = `the Secret ${JOIN_SECRET.namespace}/${JOIN_SECRET.name}`;
-/** A leader change on either side takes less, and so causes no write. */
+/**
+ * How long the site must be offline before its conditions say so. A change of leader on either side
+ * takes less time, and so causes no write.
+ */
 const GRACE_MS = 20_000;
 
 export const NO_TOKEN: Fault = {
@@ -27,7 +30,10 @@ export const NO_TOKEN: Fault = {
   message: `This cluster has not joined; run "skein fleet join", or put the output of "skein fleet token" into the key "token" of ${SECRET}.`,
 };
 
-/** Without a verdict the conditions stay as they are. `againMs`: when time alone changes it. */
+/**
+ * Without a `verdict` in the result, the conditions stay as they are. `againMs` is the delay after
+ * which the result changes without any event.
+ */
 export function decideHubStatus(
   hub: Hub,
   facts: HubFacts,

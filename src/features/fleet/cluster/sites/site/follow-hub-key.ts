@@ -19,12 +19,13 @@ export type NewHubKey = { readonly hubKey: string; readonly formerHubKeys: reado
 
 type Dial = DialOptions & { readonly peerId: string };
 
-/** For a connection that only asks. */
+/** The handlers of a connection that only sends requests. */
 export const SERVES_NOTHING = { request: () => undefined, stream: () => undefined };
 
 /**
- * Resolves with the connection, or with the key that `peerId` has named as its successor, which the
- * caller stores before it dials again. Rejects as the dial does.
+ * Dials the hub whose key is `peerId`, and resolves with the connection. If the hub proves that it
+ * has replaced that key, resolves with the new key instead, which the caller stores before it dials
+ * again. Otherwise rejects with the error of the dial.
  */
 export async function dialOrFollow(
   transport: FleetTransport,
@@ -44,7 +45,10 @@ export async function dialOrFollow(
   }
 }
 
-/** Asks once, and closes the connection. A hub of release 0.4.0 rejects with remote-failed. */
+/**
+ * Asks the hub for its key successions, and closes the connection. Rejects with remote-failed if
+ * the hub runs release 0.4.0.
+ */
 export async function askForKeys(
   connection: FleetConnection,
   trusted: string,
@@ -56,7 +60,10 @@ export async function askForKeys(
   return expectMessage(answer, HUB_KEYS);
 }
 
-/** Whoever answers is unknown, so it gets neither the site's key nor its handlers. */
+/**
+ * Asks the peer at an address to prove that its key replaces `options.peerId`. The peer is not
+ * trusted yet, so the connection uses a throwaway key and has no handlers.
+ */
 async function findSuccessor(
   transport: FleetTransport,
   options: Dial,

@@ -1,4 +1,7 @@
-/** A site's half of the ratchet that tells it from its copies. See ../README.md. */
+/**
+ * A site's half of the ratchet, by which the hub tells the site from copies that have its key. In
+ * each step, both sides move to a new random mark. See "The ratchet" in ../README.md.
+ */
 
 import { randomBytes } from 'node:crypto';
 import type { FleetConnection } from '../../../../../contracts/fleet-transport.ts';
@@ -30,13 +33,16 @@ export class Ratchet {
     this.#claim = store.claim;
   }
 
-  /** Waits for a step that an earlier connection began. */
+  /** Returns the claim for a hello, after waiting for a step that an earlier connection began. */
   async claim(): Promise<RatchetClaim> {
     await this.#stepping?.catch(() => undefined);
     return this.#claim;
   }
 
-  /** Takes the hub's position, and a step unless this process has taken the last one. */
+  /**
+   * Adopts the ticket in the hub's welcome. Then takes a step, unless this process has completed
+   * the latest step itself.
+   */
   async onWelcome(connection: FleetConnection, ticket: Ticket | undefined): Promise<void> {
     const { nextMark } = this.#claim;
     this.#isDue ||= ticket === undefined || nextMark !== undefined;
@@ -44,7 +50,10 @@ export class Ratchet {
     if (this.#isDue) await this.step(connection);
   }
 
-  /** The write proves that the hub has refused the current leader, and not one with stale state. */
+  /**
+   * Records that the hub has refused this cluster as a copy. A deposed leader cannot write, so a
+   * stored `isCopy` proves that the current leader was refused, and not one with stale state.
+   */
   async becomeCopy(): Promise<void> {
     const { ticket, isCopy } = this.#claim;
     if (!isCopy) await this.#save({ ticket, nextMark: newMark(), isCopy: true });
@@ -59,7 +68,7 @@ export class Ratchet {
   }
 
   async #step(connection: FleetConnection): Promise<void> {
-    // The hub may yet commit a step that has failed, so that one is completed first.
+    // The hub may still commit a step that seemed to fail, so complete that step first.
     const { nextMark } = this.#claim;
     if (nextMark !== undefined) await this.#moveTo(connection, nextMark);
     await this.#moveTo(connection, newMark());

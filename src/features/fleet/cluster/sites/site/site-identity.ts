@@ -17,7 +17,7 @@ export type SitePorts = {
   readonly transport: FleetTransport;
   /** Changes when the cluster is restored or recovered. */
   readonly clusterId: string;
-  /** True once every node that may lead knows successions of keys. */
+  /** True once every node that may become the leader supports key rotation (feature level 5). */
   canRotate(): boolean;
 };
 
@@ -28,12 +28,17 @@ const IDENTITY = v.object({
   site: v.string(),
   /** The private key, in base64. */
   key: v.string(),
-  /** Those that lead to `key`. Default: none. */
+  /** The signed statements that lead from the site's former keys to `key`. Default: none. */
   successions: v.optional(v.array(SUCCESSION)),
   hubKey: v.string(),
-  /** Not trusted: they only tell that an old token is of this hub. Default: none. */
+  /**
+   * The hub's former keys. They are no longer trusted, and serve only to recognize that an old
+   * token is from this hub. Default: none.
+   */
   formerHubKeys: v.optional(v.array(v.string())),
-  /** That of the cluster which stored `ratchet`. */
+  /**
+   * The id of the cluster that stored `ratchet`. After a restore or recovery it no longer matches.
+   */
   clusterId: v.string(),
   ratchet: anyObject<RatchetClaim>(),
   announcedAddresses: v.optional(v.array(v.string())),
@@ -50,7 +55,10 @@ export const isKeyOfHub = ({ hubKey, formerHubKeys = [] }: SiteIdentity, key: st
 export const declaredToken = (client: Client): FleetToken | undefined =>
   decodeFleetToken(textIn(client.informer('Secret').get(JOIN_SECRET), 'token'));
 
-/** Rejects with a conflict if the Secret has changed since this turn of the event loop. */
+/**
+ * Stores the identity. Rejects with a conflict if the Secret differs from the version that the
+ * informer has at the time of the call.
+ */
 export async function saveIdentity(client: Client, identity: SiteIdentity): Promise<void> {
   const stored = client.informer('Secret').get(SITE_KEY_SECRET);
   if (stored === undefined) await client.create('Secret', secretWith(SITE_KEY_SECRET, identity));

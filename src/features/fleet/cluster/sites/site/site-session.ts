@@ -1,4 +1,7 @@
-/** A site's connection to its hub: dial, hello, sections and redial. It needs no API. */
+/**
+ * A site's connection to its hub: dials, says hello, exchanges sections, and redials. It does not
+ * use the cluster's API.
+ */
 
 import type { ControllerContext } from '../../../../../../agents/cluster/common/controller.ts';
 import type {
@@ -49,7 +52,7 @@ type SessionComponents = Pick<ControllerContext, 'clock' | 'random' | 'logger' |
 type SessionOptions = {
   readonly site: string;
   readonly key: FleetKey;
-  /** Those that lead to `key`. Default: none. */
+  /** The signed statements that lead from the site's former keys to `key`. Default: none. */
   readonly successions?: Hello['successions'];
   readonly hubKey: string;
   /** Stores the hub's new key, for which the caller starts a new session. Default: it is ignored. */
@@ -58,9 +61,9 @@ type SessionOptions = {
   addresses(): readonly string[];
   /** The token and labels to present if the hub does not know the site. */
   invitation(): Omit<JoinRequest, 'site'> | undefined;
-  /** The one that the hub gave last. Default: none. */
+  /** Returns the last receipt that the hub gave to the site. Default: none. */
   receipt?(): string | undefined;
-  /** Called when `state` or `reportProblem` may have changed. Default: nothing is. */
+  /** Called when `state` or `reportProblem` may have changed. */
   onChange?(): void;
 };
 
@@ -76,7 +79,10 @@ type Inbox = {
 };
 
 const REDIAL = { initialMs: 1000, maxMs: 60_000, jitter: 0.9 };
-/** Each refusal costs a handshake, and lasts until a person acts. */
+/**
+ * Redial less often after a refusal: each try costs a handshake, and a refusal lasts until a person
+ * acts.
+ */
 const REDIAL_REFUSED = { initialMs: 1000, maxMs: 300_000, jitter: 0.3 };
 /** A connection that ends sooner counts as a failure for the back-off. */
 const STABLE_MS = 10_000;
@@ -167,7 +173,7 @@ export class SiteSession {
     }
   }
 
-  /** The life of one connection. Resolves with the hub's refusal, or with why it ended. */
+  /** Runs one connection to its end. Resolves with the hub's refusal, or with why it ended. */
   async #connect(): Promise<Refusal | string> {
     const { transport, signal, logger } = this.#components;
     const { key, hubKey: peerId } = this.#options;
@@ -193,7 +199,8 @@ export class SiteSession {
       signal.throwIfAborted();
       const answer = await this.#introduce(connection);
       if (answer.kind === 'refused') return answer;
-      // A site whose disk is full has to stay visible, so it goes on without the step.
+      // The ratchet's step needs a write. A site whose disk is full must still be visible at the
+      // hub, so it continues without the step.
       await this.#ratchet.onWelcome(connection, answer.ticket).catch((error: unknown) => {
         if (!signal.aborted)
           logger.warn({ error }, 'the session with the hub could not be recorded');

@@ -26,7 +26,7 @@ type OutboxOptions = {
   readonly onProblem: () => void;
 };
 
-/** The peer during one connection. */
+/** The state of the receiving peer during one connection. */
 type Receiver = {
   readonly connection: FleetConnection;
   readonly digests: Map<string, string>;
@@ -37,7 +37,7 @@ type Receiver = {
 /** Enough for the largest value at 32 kbit/s. */
 const PUSH_DEADLINE_MS = 180_000;
 const RETRY = { initialMs: 500, maxMs: 300_000 };
-/** Failures in a row that are no problem yet. */
+/** The number of consecutive failures that are not yet reported as a problem. */
 const QUIET_FAILURES = 3;
 
 export class Outbox {

@@ -1,6 +1,7 @@
 /**
- * The messages of a session. Hubs and sites of different releases meet for years: add fields and
- * sections freely, since unknown ones are ignored, and raise PROTOCOLS only for a change of meaning.
+ * The messages of a session. Hubs and sites of different releases must work together for years. Add
+ * fields and sections freely, since unknown ones are ignored. Add a version to PROTOCOLS only if
+ * the meaning of a message changes.
  */
 
 import { hash } from 'node:crypto';
@@ -13,15 +14,18 @@ import { fits, type SchemaOf, type Section } from '../../../kinds/messages.ts';
 import { ROTATIONS_MAX } from '../../../kinds/site.ts';
 import { HUB } from '../../common/context.ts';
 
-/** Each section that the sender takes, with the digest of the value that it has, or ''. */
+/**
+ * Lists each section that the sender accepts, with the digest of the value that it has, or '' if it
+ * has none.
+ */
 export type Digests = Infer<typeof DIGESTS>;
 /** A position of the ratchet that the hub has signed for one name and key. */
 export type Ticket = Infer<typeof TICKET>;
 /** What a site knows of its ratchet. */
 export type RatchetClaim = Pick<Hello, 'ticket' | 'nextMark' | 'isCopy'>;
-/** The statement of one key that another replaces it. Both are peer ids. */
+/** A statement, signed by the key `from`, that the key `to` replaces it. Both are peer ids. */
 export type Succession = Infer<typeof SUCCESSION>;
-/** What a hub tells anyone about keys. */
+/** What a hub tells any caller, even an unknown one, about its key rotations. */
 export type HubKeys = Infer<typeof HUB_KEYS>;
 export type JoinRequest = Infer<typeof JOIN_REQUEST>;
 export type Joined = Infer<typeof JOINED>;
@@ -61,7 +65,7 @@ export const SECTION_REMEDY =
 export const REQUEST_DEADLINE_MS = 20_000;
 export const REPORT_BYTES_MAX = 64 * 1024;
 export const ASSIGNMENT_BYTES_MAX = 512 * 1024;
-/** In a hello. Only a hub that was restored needs more than the last. */
+/** The limit of successions in a hello. Only a restored hub needs more than the latest one. */
 export const HELLO_SUCCESSIONS_MAX = 8;
 const SECTIONS_MAX = 64;
 const DEPTH_MAX = 64;
@@ -82,9 +86,9 @@ export const SUCCESSION = v.object({ from: v.string(), to: v.string(), signature
 const DIGESTS = textsOf(SECTIONS_MAX);
 
 export const HUB_KEYS = v.object({
-  /** The hub's own, the oldest first. */
+  /** The successions of the hub's key, the oldest first. */
   successions: listOf(SUCCESSION, ROTATIONS_MAX),
-  /** True if it takes those of sites. */
+  /** True if the hub accepts key rotations of sites. */
   canRotate: v.optional(v.boolean()),
 });
 
@@ -109,11 +113,14 @@ export const HELLO = v.object({
   isCopy: v.optional(v.boolean()),
   /** The last value of the section RECEIPT. */
   receipt: v.optional(v.string()),
-  /** The last ones of the site's key, the oldest first. */
+  /** The latest successions of the site's key, the oldest first. */
   successions: v.optional(listOf(SUCCESSION, HELLO_SUCCESSIONS_MAX)),
 });
 
-/** A section's value in JSON. `text` is left out if it exceeds the limit, so that both sides know. */
+/**
+ * A section's value in JSON. A value over the size limit is still pushed, but without `text`, so
+ * that both sides learn of the problem.
+ */
 export const PUSH = v.object({ name: v.string(), text: v.optional(v.string()) });
 
 const REFUSAL = v.object({
@@ -144,7 +151,9 @@ export const HUB_ADDRESSES: Section<readonly string[]> = {
   schema: listOf(ADDRESS, ADDRESSES_MAX),
 };
 
-/** What the site is to bring back in each hello, unread. */
+/**
+ * The hub's receipt (see ../hub/receipt.ts). A site stores it unread, and sends it in each hello.
+ */
 export const RECEIPT: Section<string> = { name: 'receipt', schema: matching(/^[ -~]{1,12000}$/) };
 
 export const refusal = (reason: string, message: string): Refusal => ({

@@ -1,4 +1,7 @@
-/** Successions, by which hubs and sites prove their new keys to whoever knows an old one. */
+/**
+ * A succession is a statement, signed by an old key, that a new key replaces it. With these, hubs
+ * and sites prove their new keys to a peer that knows an old one.
+ */
 
 import type { FleetTransport } from '../../../../../contracts/fleet-transport.ts';
 import type { Succession } from './protocol.ts';
@@ -13,7 +16,7 @@ export const newKey = async (transport: FleetTransport): Promise<string> =>
 export const publicKeyOf = (transport: FleetTransport, key: string): string =>
   transport.peerIdOf(Buffer.from(key, 'base64'));
 
-/** Takes two stored keys. */
+/** Signs that `nextKey` replaces `key`. Both are private keys in base64. */
 export async function signSuccession(
   transport: FleetTransport,
   key: string,
