@@ -9,9 +9,9 @@ import { CHAOS_KINDS } from '../kinds/kinds.ts';
 const DEFINITIONS: ReadonlySet<string | undefined> = new Set(Object.values(CHAOS_KINDS));
 
 /**
- * All checks run in `mutate`, before the schema is validated. That way the error for a misspelt
- * field names that field, and not only the required field that is then missing. No later plugin
- * changes these objects.
+ * All checks of a spec run in `mutate`, before the schema is validated. That way the error for a
+ * misspelt field names that field, and not only the required field that is then missing. No later
+ * plugin changes these objects.
  */
 export const chaosExperiments: AdmissionPlugin = {
   name: 'ChaosExperiments',

@@ -41,7 +41,7 @@ export type ExperimentRecordSpec = Pick<InjectionSpec, 'addresses'> & {
   readonly former?: readonly RecordedTarget[];
   /**
    * By selector key, how many more pods may be chosen, for every mode except `all`. The number
-   * never rises, so a chosen pod that is gone is not replaced.
+   * never rises, not even when a chosen pod is gone.
    */
   readonly vacancies?: Readonly<Record<string, number>>;
   readonly blocked?: Obstacle;

@@ -180,8 +180,9 @@ export class ReleaseKeeper {
 
   /**
    * Returns the condition Healthy for `trouble`. It is Unknown during a grace period and then
-   * False, or False at once if the problem is final. If the condition is False already, it stays
-   * so, since a new leader must not restart the grace period of a reported fault.
+   * False, or False at once if the problem is final. If the condition is False already and the
+   * status has no `attempt`, it stays False, since a new leader must not restart the grace period
+   * of a reported fault.
    */
   #assess(pass: KeeperPass, loaded: Loaded, trouble: Trouble | undefined): Health | undefined {
     const unreadyMs = loaded.unready.elapsedMs(trouble !== undefined);

@@ -38,8 +38,9 @@ export async function findRival(
 }
 
 /**
- * The lowest rank wins. A HelmChart in the release's own namespace ranks last, because one in
- * another namespace has rights to the release only by an administrator's choice.
+ * The HelmChart with the lowest rank gets the release: kube-system first, then other namespaces by
+ * name, and the release's own namespace last. Any HelmChart in the release's namespace has rights
+ * to the release, while one elsewhere has them only because an administrator chose that.
  */
 function rankOf(chart: HelmChart): string {
   const { namespace } = chart.metadata;
@@ -52,7 +53,7 @@ async function hasRights(
   { metadata }: HelmChart,
   release: Desired,
 ): Promise<boolean> {
-  // A HelmChart in these namespaces always gets the rights, but a new one has no binding yet.
+  // A HelmChart in these namespaces always gets the rights, but a new one may lack its binding.
   if ([TRUSTED_NAMESPACE, release.namespace].includes(metadata.namespace)) return true;
   const history = new History(new ChartAccount(client, metadata).client, release);
   return (await history.readIfAllowed()) !== undefined;
