@@ -42,8 +42,8 @@ const FAULTY_POLLS_MAX = 120;
 const LASTING = ['Refused', 'NoSchedule', 'ProgramMissing', 'WrongPassword', 'NoRepository'];
 
 /**
- * Reasons whose message suggests a kubectl command. These messages quote only object names, so they
- * can be passed through `pasteableKubectl`.
+ * Reasons whose message may suggest a kubectl command. These messages quote object names and the
+ * API's refusals, but not the output of a program, so they are passed through `pasteableKubectl`.
  */
 const KUBECTL_REASONS = ['Refused', 'NoSchedule', 'VolumesMissing'];
 

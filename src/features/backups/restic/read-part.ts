@@ -47,8 +47,9 @@ export async function contentsOf(
 }
 
 /**
- * Throws data-damaged if less was found than was saved. Finding more is accepted, because the
- * archives of `restic dump` may contain named pipes as additional files.
+ * Throws data-damaged if less was found than was saved. Finding more is accepted: release 0.4.0
+ * saved even volumes with named pipes as files. `Restic.countEntries` does not count pipes, but
+ * `restic restore` recreates them, and `restic dump` may turn one into an empty regular file.
  */
 export function requireContents(found: Contents, saved: Contents): void {
   for (const unit of ['entries', 'bytes'] as const) {

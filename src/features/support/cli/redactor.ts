@@ -5,7 +5,10 @@ import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 const REDACTED = '[redacted]';
 /** Shorter values are not redacted: they would match ordinary words and numbers in any log. */
 const VALUE_LENGTH_MIN = 6;
-/** Longer values are ignored. They are encoded archives, such as Helm's record of a release. */
+/**
+ * Of a longer value, only the shorter lines and passwords in it are redacted. A single line of this
+ * length is an encoded archive, such as Helm's record of a release.
+ */
 const VALUE_LENGTH_MAX = 8192;
 const PREFIX_LENGTH = 4;
 /** Short lowercase words joined by hyphens. No generated password looks like this. */

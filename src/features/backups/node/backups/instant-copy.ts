@@ -38,7 +38,7 @@ const FREEZE_MS_MAX = 10_000;
  * only what has changed since the previous one.
  */
 const CATCH_UPS_MAX = 3;
-/** The most files that a volume may have, because the stamp of each is held in memory. */
+/** A volume with more entries is not copied, because the stamp of each is held in memory. */
 const ENTRIES_MAX = 200_000;
 const CLONED_BYTES_MIN = 256 * 1024;
 

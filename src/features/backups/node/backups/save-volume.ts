@@ -45,8 +45,9 @@ async function saveOwn(saving: Saving, source: VolumeSource): Promise<Outcome> {
   const { signal } = saving;
   const { directory, survey, findChange, close } = await openVolume(saving, source, signal);
   try {
-    // A volume with sparse files or hard links is saved as a tar archive. restic would restore them
-    // at their full size, for which the claim may have no room.
+    // A volume with sparse files, hard links, pipes or devices is saved as a tar archive. restic
+    // would restore sparse files at their full size, and `restic dump` turns hard links into
+    // copies. The claim may have no room for either.
     const asFiles = survey.isPlain && survey.entries > 0;
     const saved = asFiles
       ? await saveFiles(saving, directory)

@@ -69,8 +69,8 @@ function scriptsFor(batch: readonly Step[]): { reading: string; writing: string 
   const writing = [
     'umask 077',
     ...lines(before),
-    // Stop at the first failed write, since the next would read the wrong part of the stream. `cat`
-    // then waits for the end of the stream, that is, for the source's script to finish.
+    // Stop at the first failed write, since the next would read the wrong part of the stream. If
+    // all writes succeed, `cat` waits for the stream to end, that is, for the source's script.
     'receive() {',
     ...writes.map((write) => `${write} || return`),
     'busybox cat >/dev/null; }; receive',
