@@ -30,8 +30,10 @@ export function entryPattern({ text, ignoreCase }: Pattern): string | undefined 
     depth += Number(atom === '(') - Number(atom === ')');
     const isRepeatable = !/^[(|]$/.test(atom) && !ASSERTION.test(atom);
     if (depth < 0 || /^[*+?{[]$/.test(atom) || (repeats !== '' && !isRepeatable)) return undefined;
-    // A leading `^` becomes the end of `"log":"`, and a trailing `$` the closing quote. Other
-    // anchors are dropped: a match might pass them twice, but these texts occur only once.
+    // A leading `^` becomes the end of `"log":"`, and a trailing `$` becomes the line ending and
+    // the closing quote. An anchor consumes no text, so it can match twice at one position, as in
+    // `^^a` or `(^a*){2}b`. These replacements do consume text, and would lose such matches. So
+    // `inEntry` drops the anchors in all other places, which only lets more entries through.
     if (piece === '^' && index === 0) pattern += 'g":"';
     else if (piece === '$' && index === text.length - 1) pattern += String.raw`(\\r)?(\\n)?"`;
     else pattern += inEntry(atom, ignoreCase) + repeats.replace(/\{(\d*).*?\}/g, atLeast);

@@ -1,6 +1,6 @@
 /**
- * Decides when the primary stops waiting for another copy. No answer can lose a write; the limits
- * only keep write stalls short. Pure.
+ * Decides when the primary stops waiting for another copy. Whatever it decides, no write is lost;
+ * the limits only keep write stalls short. Pure.
  */
 
 import { backoffMs } from '../../../lib/backoff.ts';

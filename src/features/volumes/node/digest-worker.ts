@@ -6,7 +6,8 @@
  *     digest-worker used <image> <bytes> <rate> <commands>                lists the chunks ever written
  *
  * A list has one qemu-io command for each run of adjacent chunks. Their total size is printed.
- * <rate> is in bytes per second. All-zero chunks do not count, since most need no disk read.
+ * <rate> limits the bytes read per second. All-zero chunks do not count toward that limit, since
+ * most need no disk read.
  */
 
 import { hash } from 'node:crypto';

@@ -71,8 +71,9 @@ class Rounds {
       else if (hasFinalizer(upgrade)) all[index] = await this.#advance(upgrade, others);
       else await this.#setFinalizers(upgrade, [...(upgrade.metadata.finalizers ?? []), FINALIZER]);
     }
-    // An Upgrade exists until its node's turn is over, unless somebody removes its finalizer. So if
-    // the Upgrade still exists, its order has run its course and the lease can be released.
+    // Release the lease for turns that no status shows any more. If the Upgrade still exists, such
+    // a turn has ended. If the Upgrade is gone, somebody may have removed its finalizer during the
+    // turn, and the node may still be installing, so the hold is left to expire.
     const isHolding = await release(this.#context, 'Upgrade', ({ holder }) =>
       all.some((one) => idOf(one) === holder.uid),
     );

@@ -196,8 +196,8 @@ run() {
   rm -f $NEW
 }
 
-# Runs at boot. If an installation or rollback was interrupted, it cancels the start of the node,
-# whose files may be a mix of two versions.
+# Runs before each start of the guard. At a boot after an interrupted installation or rollback, it
+# cancels the start of the node, whose files may be a mix of two versions.
 hold() {
   case $phase in
     Installing | RollingBack) systemctl --quiet is-active "$service.service" || systemctl stop "$service.service" ;;

@@ -13,8 +13,9 @@ const LEVEL_POLL_MS = 30_000;
 /** A node scrubs one volume at a time, so a scrub may wait long for its turn. */
 const QUEUED_MS_MAX = 86_400_000;
 /**
- * A scrub may take this many times as long as reading the volume once at the permitted rate. The
- * two nodes read their copies one after the other, and each may reach only half of that rate.
+ * On top of QUEUED_MS_MAX, a scrub may take this many times as long as reading the volume once at
+ * the permitted rate. The two nodes read their copies one after the other, and each may reach only
+ * half of that rate.
  */
 const READS_MAX = 4;
 /** A scrub that failed is repeated after this long, unless the interval is shorter. */
