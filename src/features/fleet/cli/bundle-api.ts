@@ -33,7 +33,7 @@ type WriteOptions = {
 };
 
 const BUNDLES = `${SKEIN_GROUP}/bundles`;
-/** How often a write is tried. It may conflict with the hub's writes of the Bundle's status. */
+/** How many times a write is tried. It may conflict with the hub's writes of the status. */
 const WRITES_MAX = 8;
 const PAGE_SITES = 200;
 /** The API names an unknown field only in the text of its refusal. */

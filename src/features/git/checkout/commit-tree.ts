@@ -15,7 +15,7 @@ import type { CommitEntry, CommitTree } from './types.ts';
 
 type Decrypted = { readonly plaintext: Buffer; readonly words: SecretWords };
 
-/** Limits one file, because it is searched for ciphertext without yielding to the event loop. */
+/** The size limit of one file, since the search for ciphertext in it blocks the event loop. */
 const FILE_BYTES_MAX = 16 * MIB;
 const LFS_POINTER = Buffer.from('version https://git-lfs.github.com/spec/');
 

@@ -54,7 +54,10 @@ export type CommitTree = {
   read(file: string): Promise<Buffer>;
   /** Returns the output of `kustomize build`. */
   kustomize(folder: string): Promise<Buffer>;
-  /** Returns the sorted secret words of the files that were decrypted since the last call. */
+  /**
+   * Returns the sorted secret words of the encrypted files that `read` or `kustomize` has used
+   * since the last call. That includes a file that was decrypted earlier and is used again.
+   */
   takeSecretWords(): SecretWords;
 };
 

@@ -19,7 +19,8 @@ type Role =
   | 'excused'
   /**
    * These four roles are for sites that no wave has admitted yet. An `absent` site is expected to
-   * become available. A `gone` site is not: it holds the Bundle, or has been offline for a day.
+   * become available. A `gone` site is not: it has put the Bundle on hold
+   * (`spec.hold` of its SiteBundle), or has been offline for over a day.
    */
   | 'staged'
   | 'preparing'

@@ -180,8 +180,9 @@ export class Keeper {
   }
 
   /**
-   * Returns undefined if there is no delay. Otherwise the standing is `waiting`, and as a rule
-   * becomes a fault once the delay has lasted for `limitMs`.
+   * Returns undefined if there is no delay. Otherwise the standing is `waiting`, and becomes a
+   * fault once the delay has lasted for `limitMs`. A delay with `isExpected` never does. A delay
+   * with `isFinal`, a held removal, and a fault that the status already shows are faults at once.
    */
   #assess(pass: Pass, delay: Delay | undefined, limitMs: number): Standing | undefined {
     const unreadyMs = this.#unready.elapsedMs(delay !== undefined && !delay.isExpected);

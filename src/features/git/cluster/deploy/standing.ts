@@ -58,7 +58,8 @@ export const SUSPENDED: readonly Verdict[] = (['Ready', 'Healthy'] as const).map
 
 /**
  * Ready means that the newest known commit is applied and works. Healthy means that nobody needs to
- * act. They differ while a commit is being applied, and while the server is unreachable.
+ * act. They differ while a commit is being fetched, waits for a dependency or is being applied, and
+ * while the server is unreachable.
  */
 export function verdictsOf(observed: Observed): Verdict[] {
   const { fetched, fetchFailure, inputs, obstacle, running } = observed;

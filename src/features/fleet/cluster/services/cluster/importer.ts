@@ -202,7 +202,7 @@ export class Importer {
     return slices;
   }
 
-  /** Returns the stored object of that name, unless it was not derived from an import. */
+  /** Returns the stored object of that name, but only if it was derived from an import. */
   #derived<K extends 'Service' | 'EndpointSlice'>(
     kind: K,
     { metadata }: KubeObject,
