@@ -83,12 +83,13 @@ export async function askKubectl(
 
 /** Returns `text`; throws config-invalid unless a Site can have that name. */
 export function siteName(text: string): string {
+  return checkSiteName(text, 'kubectl get sites lists them');
+}
+
+function checkSiteName(text: string, remedy: string): string {
   if (new RegExp(SITE_NAME_PATTERN).test(text)) return text;
   const problem = `${JSON.stringify(text)} is not the name of a site`;
-  throw new SkeinError(
-    'config-invalid',
-    `${problem}; ${pasteableKubectl('kubectl get sites lists them')}`,
-  );
+  throw new SkeinError('config-invalid', `${problem}; ${pasteableKubectl(remedy)}`);
 }
 
 /**
@@ -130,7 +131,9 @@ export async function contextNamespace(flags: KubeconfigFlags): Promise<string> 
 
 function urlOf(site: string | undefined, path: string, query: Query): string {
   const url = `/skein/v1/${path}?${new URLSearchParams(query)}`.replace(/\?$/, '');
-  return site === undefined ? url : sitePath(siteName(site)) + url;
+  if (site === undefined) return url;
+  // With --site, only a command that is said to be for the hub gets the user's flags.
+  return sitePath(checkSiteName(site, 'at the hub, kubectl get sites lists them')) + url;
 }
 
 /** The package creates the directory empty. A user who may not list it cannot ask its node either. */

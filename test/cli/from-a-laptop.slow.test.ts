@@ -74,6 +74,9 @@ await t.test("laptop: the command in a server's remedy can be pasted", async (t)
 await t.test(
   "laptop: Skein's kubectl command gets the kubeconfig, and a user's does not",
   async (t) => {
+    t.match(await skein('why --site Bad'), {
+      stderr: "kubectl --kubeconfig 'my config' get sites",
+    });
     await mkdir(`${user.root}/shop`);
     await writeFile(
       `${user.root}/shop/a.yaml`,
@@ -130,11 +133,11 @@ await t.test('laptop: bash completes the names of nodes and objects', async (t) 
 });
 
 await t.test('laptop: Tab works after a program path that needs quotes', async (t) => {
-  await bash(`mkdir 'my tools'; ln -s ${SKEIN} 'my tools/skein'; ${SKEIN} completion bash >rc`);
-  for (const path of ["'my tools/skein'", '"my tools/skein"', 'my\\ tools/skein', '~/skein']) {
+  await bash(`mkdir 'my & co'; ln -s ${SKEIN} 'my & co/skein'; ${SKEIN} completion bash >rc`);
+  for (const path of ["'my & co/skein'", '"my & co/skein"', 'my\\ \\&\\ co/skein', '~/skein']) {
     await writeFile(`${user.root}/keys`, `${path} complet\t fish\nexit\n`);
     const { stdout } = await bash(
-      `HOME="$PWD/my tools" script -qec 'bash --rcfile rc -i' /dev/null <keys`,
+      `HOME="$PWD/my & co" script -qec 'bash --rcfile rc -i' /dev/null <keys`,
     );
     t.match(stdout, 'function __skein_complete', path);
   }

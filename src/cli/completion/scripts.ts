@@ -17,7 +17,7 @@ export const COMPLETION_SCRIPTS = {
   COMPREPLY=()
   while IFS=$'\\t' read -r word about; do
     if [[ $word == ${FILES_ANSWER} ]]; then compopt -o default 2>/dev/null; else COMPREPLY+=("$word"); fi
-  done < <("\${program/#\\~/$HOME}" ${COMPLETE_COMMAND} -- "\${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
+  done < <("\${program/#\\~/"$HOME"}" ${COMPLETE_COMMAND} -- "\${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
 }
 complete -F _skein skein "skein'" 'skein"'
 `,
