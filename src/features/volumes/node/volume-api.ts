@@ -78,8 +78,8 @@ export class VolumeApi {
   }
 
   /**
-   * False while a node of release 0.4, which lacks the export `write-through`, could get a copy.
-   * The feature level cannot tell, because it rises regardless of the workers' versions.
+   * False while a node of release 0.4, which lacks the NBD export `write-through`, could get a
+   * copy. The feature level cannot tell, because it rises regardless of the workers' versions.
    */
   doAllReceiversWriteThrough(): boolean {
     const spaces = this.#deps.client.informer('Node').scan().map(volumeSpaceOf);
