@@ -32,8 +32,9 @@ function nodeScript(command: readonly string[]): string {
 t.setTimeout(0);
 
 t.test('sandbox: where mounts are shared, as under systemd, it changes none', async (t) => {
-  // Other tests' mounts come and go, so only those of the system are compared.
-  const mounts = 'grep -E " /(sys|proc|dev)?(/bash)? " /proc/self/mountinfo';
+  // When another test removes a mount point, its mount leaves this namespace too. So only the root
+  // and the mounts at or under /sys, where the sandbox mounts, are compared. Field 5 is the mount point.
+  const mounts = `awk '$5 ~ "^/(sys(/.*)?)?$" && $5 !~ "^/sys/fs/"' /proc/self/mountinfo`;
   const script = `set -e; mount --make-rshared /; ${mounts}; echo; "$@"; ${mounts}; echo`;
   const node = [process.execPath, '-e', nodeScript(['/bash', '-c', 'true'])];
   const output = await runCommand('unshare', ['--mount', 'sh', '-c', script, 'sh', ...node], {
