@@ -57,7 +57,8 @@ export function createAnnouncerAgent(
   readonly announced: () => Promise<readonly string[]>;
 } {
   const { members } = deps;
-  // A restart of the agent during the shutdown must not take the addresses back.
+  // Kept outside the agent's function, so that a restart of the agent during a shutdown does not
+  // announce the addresses again.
   let isWithdrawn = false;
   const agent = nodeAgent(deps, { name: 'announcer' }, (context) => {
     let announcer: Promise<Announcer> | undefined;
@@ -115,7 +116,10 @@ async function untilNeeded(
   unfollow();
 }
 
-/** Any node may have the flag, so the pool does not depend on which one leads. */
+/**
+ * Writes the AddressPool `default`. Every node that was given addresses for the pool does this
+ * itself, so the pool does not depend on which node is the leader.
+ */
 function applyDefaultPool(
   { client }: NodeAgentDeps,
   agent: NodeAgentContext,

@@ -28,7 +28,7 @@ export type AnnouncerPorts = {
   readonly routers: Pick<VirtualRouters, 'sync' | 'recorded' | 'candidacies'>;
   /** The ports (`portKey`) that programs use at the node's addresses. */
   readonly listeningPorts: () => Promise<ReadonlySet<string>>;
-  /** Those of the addresses that another machine on the link has now. */
+  /** Returns the subset of `addresses` that another machine on the link holds now. */
   readonly answeredByOthers: (addresses: readonly string[]) => Promise<readonly string[]>;
   /** Ties the address to the health of this node's API, until the returned function is called. */
   readonly trackApi: (address: string) => () => void;
@@ -49,9 +49,15 @@ type AnnouncerDeps = NodeAgentContext &
 
 const PORTS = 'ports';
 const KINDS = ['Service', 'Node', 'EndpointSlice', POOL_KIND] as const;
-/** Listening sockets cannot be watched. The same period repairs rules and keepalived. */
+/**
+ * Listening sockets cannot be watched, so they are polled. The nftables rules and keepalived are
+ * checked and repaired at the same interval.
+ */
 const RESYNC = { kind: 'again', afterMs: 30_000 } as const;
-/** With jitter, so that two nodes do not take and leave an address in step. */
+/**
+ * The pause between ARP or NDP probes while the informers have not synced. The jitter keeps two
+ * nodes from taking and releasing an address in lockstep.
+ */
 const PROBE_PAUSE = { initialMs: 3000, maxMs: 3000, jitter: 0.5 };
 const DONE = { kind: 'done' } as const;
 /** Keeps the annotation far below the limit of 256 KiB; beyond it, the largest Services stay unchecked. */
@@ -62,7 +68,10 @@ export class Announcer {
   readonly #deps: AnnouncerDeps;
   readonly #settings: AnnouncerSettings;
   readonly #addresses: SyncQueue;
-  /** `stored`: the informers have not synced in time, and show a state of unknown age. */
+  /**
+   * Where the informers' data comes from. `stored` means that they have not synced in time, and
+   * show the node's local copy of the objects, whose age is unknown.
+   */
   #source: 'none' | 'stored' | 'synced' = 'none';
   /** The API's address, if this node may own one. */
   #api: Announcement | undefined;
@@ -148,7 +157,8 @@ export class Announcer {
     this.#track(this.#api && isOurs(this.#api) ? this.#api.address : undefined);
     const node = this.#node();
     if (this.#source === 'none' || node === undefined) {
-      // A node that is cut off cannot wait for its informers.
+      // A node that is cut off from the leader cannot wait for its informers. It releases the
+      // leader's addresses now, using the routers that the last sync recorded.
       const recorded = ofLeader.size > 0 ? await routers.recorded() : [];
       if (!recorded.every(isOurs)) await this.#syncRouters(recorded.filter(isOurs));
       return DONE;
@@ -157,7 +167,8 @@ export class Announcer {
     const [services, api] = [this.#services(), this.#api && isSynced ? [this.#api] : []];
     const view = {
       node,
-      // A node that was better placed may be off now.
+      // Ignore other nodes if the data may be outdated: a node that looks like a better owner of an
+      // address may be powered off now.
       nodes: isSynced ? client.informer('Node').list() : [],
       pools: listPools(client),
       slicesOf: (service: Service) => slicesOf(client, service),
@@ -214,7 +225,11 @@ export class Announcer {
   }
 }
 
-/** Not a reconciler's watches, which wait for a quorum. Returns the functions that end them. */
+/**
+ * Calls `changed` when an object that affects the announcements changes. It subscribes to the
+ * informers directly, because a reconciler's watches wait for a quorum. Returns the functions that
+ * unsubscribe.
+ */
 function watchAddresses(client: Client, nodeName: string, changed: () => void): (() => void)[] {
   const hasPenalty = (): boolean => {
     const own = client.informer('Node').get({ name: nodeName });
@@ -239,7 +254,8 @@ function watchAddresses(client: Client, nodeName: string, changed: () => void): 
     );
   return [
     watch('Service', ({ spec }) => spec.type === 'LoadBalancer', BALANCER_TEXTS),
-    // With a penalty, this node announces only what no fitter node can.
+    // A node with a penalty announces only the addresses that no node with a lower penalty can own,
+    // so changes of other Nodes matter to it too.
     watch('Node', ({ metadata }) => metadata.name === nodeName || hasPenalty()),
     watch('EndpointSlice', (slice) => serviceKeysOf(slice).some(followsEndpoints)),
     watch(POOL_KIND, () => true),

@@ -11,15 +11,22 @@ import { LEAVE_CGROUP_SCRIPT } from '../../../src/lib/linux/leave-cgroup.ts';
 import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
 import { API_FAULT_FILE } from './keepalived-config.ts';
 
-/** By a timer: a reconciler would queue behind all others, and a late beat moves the address. */
+/**
+ * The heartbeat interval. The heartbeat uses a timer, because a reconciler would queue behind all
+ * other reconcilers, and a late heartbeat moves the address to another node.
+ */
 const BEAT_MS = 500;
-/** An election must not move the address. */
+/**
+ * This many failed heartbeats in a row are tolerated, so that a leader election does not move the
+ * address.
+ */
 const FAILED_BEATS_MAX = 4;
 const SILENCE_SECONDS = 2;
 
 /**
- * Connections are reset while the node still has the address: afterwards their clients would wait
- * for a keep-alive. `1<>` does not truncate, since keepalived must never read an empty file.
+ * On a fault, the script resets the address's TCP connections before it tells keepalived. Once the
+ * address is gone, the clients would notice only at their next keep-alive. `1<>` opens the file
+ * without truncating it, since keepalived must never read an empty file.
  */
 const SCRIPT = `${LEAVE_CGROUP_SCRIPT}
 trap '' HUP INT TERM PIPE

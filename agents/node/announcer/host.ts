@@ -11,7 +11,10 @@ import { deviceFor } from './plan.ts';
 
 type Neighbour = { readonly dst: string; readonly lladdr?: string };
 
-/** The kernel asks at once, and again after a second. */
+/**
+ * How long to wait for ARP or NDP replies. The kernel sends a request at once, and another after a
+ * second.
+ */
 const ANSWER_WAIT_MS = 1300;
 const WILDCARDS = ['*', '0.0.0.0', '::'];
 
@@ -28,7 +31,9 @@ export async function listeningPorts(addresses: readonly string[]): Promise<Read
   return ports;
 }
 
-/** Those of `addresses` for which another machine answers ARP or NDP now. Rejects if `ip` fails. */
+/**
+ * Returns the `addresses` for which another machine answers ARP or NDP now. Rejects if `ip` fails.
+ */
 export async function answeredByOthers(
   addresses: readonly string[],
   nodeAddresses: readonly string[],
@@ -38,14 +43,15 @@ export async function answeredByOthers(
   const commands = addresses.flatMap((address) => {
     const device = deviceFor(address, host, nodeAddresses);
     const replace = `neighbour replace ${address} dev ${device}`;
-    // The first forgets an earlier answer, and the second makes the kernel ask.
+    // The first command clears a cached answer, and the second makes the kernel send a request.
     return device === undefined ? [] : [`${replace} nud none\n`, `${replace} nud none use\n`];
   });
   if (commands.length === 0) return [];
   await runCommand('ip', ['-batch', '-'], { input: commands.join('') });
   await sleep(ANSWER_WAIT_MS, clock);
   const shown = await runCommand('ip', ['-json', 'neighbour', 'show', 'nud', 'reachable']);
-  // An access point may answer in the name of this host.
+  // Ignore answers with one of our own MAC addresses: an access point may answer on behalf of this
+  // host.
   const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ mac }) => mac));
   const others = (JSON.parse(shown) as Neighbour[]).filter(
     ({ lladdr = '' }) => !own.includes(lladdr),

@@ -45,9 +45,10 @@ export function keepalivedConfig(routers: readonly VirtualRouter[], directory: s
 }
 
 /**
- * Multicast groups of our own lift the limit of 255 router ids, and separate these routers from
- * those of neighbours at 224.0.0.18 and ff02::12. The label, or the lifetime, keeps the address
- * from being taken for the node's.
+ * Renders one `vrrp_instance`. Using our own multicast groups lifts the limit of 255 router ids,
+ * and separates these routers from other VRRP routers on the link, which use 224.0.0.18 and
+ * ff02::12. The label (IPv4) or `preferred_lft 0` (IPv6) keeps the address from being mistaken for
+ * the node's own address.
  */
 function instanceOf({ address, device, priority, isApi, isContested }: VirtualRouter): string {
   const slot = routerSlot(address);

@@ -32,13 +32,15 @@ export type VirtualRouter = Announcement & { readonly device: string };
 
 export type PlanView = {
   readonly node: Node;
-  /** All nodes. Each leaves an address to any with a lower `penaltyOf` that may own it. */
+  /**
+   * All nodes. This node leaves an address to any node that may own it and has a lower `penaltyOf`.
+   */
   readonly nodes: readonly Node[];
   readonly pools: readonly AddressPool[];
   slicesOf(service: Service): readonly EndpointSlice[];
 };
 
-/** Priority 255 would preempt. */
+/** VRRP reserves priority 255 for an address's owner, which preempts the current master. */
 const PRIORITY_MAX = 254;
 const API_PRIORITIES = 61;
 /** Device names that need no quoting in keepalived's configuration or in names of chains. */
@@ -67,7 +69,9 @@ export function announcementsOf(services: readonly Service[], view: PlanView): A
     return {
       address,
       ports: [...new Map(ports.map((port) => [portKey(port), port])).values()],
-      // A worker knows few labels of other nodes, so a pool's selector may hide a better one.
+      // A worker knows few labels of other nodes, so it may wrongly conclude that the pool's
+      // selector matches no better node. A last-resort node therefore also gets the lowest
+      // priority.
       priority: isLastResort(view.node) ? 1 : 1 + (crc32(`${name} ${address}`) % PRIORITY_MAX),
     };
   });
@@ -90,8 +94,9 @@ function mayOwn(sharers: readonly Service[], address: string, view: PlanView): b
 }
 
 /**
- * True if the node has an endpoint of each Service with the policy Local. One that has no endpoint
- * anywhere does not take the address from those that share it.
+ * True if the node has an endpoint of each Service that uses the address with
+ * `externalTrafficPolicy: Local`. A Service without an endpoint on any node is ignored, so that it
+ * does not take the address away from the other Services that share it.
  */
 function canServe(sharers: readonly Service[], address: string, view: PlanView): boolean {
   const local = sharers.filter(({ spec }) => spec.externalTrafficPolicy === 'Local');

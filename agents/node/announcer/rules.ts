@@ -8,14 +8,18 @@ import type { VirtualRouter } from './plan.ts';
 export const GUARD_TABLE: NftTable = { family: 'inet', name: 'skein-announcer' };
 export const LEASE_TABLE: NftTable = { family: 'netdev', name: 'skein-announcer' };
 
-/** Ends before any backup takes over. */
+/**
+ * The lease expires before any backup takes over, which takes at least three advertisement
+ * intervals.
+ */
 const LEASE_MS = 3 * ADVERT_MS - 50;
 const VRRP = 112;
 const NEW = 'ct state new meta l4proto != { icmp, ipv6-icmp }';
 
 /**
- * `answer` matches packets that tie an address to a MAC. `claimed` is the bit offset and length of
- * the address in those, `advertised` in a VRRP advertisement; nft has no names for these fields.
+ * `answer` matches the ARP or NDP packets that tie an address to a MAC address. `claimed` is the
+ * bit offset and length of the address in such a packet, and `advertised` is the same for a VRRP
+ * advertisement. nft has no names for these fields.
  */
 const FAMILIES = [
   {
@@ -37,8 +41,9 @@ const FAMILIES = [
 ] as const;
 
 /**
- * A pool address is a local address of its owner, where listeners, node ports and host ports would
- * answer. Before NAT only the Service's ports pass; after it, only the API's reaches the host.
+ * A pool address is a local address of the node that owns it, so the host's listeners, node ports
+ * and host ports would answer there. These rules prevent that. Before NAT, only the Services' ports
+ * pass. After NAT, only connections to the API's address reach the host itself.
  */
 export function guardFragment(routers: readonly VirtualRouter[]): Fragment {
   const toApi = routers

@@ -24,7 +24,10 @@ export type VirtualRoutersDeps = TableSyncerDeps & { readonly daemon: Daemon };
 
 const KEEPALIVED = { program: 'keepalived', package: 'keepalived' };
 const FLAGS = ['--dont-fork', '--vrrp', '--log-console', '--no-syslog'];
-/** The routers whose addresses may be on a device, for the next process. */
+/**
+ * The file that lists the routers whose addresses may be on a device. The next node process reads
+ * it to clean up.
+ */
 const RECORD = 'routers.json';
 const CONFIG = 'keepalived.conf';
 const CHILD_PID = 'vrrp.pid';
@@ -83,7 +86,7 @@ export class VirtualRouters {
   /** The addresses that this node holds, or takes when nobody else advertises them. */
   candidacies(): readonly string[] {
     if (this.#deps.daemon.pid() === undefined) return [];
-    // It lists only devices that have a carrier.
+    // networkInterfaces() lists only devices that have a carrier.
     const devices = networkInterfaces();
     return this.#running.filter(({ device }) => device in devices).map(({ address }) => address);
   }
@@ -111,7 +114,8 @@ export class VirtualRouters {
     await this.#write(RECORD, JSON.stringify(routers));
     this.#tables ??= {
       guard: new TableSyncer(this.#deps, GUARD_TABLE),
-      // Addresses are announced without it, and `sync` reports its lack.
+      // No `ruleHealth` for the lease table: addresses are announced without it, and `sync` itself
+      // reports that it is missing.
       lease: new TableSyncer({ ...this.#deps, ruleHealth: undefined }, LEASE_TABLE),
     };
     const { guard, lease } = this.#tables;
@@ -129,7 +133,7 @@ export class VirtualRouters {
     const paths = Object.entries(files).map(([flag, file]) => `--${flag}=${this.#path(file)}`);
     await this.#write(CONFIG, config);
     const outcome = await daemon.ensure({ ...KEEPALIVED, args: [...FLAGS, ...paths] });
-    // Before its child runs, keepalived would miss the signal.
+    // Wait for keepalived's VRRP child process: until that runs, a SIGHUP would be missed.
     const isUp = await this.#waitUntil(
       async () => daemon.pid() !== undefined && (await this.#read(CHILD_PID)) !== '',
     );
@@ -183,7 +187,10 @@ async function presentOf(routers: readonly VirtualRouter[]): Promise<VirtualRout
   return routers.filter((router) => present.has(placeOf(router)));
 }
 
-/** A keepalived that was killed has left its addresses behind. */
+/**
+ * Deletes those addresses of the routers that are still on a device, as they are after keepalived
+ * was killed.
+ */
 async function deleteAddresses(routers: readonly VirtualRouter[]): Promise<void> {
   for (const { address, device } of await presentOf(routers)) {
     await runCommand('ip', ['address', 'delete', hostCidr(address), 'dev', device]);

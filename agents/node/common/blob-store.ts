@@ -13,7 +13,7 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { decompressed } from './decompressed.ts';
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
-/** 256 KiB with the mesh's prefix byte. */
+/** Together with the mesh's prefix byte, a chunk is 256 KiB. */
 const CHUNK_BYTES = 256 * 1024 - 1;
 /** Complete blobs are kept for the rest of a rollout, partial ones until the peer returns. */
 const WHOLE_KEPT_MS = 15 * 60_000;

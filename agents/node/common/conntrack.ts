@@ -90,7 +90,7 @@ function deleteEntry(socket: NetlinkSocket, deletion: Buffer): boolean {
   }
 }
 
-/** The UDP flow that a message describes; undefined for those of other protocols. Pure. */
+/** Parses a conntrack message into a UDP flow; undefined for other protocols. Pure. */
 export function readUdpFlow({ payload }: Pick<NetlinkMessage, 'payload'>): Flow | undefined {
   let original: Tuple | undefined;
   let reply: Tuple | undefined;

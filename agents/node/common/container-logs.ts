@@ -12,7 +12,7 @@ export type ContainerRun = {
   readonly container: string;
   readonly restartCount: number;
   readonly createdAtMs: number;
-  /** The keeper's answer when the container was created. */
+  /** What `LogKeeper.namespaceUidOf` returned when the container was created. */
   readonly namespaceUid?: string | undefined;
   /** Undefined if the pod was deleted while the node was down, and had no checkpoint. */
   readonly metadata: ObjectMeta | undefined;
@@ -21,21 +21,27 @@ export type ContainerRun = {
 export type LoggedRun = ContainerRun & {
   /** The current file. Rotated ones lie beside it. */
   readonly logPath: string;
-  /** Absent while it runs. */
+  /** Absent while the container runs. */
   readonly ended?: { readonly atMs: number; readonly exitCode: number };
 };
 
 export type LogKeeper = {
-  /** Asked for each new container: when it is removed, another namespace may have the name. */
+  /**
+   * Called when a container is created. By the time the container is removed, its namespace may
+   * have been replaced by another with the same name.
+   */
   namespaceUidOf(pod: Pick<ContainerRun, 'namespace' | 'pod' | 'podUid'>): string | undefined;
   /** Called before each attempt to remove a container. The removal goes on if it fails or is late. */
   keep(run: LoggedRun): Promise<void>;
-  /** Called before a deleted volume, an image or a pod has to go for want of space. */
+  /**
+   * Frees disk space by deleting kept logs. Called before a deleted volume, an image or a pod is
+   * removed for lack of space.
+   */
   readonly giveUpWhile: GiveUpWhile;
 };
 
 export type ContainerLogs = {
-  /** Names the node's one keeper, before the pod agent starts. */
+  /** Registers the node's only LogKeeper. Call it before the pod agent starts. */
   keepWith(keeper: LogKeeper): void;
   /** The containers of a namespace that the runtime has, and `isWanted` accepts. */
   list(

@@ -27,7 +27,7 @@ export type DaemonCommand = {
   readonly env?: Readonly<Record<string, string>>;
   /** The Debian package to name if the program is missing. */
   readonly package: string;
-  /** It is not restarted when it exits. Default false. */
+  /** If true, the program is not restarted when it exits. Default false. */
   readonly once?: boolean;
 };
 
@@ -110,12 +110,13 @@ export class Daemon {
   }
 
   /**
-   * True from the program's exit until its restart, if any: a peer that sees the exit close its
-   * connection finds it true. The supervisor may outlive the program.
+   * True from the program's exit until its restart, if any. It is already true when a client sees
+   * its connection closed by the exit. The supervisor may outlive the program.
    */
   hasExited(): boolean {
     const pid = Number.parseInt(this.#read('program'), 10);
-    // In this order, since the process may vanish between the two.
+    // Check for an exiting process first and for a missing one second, since the process may vanish
+    // between the two checks.
     return pid > 0 && (isExiting(this.#read(`/proc/${pid}/stat`)) || this.pid() === undefined);
   }
 
@@ -130,7 +131,10 @@ export class Daemon {
     await rm(this.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 
-  /** As `stop`, with SIGKILL at once. Rejects while a thread is left, whose I/O could still take effect. */
+  /**
+   * Like `stop`, but sends SIGKILL at once. Rejects if a thread of the program remains, because
+   * that thread's I/O could still take effect.
+   */
   async kill(): Promise<void> {
     const group = this.#survivor()?.group;
     if (group !== undefined) signal(-group, 'SIGKILL');
@@ -140,7 +144,10 @@ export class Daemon {
     await this.stop();
   }
 
-  /** A process is a zombie as soon as its first thread has exited. */
+  /**
+   * True if the program is a zombie that still has other threads. Linux shows a process as a zombie
+   * as soon as its main thread has exited.
+   */
   #hasExitingThreads(): boolean {
     const pid = parseProcessStat(this.#read('program'))?.pid;
     return /^State:\s+Z.*^Threads:\s+(?![01]$)\d/ms.test(this.#read(`/proc/${pid}/status`));
@@ -148,7 +155,8 @@ export class Daemon {
 
   #isSupervised(): boolean {
     const pid = Number.parseInt(this.#read('supervisor'), 10);
-    // In this order, since the process may vanish between the two.
+    // Check for an exiting process first and for a missing one second, since the process may vanish
+    // between the two checks.
     return !isExiting(this.#read(`/proc/${pid}/stat`)) && this.#process('supervisor') !== undefined;
   }
 
@@ -158,7 +166,8 @@ export class Daemon {
 
   async #terminate(): Promise<void> {
     await rm(join(this.directory, 'command'), { force: true });
-    // At first only the program: it needs the reader of its output while it shuts down.
+    // Signal only the program at first, not its process group: the group includes the reader of the
+    // program's output, which is needed during the shutdown.
     const pid = this.pid();
     const group = this.#survivor()?.group;
     if (pid !== undefined) signal(pid, 'SIGTERM');
@@ -167,7 +176,10 @@ export class Daemon {
     await waitWhile(() => this.isAlive());
   }
 
-  /** Compares the start time, since the process id may have been reused. */
+  /**
+   * Returns the recorded process if it still runs. Compares the start time, since the process id
+   * may have been reused.
+   */
   #process(file: 'supervisor' | 'program'): ProcessStat | undefined {
     const recorded = parseProcessStat(this.#read(file));
     const current = recorded && parseProcessStat(this.#read(`/proc/${recorded.pid}/stat`));

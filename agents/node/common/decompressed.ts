@@ -6,7 +6,7 @@
 import type { Transform } from 'node:stream';
 import { createGunzip, createZstdDecompress, type Zlib } from 'node:zlib';
 
-/** By the first bytes of their input, in hex. */
+/** The decoders, each with the magic bytes of its format in hex. */
 const DECODERS = [
   ['1f8b08', createGunzip],
   ['28b52ffd', createZstdDecompress],
@@ -41,7 +41,10 @@ export async function* decompressed(
   }
 }
 
-/** Writes until the source ends, or the decoder does; then returns the bytes that it left. */
+/**
+ * Writes to the decoder until the source or the decoder ends. Returns the bytes that the decoder
+ * did not consume, or undefined if the source ended.
+ */
 async function feed(
   decoder: Transform & Zlib,
   first: Uint8Array,

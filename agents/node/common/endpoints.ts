@@ -100,7 +100,10 @@ export function addressOf(family: IpFamily, text = ''): string | undefined {
   return isIPv6(text) ? canonicalIp(text) : undefined;
 }
 
-/** A kind of hint counts only if every endpoint has it, and one of them names this node or zone. */
+/**
+ * Applies topology hints. `forNodes` or `forZones` is used only if every endpoint has such a hint,
+ * and at least one hint names this node or its zone.
+ */
 function followHints(ready: readonly Candidate[], from: LocalNode): readonly Candidate[] {
   for (const kind of ['forNodes', 'forZones'] as const) {
     if (!ready.every(({ endpoint }) => endpoint.hints?.[kind]?.length)) continue;
@@ -122,7 +125,7 @@ function prefer(
   return preferred.length > 0 ? preferred : candidates;
 }
 
-/** An endpoint may be in two slices. */
+/** Sorts the backends and removes duplicates, since an endpoint may be in two slices. */
 function sortedBackends(candidates: readonly Candidate[]): Backend[] {
   return candidates
     .map(({ backend }) => backend)

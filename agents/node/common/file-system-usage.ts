@@ -12,7 +12,10 @@ const FRESH_MS = 30_000;
 /** Callers wait this long for new results, then get the previous ones. */
 const WAIT_MS = 1_500;
 
-/** A file system may stall, so each is asked by a process of its own, and by one at a time. */
+/**
+ * Caches the usage of each volume. A file system may hang, so each is measured by its own `stat`
+ * process, and never by two at once.
+ */
 export class FileSystemUsage {
   readonly #clock: Clock;
   /** By mount point. */
@@ -42,7 +45,8 @@ export class FileSystemUsage {
 }
 
 async function measure({ name, path }: VolumePath): Promise<PersistentVolumeDetails> {
-  // Unlike the mount point, `data` is gone after an unmount.
+  // Measure `data`, not the mount point: after an unmount `data` is gone, whereas the mount point
+  // would report the file system below it.
   const text = await runCommand('stat', ['-f', '-c', '%S %b %f %a %c %d', join(path, 'data')]);
   const [unit = 0, blocks = 0, free = 0, available = 0, inodes = 0, inodesFree = 0] = text
     .split(' ')

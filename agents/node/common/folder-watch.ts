@@ -13,7 +13,9 @@ export type WatchedFile = { readonly path: string; readonly stats: Stats };
 export type FolderWatchOptions = {
   /** Name of the reconciler. */
   readonly name: string;
-  /** It may be missing, which is the same as empty, appear later, or be replaced. */
+  /**
+   * The folder to watch. It may be missing, which counts as empty, appear later, or be replaced.
+   */
   readonly root: string;
   /** The names of the files to list. Hidden files and folders are never listed. */
   readonly names: RegExp;
@@ -55,7 +57,8 @@ export class FolderWatch {
       while (!existsSync(dirname(top))) top = dirname(top);
       this.#watch(dirname(top), basename(top));
       if (top !== this.#root && existsSync(top)) this.scanWithin(SETTLE_MS);
-      // No event tells when the target of a link appears, as when a disk is mounted.
+      // `top` is a dangling symlink. Poll it: there is no inotify event when the link's target
+      // appears, as when a disk is mounted.
       if (!existsSync(top) && lstatSync(top, { throwIfNoEntry: false })) this.scanWithin(RETRY_MS);
       await this.#options.onFiles(existsSync(this.#root) ? await this.#list() : []);
     } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * Which containers a backup has frozen, so that their probes do not count meanwhile. Each has a
- * file with the end of its freeze, which a process that starts during the freeze finds too.
+ * Records which containers a backup has frozen, so that their probes do not count meanwhile. Each
+ * such container has a file that holds the time at which its freeze ends. A node process that
+ * starts during the freeze therefore knows of it too.
  */
 
 import { mkdirSync, rmSync } from 'node:fs';
@@ -11,7 +12,9 @@ import { bootMs, entriesOf, readText, replaceText } from '../../../src/faults/le
 export const FREEZES_DIRECTORY = '/run/skein-freezes';
 
 const MARKS = join(FREEZES_DIRECTORY, 'containers');
-/** A thawed container first answers the requests that have queued up. */
+/**
+ * Extends each freeze, because a thawed container first answers the requests that have queued up.
+ */
 const RECOVERY_MS = 2000;
 const KEPT_MS = 3_600_000;
 

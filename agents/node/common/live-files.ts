@@ -9,12 +9,18 @@ import { startProgram } from '../../../src/lib/linux/program.ts';
 export type LiveOptions = {
   /** Default: none. */
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-  /** Gets each line that blames a change, with one character for each byte. Default: nobody does. */
+  /**
+   * Called with each line of stderr that reports a changed file, decoded as latin1 (one character
+   * for each byte). Default: such lines are ignored.
+   */
   readonly onChange?: (line: string) => void;
   readonly signal: AbortSignal;
 };
 
-/** What these programs say of an entry that has changed under them. A survey finds such changes. */
+/**
+ * The messages that these programs print when a file changes while they read it. They are not
+ * failures here: callers detect such changes with `surveyFiles`.
+ */
 const CHANGED =
   /^(find|tar|cp|rm): .*(No such file or directory|Not a directory|levels of symbolic links|we read it|padding with zeros|while being copied|socket ignored|previous errors)$/;
 const QUOTE_CHARACTERS_MAX = 500;
@@ -51,7 +57,10 @@ export async function* readLiveFiles(
   }
 }
 
-/** The first line that tells of no change. Undefined if there are lines, and all of them do. */
+/**
+ * Returns the first line of stderr that is not about a changed file, or a generic message if stderr
+ * is empty. Returns undefined if stderr only reports changed files.
+ */
 async function complaintIn(
   stderr: Readable,
   onChange: (line: string) => void,

@@ -13,8 +13,9 @@ export interface ReplicatedMounts {
   /** The state of the ReplicatedVolume `name` on this node. Needs no quorum, and never touches the volume. */
   mountOf(name: string, signal: AbortSignal): Promise<ManagedMount>;
   /**
-   * Calls `changed` when a volume has been mounted, and when its session has been ended by force.
-   * Whoever holds a `lost` mount gets I/O errors for good. Returns the function that stops it.
+   * Calls `changed` when a volume has been mounted (`mounted`), and when its session has been ended
+   * by force (`lost`). A process that still uses a lost mount gets I/O errors permanently. Returns
+   * the function that unsubscribes.
    */
   follow(changed: (name: string, event: 'mounted' | 'lost') => void): () => void;
 }
@@ -25,14 +26,17 @@ export type VolumeDriverDeps = NodeAgentDeps & { readonly disk: VolumeDisk };
 export type VolumeDriver = {
   readonly agent: NodeAgent;
   readonly mounts: ReplicatedMounts;
-  /** Watches this node's copies of deleted volumes until `context` ends. The result lists them. */
+  /**
+   * Watches this node's copies of deleted volumes until `context` ends. Returns a function that
+   * lists those copies.
+   */
   watchDeleted(context: NodeAgentContext): () => Promise<readonly KeptData[]>;
 };
 
 /** Why a node without a VolumeDriver holds no copies. */
 export const NO_DRIVER = 'this build of Skein has no driver for replicated volumes';
 
-/** The mounts of such a node: every pod waits. */
+/** The mounts of a node without a VolumeDriver: every pod that needs a replicated volume waits. */
 export const NO_MOUNTS: ReplicatedMounts = {
   mountOf: async () => ({ kind: 'waiting', why: NO_DRIVER }),
   follow: () => () => {},

@@ -23,14 +23,14 @@ export type MeshLink = {
   readonly node: string | undefined;
   readonly isRelayed: boolean;
   readonly dialledBy: 'self' | 'peer';
-  /** True if our address is translated on the way, be it one to one. */
+  /** True if our address is translated on the way to the peer, even by one-to-one NAT. */
   readonly behindNat: boolean;
   readonly peerBehindNat: boolean;
   /** For a direct link: the peer's address as we see it. */
   readonly address?: string;
-  /** Our address as the peer sees it. Release 0.3.0 does not say. */
+  /** Our address as the peer sees it. A peer of release 0.3.0 does not report it. */
   readonly seenAs?: string;
-  /** Absent if the peer has not tried. */
+  /** Whether the peer can open a connection to this node. Absent if the peer has not tried. */
   readonly canDialUs?: boolean;
 };
 
@@ -38,8 +38,9 @@ export type MeshLink = {
 export type ApiAddress = { readonly address: string; readonly port: number };
 
 /**
- * The rest after work over all of so many nodes. However many of them change at once, such work then
- * takes the same share of the processor in any cluster.
+ * How long to pause after work that visits all `nodes` nodes. The pause grows with the cluster as
+ * the work does, so the work takes the same share of the CPU in any cluster, however many nodes
+ * change at once.
  */
 export const restAfterNodesMs = (nodes: number): number => Math.min(5000, 5 * nodes);
 
@@ -63,13 +64,21 @@ export interface Members {
     changed: (places: ReadonlySet<string>) => void,
     options?: { readonly withAddresses?: boolean },
   ): () => void;
-  /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. Never on a worker. */
+  /**
+   * Calls `changed` now if the cluster has an `--api-address`, and whenever that address may have
+   * changed. On a worker, `changed` is never called.
+   */
   followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
   /** This node's ports for the mesh and WireGuard, which peers also reach through NAT. */
   readonly peerPorts: readonly { readonly protocol: 'tcp' | 'udp'; readonly port: number }[];
-  /** The links in use: of a worker, that with its home and those on demand. */
+  /**
+   * The mesh links in use. For a worker, these are the link to its home node and the links that
+   * were opened on demand.
+   */
   links(): readonly MeshLink[];
-  /** Pings over each of them, and resolves within 2 s with those whose peer has answered. */
+  /**
+   * Pings over each of `links()`, and resolves within 2 s with the links whose peer has answered.
+   */
   answeringLinks(): Promise<readonly MeshLink[]>;
   /** Calls `changed` after changes of `links()`. */
   followLinks(changed: () => void): () => void;

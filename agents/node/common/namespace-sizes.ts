@@ -8,7 +8,7 @@ const EMPTY: Sizes = { total: 0, byKey: new Map() };
 export class NamespaceSizes {
   readonly #namespaces = new Map<string, { total: number; byKey: Map<string, number> }>();
 
-  /** Valid until the next `set`. */
+  /** The sizes of a namespace's objects. The result is valid until the next `set`. */
   of(namespace: string): Sizes {
     return this.#namespaces.get(namespace) ?? EMPTY;
   }
@@ -25,8 +25,9 @@ export class NamespaceSizes {
 }
 
 /**
- * The largest keys, without which the total is at most `max`. The order of changes does not matter,
- * so other nodes and a restarted process choose the same.
+ * Returns the keys to drop, largest first, so that the remaining total is at most `max`. The result
+ * does not depend on the order of changes, so other nodes and a restarted process choose the same
+ * keys.
  */
 export function largestBeyond({ total, byKey }: Sizes, max: number): Set<string> {
   const keys = new Set<string>();

@@ -21,7 +21,10 @@ import { identityOf } from '../../common/identity.ts';
 /** Dependencies of every node agent. */
 export type NodeAgentDeps = {
   readonly actors: Pick<ActorSystem, 'spawn' | 'stop'>;
-  /** Unrestricted: each agent gets one that acts as its account. */
+  /**
+   * An unrestricted client. Each agent gets a client derived from it that acts as the agent's
+   * account.
+   */
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
@@ -49,7 +52,10 @@ export interface NodeAgentContext extends Omit<NodeAgentDeps, 'actors'> {
   reconcile(
     options: Omit<ReconcilerOptions, 'client' | 'clock' | 'logger' | 'random' | 'signal'>,
   ): Reconciler;
-  /** Adds work that ends when the signal fires. If it rejects before, the agent restarts. */
+  /**
+   * Adds work that must end when the signal fires. If the work rejects before that, the agent
+   * restarts.
+   */
   background(work: Promise<unknown>): void;
   /** Runs `cleanup` after the signal has fired and all work has ended, the last added first. */
   defer(cleanup: () => unknown): void;
@@ -104,7 +110,10 @@ class SupervisedAgent<Api> implements CallableAgent<Api> {
   readonly #stop = new AbortController();
   #running = Promise.withResolvers<Api>();
   #actor: AnyRef | undefined;
-  /** The end of the previous start, for which the supervisor waits only five seconds. */
+  /**
+   * Resolves when the previous incarnation has ended. The next start awaits it, because the
+   * supervisor waits only five seconds for that.
+   */
   #ending: Promise<void> | undefined;
 
   constructor(deps: NodeAgentDeps, options: NodeAgentOptions, start: StartAgent<Api>) {

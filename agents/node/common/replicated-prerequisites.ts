@@ -20,7 +20,7 @@ export const VOLUME_PROGRAMS: readonly Required<WantedProgram>[] = [
   { program: 'mkfs.ext4', package: 'e2fsprogs' },
 ];
 
-/** With their kernel modules. */
+/** The device files that are needed, each with the kernel module that provides it. */
 export const VOLUME_DEVICES = { '/dev/fuse': 'fuse', '/dev/loop-control': 'loop' };
 
 /** What this machine lacks, each with its remedy. Empty if it can hold copies. */

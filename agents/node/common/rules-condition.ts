@@ -10,11 +10,14 @@ import type { Refusal, RuleHealth } from './nftables/rule-health.ts';
 import type { NodeAgentContext } from './node-agent.ts';
 import { type ConditionState, writeCondition } from './node-condition.ts';
 
-/** The reason while policies are not enforced; it goes before all others. */
+/**
+ * The condition's reason while NetworkPolicies are not enforced. It takes precedence over all other
+ * reasons.
+ */
 export const POLICY_NOT_ENFORCED = 'NetworkPolicyNotEnforced';
 
 const TYPE = 'NetworkRulesRefused';
-/** By the name of the table, the worst first. */
+/** What stops working when each table is refused, the most serious first. */
 const LOSSES = [
   {
     table: 'skein-policy',
@@ -49,7 +52,10 @@ const LOADED: ConditionState = {
   message: 'all nftables rules are in place',
 };
 
-/** By then each agent has tried its table: until then the condition of a previous process stays. */
+/**
+ * By this time after the start, each agent has tried to load its table. Until then, a condition
+ * that a previous process wrote is not cleared.
+ */
 const FIRST_ATTEMPTS_MS = 30_000;
 const RECHECK_MS = 10_000;
 
@@ -93,7 +99,8 @@ export function startRulesCondition(
       const isKnown = hasReported || clock.monotonicMs() >= triedMs;
       if (isKnown && !ruleHealth.isFailing) await write(node, LOADED);
     } else if (node !== undefined && !hasReported) return { kind: 'done' };
-    // A write fails without a quorum or lands late, and others write the conditions too.
+    // Check again later: a write fails without a quorum or may be applied late, and other
+    // components write the Node's conditions too.
     return { kind: 'again', afterMs: RECHECK_MS };
   }
 

@@ -1,6 +1,6 @@
 /**
- * A condition that a node reports about its housekeeping. The Node gets it only once it has held,
- * and it changes neither readiness nor scheduling.
+ * A condition that a node reports about its housekeeping. It is added to the Node only when it
+ * first has a status other than False, and it changes neither readiness nor scheduling.
  */
 
 import type { ReconcileResult } from '../../../src/client/types.ts';

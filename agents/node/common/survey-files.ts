@@ -17,15 +17,18 @@ export type Entry = {
 };
 
 export type Survey = {
-  /** All below the root but sockets, which no backup holds. */
+  /** The number of entries below the root, except sockets, which no backup holds. */
   readonly entries: number;
   /** The sum of the files' lengths, once for each hard link. */
   readonly bytes: number;
   /** What the files take of their disk. */
   readonly diskBytes: number;
-  /** If two surveys have the same, nothing has changed between them. */
+  /** If two surveys have the same digest, nothing has changed between them. */
   readonly digest: string;
-  /** It has no hard link, pipe or device, and few holes: restic alone brings it back as it is. */
+  /**
+   * True if the tree has no hard link, pipe or device, and few holes in sparse files. restic alone
+   * can then restore it exactly.
+   */
   readonly isPlain: boolean;
 };
 

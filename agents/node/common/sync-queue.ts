@@ -14,7 +14,10 @@ export type SyncQueueOptions = {
   readonly name: string;
   /** Default: that of all reconcilers. */
   readonly backoff?: BackoffOptions;
-  /** The first run follows it, and covers all requests before. Default: it begins at once. */
+  /**
+   * The first run waits for this promise, and covers all earlier requests. Default: the first run
+   * begins at once.
+   */
   readonly after?: Promise<unknown>;
   /** Has no deadline, and the agent's stop waits for it: it must not wait for the cluster. */
   run(): Promise<ReconcileResult>;
@@ -53,7 +56,8 @@ export function syncQueue(
         callers?.resolve(result.kind === 'done' || result.kind === 'again');
         return result;
       } catch (error) {
-        // After a violated invariant the callers get their answer from the next start.
+        // A violated invariant restarts the agent. Leave the callers waiting, so that `ask` repeats
+        // their call after the restart.
         if (!(error instanceof InvariantError)) callers?.resolve(false);
         throw error;
       }

@@ -9,16 +9,23 @@ import { ifMissing } from '../../../src/lib/missing-files.ts';
 
 export type VolumePath = { readonly name: string; readonly path: string };
 
-/** These hold the images of volumes, and are none themselves. */
+/**
+ * Subdirectories of the volumes directory that hold the images of volumes. They are not volumes
+ * themselves.
+ */
 export const IMAGE_DIRECTORIES: readonly string[] = ['sized', 'replicated'];
-/** Holds deleted local volumes, in the directory that they were in. */
+/**
+ * The name of the subdirectory that holds deleted local volumes, inside the directory that the
+ * volumes were in.
+ */
 export const DELETED_DIRECTORY = 'deleted';
 const NAME = /^(pvc|snapshot)-[0-9a-f-]{1,64}$/;
 
 /**
- * The directory that pods see as the volume. They control all below it, links too, but cannot
- * replace it. Rejects with runtime-failed if it is missing, as it is while an image is not mounted.
- * A controller keeps it mounted with `agents/cluster/common/volume-hold.ts`.
+ * Returns the directory that pods see as the volume. Pods control everything below it, including
+ * symlinks, but cannot replace the directory itself. Rejects with runtime-failed if it is missing,
+ * as it is while the volume's image is not mounted. A controller can keep the image mounted with
+ * `agents/cluster/common/volume-hold.ts`.
  */
 export async function volumeDirectory(
   volumesDir: string,

@@ -2,9 +2,10 @@
 
 export interface VolumeDisk {
   /**
-   * What volumes may reserve without causing DiskPressure; deleted volumes count as free. A caller
-   * that is about to reserve `wantedBytes` names them, and as many are given up as that takes.
-   * With `spare` it is what can be used while all of them stay.
+   * The bytes that volumes may reserve without causing DiskPressure. The kept data of deleted
+   * volumes counts as free. A caller that is about to reserve space passes `wantedBytes`, and as
+   * many deleted volumes are purged as that requires. With `spare`, the result is the space that
+   * can be used without purging any.
    */
   freeBytes(wantedBytes?: number | 'spare'): Promise<number>;
   /** Space was reserved, given back or found lacking: the Node's annotations are updated at once. */
@@ -19,9 +20,15 @@ export type KeptData = {
   readonly deletedAt: string;
   readonly path: string;
   readonly bytes: number;
-  /** Deletes it. Resolves with false if it is being brought back, or is gone. */
+  /**
+   * Deletes the data permanently. Resolves with false if the volume is being restored, or is
+   * already gone.
+   */
   giveUp(): Promise<boolean>;
 };
 
-/** Gives up deleted volumes on the file system of `path`, the oldest first, while `isShort`. */
+/**
+ * Purges deleted volumes on the file system of `path`, the oldest first, as long as `isShort`
+ * reports a lack of space.
+ */
 export type GiveUpWhile = (path: string, isShort: () => Promise<boolean>) => Promise<void>;

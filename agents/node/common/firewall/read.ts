@@ -22,7 +22,7 @@ const FIELDS: Readonly<Record<string, Match['field']>> = {
   ...{ '-i': 'device', iif: 'device', iifname: 'device' },
   ...{ '-o': 'device', oif: 'device', oifname: 'device' },
 };
-/** A program behind a queue may accept. */
+/** A queue counts as `accept`, because the program that reads the queue may accept the packet. */
 const ACTIONS: Readonly<Record<string, Rule['action']>> = {
   ...{ accept: 'accept', queue: 'accept', nfqueue: 'accept' },
   ...{ drop: 'drop', reject: 'drop', return: 'return' },
@@ -158,7 +158,10 @@ function matchesOf({ op, left, right }: Json, family: IpFamily): Match[] {
   return [{ field: 'protocol', values: [header], isNegated: false }, match];
 }
 
-/** What is not understood is like a named set. */
+/**
+ * The values of an nftables expression, as text. An unknown expression becomes `@`, so that it is
+ * treated like a named set, whose content is unknown.
+ */
 function valuesOf(value: unknown): string[] {
   if (typeof value !== 'object') return [`${value}`];
   if (Array.isArray(value)) return value.flatMap(valuesOf);

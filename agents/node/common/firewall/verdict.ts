@@ -12,7 +12,7 @@ export type Packet = {
   readonly hook: 'input' | 'forward';
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
-  /** An address or a CIDR block, or any sender outside some. */
+  /** The source: an address or a CIDR block, or any sender outside the blocks in `except`. */
   readonly from: string | { readonly except: readonly string[] };
   /** An address or a CIDR block. Default: unknown. */
   readonly to?: string;
@@ -42,7 +42,7 @@ export type Rule = {
 export type Firewall = {
   readonly program: 'ufw' | 'firewalld' | 'nft' | `${string}tables-${'nft' | 'legacy'}`;
   readonly family: IpFamily;
-  /** `inet filter`. */
+  /** The table's family and name, such as `inet filter`. */
   readonly table: string;
   readonly chain: string;
   readonly hook: Packet['hook'];
@@ -50,7 +50,7 @@ export type Firewall = {
   readonly chains: ReadonlyMap<string, readonly Rule[]>;
 };
 
-/** Undefined if it cannot be told. */
+/** Whether a match holds; undefined if that cannot be determined. */
 type Truth = boolean | undefined;
 type Exits = { mayAccept: boolean; mayReturn: boolean };
 
@@ -126,7 +126,7 @@ function hasValue(field: Match['field'], value: string, packet: Packet): Truth {
   }
 }
 
-/** Undefined if `outer` has only a part of `inner`. */
+/** Whether the address range `outer` contains `inner`. Undefined if it contains only a part. */
 function covers(outer: string, inner: string): Truth {
   const [a, b] = [parseSpan(outer), parseSpan(inner)];
   if (a === undefined || b === undefined) return undefined;
@@ -134,7 +134,10 @@ function covers(outer: string, inner: string): Truth {
   return (a.first <= b.first && b.last <= a.last) || undefined;
 }
 
-/** nftables joins neighbours in a set to a range, which then takes several blocks to cover. */
+/**
+ * True if `blocks` together cover the address range `value`. nftables merges adjacent elements of a
+ * set into one range, so covering a range may take several blocks.
+ */
 function isWithin(value: string, blocks: readonly string[]): boolean {
   const span = parseSpan(value);
   if (span === undefined) return false;

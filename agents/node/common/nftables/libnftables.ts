@@ -152,7 +152,7 @@ function rulesetGeneration(): () => Promise<number | undefined> {
         if (answer) return readGeneration(answer);
       }
     } catch {
-      // Without it, the rules are read back more often.
+      // Without the generation, the caller only has to list the rules more often.
     } finally {
       socket?.close();
     }

@@ -44,7 +44,10 @@ export function* observeTable({ nftables }: NftListing): Generator<void, Observe
   return { chains, sets, elements };
 }
 
-/** Packets fill such a set. nft 1.0.6 lists only the flag `timeout`. */
+/**
+ * True for a set that rules fill from packets. For such a set nft 1.0.6 lists only the flag
+ * `timeout`.
+ */
 const isDynamic = (flags: unknown): boolean => /timeout|dynamic/.test(String(flags));
 
 const isMap = (object: NftObject): boolean => object['map'] !== undefined;

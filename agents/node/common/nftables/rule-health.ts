@@ -1,7 +1,8 @@
 /**
- * Which of a node's tables the kernel refuses. One refusal means little: memory was short, or
- * another program changed the table at that moment, and the rebuild succeeds. One that lasts means
- * that a feature is lost, most often to a kernel without a module.
+ * Tracks which of a node's nftables tables the kernel refuses. A single refusal means little:
+ * memory was short, or another program changed the table at that moment, and the rebuild succeeds.
+ * A lasting refusal means that a feature does not work, most often because a kernel module is
+ * missing.
  */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
@@ -15,11 +16,14 @@ type Streak = Refusal & {
   readonly lasts: boolean;
 };
 
-/** Both: a burst of changes fails many times at once, and a paused process lets time pass. */
+/**
+ * A refusal counts as lasting once both thresholds are reached. Neither is enough alone: a burst of
+ * changes fails many times at once, and time also passes while the process is paused.
+ */
 const LASTING = { ms: 10_000, refusals: 3 };
 const CAUSE_LENGTH_MAX = 240;
 
-/** One for all agents of a node. */
+/** All agents of a node share one instance. */
 export class RuleHealth {
   readonly #clock: Clock;
   readonly #streaks = new Map<string, Streak>();
@@ -39,7 +43,7 @@ export class RuleHealth {
     return [...this.#streaks.values()].filter(({ lasts }) => lasts);
   }
 
-  /** Why `table` is refused, if that lasts. */
+  /** Why `table` is refused; undefined unless the refusal is lasting. */
   causeOf(table: NftTable): string | undefined {
     const streak = this.#streaks.get(tableId(table));
     return streak?.lasts ? streak.cause : undefined;
@@ -61,7 +65,10 @@ export class RuleHealth {
     if (this.#streaks.delete(tableId(table))) this.#notify();
   }
 
-  /** Calls `listener` when a refusal begins to last, and when any ends. Returns its end. */
+  /**
+   * Calls `listener` when a refusal becomes lasting, and when any refusal ends. Returns the
+   * function that unsubscribes.
+   */
   subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -72,10 +79,14 @@ export class RuleHealth {
   }
 }
 
-/** One line of nft's errors, each of which is a complaint, the command, and marks below it. */
+/**
+ * Reduces nft's error output to one line about the first error. nft prints each error as three
+ * lines: the message, the command, and marks below the command.
+ */
 export function firstComplaint(message: string): string {
   const [complaint = '', command] = message.replace(/^.*?Error: /s, '').split('\n');
   const text = command?.trim() ? `${complaint}, at "${command.trim()}"` : complaint;
-  // A semicolon sets off the remedy in messages of health checks.
+  // Replace semicolons: in the messages of health checks, a semicolon separates the cause from the
+  // remedy.
   return text.replaceAll(';', ',').slice(0, CAUSE_LENGTH_MAX);
 }

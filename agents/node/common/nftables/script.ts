@@ -2,7 +2,7 @@
 
 import { type Fragment, type NftElement, type NftTable, tableId } from './table.ts';
 
-/** A chain or element that changes is in both parts. */
+/** A chain or element that changes is in both `removed` and `added`. */
 export type Transaction = { readonly removed: Fragment; readonly added: Fragment };
 
 /** A command per element would cost libnftables several times as much. */

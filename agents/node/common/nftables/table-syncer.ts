@@ -18,7 +18,7 @@ export type TableSyncerDeps = {
   readonly nftables: Nftables;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Learns of each transaction's outcome. Default: a refusal is only logged. */
+  /** Is told the outcome of each transaction. Default: a refusal is only logged. */
   readonly ruleHealth?: RuleHealth | undefined;
 };
 
@@ -29,7 +29,10 @@ export type TableSyncerDeps = {
 const LARGE_TABLE_ELEMENTS = 5000;
 const REST_MS_PER_ELEMENT = 5;
 
-/** Transactions of all syncers on a ruleset: none of them is a reason to list another's table. */
+/**
+ * Counts the transactions of all syncers of this process. They are subtracted from the ruleset's
+ * generation, so that one syncer's transaction does not make another syncer list its table.
+ */
 const syncerTransactions = new WeakMap<Nftables, number>();
 
 /**

@@ -13,7 +13,10 @@ export type NftSet = {
 
 export type NftChain = {
   readonly name: string;
-  /** Of a base chain: `type filter hook forward priority filter`. Its policy is accept. */
+  /**
+   * Set only for a base chain, such as `type filter hook forward priority filter`. The chain's
+   * policy is accept.
+   */
   readonly hook?: string;
   readonly rules: readonly string[];
 };

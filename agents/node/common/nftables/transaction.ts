@@ -70,7 +70,10 @@ export class Ruleset {
  */
 class Owners<T> {
   readonly #items = new Map<string, T>();
-  /** Cached, as thousands of Services share a chain; undefined while it must be searched. */
+  /**
+   * The first owner by name. Cached, as thousands of Services share a chain; undefined if it must
+   * be searched for again.
+   */
   #first: string | undefined;
 
   get size(): number {
@@ -105,7 +108,7 @@ type Holders<T> = { readonly owner: string; readonly item: T } | Owners<T>;
 class SharedItems<T> {
   readonly #isSame: (a: T, b: T) => boolean;
   readonly #holders = new Map<string, Holders<T>>();
-  /** The items in effect before the changes that have not been taken. */
+  /** For each key touched since the last `takeChanges`, the item that was in effect before. */
   readonly #before = new Map<string, T | undefined>();
 
   constructor(isSame: (a: T, b: T) => boolean) {
