@@ -52,7 +52,7 @@ export const RUNTIME_UNTRIED = 'the container runtime has not answered yet';
 
 type KubeletOptions = PodsAgentOptions & { readonly kubeletPort: number };
 
-/** With what outlives a restart. */
+/** The agent's dependencies, plus the state that outlives a restart of the `Kubelet`. */
 type KubeletDeps = PodsAgentDeps & {
   readonly metrics: KubeletMetrics;
   readonly logs: Pick<LogKeeping, 'free' | 'giveUpWhile'>;
@@ -63,7 +63,7 @@ type KubeletDeps = PodsAgentDeps & {
 };
 
 export class Kubelet {
-  /** Undefined until it has listed the runtime's containers. */
+  /** Undefined until the supervisor has listed the runtime's containers. */
   supervisor: Supervisor | undefined;
   volumes: VolumeManager | undefined;
   images: Images | undefined;
@@ -163,14 +163,20 @@ export class Kubelet {
     background(this.#watchRuntime(supervisor, node, signal));
   }
 
-  /** See `PodShutdown.stopPods`. Also rejects if the agent fails, whose next start has to go on. */
+  /**
+   * See `PodShutdown.stopPods`. Also rejects if this `Kubelet` fails meanwhile, so that the one
+   * started in its place continues the shutdown.
+   */
   async stopPods(limitMs: number, signal: AbortSignal): Promise<void> {
     const either = AbortSignal.any([signal, this.#agent.signal]);
     await this.shutdown?.stopPods(limitMs, either);
     either.throwIfAborted();
   }
 
-  /** Beside the agent's own actor, so that the path of a pod's actor is `/pods/<uid>`. */
+  /**
+   * Spawns a top-level actor that stops with the agent. It is not a child of the agent's own actor,
+   * so that the path of a pod's actor is `/pods/<uid>`.
+   */
   #spawn<M, S>(name: string, behaviour: Behaviour<M, S>): ActorRef<M> {
     const { actors } = this.#deps;
     const actor = actors.spawn(behaviour, { name });

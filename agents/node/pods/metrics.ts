@@ -102,7 +102,6 @@ const RUNTIME_OPERATIONS: Partial<Record<keyof ContainerRuntime, string>> = {
   attach: 'attach',
 };
 
-/** The metrics of one pod agent. */
 export class KubeletMetrics {
   readonly #page: Instruments;
   readonly #clock: Clock;
@@ -185,7 +184,9 @@ export class KubeletMetrics {
     };
   }
 
-  /** Returns a function that records a pod's probes. Their series go when `signal` fires. */
+  /**
+   * Returns a function that records a pod's probes. Their series are removed when `signal` fires.
+   */
   prober(signal: AbortSignal): (run: ProbeRun) => void {
     const used = new Map<Series, Metric>();
     const use = (metric: Metric, ...values: string[]): Series => {
@@ -204,13 +205,16 @@ export class KubeletMetrics {
     };
   }
 
-  /** Returns a function that gives the seconds since now. */
+  /** Returns a function that gives the seconds elapsed since this call. */
   #stopwatch(): () => number {
     const startMs = this.#clock.monotonicMs();
     return () => (this.#clock.monotonicMs() - startMs) / 1000;
   }
 
-  /** `work` has failed if it rejects, or resolves with false. */
+  /**
+   * Passes the duration of `work` to `record`. `work` has failed if it rejects or resolves with
+   * false.
+   */
   #time(work: Promise<unknown>, record: (seconds: number, succeeded: boolean) => void): void {
     const elapsed = this.#stopwatch();
     work.then(
@@ -247,7 +251,10 @@ function hasStarted({ pod, containers }: PodRecord): boolean {
   });
 }
 
-/** `kubernetes.io/empty-dir`. A claim counts as such, whatever its volume is. */
+/**
+ * The `volume_plugin` label, such as `kubernetes.io/empty-dir`. A PersistentVolumeClaim is reported
+ * as a claim, whatever the type of its PersistentVolume.
+ */
 function pluginOf(volume: Volume): string {
   const source = Object.keys(volume).find((field) => field !== 'name') ?? '';
   const name = source === 'configMap' ? source : source.replace(/[A-Z]+/g, '-$&');

@@ -37,7 +37,7 @@ export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly imagePins?: ImagePins;
   /** Resource usage of the node and its pods (usage/details.ts). */
   readonly details: () => Promise<NodeDetails>;
-  /** In bytes. Default: MemAvailable of /proc/meminfo. */
+  /** Reads the node's available memory in bytes. Default: MemAvailable of /proc/meminfo. */
   readonly availableMemory?: () => Promise<number | undefined>;
   /** Default: TCP from this process's network namespace. */
   readonly dialer?: Dialer;
@@ -47,7 +47,7 @@ export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly replicated?: ReplicatedMounts;
   /** Default none: the Node does not say how much room it has for volumes. */
   readonly volumeSpace?: VolumeSpaceReporter;
-  /** Default: there are no deleted volumes. */
+  /** Frees the space held by deleted volumes while a disk is short. Default: nothing to free. */
   readonly giveUpWhile?: GiveUpWhile;
 };
 

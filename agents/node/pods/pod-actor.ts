@@ -148,7 +148,7 @@ class PodWorker {
         this.#prober.run(this.#record, message);
         return undefined;
       case 'probed': {
-        // Nearly all results change nothing, and cost no sync.
+        // Nearly all probe results change nothing, so they do not trigger a sync.
         const update = this.#prober.onResult(this.#record, message);
         return update && { kind: 'probe-updated', name: message.name, update };
       }
@@ -229,7 +229,7 @@ class PodWorker {
       signalTermination: () => this.#terminating.abort(),
       cancelStarts: () => {
         this.#terminating.abort();
-        // The pod starts again if the shutdown is cancelled.
+        // Later starts need a fresh signal: the pod starts again if the shutdown is cancelled.
         this.#terminating = new AbortController();
       },
     };

@@ -19,21 +19,27 @@ export interface PodsAgent extends NodeAgent {
    * only on abort.
    */
   shutDown(limitMs: number, signal: AbortSignal): Promise<void>;
-  /** After `shutDown` has settled: pods that have not ended run again. */
+  /** Lets pods that have not ended run again. Call it only after `shutDown` has settled. */
   cancelShutdown(): void;
   /** True from `shutDown` until `cancelShutdown`. */
   isShuttingDown(): boolean;
   readonly streams: ContainerStreams;
   readonly logs: ContainerLogs;
-  /** Before `start`: the port on which the kubelet API listens, for the Node. Default 0, none. */
+  /** Sets the kubelet API port that the Node reports. Call it before `start`. Default 0, none. */
   advertisePort(port: number): void;
   /** These images became available: pods that need them skip their pull backoff. */
   imagesArrived(images: readonly string[]): void;
-  /** Names all sandboxes that a fault has frozen. Their pods are not Ready, and are not probed. */
+  /**
+   * Sets the full list of sandboxes that an injected fault has frozen. Their pods are "held down":
+   * they are not Ready, and are not probed.
+   */
   readonly holdDown: (sandboxIds: ReadonlySet<string>) => void;
   /** Measures the node and its pods, with CSI volumes as their drivers last reported them. */
   readonly details: () => Promise<NodeDetails>;
-  /** By uid: the pods whose actors answer. Never rejects. */
+  /**
+   * Asks each pod's actor for its state, by pod uid. Omits actors that do not answer. Never
+   * rejects.
+   */
   readonly observe: () => Promise<ReadonlyMap<string, PodObservation>>;
   /** The runtime's current error; undefined while it is healthy. */
   runtimeProblem(): string | undefined;
@@ -62,7 +68,8 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
   let heldDown: ReadonlySet<string> = new Set();
   const isHeldDown = (sandboxId: string) => heldDown.has(sandboxId);
   const listeners: (() => void)[] = [];
-  // Not at once: `agent.current` changes after the start and the abort of a kubelet.
+  // Listeners are called asynchronously, because `agent.current` changes only after a kubelet's
+  // start has returned or its abort has been signalled.
   const tell = () => {
     for (const listener of listeners) deps.clock.soon(listener);
   };

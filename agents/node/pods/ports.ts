@@ -36,7 +36,7 @@ export interface PodNetwork {
 export type RuntimeDevice = {
   readonly hostPath: string;
   readonly containerPath: string;
-  /** Of the device cgroup: r, w and m. */
+  /** Access granted by the device cgroup: any of r (read), w (write) and m (mknod). */
   readonly permissions: string;
 };
 
@@ -141,7 +141,7 @@ export type ContainerInspection = {
   readonly hasRecursiveMounts?: boolean;
   readonly limits: ContainerLimits;
   readonly createdAtMs: number;
-  /** 0 when never. */
+  /** 0 if the container never started. */
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
   /** For usage statistics; absent if the runtime stores nothing on disk. */
@@ -165,11 +165,11 @@ export type ImageInfo = {
   /** Content id: sha256:... */
   readonly id: string;
   readonly sizeBytes: number;
-  /** As its configuration has it, if it does. */
+  /** The architecture in the image's configuration, if it names one. */
   readonly architecture?: string | undefined;
   /** The image's user, '' when none is set. */
   readonly user: string;
-  /** name@sha256:... of registries it came from. */
+  /** The image's `name@sha256:...` references in the registries that it came from. */
   readonly digests: readonly string[];
 };
 
@@ -187,9 +187,10 @@ export type RegistryAuth = {
 };
 
 /**
- * `unreachable`: the connection failed, or the registry cannot serve at present; `refused`: it
- * returned another error. `answered`: it responded, so other images may work. `limited`: by a rate
- * limit, which other credentials may not have. Both default to false.
+ * `unreachable`: the connection failed, or the registry cannot serve at present.
+ * `refused`: the registry returned another error.
+ * `answered` (default false): the registry did respond, so other images may work.
+ * `limited` (default false): the pull hit a rate limit, which other credentials may not have.
  */
 export type PullOutcome =
   | { readonly kind: 'pulled' }
@@ -240,7 +241,10 @@ export interface ContainerRuntime {
   create(request: ContainerRequest, signal: AbortSignal): Promise<string>;
   start(id: string, signal: AbortSignal): Promise<void>;
   inspect(id: string, signal: AbortSignal): Promise<ContainerInspection | undefined>;
-  /** Undefined if it is absent, and on a machine without SELinux, where the runtime is not asked. */
+  /**
+   * Undefined if the container is absent. Also undefined, without a call to the runtime, on a
+   * machine without SELinux.
+   */
   seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined>;
   /**
    * Updates the limits of a running container. Rejects if the kernel refuses, for example a memory
@@ -292,7 +296,7 @@ export interface ControlGroups {
   ensure(pod: Pod, how?: { readonly widen?: boolean }): Promise<string | undefined>;
   /**
    * Rejects if the new memory limit of a pod, or of its running container, is not above the working
-   * set: cgroup v2 would accept it, and kill.
+   * set. cgroup v2 would accept such a limit and then OOM-kill the processes.
    */
   checkMemoryLimit(
     pod: Pod,
@@ -331,9 +335,12 @@ export type TokenRequest = {
 
 /** The TokenRequest API. */
 export interface ServiceAccountTokens {
-  /** Identifies the signing key: tokens of another one are replaced. Default: it never changes. */
+  /**
+   * Identifies the signing key. Tokens signed by another key are replaced. Default: the key never
+   * changes.
+   */
   keyId?(): string | undefined;
-  /** Without the API it may resolve with an earlier token, and that token's `keyId`. */
+  /** If the API is unreachable, this may resolve with an earlier token and that token's `keyId`. */
   create(
     request: TokenRequest,
     signal: AbortSignal,

@@ -99,7 +99,7 @@ export function initialRecord(
   nowMs: number,
 ): ReducedRecord {
   const startTime = pod.status?.startTime;
-  // A static pod has no startTime.
+  // A static pod has no startTime, so fall back to the creation time of its sandbox.
   const stampMs = startTime ? Date.parse(startTime) : (adopted?.sandbox?.createdAtMs ?? nowMs);
   const isStampWrong = stampMs > nowMs || (isClockSet(nowMs) && !isClockSet(stampMs));
   const empty: PodRecord = {
@@ -189,7 +189,8 @@ function apply(step: PodStep, message: RecordMessage): void {
     case 'relisted':
       if (message.reconnected) onRuntimeReconnected(step);
       if (sandbox.kind === 'ready' && !isListedRunning(message.containers, sandbox.id)) {
-        // 1. The runtime makes the list. 2. The sandbox becomes ready. 3. The list arrives.
+        // The list may be older than the sandbox, which can become ready while the list is on its
+        // way. So inspect the sandbox before treating it as lost.
         step.emit({ kind: 'inspect-sandbox', id: sandbox.id });
       }
       onContainersRelisted(step, message.containers);
@@ -258,9 +259,14 @@ function onRuntimeReconnected(step: PodStep): void {
   skipStartBackoff(step, (reason) => reason === 'CreateContainerError');
 }
 
-/** The record holds wall time, like the runtime and the API. Every wait keeps its duration. */
+/**
+ * Shifts the record's timers after a jump of the wall clock. The record holds wall time, like the
+ * runtime and the API, so without the shift a jump would change the length of every wait.
+ */
 function onClockStepped(step: PodStep, byMs: number): void {
-  // A start by a right clock stays: the step may be a suspend, which counts for the pod's deadline.
+  // Keep `startedAtMs` if the clock was already set when the pod started, unless that time is now
+  // in the future. The jump may come from a suspend, and suspended time counts toward the pod's
+  // deadline.
   const { startedAtMs } = step.record;
   if (!isClockSet(startedAtMs) || startedAtMs > step.nowMs) {
     step.update({ startedAtMs: startedAtMs + byMs });

@@ -17,12 +17,15 @@ import { podResolvConfPath } from './sandbox/etc-writer.ts';
 
 type Networks = ReadonlyMap<string, Pick<RunningPod, 'ips' | 'link'>>;
 
-/** Undefined while the sandbox is being attached, of whose end Docker tells nothing. */
+/**
+ * Undefined while the sandbox's network is being attached. That result is not cached, because
+ * Docker sends no event when the attachment finishes.
+ */
 type Found = RunningPod | 'absent' | undefined;
 
 export type RunningPodsComponents = {
   readonly runtime: Pick<ContainerRuntime, 'execSync' | 'inspect' | 'list' | 'watch'>;
-  /** By the id of the sandbox; without IPs while it is being attached. */
+  /** Networks by sandbox id. An entry has no IPs while its sandbox is being attached. */
   readonly networks: () => Promise<Networks>;
   readonly client: Pick<Client, 'informer'>;
   readonly clock: Clock;
@@ -34,7 +37,10 @@ export type RunningPodsComponents = {
 export function runningPodsOf(components: RunningPodsComponents): WatchRunningPods {
   const { runtime, client, nodeName } = components;
   return (onChange, watching) => {
-    /** By the uid in the labels. An event replaces the entry, so that a late answer is not kept. */
+    /**
+     * A cache by the pod uid in the container labels. An event deletes the pod's entry, so an
+     * inspection that was in flight writes its stale result to an entry that is no longer used.
+     */
     const known = new Map<string, { found?: Found; startTimes?: string }>();
     const listener = {
       onConnected() {
@@ -59,7 +65,8 @@ export function runningPodsOf(components: RunningPodsComponents): WatchRunningPo
           known.set(uid, entry);
           const hostNetwork = pod.spec.hostNetwork === true;
           const asked = { ...wanted, uid, hostNetwork };
-          // A Docker that is down tells of no end, and another process may get the id.
+          // While Docker is down it reports no exits, and the kernel may give a cached pid to
+          // another process. So the cache is valid only while the process start times match.
           if (entry.found === undefined || entry.startTimes !== (await startTimesOf(entry.found))) {
             const found = await inspectPod({ ...components, networks }, asked, signal);
             Object.assign(entry, { found, startTimes: await startTimesOf(found) });
@@ -91,7 +98,8 @@ async function inspectPod(
   });
   const running = inspected.flatMap((one) => {
     const owned = one?.state === 'running' && one.pid > 0 ? ownedBy(one.labels) : undefined;
-    // Whoever writes a mirror pod's annotation must not reach another pod with it.
+    // The uid may come from a mirror pod's annotation, which anyone who writes the pod can set.
+    // Check namespace and name too, so that the annotation cannot select another pod.
     const isOfPod = owned?.podNamespace === namespace && owned.podName === name;
     return one && isOfPod && one.labels[LABEL.node] === nodeName ? [{ ...one, owned }] : [];
   });

@@ -27,9 +27,11 @@ export type PodInfo = {
 };
 
 export type NodeInfo = {
-  /** Undefined until the informer has it; `allocatable` then has only CPU and memory. */
+  /**
+   * Undefined until the informer has the Node; until then `allocatable` has only CPU and memory.
+   */
   readonly node: Node | undefined;
-  /** Stands in for a missing Node, except for static pods, which also start offline. */
+  /** Used while `node` is undefined. Not used for static pods, which must also start offline. */
   readonly initialNode: Node;
   readonly allocatable: Requests;
 };
@@ -49,7 +51,7 @@ export type PredicateFailure =
     };
 
 const PODS = 'pods';
-/** Reported first, in this order. */
+/** Shortages of these resources are reported first, in this order. */
 const FIRST = ['cpu', 'memory', 'ephemeral-storage'];
 const NATIVE = /^(?:cpu|memory|ephemeral-storage|hugepages-.+)$/;
 

@@ -51,9 +51,11 @@ export class PodAdmitter {
   readonly #admitted = new Map<string, PodInfo>();
   /** The uids of admitted pods that the API no longer shows. */
   readonly #missing = new Set<string>();
-  /** The uids of admitted pods that wait for a missing one, and so have no containers yet. */
+  /**
+   * The uids of admitted pods that wait for a `#missing` pod to end, and so have no containers yet.
+   */
   readonly #waiting = new Set<string>();
-  /** Resolves when a missing pod has ended or is back. */
+  /** Resolves when a `#missing` pod has ended or has reappeared in the API. */
   #missingChanged = Promise.withResolvers<void>();
   /** The desired versions of pods whose resize is pending, by uid, the oldest first. */
   readonly #resizes = new Map<string, Pod>();
@@ -144,7 +146,8 @@ export class PodAdmitter {
 
   #mustWait(podInfo: PodInfo): boolean {
     const { objects, settings } = this.#ports;
-    // A pod that is deleted while it waits ends only after the wait: two would wait for each other.
+    // Ignore missing pods that are themselves waiting. Such a pod ends only after its own wait, so
+    // two of them would wait for each other forever.
     const stopping = [...this.#missing].flatMap((uid) =>
       this.#waiting.has(uid) ? [] : (this.#admitted.get(uid) ?? []),
     );
@@ -185,8 +188,8 @@ export class PodAdmitter {
     const { pod } = podInfo;
     let failures = found;
     if (failures.every((one) => one.kind === 'predicate' && one.name === 'NodeAffinity')) {
-      // 1. The Node gets a label. 2. A pod is bound because of it. 3. The pod informer is ahead of
-      // the Node informer.
+      // The pod may have been bound because of a new Node label that the Node informer has not seen
+      // yet. Check again with the Node from the API.
       failures = this.#failures(podInfo, this.#nodeInfo(await this.#latestNode(signal)));
     }
     const shortages = failures.flatMap((one) => (one.kind === 'resource' ? one : []));
@@ -209,16 +212,19 @@ export class PodAdmitter {
 
   #failures(podInfo: PodInfo, nodeInfo: NodeInfo): PredicateFailure[] {
     const { pod } = podInfo;
-    // A device plugin's resource has no allocatable after a restart, until the plugin registers.
+    // After a restart, a device plugin's resource has no allocatable until the plugin registers. So
+    // a pod that already holds its devices is not rejected for that resource.
     return failedPredicates(podInfo, this.#otherPods(pod), this.#offeredTo(pod, nodeInfo)).filter(
       ({ kind, name }) => kind !== 'resource' || !this.#ports.devices.holds(uidOf(pod), name),
     );
   }
 
   /**
-   * The runtime's reserve only keeps new pods away. It grows with `podsMax`, and release 0.4.0 had
-   * none: a pod must not fail for it if it has run, or if a scheduler has bound it, perhaps by the
-   * former allocatable. A static pod does not tell whether it has run.
+   * Adds the memory reserved for the runtime's cost of pods back to allocatable, for a pod that
+   * already has its place on the node. The reserve should only keep new pods away. It grows with
+   * `podsMax`, and release 0.4.0 had none, so a pod that has run or that a scheduler has bound may
+   * have been placed under a larger allocatable. Static pods always get the extra memory, because
+   * nothing shows whether they have run.
    */
   #offeredTo(pod: Pod, nodeInfo: NodeInfo): NodeInfo {
     const { runtimeReserveBytes = 0, allocatable: own } = this.#ports.settings;
@@ -226,7 +232,7 @@ export class PodAdmitter {
     const hasPlace =
       pod.status?.startTime !== undefined || isConditionTrue(pod, 'PodScheduled') || isStatic(pod);
     if (!hasPlace || memory === undefined) return nodeInfo;
-    // After a restart the Node may still show what a larger reserve left.
+    // After a restart the Node's allocatable may still reflect an earlier, larger reserve.
     const offered = Math.max(memory, own.memoryBytes + runtimeReserveBytes);
     return { ...nodeInfo, allocatable: new Map(nodeInfo.allocatable).set('memory', offered) };
   }
@@ -242,7 +248,7 @@ export class PodAdmitter {
     const { nodeName: name, initialLabels: labels, allocatable, podsMax } = this.#ports.settings;
     const { cpuMilli, memoryBytes } = allocatable;
     const own = { cpu: `${cpuMilli}m`, memory: memoryBytes };
-    // After a restart the Node may still have the former limit.
+    // Prefer the local pod limit: after a restart the Node may still show the former one.
     const pods = podsMax === undefined ? {} : { pods: podsMax };
     const texts = Object.entries({ ...(node?.status?.allocatable ?? own), ...pods });
     const amounts = new Map(texts.map(([name, text]) => [name, quantityOf(text)]));

@@ -64,7 +64,10 @@ function pickByDistance(candidates: readonly PodInfo[], missing: Shortfall): Pod
   return chosen;
 }
 
-/** Normalized, so that each resource has the same weight. */
+/**
+ * How much of the shortfall would remain without this pod. Each resource is normalized, so that all
+ * have the same weight.
+ */
 function distance(podInfo: PodInfo, missing: Shortfall): number {
   let sum = 0;
   for (const [name, amount] of missing) {

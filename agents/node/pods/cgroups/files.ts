@@ -8,7 +8,7 @@ export type GroupFile = {
   readonly controller: 'cpu' | 'memory' | 'pids' | 'hugetlb';
   readonly file: string;
   readonly value: string;
-  /** A kernel without the feature lacks the file, and has nothing to limit. Default false. */
+  /** If true, a missing file is ignored: the kernel lacks the feature. Default false. */
   readonly optional?: boolean;
 };
 
@@ -16,15 +16,19 @@ const SHARES_MIN = 2;
 const SHARES_MAX = 262_144;
 const WEIGHT_MAX = 10_000;
 
-/** v1 limits swap only together with memory. A new cgroup inherits the swappiness of its parent. */
+/**
+ * v1 can limit swap only together with memory, so swappiness is set to 0 instead. A new cgroup
+ * inherits the swappiness of its parent.
+ */
 const NO_SWAP: Readonly<Record<1 | 2, GroupFile>> = {
   1: { controller: 'memory', file: 'memory.swappiness', value: '0', optional: true },
   2: { controller: 'memory', file: 'memory.swap.max', value: '0', optional: true },
 };
 
 /**
- * What the kubelet sets for each container in v2, and Docker has no setting for: an OOM kill takes
- * all of its processes, and it sees that it cannot swap.
+ * The files that the kubelet sets for each container in v2 and that Docker has no setting for. An
+ * OOM kill then takes all of the container's processes, and the container can see in its own cgroup
+ * that it cannot swap.
  */
 export const CONTAINER_FILES: readonly GroupFile[] = [
   { controller: 'memory', file: 'memory.oom.group', value: '1' },

@@ -48,14 +48,14 @@ type PodGroupState = {
   readonly qos: QosClass;
   readonly cpuMilli: number;
   readonly limits: GroupLimits;
-  /** False while the cgroup has never taken any limits. */
+  /** False until limits have been applied to the cgroup successfully for the first time. */
   readonly isLimited: boolean;
 };
 
 /** A pod's oom_kill count before the exit of container `asked`, and now. */
 type OomKills = { readonly before: number; readonly now: number; readonly asked: string };
 
-/** The key of the lock for kubepods and the QoS cgroups; those of pods are their uids. */
+/** The lock key for kubepods and the QoS cgroups. A pod's lock key is its uid. */
 const SHARED = '/';
 
 /** For runtimes whose containers are not kernel processes. */
@@ -131,7 +131,8 @@ class PodGroups implements ControlGroups {
 
   async hasLoggedOomKill(containerId: string): Promise<boolean> {
     const log = await runCommand('dmesg', ['--facility=kern', '--level=info']).catch(() => '');
-    // The kernel limits the rate of the first kind of line, but not of that for memory.oom.group.
+    // The kernel rate-limits the `task_memcg` lines, but not the "Tasks in" lines that it logs for
+    // memory.oom.group. So match both.
     const groups = log.match(/,task_memcg=[^,]*|Tasks in \S+ are going to be killed/g) ?? [];
     return groups.some((group) => group.includes(containerId));
   }
@@ -152,7 +153,7 @@ class PodGroups implements ControlGroups {
     const now = await this.#hierarchies.oomKills(groupPath(group, driver));
     const known = this.#oomKills.get(uid);
     if (now === undefined || known === undefined) return undefined;
-    // One exit may be queried twice.
+    // One exit may be queried twice, and must get the same answer both times.
     const before = known.asked === containerId ? known.before : known.now;
     this.#oomKills.set(uid, { before, now, asked: containerId });
     return now - before;
@@ -173,7 +174,7 @@ class PodGroups implements ControlGroups {
     this.#repairing = true;
     try {
       const writer = await this.#prepared();
-      // While systemd does not answer, it is not asked for each pod.
+      // If the shared cgroups failed, systemd is probably not answering. Do not call it per pod.
       const takesLimits = await this.#updateShared(writer);
       for (const uid of [...this.#pods.keys()]) {
         await this.#locked(uid, () => this.#repairPod(writer, uid, takesLimits));
@@ -208,14 +209,16 @@ class PodGroups implements ControlGroups {
     const usesMore =
       wanted.memoryBytes !== held?.limits.memoryBytes &&
       (await this.#excess(path, wanted.memoryBytes)) !== undefined;
-    // After a restart of the agent the cgroup's memory limit is unknown, and stays as it is.
+    // After a restart of the agent the cgroup's current memory limit is unknown. If the pod uses
+    // more than the wanted limit, leave the current one as it is.
     const { memoryBytes: _, ...withoutMemory } = wanted;
     const present = held?.limits ?? (usesMore ? withoutMemory : wanted);
     const limits = widen || usesMore ? widest(present, wanted) : wanted;
     let isLimited = true;
     if (writer.driver === 'systemd' && !held?.isLimited) {
-      // systemd makes a missing slice for the first container in it, so the pod can run until
-      // `repair` succeeds. A slice that keeps earlier limits, in contrast, fails the resize.
+      // If this fails, systemd still creates the slice for the pod's first container, so the pod
+      // can run without limits until `repair` succeeds. A slice that already has limits takes the
+      // other branch, where an error fails the resize.
       isLimited = await writer.tryApply(group, limits);
     } else {
       await writer.apply(group, limits).catch((error: unknown) => {
@@ -239,7 +242,8 @@ class PodGroups implements ControlGroups {
     if (takesLimits && (await writer.tryApply(group, held.limits))) {
       this.#pods.set(uid, { ...held, isLimited: true });
     }
-    // At each daemon-reload systemd resets the files of a scope to what it knows of it.
+    // At each daemon-reload systemd resets a container's cgroup files to the properties of its
+    // scope, which undoes `configureContainer`.
     if (writer.driver !== 'systemd') return;
     for (const path of await this.#hierarchies.children(groupPath(group, writer.driver))) {
       await this.#hierarchies.configureContainer(path);
@@ -255,7 +259,9 @@ class PodGroups implements ControlGroups {
     return `${path}/${containerGroup(containerId, driver)}`;
   }
 
-  /** The cgroup's working set if it reaches `limitBytes`, where 0 is unlimited. */
+  /**
+   * The cgroup's working set if it is at least `limitBytes` (0 is unlimited); otherwise undefined.
+   */
   async #excess(path: string, limitBytes = 0): Promise<number | undefined> {
     const usage = await this.#hierarchies.workingSet(path).catch(() => 0);
     return limitBytes > 0 && usage >= limitBytes ? usage : undefined;
@@ -285,7 +291,7 @@ class PodGroups implements ControlGroups {
     return writer;
   }
 
-  /** Limits kubepods and the QoS cgroups; false if one failed, which the next call tries again. */
+  /** Limits kubepods and the QoS cgroups. Returns false if any failed; the next call retries. */
   #updateShared(writer: GroupWriter): Promise<boolean> {
     return this.#locked(SHARED, async () => {
       // This fails if existing pods use more than a new limit; eviction brings them below it.

@@ -47,7 +47,8 @@ export class Hierarchies {
     for (const controller of ['cpu', 'memory', 'pids'] as const) {
       await mkdir(await this.#directory(controller, path), { recursive: true });
     }
-    // Few kernels limit huge pages. systemd leaves an empty folder where it may not mount.
+    // Few kernels have the hugetlb controller. Where systemd may not mount it, systemd leaves an
+    // empty directory, so check that the directory has files.
     const huge = await readdir(join(this.#base, 'hugetlb')).catch(() => undefined);
     if (huge?.length) await mkdir(await this.#directory('hugetlb', path), { recursive: true });
   }

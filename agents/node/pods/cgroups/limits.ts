@@ -74,7 +74,10 @@ export function burstableLimits(cpuMilli: number): GroupLimits {
 /** BestEffort pods get the minimum CPU weight. */
 export const BEST_EFFORT_LIMITS: GroupLimits = { cpuShares: CPU_SHARES_MIN };
 
-/** The maximum of both, for the duration of a resize. A memory limit that `one` lacks stays absent. */
+/**
+ * The larger of each limit, used for the duration of a resize. If `one` has no `memoryBytes`,
+ * neither has the result.
+ */
 export function widest(one: GroupLimits, other: GroupLimits): GroupLimits {
   const larger = (a = 0, b = 0) => (a === 0 || b === 0 ? 0 : Math.max(a, b));
   const { memoryBytes, ...rest } = other;

@@ -28,7 +28,7 @@ const FIXED: readonly SliceProperty[] = [
   ['TasksAccounting', 'b', 'true'],
 ];
 
-/** The properties by which a slice has these limits. */
+/** Translates `limits` into the properties of a slice. */
 export function sliceProperties(limits: GroupLimits, version: 1 | 2): SliceProperty[] {
   const { cpuShares, cpuQuotaUs, memoryBytes, pidsMax, noSwap } = limits;
   const properties: SliceProperty[] = [];

@@ -13,7 +13,7 @@ export class GroupWriter {
   readonly driver: GroupDriver;
   readonly #hierarchies: Hierarchies;
   readonly #log: Logger;
-  /** By path. `failed`: the last attempt failed, and that is logged. */
+  /** The applied limits by cgroup path. `failed`: the last attempt failed and has been logged. */
   readonly #applied = new Map<string, GroupLimits | 'failed'>();
 
   constructor(
@@ -25,11 +25,13 @@ export class GroupWriter {
     this.#log = components.log;
   }
 
-  /** Creates the cgroup if it is missing and sets its limits; free if it has them already. */
+  /**
+   * Creates the cgroup if it is missing and sets its limits. Does nothing if they are unchanged.
+   */
   async apply(group: Group, limits: GroupLimits): Promise<void> {
     const path = groupPath(group, this.driver);
     if (isDeepStrictEqual(this.#applied.get(path), limits)) return;
-    // A failure may leave some of the limits changed.
+    // Forget the old limits first: a failure may leave some of them changed.
     this.#applied.delete(path);
     if (this.driver === 'systemd') await this.#applyToSlice(group, limits);
     else {
@@ -62,7 +64,7 @@ export class GroupWriter {
       // The directories are removed below even if this fails.
       await stopSlice(parentName(group, this.driver)).catch(() => {});
     }
-    // Includes hierarchies in which only the runtime created it.
+    // This also covers hierarchies in which only the runtime created the cgroup.
     await this.#hierarchies.remove(path);
   }
 

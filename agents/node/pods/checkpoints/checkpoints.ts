@@ -31,9 +31,9 @@ export type SavedPod = {
 };
 
 const MODE = 0o600;
-/** Concurrent reads share libuv's threads with the write-ahead log. */
+/** Limits concurrent reads, because they share libuv's threads with the write-ahead log. */
 const READS_MAX = 8;
-/** Encrypted. Nodes have stored it under this name. */
+/** The encrypted checkpoint. Existing nodes have files of this name, so it must not change. */
 const POD_FILE = 'pod.sealed';
 /** The unencrypted checkpoint of earlier versions. */
 const PLAIN_POD_FILE = 'pod.json';

@@ -2,7 +2,7 @@
 
 import type { ContainerStatus, Pod } from '../../../common/kinds.ts';
 
-/** Those of regular, init and ephemeral containers. */
+/** The statuses of regular, init and ephemeral containers. */
 export function containerStatusesOf({ status }: Pod): ContainerStatus[] {
   const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses } = status ?? {};
   return [containerStatuses, initContainerStatuses, ephemeralContainerStatuses].flatMap(

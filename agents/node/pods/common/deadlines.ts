@@ -24,10 +24,13 @@ const DEADLINE_MS = {
 
 export type CallContext = { readonly clock: Clock; readonly signal: AbortSignal };
 
-/** How long `withPatience` waits beyond a timeout. Only a call that is lost should use it up. */
+/**
+ * How long `withPatience` waits beyond a timeout. Only a call that will never be answered should
+ * take this long.
+ */
 const PATIENCE_MS = 180_000;
 
-/** Smaller differences are NTP slewing. */
+/** Smaller changes of the wall clock are treated as NTP slewing, not as steps. */
 const STEP_MS_MIN = 1_000;
 
 /** Runs `work` under the timeout for its kind of call. Rejects with deadline-exceeded. */
@@ -42,9 +45,9 @@ export function withTimeout<T>(
 }
 
 /**
- * For a call that a slow runtime would never finish if it were begun again at each timeout. At the
- * timeout `onOverdue` gets a message, and the call goes on; `PATIENCE_MS` later it rejects with
- * deadline-exceeded.
+ * Like `withTimeout`, for a call that a slow runtime would never finish if it were restarted at
+ * each timeout. At the usual timeout `onOverdue` gets a message and the call continues.
+ * `PATIENCE_MS` later the call rejects with deadline-exceeded.
  */
 export function withPatience<T>(
   call: keyof typeof DEADLINE_MS,

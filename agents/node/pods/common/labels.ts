@@ -16,9 +16,9 @@ export const LABEL = {
   sandboxId: 'io.kubernetes.sandbox.id',
   restartCount: 'io.kubernetes.container.restartCount',
   hash: 'io.kubernetes.container.hash',
-  /** How often RestartAllContainers had restarted the pod; absent for never. */
+  /** How often RestartAllContainers had restarted the pod before this container; absent for 0. */
   round: 'dev.skein.round',
-  /** For its kept log; absent if unknown. */
+  /** The uid of the pod's namespace, for the log that is kept after removal. Absent if unknown. */
   namespaceUid: 'dev.skein.namespace-uid',
 } as const;
 

@@ -28,7 +28,7 @@ export type OomSettings = {
   readonly oomScoreMin: number;
 };
 
-/** The limits of a container. Where it has none, it has those of `ofPod`, its pod's spec. */
+/** The limits of a container. A limit that it does not set comes from `ofPod`, its pod's spec. */
 export function limitsOf(spec: AnyContainer, ofPod: Sized = {}): ContainerLimits {
   const cpuLimit = cpuMilli(spec, 'limits') || cpuMilli(ofPod, 'limits') || 0;
   return {

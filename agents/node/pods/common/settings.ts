@@ -47,7 +47,7 @@ export type PodSettings = NodeSettings & {
   readonly unsafeSysctls?: readonly string[] | undefined;
   /** The kubelet's maxPods. Default: what the Node says. */
   readonly podsMax?: number | undefined;
-  /** The memory that `allocatable` lacks for the runtime's cost of pods. Default 0. */
+  /** The memory subtracted from `allocatable` for the runtime's per-pod cost. Default 0. */
   readonly runtimeReserveBytes?: number | undefined;
 };
 

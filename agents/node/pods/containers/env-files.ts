@@ -16,7 +16,10 @@ type FileKeyRef = NonNullable<NonNullable<EnvVar['valueFrom']>['fileKeyRef']>;
 type Text = string | undefined | { readonly problem: string };
 
 const FILE_BYTES_MAX = 64 * 1024;
-/** Of one container's values together; the kernel starts no program with much more. */
+/**
+ * The limit for all of one container's values together. The kernel refuses to start a program with
+ * a much larger environment.
+ */
 const VALUES_LENGTH_MAX = 1024 * 1024;
 const BLANK_OR_COMMENT = /^[ \t]*(#|$)/;
 /** What may follow a value on its line. */

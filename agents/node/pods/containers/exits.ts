@@ -106,11 +106,13 @@ async function tail(path: string): Promise<string> {
 }
 
 /**
- * True if the container was OOM-killed; Docker misses a kill right after the start. With cgroup v2
- * the pod cgroup counts OOM kills, but the exit of another container or a restart of the agent may
- * have consumed the count; with v1 the counter disappears with the container. So the kernel's log is
- * read; as that is rate-limited, in v1 the runtime is polled too. `stopped`: the agent stopped it,
- * which explains a SIGKILL unless count and log both say otherwise.
+ * True if the container was OOM-killed. Docker's own flag misses a kill right after the start, so
+ * other sources are checked too.
+ * With cgroup v2 the pod cgroup counts OOM kills, but the exit of another container or a restart of
+ * the agent may have consumed the count. With v1 the counter disappears with the container. So the
+ * kernel's log is read as well. That log is rate-limited, so in v1 the runtime is also polled.
+ * `stopped` means that the agent stopped the container. That explains a SIGKILL, unless both the
+ * count and the log show an OOM kill.
  */
 export async function wasOomKilled(
   services: Pick<PodServices, 'groups' | 'runtime' | 'clock'>,

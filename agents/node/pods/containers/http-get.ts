@@ -23,9 +23,9 @@ export type HttpResult =
     }
   | { readonly kind: 'failed'; readonly message: string };
 
-/** In the failure of an HTTPS request that was answered in plain HTTP; Go's words. */
+/** Part of the error message when an HTTPS request is answered in plain HTTP. The text is Go's. */
 export const SPEAKS_HTTP = 'http: server gave HTTP response to HTTPS client';
-/** In the failure of a plain request to a server that has shown that it expects TLS. */
+/** Part of the error message when a plain HTTP request reaches a server that expects TLS. */
 export const SPEAKS_TLS = 'the server expects HTTPS';
 
 /** The first byte of a TLS record with an alert. */

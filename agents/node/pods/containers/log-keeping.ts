@@ -1,6 +1,8 @@
 /**
- * Offers the logs of containers to a keeper. The hook is the runtime's `remove`, which every path
- * takes: a pod's cleanup, the third restart, a lost sandbox, and the collection of dead containers.
+ * Offers each container's log to the `LogKeeper`, which retains logs after their containers are
+ * removed. This wraps the runtime's `remove`, because every removal goes through it: a pod's
+ * cleanup, the pruning of old runs after a restart, a lost sandbox, and the collection of dead
+ * containers.
  */
 
 import { statfs } from 'node:fs/promises';
@@ -28,11 +30,14 @@ export type LogKeepingDeps = {
   readonly log: Logger;
 };
 
-/** The longest delay of a removal. The keeper links and syncs, which takes milliseconds on most disks. */
+/**
+ * The longest time that a removal waits for the keeper. The keeper creates a link and syncs it,
+ * which takes milliseconds on most disks.
+ */
 const KEEP_DEADLINE_MS = 2_000;
 
 export class LogKeeping implements ContainerLogs {
-  /** For the pod agent: it removes no container without offering its log. */
+  /** The runtime for the pod agent to use. Its `remove` first offers the log to the keeper. */
   readonly runtime: ContainerRuntime;
   readonly #deps: LogKeepingDeps;
   #keeper: LogKeeper | undefined;
@@ -79,7 +84,7 @@ export class LogKeeping implements ContainerLogs {
       this.#deps.log.warn({ error: messageOf(error) }, 'cannot give up kept logs');
     });
 
-  /** Frees up to `bytesWanted` on the disk of images, and resolves with what it has freed. */
+  /** Deletes kept logs until `bytesWanted` are freed on the image disk. Returns the bytes freed. */
   async free(bytesWanted: number, signal: AbortSignal): Promise<number> {
     if (this.#keeper === undefined) return 0;
     const { runtime, clock } = this.#deps;
@@ -99,8 +104,9 @@ export class LogKeeping implements ContainerLogs {
   }
 
   /**
-   * Rejects if the runtime is late: the removal would be too, and the next attempt saves the log.
-   * Other failures do not stop it, since Docker removes a damaged container that it cannot inspect.
+   * Offers a container's log to the keeper. Rejects if the inspection times out: the removal would
+   * time out too, and the next attempt can still save the log. Other failures are only logged,
+   * because Docker can remove a damaged container that it cannot inspect.
    */
   async #offer(keeper: LogKeeper, id: string, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#deps;
@@ -133,7 +139,7 @@ export class LogKeeping implements ContainerLogs {
     if (owner?.container === undefined) return undefined;
     const { podNamespace: namespace, podName: pod, podUid, container, restartCount } = owner;
     const known = this.#deps.podOf(podUid)?.metadata;
-    // The stand-in for an orphan has neither.
+    // The placeholder Pod that the supervisor makes for orphaned containers has neither field.
     const metadata = known?.creationTimestamp || known?.annotations ? known : undefined;
     const place = { namespace, namespaceUid: labels[LABEL.namespaceUid], pod, podUid, container };
     return { id, ...place, restartCount, createdAtMs, metadata };

@@ -22,9 +22,10 @@ export type LogLinksDeps = {
 
 type Container = Pick<ContainerSummary, 'id' | 'labels'>;
 /**
- * `flat` is in /var/log/containers and points to `nested` in /var/log/pods. It is created first and
- * removed last, since `nested` is found by it after a crash. Until `nested` exists it ends in
- * `.pending`: a shipper such as rsyslog skips a new link that leads nowhere, and does not try again.
+ * `flat` is in /var/log/containers and points to `nested` in /var/log/pods. `flat` is created first
+ * and removed last, because the cleanup after a crash finds `nested` through it. Until `nested`
+ * exists, the name of `flat` ends in `.pending`: a shipper such as rsyslog skips a new dangling
+ * link and does not try again.
  */
 type Names = { readonly flat: string; readonly nested: string };
 
@@ -133,7 +134,7 @@ async function removeLinks({ flat, nested }: Names): Promise<void> {
   await rm(flat, { force: true });
 }
 
-/** An older link of that name is replaced. */
+/** Creates a symlink, replacing an older one of that name. */
 async function link(target: string, path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   await rm(path, { force: true });

@@ -20,10 +20,10 @@ import type { PodRecord } from '../state/record.ts';
 import type { ContainersStep } from './container-state.ts';
 import { RESIZE_RETRY_MS, resizingContainers } from './resize.ts';
 
-/** The record's pod has other resources than `before`. */
+/** Call this when the record's pod has been allocated resources that differ from `before`. */
 export function onResizeAllocated(step: ContainersStep, before: PodSpec): void {
   const { podResize } = step.record;
-  // The end of the attempt finds the new resources.
+  // When the running attempt ends, `onPodResized` notices the new resources.
   if (podResize?.kind === 'applying') return;
   const { actual } = podResize ?? { actual: before.resources };
   step.update({ podResize: { kind: 'allocated', actual } });
@@ -99,7 +99,10 @@ function asStored(resources: PodSpec['resources']): PodSpec['resources'] {
   return (requests || limits) && { ...(requests && { requests }), ...(limits && { limits }) };
 }
 
-/** The API parses and formats each quantity; a status that differs from that is written forever. */
+/**
+ * Formats amounts as the API stores them. The API parses and reformats each quantity, and a status
+ * in another format would never match the stored one, so it would be written forever.
+ */
 function storedList(amounts: Amounts): Record<string, string> | undefined {
   return amounts.size > 0 ? writeAmounts(readAmounts(writeAmounts(amounts))) : undefined;
 }

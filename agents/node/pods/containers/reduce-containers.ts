@@ -43,7 +43,7 @@ type Message<Kind> = Extract<ContainerMessage, { kind: Kind }>;
 const PULL_BACKOFF = { initialMs: 10_000, maxMs: 300_000 };
 const CREATE_RETRY_MS = 10_000;
 const STOP_RETRY_MS = 2_000;
-/** Failed starts leave entries in `earlyExits` that no later start claims. */
+/** Bounds `earlyExits`: failed starts leave entries there that no later start claims. */
 const EARLY_EXITS_MAX = 64;
 
 /** Applies a message about one container. A result for an earlier run is ignored. */
@@ -100,11 +100,13 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
     }
     updateContainer(step, name, { limits });
     setRunning(step, name, run);
-    // Reported probe results hold until the next ones: adoption must not make a pod unready.
+    // Keep the probe results from the pod's status until the probes run again: adoption must not
+    // make a pod unready.
     const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
     if (status === undefined) continue;
     const { started = false } = status;
-    // Without a probe nothing would make a container ready again that was held down.
+    // A container that was frozen by a fault (held down) is reported as not ready. Without a
+    // readiness probe nothing would make it ready again, so treat it as ready once started.
     const isUnprobed = containerSpec(step.record.pod, name)?.readinessProbe === undefined;
     setProbed(step, name, { started, ready: status.ready || (started && isUnprobed) });
   }
@@ -115,7 +117,10 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
   step.update({ initialized: mainCreated || initDone(step.record) });
 }
 
-/** The containers that last ran in an earlier round than another have yet to start in this one. */
+/**
+ * Restores the RestartAllContainers round (see `restart-all.ts`). The current round is the highest
+ * of any container. A container that exited in an earlier round has yet to start in it.
+ */
 function adoptRound(step: ContainersStep, found: readonly AdoptedContainer[]): void {
   const count = Math.max(0, ...found.map(({ round = 0 }) => round));
   if (count === 0) return;
@@ -192,7 +197,7 @@ function onResizeFinished(
   });
 }
 
-/** The container counts as running but not ready until the retry. */
+/** After a failed stop, the container counts as running but not ready until the retry. */
 function onStopFailed(
   step: ContainersStep,
   { name, phase }: ContainerRecord,

@@ -36,7 +36,8 @@ export function syncLimits(
   if (limits === undefined || resize?.kind === 'in-progress' || sameLimits(limits, desired)) return;
   const hasFailed = resize?.kind === 'failed' && sameLimits(resize.limits, desired);
   if (hasFailed && !step.isDue(resize.notBeforeMs)) return;
-  // Containers of release 0.4.0 lack the pod's limits, and an upgrade restarts nothing.
+  // Containers created by release 0.4.0 did not inherit the pod-level limits. An upgrade must
+  // restart nothing, so they are updated in place whatever their resizePolicy.
   const isUpgrade = podResize === undefined && sameLimits(limits, limitsOf(spec));
   if (!isUpgrade && resizeNeedsRestart(spec, limits, desired)) {
     updateContainer(step, name, { resize: { kind: 'restarting' } });
@@ -63,8 +64,8 @@ export function resizingContainers({
 }
 
 /**
- * For the container's status: the spec's resources, except those that its process does not have yet.
- * Limits that it has from its pod are in the pod's status.
+ * The resources for the container's status: the spec's, but with the actual values where a resize
+ * has not taken effect yet. Limits inherited from the pod appear only in the pod's status.
  */
 export function actualResources(
   { phase, limits: actual }: ContainerRecord,

@@ -1,10 +1,10 @@
 /**
- * The action RestartAllContainers (KEP 5532): kills a pod's containers and runs them again in order,
- * in the same sandbox. Pure.
- *
- * Each such restart begins a _round_, which is in the labels of its containers. So the runtime alone
- * tells a new agent how far the restart has come: an exit of the latest round that matches a rule
- * still needs it, and a container of an earlier round has yet to start.
+ * The action RestartAllContainers (KEP 5532): kills a pod's containers and runs them again in
+ * order, in the same sandbox. Pure.
+ * Each such restart begins a numbered _round_, and containers are labelled with their round. So a
+ * restarted agent can tell from the runtime alone how far the restart has come. If a container of
+ * the latest round exited with a code that matches a rule, a restart is still due. A container of
+ * an earlier round has yet to start.
  */
 
 import { containerSpec } from '../common/pod-spec.ts';
@@ -15,12 +15,18 @@ import { actionOn, decideRestart, waitInBackoff } from './restart-policy.ts';
 import { killAtOnce } from './termination.ts';
 
 export const RESTART_ALL = 'RestartAllContainers';
-/** The reason of a container that waits for its turn, and of the exit of one that was killed. */
+/**
+ * The waiting reason of containers that have yet to start again, and the termination reason of
+ * those that the restart killed.
+ */
 export const RESTARTING_ALL = 'RestartingAllContainers';
 
 type Trigger = { readonly container: ContainerRecord; readonly exit: ContainerExit };
 
-/** The earliest exit that asks for a restart of all containers, until they have all exited. */
+/**
+ * The earliest exit that matches a RestartAllContainers rule. It remains the trigger until all
+ * containers have exited and the next round begins.
+ */
 export function triggerOf({ pod, containers }: PodRecord): Trigger | undefined {
   let first: Trigger | undefined;
   for (const container of containers.values()) {
@@ -34,7 +40,7 @@ export function triggerOf({ pod, containers }: PodRecord): Trigger | undefined {
   return first;
 }
 
-/** True from the exit that asks for it until the first container runs again. */
+/** True from the exit that triggers a restart of all containers until the first one runs again. */
 export function isRestartingAll(record: PodRecord): boolean {
   if (record.lifecycle.kind !== 'active') return false;
   return record.round?.hasRun === false || triggerOf(record) !== undefined;
@@ -48,7 +54,7 @@ export function syncRestartAll(step: ContainersStep): boolean {
   if (!killAtOnce(step, all.filter(isAlive), 'restart-all')) return false;
   const { record, nowMs } = step;
   const { container, exit } = trigger;
-  // The back-off is that of the container that exited, and holds up all.
+  // The back-off of the container that triggered the restart delays all containers.
   const next = decideRestart(exit, container.backoff, nowMs, record.restartBackoff);
   for (const one of all) awaitTurn(step, one, next.kind === 'wait' ? next.untilMs : 0);
   if (next.kind === 'wait') waitInBackoff(step, container.name, { ...next, exit });

@@ -12,7 +12,8 @@ export function onContainerDied(step: ContainersStep, id: string): void {
   const container = containerById(record, id);
   if (container) inspectExit(step, container);
   else if (isAnyStarting(record) && !record.earlyExits.includes(id)) {
-    // 1. The runtime starts a container. 2. Its exit event arrives. 3. The start call returns its id.
+    // A container's exit event can arrive before its start call has returned the id. Remember the
+    // id for `claimEarlyExit`.
     step.update({ earlyExits: [...record.earlyExits, id] });
   }
 }

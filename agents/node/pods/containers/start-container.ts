@@ -166,7 +166,10 @@ async function prepare(
   return services.devices.addTo(own, request, signal);
 }
 
-/** Gives the container's mounts their SELinux labels, if its sandbox has any. Returns the sandbox's. */
+/**
+ * Gives the container's mounts their SELinux labels, if its sandbox has any. Returns the sandbox's
+ * labels.
+ */
 async function labelMounts(
   { runtime, volumes, clock }: PodServices,
   { pod, spec, sandboxId }: StartRequest,
@@ -205,7 +208,8 @@ async function run(
   const { body, image, recordEvent, signal } = how;
   const call = { clock, signal };
   const imageId = imageIdOf(image);
-  // When many pods start at once, the first would otherwise wait for the sandbox of the last.
+  // Go ahead of queued sandboxes. Otherwise, when many pods start at once, the first pod's
+  // containers would wait for the last pod's sandbox.
   const started = await slots.runAhead(async () => {
     const id = await withTimeout('create', call, (inner) => runtime.create(body, inner));
     recordEvent({ type: 'Normal', reason: 'Created', message: `Created container: ${spec.name}` });
@@ -255,9 +259,9 @@ async function run(
 }
 
 /**
- * True if the sandbox is known to be dead. 1. The runtime dies with sandbox and container. 2. The
- * container's exit event arrives. 3. It is restarted in the dead sandbox. 4. The sandbox's exit
- * event arrives.
+ * True if the sandbox is known to be dead. When the runtime dies, the sandbox and its containers
+ * die together. A container's exit event may arrive before the sandbox's, and the agent then tries
+ * to restart the container in the dead sandbox.
  */
 async function isSandboxDead(
   { runtime, clock }: PodServices,
