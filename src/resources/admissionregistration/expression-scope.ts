@@ -19,7 +19,10 @@ const STRINGS = namedType('list', STRING);
 const LABELS = namedType('map', STRING, STRING);
 const TIME = namedType(TIMESTAMP);
 
-/** An object type of Kubernetes; `strings` names its fields of that type. */
+/**
+ * Declares a Kubernetes object type. `strings` lists the names of its string fields, separated by
+ * spaces; `others` has the fields of other types.
+ */
 function declare(name: string, strings: string, others: Record<string, Type> = {}): Type {
   const fields = Object.fromEntries(strings.split(' ').map((field) => [field, STRING]));
   return objectType(`kubernetes.${name}`, { ...fields, ...others });
@@ -63,23 +66,23 @@ const JSON_PATCH = objectType('JSONPatch', { op: STRING, from: STRING, path: STR
 const VARIABLES = { object: DYN, oldObject: DYN, request: REQUEST, namespaceObject: NAMESPACE };
 const MUTATION_TYPES = { ApplyConfiguration: 'Object', JSONPatch: 'list(JSONPatch)' };
 
-/** All that a stored expression may use. */
+/** Every variable and message type that a stored expression may use. */
 export const STORED_ENVIRONMENT: Environment = {
   variables: { ...VARIABLES, ...AUTHORIZER_TYPES, params: DYN, variables: DYN },
   messages,
 };
 
 type ScopeTypes = {
-  /** Of `object` and `oldObject`. Default: dyn. */
+  /** The type of the variables `object` and `oldObject`. Default: dyn. */
   readonly object?: Type;
-  /** Default: there are no parameters. */
+  /** The type of the variable `params`. If absent, expressions cannot use `params`. */
   readonly params?: Type | undefined;
 };
 
 /** Variables that the new expressions of one policy or webhook can use. */
 export class ExpressionScope {
   readonly #variables: Record<string, Type>;
-  /** The entries of `variables`. */
+  /** The type of each of the policy's `variables` that has been defined so far. */
   readonly #defined = new Map<string, Type>();
 
   constructor({ object = DYN, params }: ScopeTypes = {}) {
@@ -110,8 +113,8 @@ export class ExpressionScope {
   }
 
   /**
-   * The compile errors for `status.typeChecking`, where any result will do. Upstream does not
-   * declare `authorizer.requestResource` there.
+   * Returns the compile errors for `status.typeChecking`, which accepts any result type. Upstream
+   * does not declare `authorizer.requestResource` for that check, so it is left out here too.
    */
   typeIssues(expression: string): string | undefined {
     const { authorizer } = AUTHORIZER_TYPES;
@@ -156,7 +159,10 @@ function variableType({ name, params, fields }: Type): Type {
   return { name, params: params.map(variableType) };
 }
 
-/** `JSONPatch{}`, and `Object.spec{}` with any path and any fields. */
+/**
+ * Resolves the type of a message literal: `JSONPatch{}`, or `Object{}` and `Object.spec{}` with any
+ * path and any fields.
+ */
 function messages(name: string): Type | undefined {
   if (name === JSON_PATCH.name) return JSON_PATCH;
   return /^Object(?:\.|$)/.test(name) ? { ...namedType(name), fields: () => DYN } : undefined;

@@ -156,7 +156,7 @@ function bindingCells(binding: Binding, nowMs: number): string[] {
   ];
 }
 
-/** Warnings of rules for connect requests, whose options no mutation changes. */
+/** Warns about rules that name CONNECT requests, because mutations are not applied to those. */
 function connectWarnings({ spec }: MutatingAdmissionPolicy): string[] {
   const rules = spec?.matchConstraints?.resourceRules ?? [];
   return rules.flatMap((rule, index) => {

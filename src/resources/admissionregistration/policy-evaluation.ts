@@ -23,7 +23,7 @@ import {
 export type Violation = {
   readonly message: string;
   readonly reason: string;
-  /** Index of the policy's validation; absent if it has none. */
+  /** Index of the failed entry of `validations`. Absent if the policy could not be evaluated. */
   readonly index?: number;
 };
 

@@ -30,7 +30,7 @@ export type RequestFacts = {
   readonly namespaceObject?: unknown;
 };
 
-/** Variables in the form that CEL evaluates, and the cost that expressions may still have. */
+/** Variables as CEL values, and the remaining cost budget for the expressions that read them. */
 export type BoundFacts = { readonly values: ReadonlyMap<string, Value>; costLeft: number };
 
 /** The result of an expression. */
@@ -48,7 +48,7 @@ export type Verdict =
 const NAMES = ['object', 'oldObject', 'request', 'params', 'namespaceObject'] as const;
 /** Upstream's limit for all match conditions of a webhook or policy. */
 const CONDITIONS_COST_MAX = 2_500_000;
-/** For the budget on the event loop. */
+/** The fixed work that each evaluation charges to the event loop's work budget. */
 const STEPS_PER_EXPRESSION = 200;
 
 const nobodyMay: AskPermission = () => ({ allowed: false, reason: '' });

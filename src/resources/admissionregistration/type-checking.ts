@@ -24,7 +24,10 @@ export type TypeCheck = {
   readonly params?: TypedKind | undefined;
 };
 
-/** Of all warnings of a policy: each quotes its expression, and the status has to fit a request. */
+/**
+ * The limit for the total length of a policy's warnings. Each warning quotes its expression, and
+ * the status with all warnings has to fit into one request.
+ */
 const WARNINGS_LENGTH_MAX = 128 * 1024;
 const OMITTED = '... further warnings are omitted\n';
 const METADATA = 'io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta';

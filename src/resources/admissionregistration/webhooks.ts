@@ -182,7 +182,10 @@ function reviewVersionErrors(versions: readonly string[] = [], at: string): Fiel
     : [...errors, invalid(at, versions, `must include at least one of ${known}`)];
 }
 
-/** Such a webhook looks like a guard of exec, and is none. */
+/**
+ * Warns about a webhook that has both a rule for CONNECT requests and an `objectSelector`. The
+ * selector matches no CONNECT request, so the webhook seems to guard exec but is not called for it.
+ */
 function selectorWarnings({ webhooks = [] }: Configuration): string[] {
   return webhooks.flatMap(({ rules = [], objectSelector = {} }, index) => {
     if (isEmptySelector(objectSelector) || !rules.some(namesConnect)) return [];

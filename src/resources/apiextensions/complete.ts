@@ -1,7 +1,7 @@
 /**
- * Structural check of a CustomResourceDefinition's schemas. OpenAPI allows a schema or another
- * value in some places, so the check of incoming objects skips them; they are checked here, before
- * other code relies on them.
+ * Checks the field types of a CustomResourceDefinition's schemas. In some places OpenAPI allows
+ * either a schema or another value, so the general check of incoming objects skips those places.
+ * They are checked here, before other code relies on them.
  */
 import { checkStructure } from '../common/decode.ts';
 import { invalid } from '../common/field-errors.ts';
@@ -42,7 +42,7 @@ function completeBelow(schema: JSONSchemaProps, path: string, errors: FieldError
     else errors.push(...wrong);
   }
   forEachSubschema(schema, path, (inner, at) => {
-    // The loop above has completed these.
+    // The loop above has already completed `items` and `additionalProperties`.
     if (inner !== schema.items && inner !== schema.additionalProperties) {
       completeBelow(inner, at, errors);
     }

@@ -13,7 +13,8 @@ export const REVIEW_VERSIONS = ['v1', 'v1beta1'] as const;
 const STRATEGIES = ['None', 'Webhook'];
 
 /**
- * Validates a conversion. Errors name its fields as in v1beta1, where they stood beside `strategy`.
+ * Validates `spec.conversion`. Errors use the field paths of v1beta1, where the webhook's fields
+ * are siblings of `strategy`.
  */
 export function conversionErrors(
   conversion: CustomResourceConversion | undefined,

@@ -1,6 +1,6 @@
 /**
- * Definitions that Skein installs unasked, such as those of the Gateway API. They must not be in
- * the way of a user's own, whatever release those are of.
+ * CustomResourceDefinitions that Skein installs by default, such as those of the Gateway API. A
+ * user must be able to replace them with definitions from any release of the same project.
  */
 
 import { sameJson } from '../common/equality.ts';
@@ -8,14 +8,15 @@ import type { CustomResourceDefinition } from '../generated/kinds.ts';
 import type { KubeObject } from '../types.ts';
 
 /**
- * Marks such a definition, or an object of it that is installed too. The controller that installs a
- * definition changes the value with the spec.
+ * Marks a preinstalled definition, or a custom object that is installed along with it. The
+ * controller that installs a definition changes the label's value whenever it changes the spec.
  */
 export const PREINSTALLED_LABEL = 'skein.io/preinstalled';
 
 /**
- * True if Skein itself writes a preinstalled object. Tests validate those, so the API does not:
- * compiling their rules and patterns would cost the first node of every cluster 5 MiB for good.
+ * True if Skein itself is writing a preinstalled object. The API skips validation of such writes,
+ * which tests cover instead: compiling the rules and patterns would permanently take 5 MiB on the
+ * first node of every cluster.
  */
 export function isPreinstalling(
   user: { readonly name: string },
@@ -25,9 +26,10 @@ export function isPreinstalling(
 }
 
 /**
- * Makes a preinstalled definition the user's if this update is a user's change of its spec: removes
- * the label, and the stored versions that the new spec lacks. No object needs a migration for that,
- * since our versions differ in their apiVersion only. Mutates `definition`.
+ * Hands a preinstalled definition over to the user if this update is a user's change of its spec.
+ * Removes `PREINSTALLED_LABEL`, and drops the entries of `status.storedVersions` that the new spec
+ * lacks. Stored objects need no migration for that, because the versions of a preinstalled
+ * definition differ only in their apiVersion. Mutates `definition`.
  */
 export function handOverPreinstalled(
   definition: CustomResourceDefinition,

@@ -41,7 +41,7 @@ function addErrors(schema: JSONSchemaProps, path: string, errors: FieldError[]):
   forEachSubschema(schema, path, (inner, at) => addErrors(inner, at, errors));
 }
 
-/** Warnings of unknown formats, which are not checked. */
+/** Returns a warning for each unknown `format`, since values are not checked against it. */
 export function unknownFormats({ spec }: CustomResourceDefinition): string[] {
   const unknown = new Set<string>();
   const look = (schema: JSONSchemaProps): void => {

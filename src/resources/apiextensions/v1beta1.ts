@@ -1,7 +1,7 @@
 /**
- * CustomResourceDefinitions in apiextensions.k8s.io/v1beta1: fields shared by all versions stand
- * once, above them, and unknown fields of objects are preserved unless the definition sets
- * `preserveUnknownFields: false`.
+ * CustomResourceDefinitions in apiextensions.k8s.io/v1beta1. Fields that all versions share appear
+ * once, directly in `spec`. Unknown fields of custom objects are preserved unless the definition
+ * sets `preserveUnknownFields: false`.
  */
 
 import { withoutUndefined } from '../common/declare-kind.ts';
@@ -27,7 +27,7 @@ type OlderConversion = {
   conversionReviewVersions?: string[] | undefined;
   webhookClientConfig?: WebhookConversion['clientConfig'];
 };
-/** Fields that may stand above the versions. */
+/** Fields that v1beta1 allows directly in `spec`, where they apply to all versions. */
 type Common = Pick<Version, 'additionalPrinterColumns' | 'selectableFields' | 'subresources'> & {
   validation?: Version['schema'];
 };

@@ -55,7 +55,7 @@ export function validateDefinition(definition: CustomResourceDefinition): FieldE
   return [...errors, ...storedVersionsErrors(definition)];
 }
 
-/** Validates a definition whose spec has not changed. */
+/** Validates the part of a definition that can change while its spec stays the same. */
 export function validateAroundSpec(definition: CustomResourceDefinition): FieldError[] {
   return storedVersionsErrors(definition);
 }
@@ -113,7 +113,10 @@ export function approvalErrors(
   return [invalid(field, value, detail)];
 }
 
-/** Validates the versions without their shared fields; `own` is the rest of each. */
+/**
+ * Validates `spec.versions`. `own` holds each version without the fields that all versions share,
+ * which the caller validates.
+ */
 function versionsErrors(
   { versions, preserveUnknownFields }: CustomResourceDefinitionSpec,
   own: readonly CustomResourceDefinitionVersion[],
@@ -199,7 +202,7 @@ function namesErrors(names: CustomResourceDefinitionNames, path: string): FieldE
   return errors;
 }
 
-/** A list as error messages quote it: an empty one is null. */
+/** Prepares a list for an error message, in which an empty list is shown as null. */
 function listed<T>(list: readonly T[]): readonly T[] | null {
   return list.length === 0 ? null : list;
 }

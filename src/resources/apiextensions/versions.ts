@@ -27,8 +27,8 @@ const SELECTABLE_TYPES = ['string', 'boolean', 'integer'];
 const SELECTABLE_FIELDS_MAX = 8;
 
 /**
- * Fields that a root schema may have if the status subresource is enabled: the schema of the status
- * is split from it.
+ * Fields that the root schema may have if the status subresource is enabled. They are restricted
+ * because the schema of `status` is split off from the root schema.
  */
 const ROOT_FIELDS = [
   'description',
@@ -59,7 +59,7 @@ const SAID_WHEN_EMPTY = ['$ref', 'x-kubernetes-list-type', 'x-kubernetes-map-typ
 
 type Version = CustomResourceDefinitionVersion;
 
-/** The path of shared or own fields, and their versions. */
+/** Describes the fields that `partsErrors` checks: their paths, and the versions they apply to. */
 export type PartsContext = {
   readonly path: string;
   readonly schemaPath: string;

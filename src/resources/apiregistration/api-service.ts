@@ -1,4 +1,7 @@
-/** APIServices: the server of a group version. Without a `service`, this API serves it itself. */
+/**
+ * APIServices name the server of an API group version. If `spec.service` is absent, Skein's own API
+ * server serves that group version.
+ */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { findCondition } from '../common/conditions.ts';

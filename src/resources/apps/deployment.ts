@@ -25,7 +25,7 @@ import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
 import { countErrors, type ReplicaCounts, selectedTemplateErrors } from './workloads-validation.ts';
 
-/** Stands for "no limit" in the versions without one. */
+/** The default that stands for "no limit" in extensions/v1beta1. */
 const UNLIMITED = 2 ** 31 - 1;
 
 /** Defaults that differ between versions. */

@@ -23,7 +23,8 @@ type LegacyOptions<T> = {
   /** The version's own defaults, besides the selector's. */
   readonly defaults?: (object: T) => void;
   /**
-   * Converts fields that only this version has. The first mutates, the second returns a new object.
+   * Converts fields that only this version has. `toStorage` mutates its argument; `fromStorage`
+   * returns a new object.
    */
   readonly convert?: {
     readonly toStorage: (object: T) => void;

@@ -117,7 +117,8 @@ function defaultSpec(spec: StatefulSetSpec): void {
   spec.podManagementPolicy ||= 'OrderedReady';
   spec.updateStrategy ??= {};
   const strategy = spec.updateStrategy;
-  // Unlike a DaemonSet's, a strategy that names its type gets no `rollingUpdate`.
+  // Only a strategy without a `type` gets a default `rollingUpdate`. A DaemonSet differs: it also
+  // gets the default if the type is given as RollingUpdate.
   if (!strategy.type) {
     strategy.type = 'RollingUpdate';
     strategy.rollingUpdate ??= {};

@@ -100,7 +100,7 @@ function withDefaults(
   return { ...defaults, ...withoutUndefined(rules ?? {}) };
 }
 
-/** `cpu: 12%/50%, 3/10 (avg) + 1 more...`, as kubectl's users know it. */
+/** Formats the Targets column as kubectl shows it: `cpu: 12%/50%, 3/10 (avg) + 1 more...`. */
 function metricsCell(metrics: readonly MetricSpec[], current: readonly MetricStatus[]): string {
   if (metrics.length === 0) return '<none>';
   const shown = metrics

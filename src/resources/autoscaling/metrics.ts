@@ -55,7 +55,8 @@ type SourceName = (typeof SOURCES)[number];
 export function metricOfFlat(flat: FlatMetric): MetricSpec {
   return convert(flat, (source: FlatSource, name) => {
     const averageValue = name === 'object' ? source.averageValue : source.targetAverageValue;
-    // v2beta1 requires a target value of object metrics; beside an average, zero stands for none.
+    // v2beta1 requires `targetValue` in object metrics. So if an average is given too, a
+    // `targetValue` of zero means that there is no target value.
     const value = averageValue !== undefined && isZero(source) ? undefined : source.targetValue;
     const averageUtilization = source.targetAverageUtilization;
     const target = withoutUndefined({ type: '', value, averageValue, averageUtilization });

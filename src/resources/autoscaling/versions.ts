@@ -134,7 +134,8 @@ function toShort(autoscaler: Autoscaler): void {
 }
 
 /**
- * The annotation uses the names of Go's fields: `ScaleUp`. Upstream reads them case-insensitively.
+ * Moves the behavior annotation into `spec.behavior`. The annotation uses Go's field names
+ * (`ScaleUp`), which upstream reads case-insensitively.
  */
 function takeBehavior(autoscaler: Autoscaler): void {
   const found = takeJsonAnnotation<Json>(autoscaler, BEHAVIOR);

@@ -24,7 +24,10 @@ import { isZone, parseSchedule } from './schedule.ts';
 
 const NONE = '<none>';
 
-/** A Job's name is its CronJob's name and the minute, which takes eleven characters. */
+/**
+ * A Job is named after its CronJob plus a suffix of eleven characters for the scheduled minute, and
+ * the whole name must fit into 63 characters.
+ */
 const NAME_MAX = 52;
 const ZONE_PART = /^(?!-|\.{1,2}$)[A-Za-z._0-9+-]{1,14}$/;
 

@@ -41,12 +41,15 @@ export function parseIndexes(text: string, completions: number): readonly IndexR
   return ranges;
 }
 
-/** A set of indexes, held as ranges: a short text may name two billion. */
+/**
+ * A set of completion indexes. It stores ranges, because a short text such as `0-2000000000` can
+ * name two billion indexes.
+ */
 export class IndexSet {
-  /** Ascending; no two touch. */
+  /** Sorted in ascending order. No two ranges overlap or are adjacent. */
   readonly #ranges: [first: number, last: number][] = [];
 
-  /** Empty if `text` is malformed. */
+  /** Parses `text`. The set is empty if the text is malformed. */
   constructor(text: string | undefined, completions: number) {
     const ranges = parseIndexes(text ?? '', completions);
     if (typeof ranges === 'string') return;
@@ -94,7 +97,7 @@ export class IndexSet {
     return count;
   }
 
-  /** Three or more consecutive indexes become a range. */
+  /** Formats the set as `1,3-5,7`. Three or more consecutive indexes become a range. */
   toString(): string {
     const textOf = ([first, last]: IndexRange) =>
       first === last ? `${first}` : `${first}${last === first + 1 ? ',' : '-'}${last}`;

@@ -155,8 +155,8 @@ function successErrors(rule: SuccessPolicyRule, completions: number, field: stri
 }
 
 /**
- * Upstream words enumerations differently here: a missing value lists the supported ones in
- * brackets.
+ * Validates an enumerated value. Upstream uses a special message in these policies: for a missing
+ * value it lists the supported values in brackets.
  */
 function choiceErrors(value: string, supported: readonly string[], field: string): FieldError[] {
   const quoted = supported.map((one) => JSON.stringify(one)).join(' ');

@@ -114,7 +114,8 @@ export function validateJobUpdate({ spec }: Job, { spec: old, status }: Job): Fi
     const why = 'can only be modified in tandem with spec.parallelism';
     errors.push(invalid('spec.completions', spec.completions ?? null, why));
   }
-  // A client may leave the template out; the comparison reports that.
+  // A client may omit the template. Nothing is then copied from it, and the comparison below
+  // reports the template as changed.
   const movable = old.suspend === true && [old, spec].every(({ template }) => template?.spec);
   const placed = movable ? withPlacementOf(old.template, spec.template) : old.template;
   const template = movable && !status?.active ? withResourcesOf(placed, spec.template) : placed;
@@ -145,7 +146,10 @@ export function validateJobStatus({ status }: Job, { status: old }: Job): FieldE
   return errors;
 }
 
-/** A selector that the server generated must be the generated one. */
+/**
+ * Unless `manualSelector` is set, checks that the template has the labels that the server
+ * generates, and that the selector matches those labels.
+ */
 function ownSelectorErrors({ metadata, spec }: Job): FieldError[] {
   if (spec.manualSelector === true || spec.selector === undefined) return [];
   const { name, uid = '' } = metadata;

@@ -111,7 +111,7 @@ function defaultSpec(spec: JobSpec): void {
  * controllers cannot match.
  */
 function selectOwnPods({ metadata, spec }: Job): void {
-  // A Job without a name reaches this place, too; validation refuses it.
+  // This runs before validation, so the Job may have no name. Validation refuses it later.
   const { name = '', uid = '' } = metadata;
   const labels = { ...spec.template.metadata?.labels };
   for (const label of JOB_NAME_LABELS) labels[label] ??= name;

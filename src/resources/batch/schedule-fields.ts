@@ -1,6 +1,7 @@
 /**
- * Parser of the five fields of a cron schedule, with upstream's grammar: `0/15` steps on from 0,
- * numbers may repeat, and there are no letters for last, nearest or nth.
+ * Parses the five fields of a cron schedule with upstream's grammar. `0/15` means every 15 starting
+ * at 0, and a list may repeat numbers. The letters for last, nearest and nth day (`L`, `W`, `#`)
+ * are not supported.
  */
 
 type Bounds = { readonly min: number; readonly max: number; readonly names?: readonly string[] };
@@ -42,7 +43,8 @@ export function readFields(text: string, allowsSeconds = false): readonly string
 
 function readField(field: string, bounds: Bounds): readonly number[] | string {
   const parts = field.split(',').filter((part) => part !== '');
-  // A field without a number would never match.
+  // A field with only commas has no numbers and would never match. Parse the whole field as one
+  // part, so that it is reported as an error.
   const read = (parts.length === 0 ? [field] : parts).map((part) => readPart(part, bounds));
   const problem = read.find((numbers) => typeof numbers === 'string');
   if (problem !== undefined) return problem;
@@ -72,7 +74,10 @@ function readPart(part: string, { min, max, names }: Bounds): readonly number[] 
   return Array.from({ length: count }, (_, index) => first + index * step);
 }
 
-/** The number that a text states; a name counts from `min`. */
+/**
+ * Parses a number, or one of `names`, whose first entry has the value `min`. Returns an error
+ * message for other text.
+ */
 function numberOf(text: string, min = 0, names: readonly string[] = []): number | string {
   const place = names.indexOf(text.toLowerCase());
   if (place >= 0) return min + place;

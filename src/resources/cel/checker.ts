@@ -38,7 +38,7 @@ export type Environment = {
   readonly variables: Readonly<Record<string, Type>>;
   /** Default: none. */
   readonly extensions?: readonly Extension[];
-  /** The type of the message literals of a name. Default: there are none. */
+  /** Returns the type of the message literal `name{...}`. Default: there are no message types. */
   readonly messages?: (name: string) => Type | undefined;
 };
 
@@ -46,12 +46,18 @@ export type Environment = {
 export type ResolvedCall = {
   readonly name: string;
   readonly args: readonly Expr[];
-  /** The overloads that fit the static types, and all with this number of arguments. */
+  /**
+   * `fitting` has the overloads that match the arguments' static types. `declared` has all
+   * overloads with this number of arguments.
+   */
   readonly fitting: readonly Overload[];
   readonly declared: readonly Overload[];
 };
 
-/** A tree with the findings of the check, which are complete even if it had issues. */
+/**
+ * A syntax tree with the results of the type check. Every node has its results, even if the check
+ * reported issues.
+ */
 export type Checked = {
   readonly root: Expr;
   /** The nodes that name a variable of the environment or a type. */
@@ -62,7 +68,7 @@ export type Checked = {
 
 type Scope = ReadonlyMap<string, Type>;
 
-/** For the budget on the event loop, in each pass over a tree. */
+/** The work that one pass over a tree charges per node to the event loop's work budget. */
 export const STEPS_PER_NODE = 30;
 
 /** Checks a tree. Adds to `issues`; throws FatalIssue if it is too deep. */

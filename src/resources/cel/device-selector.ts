@@ -20,7 +20,7 @@ export type SelectedDevice = {
 
 export type DeviceSelector = (device: SelectedDevice) => { matches: boolean } | { error: string };
 
-/** The limits of ResourceSlices. */
+/** The `sizeMax` values in these types are the limits that ResourceSlices have. */
 const DOMAIN = { ...STRING, sizeMax: 63 };
 const IDENTIFIER = { ...STRING, sizeMax: 32 };
 const mapOf = (key: Type, value: Type): Type => ({ ...namedType('map', key, value), sizeMax: 32 });
@@ -31,7 +31,7 @@ const DEVICE = objectType('kubernetes.DRADevice', {
 });
 const ENVIRONMENT: Environment = { variables: { device: DEVICE }, extensions: ['bindings'] };
 
-/** The error of a new selector: it must compile, yield a bool, and keep the cost limit. */
+/** Validates a new selector. It must compile, yield a bool, and stay within the cost limit. */
 export function deviceSelectorError(
   expression: string,
 ): { kind: 'invalid' | 'forbidden'; detail: string } | undefined {
@@ -73,7 +73,10 @@ class Domains extends BuiltMap {
   }
 }
 
-/** A name without a domain belongs to the driver's. */
+/**
+ * Groups attributes or capacities by the domain of their names (`domain/name`). A name without a
+ * domain belongs to the driver's domain.
+ */
 function byDomain<T>(
   driver: string,
   named: Readonly<Record<string, T>>,

@@ -15,7 +15,10 @@ import { sizeOf } from './values.ts';
 /** Static knowledge about a value. */
 type Bounds = {
   readonly size?: number | undefined;
-  /** Its declaration below the root; `lost` if its path leads to none. Absent: it is computed. */
+  /**
+   * The declared type of the value, found by following its path from the root type. `lost` if the
+   * path leads to no declaration. Absent if the value is computed.
+   */
   readonly place?: Type | 'lost' | undefined;
   /** The sizes in a list or map that the expression builds. */
   readonly entries?: Entries | undefined;
@@ -94,7 +97,8 @@ class Estimator {
     const holder = this.estimate(operand, scope);
     if (mode !== 'plain') return { cost: holder.cost + (mode === 'has' ? 0 : 1) };
     const { name, fields } = this.#checked.typeOf(operand);
-    // Of all maps, only the attributes of a device have sizes for `map.key`.
+    // `map.key` has a known size only for the attributes of a device, whose values have the type
+    // `ANY`. For other maps the size is unknown.
     const place = this.#below(holder, ({ params: [, values], fields }) => {
       if (values?.name === ANY.name) return values;
       return KEYWORDS.has(field) ? undefined : fields?.(field);
@@ -161,7 +165,10 @@ class Estimator {
     };
   }
 
-  /** Upstream takes the first step of any path for the root, also a step into a computed value. */
+  /**
+   * Returns the declaration one `step` below a value's declaration. Upstream resolves the first
+   * step of every path to the root type, even a step into a computed value, so this does too.
+   */
   #below({ place }: Bounds, step: (type: Type) => Type | undefined): Type | 'lost' {
     if (place === undefined) return this.#root;
     return place === 'lost' ? place : (step(place) ?? 'lost');

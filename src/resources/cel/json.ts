@@ -1,4 +1,7 @@
-/** JSON as values of CEL, and back. Objects are converted as far as an expression reads them. */
+/**
+ * Converts JSON to CEL values and back. An object's members are converted only when an expression
+ * reads them.
+ */
 
 import { spend } from '../../lib/event-loop/work-budget.ts';
 import { toBigInt, toInt64 } from '../../lib/exact-json.ts';
@@ -7,7 +10,10 @@ import { CelMap, fail, isList, type List, Opaque, spendOn, Uint, type Value } fr
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** For the budget on the event loop: converting a value, without its members. */
+/**
+ * The work charged to the event loop's work budget for converting one value, not counting its
+ * members.
+ */
 export const STEPS_PER_CONVERSION = 6;
 
 /** A JSON object as a map. */
@@ -43,7 +49,7 @@ export class JsonMap extends CelMap {
     return value;
   }
 
-  /** The name in JSON of a key. */
+  /** Returns the name of the JSON property that holds a map key's value. */
   protected nameOf(key: string): string {
     return key;
   }

@@ -48,7 +48,10 @@ const CONVERSIONS = 'bool bytes double duration dyn int string timestamp type ui
 const WITH_PATTERN = ['matches', 'find', 'findAll'];
 const STEPS_PER_ITERATION = 10;
 
-/** Plans the evaluation of a tree. Nodes with type errors fail or work by their values. */
+/**
+ * Plans the evaluation of a tree. A node with a type error is planned too: whether it works or
+ * fails depends on its values at run time.
+ */
 export function plan(checked: Checked): Plan {
   const planner = new Planner(checked);
   return { step: planner.plan(checked.root, new Map()), errors: planner.errors };
@@ -65,8 +68,8 @@ class Planner {
   }
 
   /**
-   * `startCost` is the cost of the start of a path such as `a.b[c]`. Upstream waives it inside of
-   * `has()`, of an index, and of the branches of a conditional.
+   * `startCost` is charged for the first element of a path such as `a.b[c]`. Upstream waives that
+   * cost inside `has()`, inside an index, and in the branches of a conditional.
    */
   plan(expr: Expr, scope: Scope, startCost = 1): Step {
     spend(STEPS_PER_NODE);
@@ -121,7 +124,8 @@ class Planner {
     if (name === '_&&_' || name === '_||_') return logicalStep(args, name === '_||_');
     if (call.declared.length === 0) return callStep(call, args);
     if (name === 'or' || name === 'orValue') return fallbackStep(name, first, second);
-    // The loop itself goes on after an error in its condition.
+    // `@not_strictly_false` turns an error in a loop's condition into true. `loopStep` already
+    // continues after such an error, so only the cost is charged here.
     if (name === '@not_strictly_false') return charging(1, first);
     if (name === '_+_' && qualifiedName(a) === ACCUMULATOR && b.kind === 'list') {
       return charging(1, appendStep(first, second));
@@ -206,7 +210,7 @@ function bindStep(slot: number, value: Step, body: Step): Step {
   };
 }
 
-/** `slot` is the accumulator's; those of the variables follow it. */
+/** Runs a loop. `slot` holds the accumulator, and the following slots hold the loop variables. */
 function loopStep(
   slot: number,
   hasPair: boolean,
@@ -226,7 +230,8 @@ function loopStep(
       const name = typeNameOf(items).replace('_type', '');
       fail(`got 'types.${name.charAt(0).toUpperCase()}${name.slice(1)}', expected iterable type`);
     }
-    // An empty list or map is a shared constant, and the steps add to the accumulator in place.
+    // The loop's steps modify the accumulator in place. An initial empty list or map is a constant
+    // that all evaluations share, so start with a new one instead.
     const start = initial(frame);
     slots[slot] = isList(start) ? [] : start instanceof CelMap ? new BuiltMap() : start;
     for (let index = 0; index < items.length && attempt(condition, frame) !== false; index++) {
@@ -253,7 +258,7 @@ const isHashable = (value: Value) => typeof value !== 'object' || integerOf(valu
 function membershipStep(item: Step, list: List): Step {
   if (list.length === 0) return constantStep(false);
   const members = new BuiltMap();
-  // A Map would find NaN, which equals nothing.
+  // Leave out NaN: in CEL it equals nothing, but a JavaScript Map would find it.
   for (const member of list) if (!Number.isNaN(member)) members.set(member, true);
   return (frame) => members.get(item(frame)) !== undefined;
 }

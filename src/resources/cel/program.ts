@@ -30,14 +30,14 @@ export type Program = {
   readonly globals: readonly string[];
   /** False for an expression with type errors, which only an earlier release can have stored. */
   readonly isWellTyped: boolean;
-  /** Evaluates it within the cost limit. Throws only if the work budget is exceeded. */
+  /** Evaluates the expression within the cost limit. Throws only if the work budget is exceeded. */
   run(variables: Variables): Metered;
 };
 
 /** Upstream's limits. */
 const CODE_POINTS_MAX = 100_000;
 const MESSAGE_LENGTH_MAX = 5 * 1024;
-/** For the budget on the event loop. */
+/** The work that parsing charges to the event loop's work budget. */
 const STEPS_PER_EXPRESSION = 200;
 const STEPS_PER_CHARACTER = 20;
 

@@ -25,7 +25,10 @@ import {
 /** The values of an environment's variables. `get` may throw Failure. */
 export type Variables = { get(name: string): Value | undefined };
 
-/** The state of one evaluation. Each local variable has a slot; a Step there is not yet run. */
+/**
+ * The state of one evaluation. Each local variable has a slot. A slot that holds a Step is a bound
+ * variable that has not been evaluated yet.
+ */
 export type Frame = { readonly variables: Variables; readonly slots: (Value | Failure | Step)[] };
 
 /** Evaluates one node and charges its cost. Throws Failure. */
@@ -40,7 +43,7 @@ export function constantStep(constant: Value): Step {
   return Object.assign(() => constant, { constant });
 }
 
-/** A field or an index. Below an optional value, every selection is optional. */
+/** Selects a field or an index. If the operand is an optional value, so is the result. */
 export function selectStep(operand: Step, key: Step, mode: ExprOf<'select'>['mode']): Step {
   const field = mode === 'plain' && typeof key.constant === 'string' ? key.constant : undefined;
   return (frame) => {
@@ -75,7 +78,10 @@ function memberOf(holder: Value, key: Value): Value | undefined {
   return fail(`unsupported index ${what} in list`);
 }
 
-/** `&&` and `||`: an operand with the `decisive` value outweighs the errors of others. */
+/**
+ * Evaluates `&&` or `||`. `decisive` is false for `&&` and true for `||`. If an operand has that
+ * value, it is the result, and errors of other operands are ignored.
+ */
 export function logicalStep(operands: readonly Step[], decisive: boolean): Step {
   return (frame) => {
     let failure: Failure | undefined;
@@ -113,7 +119,8 @@ export function fallbackStep(name: string, optional: Step, otherwise: Step): Ste
 /** A call of the first overload that takes the values of the arguments. */
 export function callStep({ name, fitting, declared }: ResolvedCall, args: readonly Step[]): Step {
   const overloads = [...new Set([...fitting, ...declared])];
-  // Upstream charges 1 for an operator or conversion that the check has left open.
+  // Upstream charges a flat cost of 1 for an operator or conversion if the type check could not
+  // pick a single overload.
   const isFlat = fitting.length !== 1 && /^[_@]|^(string|bytes)$/.test(name);
   const overloadFor = (values: List): Overload => {
     for (const overload of overloads) if (takes(overload, values)) return overload;

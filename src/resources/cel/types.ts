@@ -4,9 +4,9 @@ import { spend } from '../../lib/event-loop/work-budget.ts';
 
 export type Type = {
   readonly name: string;
-  /** Of lists, maps, optionals and types. */
+  /** The type parameters of a list, map, optional or type. */
   readonly params: readonly Type[];
-  /** Of an object: the type of a field, or undefined if there is no such field. */
+  /** Only for object types: returns a field's type, or undefined if there is no such field. */
   readonly fields?: (name: string) => Type | undefined;
   /** For cost estimates: the maximum of characters, items or entries. Default: 0. */
   readonly sizeMax?: number;
@@ -22,7 +22,7 @@ export const ANY = namedType('google.protobuf.Any');
 export const BOOL = namedType('bool');
 export const INT = namedType('int');
 export const STRING = namedType('string');
-/** Of an expression whose error is already reported; it fits everywhere. */
+/** The type of an expression whose error was already reported. It is compatible with any type. */
 export const FAULTY = namedType('!error!');
 
 const SHORT_NAMES = new Map([
@@ -33,7 +33,10 @@ const SHORT_NAMES = new Map([
 ]);
 const LONG_NAMES = new Map([...SHORT_NAMES].map(([long, short]) => [short, long]));
 const NEVER_NULL = new Set('bool int uint double string bytes list map type'.split(' '));
-/** A short expression can have a type of exponential size. */
+/**
+ * The work charged to the work budget for each part of a type that is visited, because a short
+ * expression can have a type of exponential size.
+ */
 const STEPS_PER_TYPE = 4;
 
 /** A type by its name and parameters. */
@@ -55,7 +58,7 @@ export function typeVariable(name = 'dyn'): Type {
   return { name, params: [], isVariable: true };
 }
 
-/** The types in `list(A), int: bool`, in their order. Single capitals are type variables. */
+/** Parses the types in a text such as `list(A), int: bool`. A single capital is a type variable. */
 export function parseTypes(text: string): Type[] {
   const words = text.match(/[\w.]+|[()]/g) ?? [];
   const sequence = (): Type[] => {
@@ -89,7 +92,7 @@ export function isSameType(a: Type, b: Type): boolean {
   return matchParams(a, b, isSameType);
 }
 
-/** Of two compatible types, the one that says less. */
+/** Returns the less specific of two compatible types. */
 export function moreGeneral(a: Type, b: Type): Type {
   const covers = (one: Type, other: Type): boolean =>
     isDynamic(one) ||

@@ -7,7 +7,10 @@ import { OPTIONAL } from './types.ts';
 export type Value = null | boolean | bigint | number | string | Uint8Array | List | CelMap | Opaque;
 export type List = readonly Value[];
 
-/** An error of an evaluation. It is no Error: `all` may catch thousands, and stacks are slow. */
+/**
+ * An evaluation error. It does not extend Error, because capturing a stack trace is slow and `all`
+ * may catch thousands of failures.
+ */
 export class Failure {
   readonly message: string;
   constructor(message: string) {
@@ -42,7 +45,7 @@ export class TypeValue extends Opaque {
 
 export class Optional extends Opaque {
   readonly type = OPTIONAL;
-  /** Undefined: empty. */
+  /** Undefined if the optional is empty. */
   readonly value: Value | undefined;
   constructor(value?: Value) {
     super();
@@ -85,7 +88,10 @@ export const unorderedLists = new WeakMap<List, (item: Value) => string>();
 export const NO_OVERLOAD = 'no such overload';
 export const SURROGATE = /[\ud800-\udfff]/;
 const STEPS_PER_VALUE = 2;
-/** Strings are compared and copied by native code. */
+/**
+ * How many characters count as one step of the work budget. Strings are compared and copied by
+ * native code, so a character costs less than a step.
+ */
 const CHARACTERS_PER_STEP = 8;
 
 /** Throws a Failure. */
@@ -141,7 +147,7 @@ export function sizeOf(value: Value): number {
   return value instanceof CelMap ? value.keys().length : 1;
 }
 
-/** Announces to the work budget that a value is read, without its members. */
+/** Charges the work budget for reading a value, not counting its members. */
 export function spendOn(value: Value | undefined): void {
   const isText = typeof value === 'string' || ArrayBuffer.isView(value);
   spend(STEPS_PER_VALUE + (isText ? value.length / CHARACTERS_PER_STEP : 0));

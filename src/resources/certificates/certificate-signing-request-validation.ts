@@ -12,7 +12,10 @@ import type {
 import type { FieldError } from '../types.ts';
 import { signedPartOf } from './pkcs10.ts';
 
-/** No signer handles this name: v1beta1 requests without a signerName have it. */
+/**
+ * The signerName that a v1beta1 request gets by default if it fits no node signer. No signer
+ * handles it.
+ */
 export const LEGACY_SIGNER = 'kubernetes.io/legacy-unknown';
 
 const USAGES: readonly string[] = [

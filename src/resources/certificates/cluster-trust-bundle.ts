@@ -19,8 +19,9 @@ const RULES = {
 } as const;
 
 /**
- * The declaration of ClusterTrustBundle. It is stored as v1beta1, which has the fields of v1: a
- * replica of release 0.4.0 serves the stored bytes as that version, whatever they say.
+ * The declaration of ClusterTrustBundle. The storage version is v1beta1, which has the same fields
+ * as v1. The reason is that a replica of release 0.4.0 serves the stored bytes as v1beta1, whatever
+ * apiVersion they contain.
  */
 export const clusterTrustBundleKind = declareKind<ClusterTrustBundle>({
   ...PLAIN,
@@ -60,7 +61,10 @@ export function validateTrustBundle({ metadata, spec }: ClusterTrustBundle): Fie
   ];
 }
 
-/** The rules of v1: also, each certificate is that of a CA, and occurs once. */
+/**
+ * Validates a bundle in v1, which also requires that each certificate is a CA certificate and
+ * occurs only once.
+ */
 function validateAuthorities(bundle: ClusterTrustBundle): FieldError[] {
   const errors = validateTrustBundle(bundle);
   if (errors.length > 0) return errors;
@@ -91,7 +95,10 @@ export function validateTrustBundleUpdate(
   );
 }
 
-/** Upstream and release 0.4.0 accept a certificate that is cut off, as text between the others. */
+/**
+ * Warns about a truncated certificate. It is not an error, because upstream and release 0.4.0
+ * accept it: they treat it as ignorable text between the other certificates.
+ */
 function trustBundleWarnings({ spec }: ClusterTrustBundle): string[] {
   const text = spec?.trustBundle ?? '';
   const line = text.length > BYTES_MAX ? undefined : lineOfIncompleteBlock(text);

@@ -6,7 +6,10 @@ import { Pkcs10CertificateRequest } from '@peculiar/x509';
 
 export type KeyRequest = {
   readonly publicKey: KeyObject;
-  /** Its cost grows with the key: check the key's size first. */
+  /**
+   * Verifies the request's signature. That takes longer for larger keys, so check the key's size
+   * first.
+   */
   readonly isSignedByItsKey: () => boolean;
 };
 
@@ -17,7 +20,10 @@ type DerElement = { readonly tag: number; readonly whole: Buffer; readonly conte
  */
 const REQUEST_TAGS = [0x30, 0x30, 0x30, 0x03].join();
 
-/** The bytes that a request's signature covers; undefined unless `der` has a request's outline. */
+/**
+ * The bytes that a request's signature covers. Undefined unless `der` has the outer structure of a
+ * PKCS #10 request.
+ */
 export function signedPartOf(der: Buffer): Buffer | undefined {
   const [request, ...more] = derElements(der) ?? [];
   const parts = (request && derElements(request.content)) ?? [];
@@ -25,7 +31,7 @@ export function signedPartOf(der: Buffer): Buffer | undefined {
   return more.length === 0 && tags === REQUEST_TAGS ? parts[0]?.whole : undefined;
 }
 
-/** The key of a request; undefined if `der` is none. */
+/** Reads the public key of a request. Undefined if `der` is not a valid request. */
 export function readKeyRequest(der: Buffer): KeyRequest | undefined {
   const signed = signedPartOf(der);
   if (signed === undefined) return undefined;

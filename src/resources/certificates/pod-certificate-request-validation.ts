@@ -1,6 +1,6 @@
 /**
- * Validation of PodCertificateRequests: the request of a node, and the answer of a signer. Admission
- * checks what needs a clock or the user (`src/api/admission/certificates.ts`).
+ * Validation of PodCertificateRequests: the spec that a node writes, and the status that a signer
+ * writes. Checks that need the time or the user are in `src/api/admission/certificates.ts`.
  */
 
 import type { KeyObject, X509Certificate } from 'node:crypto';
@@ -119,7 +119,7 @@ function keyErrors({ asymmetricKeyType: type, asymmetricKeyDetails }: KeyObject)
 }
 
 function conditionErrors({ type, status }: Condition, index: number): FieldError[] {
-  // The dot before the index is upstream's.
+  // Upstream's field path also has a dot before the index.
   const at = `status.conditions.[${index}]`;
   if (!ANSWERS.some((known) => known === type)) return [notSupported(`${at}.type`, type, ANSWERS)];
   const one = 'There may be at most one condition with type "Issued", "Denied", or "Failed"';
@@ -152,11 +152,12 @@ function chainErrors(request: PodCertificateRequest): FieldError[] {
 function isForKeyOf(spec: PodCertificateRequestSpec, leaf: X509Certificate): boolean {
   const asked = readKeyRequest(Buffer.from(spec.stubPKCS10Request ?? '', 'base64'));
   try {
-    // `equals` leaves an error in OpenSSL's queue if the types differ, which ends a TLS connection.
+    // Compare the keys as JWK. For keys of different types, `KeyObject.equals` leaves an error in
+    // OpenSSL's error queue, and that leftover error can close a TLS connection.
     const numbers = (key?: KeyObject) => key?.export({ format: 'jwk' });
     return sameMeaning(numbers(asked?.publicKey), numbers(leaf.publicKey));
   } catch {
-    // A certificate parses even if its key does not.
+    // A certificate can parse even if its key is malformed. Reading the key then throws.
     return false;
   }
 }

@@ -1,4 +1,7 @@
-/** The signers that the cluster's authority answers for: what a request for each of them has to be. The rules are upstream's. */
+/**
+ * The built-in signers, for which the cluster's certificate authority signs, and what each of them
+ * requires of a request. The rules are upstream's.
+ */
 
 import 'reflect-metadata';
 import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
@@ -9,7 +12,7 @@ export type RequestedSubject = {
   readonly organizations: readonly string[];
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
-  /** Alternative names of any other kind: addresses of mail, URIs. */
+  /** Alternative names of any other kind, such as email addresses and URIs. */
   readonly otherNames: readonly string[];
 };
 
@@ -22,7 +25,7 @@ const NODE_SERVING = 'kubernetes.io/kubelet-serving';
 const OPTIONAL_USAGES = ['digital signature', 'key encipherment'];
 const NODE_PREFIX = 'system:node:';
 
-/** Each with the reason to refuse a request, or undefined. */
+/** The check of each built-in signer. It returns the reason to refuse a request, or undefined. */
 const SIGNERS: Readonly<Record<string, Check>> = {
   [CLIENT]: (_subject, usages) => usageProblem(usages, 'client auth'),
   [NODE_CLIENT]: (subject, usages) => {
@@ -57,7 +60,11 @@ export function signerProblem(
   return SIGNERS[signerName]?.(subject, usages);
 }
 
-/** The signer that a request (PEM in base64) is meant for, if it is one of nodes'. Requests of v1beta1 need not name it. */
+/**
+ * Returns the node signer (client or serving) whose rules a request meets, if there is one.
+ * `encoded` is the PEM request in base64. A v1beta1 request may omit `signerName`, which is then
+ * inferred this way.
+ */
 export function nodeSignerOf(encoded: string, usages: readonly string[]): string | undefined {
   let subject: RequestedSubject;
   try {

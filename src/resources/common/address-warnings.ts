@@ -18,7 +18,9 @@ import {
 /** The bits of `::ffff:0:0/96`. */
 const MAPPED_PREFIX_BITS = 96;
 
-/** None for a text that is no address. */
+/**
+ * Warns about a non-standard spelling of an IP address. Text that is no address gets no warning.
+ */
 export function ipWarnings(address: string | undefined = '', field: string): string[] {
   const decimal = address.replace(/^\d+(\.\d+){3}$/, (all) => all.split('.').map(Number).join('.'));
   if (isIP(decimal) === 0) return [];
@@ -31,7 +33,7 @@ export function ipWarnings(address: string | undefined = '', field: string): str
       ];
 }
 
-/** None for a text that is no CIDR block. */
+/** Warns about an ambiguous or non-standard CIDR block. Text that is no block gets no warning. */
 export function cidrWarnings(block: string | undefined = '', field: string): string[] {
   const cidr = parseCidr(block);
   if (cidr === undefined) return [];

@@ -8,8 +8,8 @@ import { invalid } from './field-errors.ts';
 const LEADING_ZERO = /(^|\.)0\d/;
 
 /**
- * Refuses `address` if it is not an IP address in canonical form: two spellings of one address
- * would be two names.
+ * Refuses `address` if it is not an IP address in canonical form. Otherwise two spellings of one
+ * address could be used as two different names.
  */
 export function validateCanonicalIp(address: string, field: string): FieldError[] {
   if (LEADING_ZERO.test(address)) return [invalid(field, address, 'must not have leading 0s')];

@@ -17,7 +17,7 @@ import {
   validateObjectMetaUpdate,
 } from './metadata-validation.ts';
 
-/** Verbs of the proxy subresources: every HTTP method that has one. */
+/** Verbs of the proxy subresources: one for each HTTP method that maps to an API verb. */
 export const PROXY_VERBS = ['create', 'delete', 'get', 'patch', 'update'] as const;
 
 /** Defaults of most declarations: no subresources, and names that are DNS subdomains. */

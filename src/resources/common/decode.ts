@@ -31,7 +31,10 @@ const PROBLEMS_MAX = 20;
 
 const TIME = /^\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/;
 const INT32_MIN = -(2 ** 31);
-/** The limit of int64 as JavaScript clients and earlier releases round it: too large for Go. */
+/**
+ * 2^63, which is what JavaScript clients and earlier releases round the largest int64 to. Go cannot
+ * read that value, so it is accepted here and normalized to the exact limit.
+ */
 const INT64_END = 2 ** 63;
 
 type Compiled = {
@@ -44,8 +47,8 @@ type Compiled = {
 };
 
 /**
- * Objects are not filled in, since their presence has a meaning; nor are times, which have no zero
- * on the wire.
+ * The types of required fields that get their zero value if they are omitted. Objects do not, since
+ * their presence has a meaning. Times do not, since they have no zero value on the wire.
  */
 const FILLED_TYPES: ReadonlySet<FieldSchema['type']> = new Set([
   'string',
@@ -63,7 +66,7 @@ const PLAIN_TYPES: ReadonlySet<FieldSchema['type']> = new Set([
   'boolean',
 ]);
 
-/** Go leaves them out when nothing is in them, unless they are required. */
+/** Go omits an empty field of these types, unless the field is required. */
 const CONTAINER_TYPES: ReadonlySet<FieldSchema['type']> = new Set(['array', 'map']);
 
 const compiledTypes = new Map<string, Compiled>();
@@ -125,7 +128,8 @@ class Walk {
         this.#value(object, key, field, { owner: type, path: join(path, key) });
         const { ineffective } = field;
         if (ineffective !== undefined && value !== ineffective.harmless && !isNothing(value)) {
-          // A slice of 128 devices gets one warning for a field.
+          // Replace list indexes with `[*]`, so that a ResourceSlice with 128 devices gets one
+          // warning for the field instead of 128.
           const at = ineffective.isDropped ? path.replaceAll(/\[\d+\]/g, '[*]') : path;
           this.#warn?.(`${join(at, key)}: ${ineffective.why}`);
         }
@@ -319,7 +323,7 @@ function compiledSchema(schemaName: string): Compiled {
   return made;
 }
 
-/** The zero of a plain value, or a list or map without members. */
+/** True for the zero value of a scalar, and for an empty list or map. */
 function isNothing(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return isZero(value);
   for (const _member in value) return false;

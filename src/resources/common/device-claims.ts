@@ -1,4 +1,4 @@
-/** Readings of ResourceClaims that the API, the scheduler, the claim controller and nodes share. */
+/** Helpers for reading ResourceClaims, shared by the API, scheduler, claim controller and nodes. */
 
 import type {
   DeviceRequest,
@@ -18,9 +18,9 @@ export type DeviceReference = {
   readonly device: string;
 };
 
-/** Devices in one allocation. */
+/** The maximum number of devices in one allocation. */
 export const RESULTS_MAX = 32;
-/** Consumers in `status.reservedFor`. */
+/** The maximum number of consumers in `status.reservedFor`. */
 export const CONSUMERS_MAX = 256;
 /** Set before a claim is allocated, removed after it is deallocated. */
 export const CLAIM_FINALIZER = 'resource.kubernetes.io/delete-protection';

@@ -9,7 +9,7 @@ import { type FieldSchema, typeSchema } from './schema.ts';
 export type Ineffective = {
   /** What happens instead, and the remedy. */
   readonly why: string;
-  /** The value that asks for what happens anyway, if it is not the zero value. */
+  /** A value besides the zero value that gets no warning, because it asks for what Skein does. */
   readonly harmless?: string;
   /** The kind removes the field, with `dropFields`. Default false. */
   readonly isDropped?: boolean;
@@ -39,8 +39,9 @@ const PROC_MOUNT = {
 };
 
 /**
- * Fields of DRA, by the feature that Skein lacks. Drivers compare the response with their request to
- * learn which features a cluster has, so a refusal would break them.
+ * Fields of dynamic resource allocation (DRA), grouped by the feature that Skein lacks. They are
+ * dropped rather than refused: drivers detect a cluster's features by comparing the response with
+ * their request, so a refusal would break them.
  */
 const DRA_FEATURES = {
   'partitionable devices': [
@@ -78,7 +79,7 @@ const DRA_FEATURES = {
   ],
 };
 
-/** By the type's name and the field's. */
+/** All ineffective fields, keyed by `TypeName.fieldName`. */
 export const INEFFECTIVE_FIELDS: ReadonlyMap<string, Ineffective> = new Map([
   ...IN_TREE_SOURCES.flatMap((name): [string, Ineffective][] => [
     [`Volume.${name}`, IN_TREE],
@@ -100,7 +101,7 @@ export const INEFFECTIVE_FIELDS: ReadonlyMap<string, Ineffective> = new Map([
     'DeleteOptions.ignoreStoreReadErrorWithClusterBreakingPotential': {
       why: 'has no effect: an object that cannot be read is not deleted',
     },
-    // It stays: stored claims may have it, and their specs are immutable.
+    // This field is not dropped, because stored claims may have it and their specs are immutable.
     'DeviceConstraint.distinctAttribute': {
       why: 'ignored, since Skein does not support consumable capacity',
     },

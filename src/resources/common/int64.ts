@@ -18,7 +18,10 @@ export function compareInt64(a: bigint, b: bigint): number {
   return a === b ? 0 : a < b ? -1 : 1;
 }
 
-/** The generation or revision after `count`. The largest stays, as Go could not read one more. */
+/**
+ * The generation or revision after `count`. It stops at the largest int64, because Go clients could
+ * not read a larger number.
+ */
 export function nextCount(count: Int64): Int64 {
   if (typeof count === 'number' && Math.abs(count) < Number.MAX_SAFE_INTEGER) return count + 1;
   return count >= INT64_MAX ? count : toInt64(toBigInt(count) + 1n);

@@ -27,7 +27,7 @@ export type ParsedSelector =
 /** Longest selector text that is parsed. */
 const SELECTOR_LENGTH_MAX = 64 * 1024;
 
-/** By the deprecated label: the version that deprecated it, and its successor. */
+/** Maps each deprecated label to the Kubernetes version that deprecated it, and its successor. */
 export const RENAMED_LABELS: Readonly<Record<string, readonly [since: string, name: string]>> = {
   'beta.kubernetes.io/arch': ['v1.14', 'kubernetes.io/arch'],
   'beta.kubernetes.io/os': ['v1.14', 'kubernetes.io/os'],
@@ -238,7 +238,7 @@ class SelectorParser {
     if (!isWord(key)) throw unexpected(key, 'identifier');
     const problems = labelKeyProblems(key);
     if (problems.length > 0) {
-      // Go's message lacks the position.
+      // Upstream has no field path here, so its message starts with `<nil>`.
       throw new SelectorSyntaxError(
         `<nil>: Invalid value: ${JSON.stringify(key)}: ${problems.join('; ')}`,
       );

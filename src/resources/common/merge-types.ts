@@ -69,8 +69,8 @@ function typeOfList({ list, listKeys = [], items }: FieldSchema): MergeType {
 }
 
 /**
- * An omitted required field has its zero value, as in a Go struct; validation reports it if it is
- * invalid.
+ * The value that each key field of a list item has if it is omitted. A required field defaults to
+ * its zero value, as in a Go struct; validation reports that value if it is invalid.
  */
 function defaultsOf(keys: readonly string[], items?: FieldSchema): KeyedMerge['keyDefaults'] {
   const fields = items?.ref === undefined ? {} : typeSchema(items.ref).fields;

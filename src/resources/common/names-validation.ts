@@ -164,8 +164,9 @@ export function objectNameProblems(
   rule: 'dns-subdomain' | 'dns-label' | 'dns1035-label' | 'path-segment',
   prefix = false,
 ): string[] {
-  // The suffix consists of letters and digits, so a trailing hyphen is valid. Like upstream, this
-  // skips the character before it, which is checked in the generated name.
+  // A prefix may end with a hyphen, because the generated suffix consists of letters and digits.
+  // Like upstream, this also skips the character before the hyphen, which is checked later as part
+  // of the generated name.
   const checked = prefix && /.-$/.test(value) ? `${value.slice(0, -2)}a` : value;
   switch (rule) {
     case 'dns-subdomain':

@@ -9,7 +9,7 @@ export type PemBlock = {
   readonly der: Buffer;
 };
 
-/** A single hyphen may occur in a header, such as `Proc-Type`. */
+/** Matches one PEM block. Its content may have single hyphens, as in the header `Proc-Type`. */
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----\s([^-]*(?:-[^-]+)*)-----END \1-----/g;
 
 /** The blocks of `text`. Whatever stands between them is ignored. */

@@ -1,4 +1,4 @@
-/** What the projection `podCertificate` and the PodCertificateRequests made from it share. */
+/** Definitions shared by `podCertificate` projections and the PodCertificateRequests they cause. */
 
 import type { PodCertificateProjection, PodCertificateRequest } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';

@@ -29,7 +29,7 @@ export function validateLabelSelector(
   return errors;
 }
 
-/** True if a selector is valid, so that it can be evaluated. An absent one is not. */
+/** True if a selector is valid or absent, so that it can be evaluated. */
 export function isSoundSelector(selector: LabelSelector | undefined): boolean {
   return validateLabelSelector(selector, '').length === 0;
 }
@@ -76,7 +76,7 @@ function nodeLabelErrors(requirement: NodeSelectorRequirement, field: string): F
   return values.length === 1 ? errors : [required(`${field}.values`, why), ...errors];
 }
 
-/** For the operators that label and node selectors share. */
+/** Validates `operator` and `values` for the operators that label and node selectors share. */
 function operatorErrors(operator: string, values: readonly string[], field: string): FieldError[] {
   if (operator === 'In' || operator === 'NotIn') {
     const why = "must be specified when `operator` is 'In' or 'NotIn'";

@@ -56,7 +56,7 @@ function serviceErrors(service: ServiceReference, at: string): FieldError[] {
   return [...errors, ...validateGrammar(path, pathProblems, `${at}.path`)];
 }
 
-/** Each error quotes the whole path. */
+/** Limits the errors reported for one path, because each of them quotes the whole path. */
 const PATH_PROBLEMS_MAX = 10;
 
 function pathProblems(path: string): string[] {

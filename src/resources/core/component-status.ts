@@ -1,7 +1,7 @@
 /**
- * ComponentStatuses: health of the control plane's components. They are computed, not stored: a
- * linearizable read needs a quorum, and with a quorum there is a leader, which runs scheduler and
- * controllers.
+ * ComponentStatuses: health of the control plane's components. They are computed, not stored, and
+ * always healthy. Reading them is a linearizable read, which needs a quorum. With a quorum there is
+ * a leader, and the leader runs the scheduler and the controllers.
  */
 import { column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';

@@ -28,7 +28,7 @@ const CIDR = 'net.CIDR';
 const CIDR_ERROR = 'network address parse error during conversion from string: ';
 const ADDRESS_BYTES_MAX = 16;
 
-/** By method, the canonical addresses for which it is true. */
+/** For each method of an IP address, matches the canonical addresses for which it returns true. */
 const CLASSES = {
   isUnspecified: /^(?:0\.0\.0\.0|::)$/,
   isLoopback: /^127\.|^::1$/,
@@ -122,7 +122,10 @@ export function addressFunctions(): Overload[] {
   ];
 }
 
-/** The cost by the bytes of the prefix, and of parsing an argument that is a string. */
+/**
+ * The cost of `containsIP` and `containsCIDR`: it grows with the prefix length in bytes, plus the
+ * cost of parsing the argument if that is a string.
+ */
 function containmentCost(compareCost: (bytes: number) => number): OverloadOptions {
   return {
     estimate: (_, { type, size }) =>

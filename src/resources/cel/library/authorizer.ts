@@ -24,7 +24,7 @@ export type ResourceAsked = {
   readonly subresource: string;
   readonly namespace: string;
   readonly name: string;
-  /** As in a URL. */
+  /** Selectors in the text form that they have in a URL's query. */
   readonly fieldSelector?: string;
   readonly labelSelector?: string;
 };
@@ -32,7 +32,10 @@ export type ResourceAsked = {
 /** Throws if the permission cannot be checked. */
 export type AskPermission = {
   (question: PermissionQuestion): { readonly allowed: boolean; readonly reason: string };
-  /** Present if answers may arrive late: repeats an evaluation until it has had them all. */
+  /**
+   * Present if answers can arrive asynchronously. Repeats `evaluate` until every permission check
+   * in it has been answered.
+   */
   readonly settle?: <T>(evaluate: () => Promise<T>) => Promise<T>;
 };
 
@@ -48,11 +51,14 @@ export const AUTHORIZER_TYPES = {
   'authorizer.requestResource': namedType(RESOURCE),
 };
 
-/** Upstream charges 350,000, which allows two checks; stored policies may have more. */
+/**
+ * The cost of one permission check. Upstream charges 350,000, which allows only two checks per
+ * expression. The cost is lower here because stored policies may make more checks.
+ */
 const CHECKS: OverloadOptions = { cost: () => 100 };
 const STEPS_PER_CHECK = 1_000;
 
-/** A question that is not complete yet; its type says which methods may follow. */
+/** A permission check under construction. Its `type` decides which methods can be called next. */
 class Builder extends Opaque {
   readonly type: string;
   readonly key = undefined;

@@ -29,7 +29,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 const QUOTE_STEPS_PER_CHARACTER = 4;
 
-/** Declares them. */
+/** Declares the conversion functions, such as `int()` and `string()`. */
 export function conversions(): Overload[] {
   const same = (value: Value) => value;
   return [
@@ -69,7 +69,7 @@ export function failToConvert(type: string): never {
   return fail(`type conversion error from 'string' to '${type}'`);
 }
 
-/** A scalar as `string()` converts it; of a list or map, its type. */
+/** Converts a scalar as `string()` does. For a list or map, returns the name of its type. */
 export function textOf(value: Value): string {
   if (typeof value === 'number') return doubleText(value);
   if (value instanceof Uint || value instanceof TypeValue) return String(value.key);
@@ -79,7 +79,10 @@ export function textOf(value: Value): string {
   return Buffer.from(value).toString();
 }
 
-/** Go's `%q`. With `keep`, unprintable characters that have no letter (`\n`) are not escaped. */
+/**
+ * Quotes a string like Go's `%q`. With `keep`, an unprintable character is escaped only if it has a
+ * one-letter escape such as `\n`.
+ */
 export function quote(text: string, unprintable: 'escape' | 'keep' = 'escape'): string {
   spend(text.length * QUOTE_STEPS_PER_CHARACTER);
   const escaped = text.replaceAll(/["\\]|(?! )[\p{C}\p{Z}]/gu, (character) => {
@@ -119,13 +122,13 @@ function parseDouble(text: string): number {
   return Number.isFinite(value) ? value : failToConvert('double');
 }
 
-/** `1_000.5e3`; NaN for other text. */
+/** Parses a decimal number such as `1_000.5e3`. Returns NaN for other text. */
 function decimalOf(text: string): number {
   const plain = text.replaceAll(/(?<=\d)_(?=\d)/g, '');
   return /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(plain) ? Number(plain) : Number.NaN;
 }
 
-/** `0x1.8p-2`; NaN for other text. */
+/** Parses a hexadecimal float such as `0x1.8p-2`. Returns NaN for other text. */
 function hexadecimalOf(text: string): number {
   const [, sign, whole = '', fraction = '', exponent] =
     /^([+-]?)0x([\da-f]*)(?:\.([\da-f]*))?p([+-]?\d+)$/i.exec(text) ?? [];

@@ -18,7 +18,7 @@ import { type Overload, overload, SCANS, spendParsing } from './overload.ts';
 
 type Clause = { readonly verb: string; readonly precision: number };
 
-/** By verb, the types that it takes and the complaint about others. */
+/** For each formatting verb, the types that it accepts and the error message for other types. */
 const VERBS: Readonly<Record<string, readonly [types: string, complaint: string]>> = {
   s: [
     `string bool bytes int uint double map list type null_type ${DURATION} ${TIMESTAMP}`,
@@ -36,7 +36,7 @@ const PRECISION_MAX = 100;
 const STEPS_PER_VALUE = 20;
 const STEPS_PER_DOUBLE = 1_000;
 
-/** Declares it. */
+/** Declares the `format` method of strings. */
 export function formatFunctions(): Overload[] {
   return [overload('.format(string, list(dyn)): string', format, SCANS)];
 }
@@ -100,12 +100,13 @@ function formatValue(verb: string, value: Value, precision = 0): string {
   return verb === 'X' ? digits.toUpperCase() : digits;
 }
 
-/** As American typography has it: `1,234.50`, `1.234500×10⁰³`. */
+/** Formats a double for `%f` or `%e` in the en-US style: `1,234.50`, `1.234500×10⁰³`. */
 function doubleText({ verb, precision }: Clause, value: number): string {
   spend(STEPS_PER_DOUBLE);
   if (verb === 'f' || !Number.isFinite(value)) {
     const digits = { minimumFractionDigits: precision, maximumFractionDigits: precision };
-    // With all its digits, since Intl would round the shortest decimal form.
+    // Pass Intl all digits as a string. Given a number, it would round the number's shortest
+    // decimal form instead of its exact value.
     const exact = value.toFixed(PRECISION_MAX) as `${number}`;
     return new Intl.NumberFormat('en-US', { ...digits, roundingMode: 'halfEven' }).format(exact);
   }

@@ -6,7 +6,7 @@ import { allocate } from '../meter.ts';
 import { fail, type Value } from '../values.ts';
 import { type Overload, overload, spendParsing } from './overload.ts';
 
-/** Declares them. */
+/** Declares the functions, which are available only with the `legacy` extension. */
 export function legacyFunctions(): Overload[] {
   const encoding = (name: BufferEncoding) => (bytes: Uint8Array) => {
     allocate(2 * bytes.length);

@@ -23,7 +23,7 @@ import { ORDERED } from './operators.ts';
 import { type Overload, type OverloadOptions, overload, scanCost } from './overload.ts';
 import { Duration, FIRST_INSTANT } from './time.ts';
 
-/** Of a function that reads all of its receiver, a list or a string. */
+/** The cost of a function that reads its whole receiver, which is a list or a string. */
 export const TRAVERSES: OverloadOptions = {
   actual: traversalCost,
   estimate: ({
@@ -105,7 +105,7 @@ function sum<T extends Value>(zero: T, add: (a: T, b: T) => T): Overload {
   );
 }
 
-/** Also announces the traversal to the work budget. */
+/** Returns the CEL cost of reading a whole value, and charges that work to the work budget. */
 function traversalCost(value: Value): number {
   spendOn(value);
   if (typeof value === 'string' || value instanceof Uint8Array) {

@@ -13,7 +13,7 @@ import { requestUriError } from './urls.ts';
 type Problems = (text: string) => readonly string[];
 
 const FORMAT = 'kubernetes.NamedFormat';
-/** The estimate does not know the format, and assumes a pattern of this cost. */
+/** The cost estimate does not know which format is used, so it assumes a pattern of this cost. */
 const PATTERN_COST_MAX = 32;
 
 class Format extends Opaque {

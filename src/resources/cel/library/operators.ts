@@ -29,7 +29,10 @@ import {
 export const ORDERED = 'int uint double bool duration timestamp string bytes'.split(' ');
 const NUMBERS = ['int', 'uint', 'double'];
 
-/** These only have types here: they may skip an operand, so steps.ts evaluates them. */
+/**
+ * Operators that may skip evaluating an operand, and are therefore implemented in steps.ts. Only
+ * their types are declared here.
+ */
 const PLANNED = [
   '_?_:_(bool, A, A): A',
   '@not_strictly_false(bool): bool',
@@ -54,7 +57,7 @@ const EQUALITY_COSTS: Readonly<Record<string, number>> = {
 };
 const COMPARES: OverloadOptions = { cost: (a, b) => scanCost(Math.min(a, b)) };
 
-/** Declares them. */
+/** Declares the operators and `size`. */
 export function operators(): Overload[] {
   const size = (value: Value) => BigInt(sizeOf(value));
   return [
@@ -90,7 +93,7 @@ function arithmetic(): Overload[] {
     '-': (a, b) => a - b,
     '*': (a, b) => a * b,
     '/': (a, b) => (b === 0n ? fail('division by zero') : a / b),
-    // The remainder overflows where the quotient does.
+    // `a % -1` must overflow whenever `a / -1` does, which is for the smallest int.
     '%': (a, b) => (b === 0n ? fail('modulus by zero') : b === -1n ? checkedInt(-a) % b : a % b),
   };
   return [
@@ -131,7 +134,10 @@ function concatenations(): Overload[] {
   ];
 }
 
-/** A list of type set or map is merged: an item of `b` replaces the one of its identity. */
+/**
+ * Concatenates two lists. If `a` has the list type `set` or `map`, they are merged instead: an item
+ * of `b` replaces the item of `a` with the same value or keys.
+ */
 function concatenate(a: List, b: List): List {
   const identify = unorderedLists.get(a);
   if (identify === undefined) return a.concat(b);

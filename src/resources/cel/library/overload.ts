@@ -5,7 +5,7 @@ import type { Extension } from '../syntax/macros.ts';
 import { DYN, parseTypes, type Type } from '../types.ts';
 import { attempt, Failure, isList, typeNameOf, type Value } from '../values.ts';
 
-/** An argument as the estimate knows it. Sizes are maxima. */
+/** What the cost estimate knows about an argument. The sizes are upper bounds. */
 export type Operand = {
   readonly type: Type;
   readonly size: number;
@@ -16,17 +16,17 @@ export type Operand = {
 type Traits<Argument> = {
   /** The cost by the sizes of the arguments. Default: 1. */
   readonly cost?: (...sizes: number[]) => number;
-  /** The estimated cost, where it is not `cost`. */
+  /** Overrides `cost` for the static estimate. */
   readonly estimate?: (...operands: Operand[]) => number | undefined;
-  /** The cost at run time, where it is not `cost`. */
+  /** Overrides `cost` for the cost that is charged at run time. */
   readonly actual?: (...values: Argument[]) => number;
   /** The estimated size of the result. Default: unknown. */
   readonly resultSize?: (...operands: Operand[]) => number;
-  /** Default: all expressions have the function. */
+  /** The extension that an expression needs in order to call this function. Default: none. */
   readonly extension?: Extension;
 };
 
-/** Tests the type of an argument at run time; undefined if every value will do. */
+/** Tests the type of an argument at run time. Undefined if any value is accepted. */
 type Guard = ((value: Value) => boolean) | undefined;
 
 export type OverloadOptions = Traits<never>;
@@ -34,7 +34,7 @@ export type OverloadOptions = Traits<never>;
 export type Overload = Traits<Value> & {
   readonly name: string;
   readonly isMethod: boolean;
-  /** With the receiver of a method first. */
+  /** The parameter types. For a method, the first one is the type of the receiver. */
   readonly params: readonly Type[];
   readonly result: Type;
   readonly guards: readonly Guard[];
@@ -53,7 +53,10 @@ export const scanCost = (size: number): number => Math.ceil(size * 0.1);
 export const matchCost = (text: number, pattern: number): number =>
   scanCost(text + 1) * Math.ceil(pattern / 4);
 
-/** Of a function that reads its first argument once; and one that returns as much. */
+/**
+ * `SCANS` is the cost of a function that reads its first argument once. `COPIES` is the same for a
+ * function whose result can be as large as that argument.
+ */
 export const SCANS: OverloadOptions = { cost: scanCost };
 export const COPIES: OverloadOptions = { cost: scanCost, resultSize: ({ size }) => size };
 
@@ -89,7 +92,7 @@ export function overload(
   return declared as unknown as Overload;
 }
 
-/** A list is evaluated by its first item. */
+/** Returns the run-time test for a type. In a list, only the first item's type is tested. */
 function guardOf({ name, params: [item = DYN], isVariable }: Type): Guard {
   if (isVariable || name === DYN.name) return undefined;
   if (name === 'int') return isInt;
@@ -102,12 +105,12 @@ function guardOf({ name, params: [item = DYN], isVariable }: Type): Guard {
 const isInt = (value: Value) => typeof value === 'bigint';
 const isString = (value: Value) => typeof value === 'string';
 
-/** Announces to the work budget that a text is parsed. */
+/** Charges the parsing of `text` to the work budget. */
 export function spendParsing(text: string): void {
   spend(text.length * PARSE_STEPS_PER_CHARACTER);
 }
 
-/** The function `isX` for the parser `x`. */
+/** Turns a parser such as `quantity` into its test `isQuantity`: true if parsing succeeds. */
 export function succeeds<Args extends Value[]>(parse: (...args: Args) => unknown) {
   return (...args: Args): boolean => !(attempt(() => parse(...args), null) instanceof Failure);
 }

@@ -14,16 +14,22 @@ import {
 export const QUANTITY = 'kubernetes.Quantity';
 const NANO = 1_000_000_000n;
 const NANO_DIGITS = 9;
-/** Arithmetic on quantities costs 1, so they must stay short. */
+/**
+ * Arithmetic on quantities has a CEL cost of 1 whatever their length, so the number of digits needs
+ * a limit of its own.
+ */
 const DIGITS_MAX = 1_000;
 const BAD_SUFFIX = "unable to parse quantity's suffix";
 const SYNTAX = /^([+-]?)(\d*)(?:\.(\d*))?((?:[eEinumkKMGTP]+[-+]?\d*)?)$/;
 
 class QuantityValue extends Opaque {
   readonly type = QUANTITY;
-  /** Billionths. */
+  /** The value in billionths. */
   readonly key: bigint;
-  /** Upstream's `isInteger` goes by the notation: it is false for `1000m` and `1.5Gi`. */
+  /**
+   * Whether the quantity was written as an integer. Upstream's `isInteger` depends on the notation,
+   * not only on the value: it is false for `1000m` and `1.5Gi`.
+   */
   readonly isWrittenWhole: boolean;
   constructor(nanos: bigint, isWrittenWhole: boolean) {
     super();
@@ -39,12 +45,14 @@ export function quantityValue(text: string): Opaque {
   if (!all) fail(QUANTITY_SYNTAX_MESSAGE);
   const digits = (whole.replace(/^0+/, '') || '0').length + fraction.length;
   if (digits > DIGITS_MAX) fail(`a quantity may not have more than ${DIGITS_MAX} digits`);
-  // Upstream keeps a quantity as an integer only if this many digits are sure to fit 64 bits.
+  // Upstream represents a quantity as an integer only if it has so few digits that it is sure to
+  // fit into 64 bits. The larger the binary suffix, the fewer digits are allowed.
   if (suffix.endsWith('i')) {
     const fits = fraction === '' && digits <= 11 - 3 * 'KMGTPE'.indexOf(suffix.charAt(0));
     return new QuantityValue(nanosOf(`${sign}0${whole}.${fraction}${suffix}`), fits);
   }
-  // Only binary quantities end at 2^63 - 1. Finer ones than a billionth are rounded up.
+  // Unlike binary quantities, decimal ones are not capped at 2^63 - 1. Fractions of a billionth are
+  // rounded up.
   const exponent = exponentOf(suffix) - fraction.length;
   const scale = 10n ** BigInt(Math.abs(exponent + NANO_DIGITS));
   const mantissa = BigInt(`0${whole}${fraction}`);

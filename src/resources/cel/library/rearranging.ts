@@ -1,4 +1,4 @@
-/** The functions that make one list of another: slice, flatten, reverse, distinct and sort. */
+/** The functions that build a new list from a list: slice, flatten, reverse, distinct and sort. */
 
 import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { allocate, CREATION_COST } from '../meter.ts';
@@ -23,11 +23,11 @@ import {
 
 const listCost = (work: number): number => 1 + CREATION_COST.list + Math.ceil(work);
 
-/** A count that is a constant, else `otherwise`. */
+/** The operand's value (at least 0) if it is an integer literal, else `otherwise`. */
 const countOf = ({ literal }: Operand, otherwise: number): number =>
   typeof literal === 'bigint' ? Math.max(0, Number(literal)) : otherwise;
 
-/** Of a function whose work is the size of its result. */
+/** The cost of a function whose work is proportional to the size of its result. */
 function linear(
   size: (...operands: Operand[]) => number,
   actual: (...values: never[]) => number,
@@ -45,7 +45,7 @@ const QUADRATIC: OverloadOptions = {
   resultSize: ({ size }) => size,
 };
 
-/** Declares them. */
+/** Declares `lists.range` and the methods that rearrange a list. */
 export function rearrangingFunctions(): Overload[] {
   const sliced = linear(
     (list, start, end) => Math.max(0, countOf(end, list.size) - countOf(start, 0)),
@@ -92,7 +92,8 @@ function flatten(list: List, depth: bigint): List {
   if (depth < 0n) fail('level must be non-negative');
   let flat = list;
   for (let left = depth; left > 0n && flat.some(isList); left--) {
-    // Lists can share their items, so the result may be far larger than its cost says.
+    // A list can contain the same inner list many times, so the result may be far larger than its
+    // CEL cost suggests. Check the size before building it.
     spend(flat.length);
     allocate(flat.reduce((sum: number, item) => sum + (isList(item) ? item.length : 1), 0));
     flat = flat.flat();
@@ -115,7 +116,7 @@ function distinct(list: List): List {
   return kept;
 }
 
-/** `keys` has one key for each item. */
+/** Sorts `list` by `keys`, which has one key for each item. */
 function sortBy(list: List, keys: List): List {
   if (new Set(keys.map(typeNameOf)).size > 1) fail('list elements must have the same type');
   const pairs = list.map((item, index) => ({ item, key: keys[index] ?? null }));

@@ -17,7 +17,7 @@ import {
   UNBOUNDED,
 } from './overload.ts';
 
-/** A native search compares this many characters in a step of the work budget. */
+/** How many character comparisons of a native search count as one step of the work budget. */
 const COMPARISONS_PER_STEP = 64;
 
 const AFFIX: OverloadOptions = { cost: scanCost, estimate: (_, affix) => scanCost(affix.size) };
@@ -136,7 +136,7 @@ function substring(text: string, start: bigint, end?: bigint): string {
   return text.slice(offsetOf(text, start), offsetOf(text, end));
 }
 
-/** Go's white space differs from JavaScript's in U+0085 and U+FEFF. */
+/** Trims white space as Go defines it. `String.trim` differs for U+0085 and U+FEFF. */
 function trim(text: string): string {
   spend(text.length);
   return /\P{White_Space}(?:.*\P{White_Space})?/su.exec(text)?.[0] ?? '';

@@ -21,12 +21,12 @@ const UNITS: Readonly<Record<string, bigint>> = {
   m: MINUTE,
   h: HOUR,
 };
-/** The years 1 to 9999. */
+/** The valid range of timestamps, which is the years 1 to 9999, in nanoseconds since 1970. */
 export const FIRST_INSTANT = -62_135_596_800n * SECOND;
 const END_INSTANT = 253_402_300_800n * SECOND;
 const DAY_MS = 86_400_000;
 
-/** For the budget on the event loop: ICU is slow. */
+/** The work charged to the event loop's work budget for using a time zone, since ICU is slow. */
 const STEPS_PER_ZONE = 1_000;
 const CACHED_ZONES_MAX = 32;
 const zones = new Map<string, Intl.DateTimeFormat>();
@@ -47,7 +47,7 @@ export class Duration extends Opaque {
 class Timestamp extends Opaque {
   readonly type = TIMESTAMP;
   readonly key: bigint;
-  /** `Z` or `+02:00`: only its text depends on it. */
+  /** `Z` or an offset such as `+02:00`. It affects only how the timestamp is printed. */
   readonly zone: string;
   constructor(nanos: bigint, zone = 'Z') {
     super();
@@ -69,7 +69,7 @@ class Timestamp extends Opaque {
   }
 }
 
-/** Declares their conversions, operators and methods. */
+/** Declares the conversions, operators and methods of timestamps and durations. */
 export function timeFunctions(): Overload[] {
   const later = (time: Timestamp, by: Duration) => new Timestamp(time.key + by.key, time.zone);
   const difference = (a: { key: bigint }, b: { key: bigint }) => new Duration(a.key - b.key);
@@ -148,7 +148,10 @@ function fractionOf(nanos: bigint): string {
   return `.${String(nanos % SECOND).padStart(9, '0')}`.replace(/\.?0*$/, '');
 }
 
-/** The offset from UTC, at the time `ms`, of `-08:00` or of a zone of the IANA database. */
+/**
+ * Returns a zone's offset from UTC at the time `ms`. `zone` is a fixed offset such as `-08:00`, or
+ * a name from the IANA database.
+ */
 function offsetMs(zone: string, ms: number): number {
   if (zone === '' || zone === 'UTC') return 0;
   spendParsing(zone);

@@ -29,7 +29,7 @@ class Url extends Opaque {
     this.scheme = scheme.toLowerCase();
     this.key = this.scheme + text.slice(scheme.length);
     this.host = decode(authority.slice(authority.lastIndexOf('@') + 1)).toString();
-    // The rest of `mailto:a@b` is no path.
+    // In an opaque URL such as `mailto:a@b`, the text after the scheme is not a path.
     this.path = scheme === '' || path.startsWith('/') ? path : '';
     this.query = query;
   }
@@ -108,7 +108,7 @@ function escapedPath({ path }: Url): string {
     .replaceAll(/[^\w.~$&+,/:;=@-]/g, escaped);
 }
 
-/** Malformed pairs are left out. */
+/** Parses the query into the list of values for each key. Malformed pairs are left out. */
 function queryOf({ query }: Url): BuiltMap {
   const pairs = query.split('&').filter((pair) => !pair.includes(';') && !BAD_ESCAPE.test(pair));
   const map = new BuiltMap();

@@ -1,4 +1,7 @@
-/** The semver library of Kubernetes, by semver.org 2.0.0: build metadata does not count. */
+/**
+ * The semver library of Kubernetes. It follows semver.org 2.0.0, so comparisons ignore build
+ * metadata.
+ */
 
 import { compare, fail, fitsUint, Opaque, spendOn } from '../values.ts';
 import { quote } from './conversions.ts';
@@ -20,7 +23,7 @@ export class Version extends Opaque {
   /** Major, minor and patch, then the pre-release identifiers. */
   readonly key: readonly (bigint | string)[];
 
-  /** Throws Failure. */
+  /** Parses a version. Throws Failure if it is malformed. */
   constructor(text: string) {
     super();
     spendParsing(text);
@@ -90,6 +93,7 @@ function compareVersions({ key: a }: Version, { key: b }: Version): number {
     if (typeof one !== typeof other) return typeof one === 'bigint' ? -1 : 1;
     if (one !== other) return compare(one, other);
   }
-  // A pre-release precedes its release, and follows one with fewer identifiers.
+  // All shared parts are equal. A pre-release precedes its release, and of two pre-releases the one
+  // with fewer identifiers comes first.
   return shared === NUMBERS.length ? compare(b.length, a.length) : compare(a.length, b.length);
 }

@@ -12,10 +12,13 @@ import { ACCUMULATOR, call, type Expr, type ExprOf, FatalIssue, qualifiedName } 
  */
 export type Extension = 'bindings' | 'jsonpatch' | 'legacy';
 
-/** The variable of `sortBy` for its receiver. No expression can spell it. */
+/** The variable to which `sortBy` binds its receiver. The `@` keeps expressions from naming it. */
 const SORTED = '@sorted';
 
-/** By name and number of arguments: the number of variables. A further argument is a filter. */
+/**
+ * Maps `name/argument count` of each loop macro to its number of loop variables. If there are two
+ * arguments after the variables, the first of them is a filter.
+ */
 const LOOPS: ReadonlyMap<string, number> = new Map([
   ...['all/2', 'exists/2', 'exists_one/2', 'filter/2', 'map/2', 'map/3'].map(
     (form) => [form, 1] as const,

@@ -13,7 +13,7 @@ import {
   qualifiedName,
 } from './tree.ts';
 
-/** From the lowest precedence to the highest. */
+/** The binary operators, grouped from the lowest precedence to the highest. */
 const BINARY: readonly (readonly string[])[] = [
   ['<', '<=', '>', '>=', '==', '!=', 'in'],
   ['+', '-'],
@@ -21,10 +21,10 @@ const BINARY: readonly (readonly string[])[] = [
 ];
 const LITERALS = ['true', 'false', 'null', 'double', 'int', 'uint', 'string'];
 const OPERAND_STARTS = ['[', '{', '(', '.', '-', '!', 'name', ...LITERALS];
-/** In the order in which messages list them. */
+/** Tokens in the order in which a syntax error lists them as expected. */
 const SIGNS = ['[', ']', '{', '}', '(', ')', '.', ',', '-', '!', '?', 'true', 'false', 'null'];
 
-/** The tree of `source`. Adds to `issues` and goes on, or throws FatalIssue. */
+/** Parses `source`. Recoverable errors are added to `issues`; others throw FatalIssue. */
 export function parse(source: string, extensions: readonly Extension[], issues: Issue[]): Expr {
   return new Parser(tokenize(source, issues), source.length, extensions).whole();
 }
@@ -65,7 +65,10 @@ class Parser {
     return expr;
   }
 
-  /** A chain is one call with all its operands, so its length does not count as depth. */
+  /**
+   * Parses a chain of `||` or `&&` into one call with all operands, so that a long chain does not
+   * count toward the depth limit.
+   */
   #logical(sign: '||' | '&&'): Expr {
     const operand = () => (sign === '||' ? this.#logical('&&') : this.#binary(0));
     const first = operand();

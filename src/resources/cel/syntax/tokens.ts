@@ -23,7 +23,7 @@ const stringIn = (quote: string) =>
     opened(quote) + quote,
   ].join('|');
 
-/** The first that matches decides. */
+/** The pattern of each kind of token. They are tried in order, and the first match wins. */
 const PATTERNS: readonly (readonly [kind: string, pattern: RegExp])[] = [
   ['space', /[ \t\r\n\f]+|\/\/[^\n]*/y],
   ['double', /\d*\.\d+(?:[eE][+-]?\d+)?|\d+[eE][+-]?\d+/y],
@@ -33,7 +33,8 @@ const PATTERNS: readonly (readonly [kind: string, pattern: RegExp])[] = [
   ['uint', /(?:0x[\da-fA-F]+|\d+)[uU]/y],
   ['int', /0x[\da-fA-F]+|\d+/y],
   ['quoted', /`[\w./ -]+`/y],
-  // The beginning of a token, with the character that cannot continue it.
+  // Fallback for invalid text: matches the start of a token up to and including the character that
+  // cannot continue it.
   ['broken', new RegExp(String.raw`(?:(?:${opened('"')}|${opened("'")})\\?|[=&|])?.?`, 'ysu')],
 ];
 

@@ -33,7 +33,10 @@ export type Expr = { readonly at: number } & (
   | {
       readonly kind: 'loop';
       readonly range: Expr;
-      /** The item of a list or key of a map; or index and item, key and value. */
+      /**
+       * With one variable: the item of a list or the key of a map. With two: index and item, or key
+       * and value.
+       */
       readonly variables: readonly string[];
       readonly initial: Expr;
       readonly condition: Expr;
