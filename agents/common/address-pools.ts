@@ -29,7 +29,7 @@ export const POOL_KIND = 'addresspools.skein.io';
 export const POOL_ANNOTATION = 'skein.io/address-pool';
 /** On a Service: the addresses that it asks for, one per family, separated by commas. */
 export const ADDRESSES_ANNOTATION = 'skein.io/load-balancer-ips';
-/** On a Service: those with the same value share an address. */
+/** On a Service: Services with the same value share an address. */
 export const SHARING_KEY_ANNOTATION = 'skein.io/sharing-key';
 
 /** The number of virtual routers of a family: the largest prime below 64 groups of 255 ids. */

@@ -1,4 +1,7 @@
-/** Counts stored durations down by monotonic time, so that no jump of the clock shortens them. */
+/**
+ * Counts down durations that are stored in objects. It uses monotonic time, so a jump of the wall
+ * clock cannot shorten a duration.
+ */
 
 import type { Clock } from '../../src/lib/clock.ts';
 
@@ -7,7 +10,10 @@ export type CountdownStep =
   | { readonly kind: 'store'; readonly remainingMs: number }
   | { readonly kind: 'expired' };
 
-/** A restart prolongs a duration by at most this. */
+/**
+ * How often the remaining time is stored. A restart forgets the time that has passed since the last
+ * write, so it prolongs a duration by at most this interval.
+ */
 const STORE_INTERVAL_MS = 3_600_000;
 
 export class Countdown {

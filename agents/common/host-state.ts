@@ -38,7 +38,10 @@ export function lacksPodNetwork(node: Pick<Node, 'status'>): boolean {
   return findCondition(node, NETWORK_UNAVAILABLE)?.status === 'True';
 }
 
-/** Those of `nodes` that have their pod network; all if none has, since they still reach their own pods. */
+/**
+ * Returns the nodes whose pod network works. If there are none, returns all nodes, since each can
+ * still reach its own pods.
+ */
 export function preferPodNetwork<T extends Pick<Node, 'status'>>(
   nodes: readonly T[],
 ): readonly T[] {

@@ -17,11 +17,15 @@ export type FreePorts = Readonly<Record<string, boolean>>;
 export const BALANCER_CONDITION = 'skein.io/LoadBalancer';
 /** A Node's `FreePorts`, as JSON. Nodes without it take no part in load balancing. */
 export const PORTS_ANNOTATION = 'skein.io/load-balancer-ports';
-/** On a Service with node addresses: `true` grants the free ports of a node although others are not. */
+/**
+ * On a Service that uses node addresses. With the value `true`, a node serves those ports of the
+ * Service that are free on it, even if other ports of the Service are taken.
+ */
 export const INDEPENDENT_PORTS_ANNOTATION = 'skein.io/load-balancer-independent-ports';
 /**
- * On an EndpointSlice: the weight of each endpoint. Such endpoints get traffic from every node,
- * whatever the traffic policy. A slice without endpoints has the weight once, and drops that share.
+ * On an EndpointSlice: the weight of each endpoint. Weighted endpoints get traffic from every node,
+ * whatever the traffic policy. A slice without endpoints counts as one endpoint of this weight, and
+ * its share of the traffic is dropped.
  */
 export const WEIGHT_ANNOTATION = 'skein.io/endpoint-weight';
 /** The prefilter of informers for Services that are, or were, of type LoadBalancer. */
@@ -29,7 +33,7 @@ export const BALANCER_TEXTS = ['LoadBalancer', BALANCER_CONDITION];
 
 /** If any node has this label with the value `true`, only such nodes' addresses are used. */
 const SELECT_LABEL = 'skein.io/load-balancer';
-/** Upstream's label of a node that takes no clients. */
+/** The standard Kubernetes label that excludes a node from load balancers. */
 export const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
 /** The labels by which nodes are chosen, beside those that pools name. */
 export const BALANCER_NODE_LABELS = [
@@ -41,7 +45,7 @@ export const BALANCER_NODE_LABELS = [
 const MANAGED = 'load-balancer-managed';
 const SLICES = 'load-balancer-service';
 
-/** `TCP/80`. */
+/** Formats a port with its protocol, such as `TCP/80`. */
 export function portKey(port: { protocol?: string | undefined; port: number }): string {
   return `${port.protocol ?? 'TCP'}/${port.port}`;
 }
@@ -57,8 +61,10 @@ export function balancerCondition(service: Service) {
 }
 
 /**
- * The first sentence of the condition's message. It records which addresses this controller wrote:
- * others keep unknown conditions when they replace the addresses, and users may clear managedFields.
+ * Returns the first sentence of the message of BALANCER_CONDITION. The sentence records which
+ * addresses the built-in controller wrote. The condition alone does not prove that, since other
+ * controllers keep unknown conditions when they replace the addresses. Nor does managedFields,
+ * since users may clear it.
  */
 export function describeAddresses(ips: readonly string[]): string {
   return `Assigned [${ips.join(', ')}].`;
@@ -125,7 +131,10 @@ export function slicesOf(client: Client, service: Service): readonly EndpointSli
   return client.informer('EndpointSlice').byIndex(SLICES, keyOf(service));
 }
 
-/** Resolves once a Service needs the load balancer, or the signal fires. Its code loads only then. */
+/**
+ * Resolves once a Service needs the load balancer, or the signal fires. Callers load the load
+ * balancer's code only then.
+ */
 export async function untilBalancerNeeded(client: Client, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return;
   const { promise, resolve } = Promise.withResolvers<unknown>();

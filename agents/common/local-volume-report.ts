@@ -1,4 +1,4 @@
-/** What a node says of its local volumes, in an annotation of its Node. Pure. */
+/** The report on its local volumes that a node publishes in an annotation of its Node. Pure. */
 
 import { type Deletion, isDeletion } from '../../src/resources/storage/deleted-volumes.ts';
 import type { Node, PersistentVolume } from './kinds.ts';
@@ -24,18 +24,21 @@ export type FullVolume = { readonly name: string; readonly hasRoom: boolean };
 export type LocalVolumeReport = {
   readonly deleted: readonly DeletedLocalVolume[];
   readonly problems: readonly LocalVolumeProblem[];
-  /** Omitted without any. */
+  /** Omitted if no volume is almost full. */
   readonly full?: readonly FullVolume[];
-  /** True if a volume that it does not name may have a problem too. */
+  /** True if the report is incomplete: a volume that is not listed may have a problem too. */
   readonly isPartial?: boolean;
 };
 
-/** Of a volume's space or inodes. */
+/** A volume is almost full when it uses this percentage of its space or of its inodes. */
 export const ALMOST_FULL_PERCENT = 97;
 
-/** A LocalVolumeReport in JSON. It names claims, and workers see all that starts with `skein.io/`. */
+/**
+ * The Node annotation that holds a LocalVolumeReport as JSON. The report names claims, so the key
+ * avoids the prefix `skein.io/`: workers can see all annotations with that prefix.
+ */
 export const LOCAL_VOLUMES = 'volumes.skein.io/local';
-/** In a node's directory of volumes. */
+/** The subdirectory, of a node's directory of volumes, that holds one record for each volume. */
 export const RECORDS_DIRECTORY = 'records';
 
 const NAME = /^pvc-[0-9a-f-]{1,64}$/;
@@ -45,7 +48,10 @@ export function recordPathOf(root: string, name: string): string {
   return `${root}/${RECORDS_DIRECTORY}/${name}.json`;
 }
 
-/** Undefined if the node has not said, as one of release 0.4.0. */
+/**
+ * Parses the node's report. Returns undefined if the report is malformed or absent. Nodes of
+ * release 0.4.0 publish none.
+ */
 export function localVolumesOf(node: Node | undefined): LocalVolumeReport | undefined {
   const text = node?.metadata.annotations?.[LOCAL_VOLUMES];
   if (text === undefined) return undefined;
@@ -62,7 +68,10 @@ export function localVolumesOf(node: Node | undefined): LocalVolumeReport | unde
   }
 }
 
-/** Its name and its directory become words of commands, and a worker may be untrusted. */
+/**
+ * Validates a reported volume. Its name and directory end up as arguments of commands, and the
+ * report may come from an untrusted worker.
+ */
 function isWellFormed(volume: DeletedLocalVolume): boolean {
   if (!isDeletion(volume)) return false;
   const { name, orphanedIn = '/' } = volume;

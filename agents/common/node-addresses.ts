@@ -2,12 +2,15 @@
 
 import type { Node } from './kinds.ts';
 
-/** The addresses, with commas, of a node whose `status.addresses` a cloud controller writes. */
+/**
+ * Holds the comma-separated addresses of a node whose `status.addresses` a cloud controller writes.
+ */
 export const PROVIDED_IP_ANNOTATION = 'alpha.kubernetes.io/provided-node-ip';
 
 /**
- * Those of `--advertise-address`, unchecked. They are the InternalIPs, unless a cloud controller
- * reports others, or calls them external.
+ * Returns the node's `--advertise-address` values, without validating them. They are normally the
+ * InternalIPs. A cloud controller may report other addresses or list them as external, so
+ * PROVIDED_IP_ANNOTATION takes precedence.
  */
 export function addressesOfNode({ metadata, status }: Node): string[] {
   const provided = metadata.annotations?.[PROVIDED_IP_ANNOTATION];

@@ -12,7 +12,7 @@ export type RebootNote = Infer<typeof REBOOT_NOTE>;
 
 type Annotated = Pick<KubeObject, 'metadata'>;
 
-/** On the Node whose turn it is, until it is Ready again: the name of the Upgrade. */
+/** Set on the Node that is being upgraded, until it is Ready again. The value names the Upgrade. */
 export const UPGRADING_ANNOTATION = 'skein.io/upgrading';
 /** A RebootNote as JSON. It is set with the cordon, and removed with it. */
 export const REBOOT_ANNOTATION = 'skein.io/reboot';
@@ -30,7 +30,7 @@ const REBOOT_NOTE = v.object({
   phase: v.picklist(['Draining', 'Rebooting']),
   /** When the phase began. */
   since: timestamp,
-  /** The boot that is to end. */
+  /** The node's boot ID before the reboot. */
   bootId: v.string(),
   wasCordoned: v.boolean(),
 });
@@ -43,7 +43,10 @@ export const rebootNoteOf = (node: Annotated) =>
 export const isCordonedForReboot = (node: Annotated): boolean =>
   rebootNoteOf(node)?.wasCordoned === false;
 
-/** Undefined unless it is JSON that fits the schema: users can write it too. */
+/**
+ * Parses a JSON annotation. Users can write annotations too, so the result is undefined if the text
+ * is too long or does not fit the schema.
+ */
 export function readAnnotation<S extends v.GenericSchema>(
   { metadata }: Annotated,
   name: string,

@@ -33,7 +33,8 @@ export function whyNotServing({ metadata }: Pick<Node, 'metadata'>): string | un
 
 /**
  * True for a worker behind NAT or on a metered link, unless a label selects it for load balancers.
- * Clients may not reach it, or only at a price, so it serves just what no other node can.
+ * Clients may be unable to reach such a worker, or the traffic costs money, so it serves only what
+ * no other node can.
  */
 export function isLastResort(node: Pick<Node, 'metadata'>): boolean {
   if (!isWorker(node) || selectionOf(node) === 'true') return false;

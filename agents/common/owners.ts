@@ -9,7 +9,10 @@ export type PodOwner = {
   readonly metadata: ObjectMeta;
 };
 
-/** Sorts objects of one namespace by name: an index orders them by their last change. */
+/**
+ * Compares objects of one namespace by name. An informer's index lists them in the order of their
+ * last change instead.
+ */
 export function byName(a: Pick<KubeObject, 'metadata'>, b: Pick<KubeObject, 'metadata'>): number {
   return a.metadata.name < b.metadata.name ? -1 : 1;
 }

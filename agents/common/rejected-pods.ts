@@ -2,7 +2,7 @@
 
 import type { Pod } from './kinds.ts';
 
-/** Begins `status.message`, as with the kubelet. */
+/** The start of a rejected pod's `status.message`. The kubelet uses the same text. */
 export const REJECTED_PREFIX = 'Pod was rejected: ';
 
 /** True for a pod that has failed because its node did not admit it. */

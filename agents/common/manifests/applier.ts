@@ -23,10 +23,13 @@ export type ApplierComponents = {
 /** The file, Bundle or chart that objects belong to. */
 export type Owner = {
   readonly noun: string;
-  /** Its objects have this annotation, with `name` as the value. */
+  /** The annotation that marks the owner's objects. Its value is `name`. */
   readonly annotation: string;
   readonly name: string;
-  /** Why it must leave an object alone. `holder` is the value of the object's annotation. */
+  /**
+   * Returns why this owner must not write the object, or undefined if it may. `holder` is the value
+   * of `annotation` on the stored object.
+   */
   conflict(key: string, holder: string | undefined): string | undefined;
   isClaimedByOther(key: string): boolean;
   /** The part of a body to apply now; undefined leaves the object alone. Default: all of it. */
@@ -42,11 +45,14 @@ export type ApplyResult = {
   readonly keys: ReadonlySet<string>;
   /** Each begins with the kind and name of its object. */
   readonly errors: readonly string[];
-  /** Those errors that are not due to a busy or absent server. */
+  /** The errors that are not transient, that is, not due to a busy or unreachable server. */
   readonly refusals: readonly Refusal[];
   /** Kind and name of the objects that were missing, or differed from their manifests. */
   readonly changed: readonly string[];
-  /** Defined if all that is wrong is a hook or wave that others wait for. It is also the one error. */
+  /**
+   * Set if the only problem is that later stages wait for a hook or wave that is not ready. Its
+   * message is then also the only entry of `errors`.
+   */
   readonly awaited?: Unready;
 };
 
@@ -57,7 +63,10 @@ type Tally = { keys: Set<string>; errors: string[]; refusals: Refusal[]; changed
 
 export type Refusal = { readonly object: ManifestObject; readonly error: unknown };
 
-/** Files from `kubectl get -o yaml` have them; they would act as preconditions. */
+/**
+ * Metadata that the server sets. Files from `kubectl get -o yaml` contain these fields. They are
+ * removed before an apply, where they would act as preconditions.
+ */
 const SERVER_FIELDS = [
   'uid',
   'resourceVersion',
@@ -66,7 +75,7 @@ const SERVER_FIELDS = [
   'managedFields',
 ];
 
-/** One content of one owner. Calls must not overlap. */
+/** Applies one version of one owner's objects. Calls must not overlap. */
 export class Applier {
   readonly #components: ApplierComponents;
   readonly #owner: Owner;
@@ -75,7 +84,7 @@ export class Applier {
   readonly #sequence: Sequence;
   /** The revision of each object after its last successful apply. */
   readonly #applied = new Map<string, number | undefined>();
-  /** What the API said at that apply; kubectl would have printed it. */
+  /** The API's warnings from each object's last apply, which kubectl would have printed. */
   readonly #warnings = new Map<string, readonly string[]>();
 
   constructor(components: ApplierComponents, owner: Owner, objects: readonly ManifestObject[]) {
@@ -98,7 +107,7 @@ export class Applier {
     this.#warnings.set('hooks', [...skipped, ...kept]);
   }
 
-  /** Those of its objects whose kinds the API serves. */
+  /** Returns the objects by key. Objects of kinds that the API does not serve are left out. */
   async byKey(objects = this.#objects): Promise<Map<string, ManifestObject>> {
     const { timeBudget, objectApi } = this.#components;
     const found = new Map<string, ManifestObject>();
@@ -111,7 +120,10 @@ export class Applier {
     return found;
   }
 
-  /** The first of its objects that `byKey` has left out of `found`, if the API lacks its kind. */
+  /**
+   * Returns the first object that is missing from `found`, a result of `byKey`, because the API
+   * does not serve its kind.
+   */
   unknownBeside(found: ReadonlyMap<string, ManifestObject>): ManifestObject | undefined {
     const known = new Set(found.values());
     return this.#objects.find((one) => !known.has(one) && !this.#components.objectApi.find(one));
@@ -157,7 +169,7 @@ export class Applier {
       : tally;
   }
 
-  /** True if a dry run shows that this one of its objects needs no change. Rejects as that does. */
+  /** True if a dry run shows that the object needs no change. Rejects if the dry run fails. */
   async matches(object: ManifestObject, signal: AbortSignal): Promise<boolean> {
     const target = targetOf(this.#components.objectApi, object);
     const body = this.#selectedOf(target, object);
@@ -169,7 +181,8 @@ export class Applier {
     const tally: Tally = { keys: new Set(), errors: [], refusals: [], changed: [] };
     const write: Write = async (target, object) => {
       const body = this.#bodyOf(target, object);
-      // The API would compare a hook with its last run, which the apply deletes.
+      // Skip a hook whose previous run still exists. A dry run would be validated as an update of
+      // that run, whereas the real apply deletes the run first.
       if (!(await this.#sequence.isOldRun({ object, target, body }, signal)))
         await target.dryRun(body, signal);
       return false;
@@ -201,7 +214,10 @@ export class Applier {
     }
   }
 
-  /** Deletes a hook's run for another content. Resolves with false until that has ended. */
+  /**
+   * If the object is a hook, deletes the Job or Pod that ran it for another version of the
+   * manifests. Resolves with false until that run has ended.
+   */
   async #makeRoom(
     target: ApiObject,
     object: ManifestObject,
@@ -243,7 +259,7 @@ export class Applier {
     return this.#owner.select ? this.#owner.select(target.key, whole as KubeObject) : whole;
   }
 
-  /** Throws if the object is another owner's. */
+  /** Builds the body to apply. Throws if the object belongs to another owner. */
   #bodyOf(target: ApiObject, object: ManifestObject): object {
     const { annotation, name } = this.#owner;
     const live = this.#components.objectApi.stored(target.key)?.object as KubeObject | undefined;

@@ -10,7 +10,10 @@ import { ApiError } from '../../../src/client/errors.ts';
 import { isRecord } from '../../../src/lib/is-record.ts';
 import { setMember } from '../../../src/lib/merge-json.ts';
 
-/** A merge patch that replaces the fields in which `error` finds fault, if it finds none elsewhere. */
+/**
+ * Returns a merge patch that replaces the clashing fields that an Invalid `error` names. Returns
+ * undefined if the error also names a field that such a patch cannot fix.
+ */
 export function clashingFields(error: unknown, body: object): unknown {
   if (!(error instanceof ApiError) || error.reason !== 'Invalid') return undefined;
   let patch: Record<string, unknown> | undefined;

@@ -14,7 +14,7 @@ type Entry = {
   readonly fieldsV1?: { readonly 'f:spec'?: object };
 };
 
-/** Those of one content. */
+/** Finds the contested fields in one set of manifest objects. */
 export class ContestedFields {
   readonly #objects: readonly ManifestObject[];
   #autoscaled: ReadonlySet<string> | undefined;
@@ -23,9 +23,13 @@ export class ContestedFields {
     this.#objects = objects;
   }
 
-  /** Removes them from the body of `object`, and returns warnings. `live` is the stored object. */
+  /**
+   * Removes the contested fields from `body`, the body of `object`, and returns warnings. `live` is
+   * the stored object.
+   */
   drop(object: ManifestObject, body: Record<string, unknown>, live: unknown): string[] {
-    // Such roles ship with `rules: []`: restoring that would revoke their permissions every second.
+    // Aggregated ClusterRoles ship with `rules: []`, and a controller fills the rules in. Restoring
+    // the empty list would revoke the role's permissions every second.
     if (object.kind === 'ClusterRole' && body['aggregationRule']) delete body['rules'];
     const { spec } = body as Workload;
     if (spec?.replicas && wasScaled(live as Workload | undefined) && this.#isAutoscaled(object))
@@ -58,7 +62,11 @@ function scaleTargets(objects: readonly ManifestObject[]): Set<string> {
 const titleOf = ({ kind, namespace, name }: ManifestObject): string =>
   `${kind} ${namespace}/${name}`;
 
-/** Before that, an apply without `replicas` would set 1. An autoscaler does not scale up from 0. */
+/**
+ * True once another writer, such as an autoscaler, has set `replicas` to more than 0. Only then can
+ * `replicas` be left out of the apply. Earlier, an apply without the field would reset it to 1. And
+ * an autoscaler does not scale up from 0.
+ */
 function wasScaled(live: Workload | undefined): boolean {
   if (!live?.spec?.replicas) return false;
   return ((live.metadata.managedFields ?? []) as readonly Entry[]).some(

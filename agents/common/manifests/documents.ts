@@ -12,20 +12,25 @@ import type { ObjectApi, ObjectName } from './object-api.ts';
 
 export type ManifestObject = ObjectName &
   Placement & {
-    /** The whole object, which takes less memory as a text. */
+    /** The whole object as JSON text, which takes less memory than a parsed object. */
     readonly json: string;
   };
 
 export type ManifestReader = Pick<ObjectApi, 'decode'> & {
-  /** Of objects that name none. Default: `default`. */
+  /** The namespace for objects that do not name one. Default: `default`. */
   readonly namespace?: string;
 };
 
-/** Their keys must fit into the status of their Manifest or SiteBundle. */
+/**
+ * The most objects in one file. Their keys must fit into the status of a Manifest or SiteBundle.
+ */
 export const OBJECTS_MAX = 2000;
-/** Others need these to exist. */
+/** Kinds that are applied first, since other objects depend on them. */
 const FIRST = ['Namespace', 'CustomResourceDefinition', 'ServiceAccount'];
-/** As the API cuts a `generateName`, so that a Job's name fits into its pods' labels. */
+/**
+ * The length to which a `generateName` is cut. The API server cuts at the same length, so that a
+ * Job's name fits into the labels of its pods.
+ */
 const STEM_MAX = 58;
 
 /**
@@ -39,7 +44,7 @@ export async function parseManifest(
 ): Promise<ManifestObject[]> {
   const text = decodeText(bytes);
   refuseUndecoded(text);
-  // A failed download or a full disk leaves such a file.
+  // A failed download or a full disk leaves an empty file, which must not delete all objects.
   if (text.trim() === '') {
     throw new Error('the file is empty; to delete its objects, leave a comment in it');
   }
@@ -61,7 +66,10 @@ export async function parseManifest(
   return inApplyOrder(objects);
 }
 
-/** Puts first what others need, and keeps the order otherwise. */
+/**
+ * Sorts the kinds in FIRST to the front and webhook configurations to the end. The order is
+ * otherwise kept.
+ */
 export function inApplyOrder(objects: readonly ManifestObject[]): ManifestObject[] {
   // A webhook whose server does not run yet would refuse the objects after it.
   const rank = ({ kind }: ManifestObject) =>
@@ -89,7 +97,8 @@ function objectsIn(
   const placement = placementOf({ apiVersion, kind }, fieldsOf(annotations));
   let { name } = fieldsOf(metadata);
   if (!name && typeof generateName === 'string' && (placement.hook || placement.otherHook)) {
-    // Not of its content: the next run must replace the last, and not start beside it.
+    // Derive the name from the hook's place in the order, not from its content. The next run then
+    // has the same name and replaces the previous run instead of starting beside it.
     const place = JSON.stringify([generateName, placement.stage, placement.otherHook]);
     name = generateName.slice(0, STEM_MAX) + hash('sha256', place).slice(0, 5);
     object['metadata'] = { ...fieldsOf(metadata), name };

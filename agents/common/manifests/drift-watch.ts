@@ -2,14 +2,14 @@
 
 import type { ObjectApi } from './object-api.ts';
 
-/** The wait before a repair. It limits a fight with another writer. */
+/** The delay before a changed object is applied again. It slows a fight with another writer. */
 export const DRIFT_DELAY_MS = 1000;
 
 /** One watch for each kind, until the signal fires. */
 export class DriftWatch {
   readonly #signal: AbortSignal;
   readonly #changed: (keys: readonly string[]) => void;
-  /** By the prefix of their kind. */
+  /** The functions that stop the watches, by the key prefix of the watched kind. */
   readonly #stops = new Map<string, () => void>();
 
   constructor(signal: AbortSignal, changed: (keys: readonly string[]) => void) {

@@ -4,11 +4,14 @@
 export type Stage = { readonly phase: -1 | 0 | 1; readonly wave: number };
 
 export type Hook = {
-  /** False for Helm's hooks of the installation alone. */
+  /** Whether the hook runs again after a change. False for Helm hooks that run only on install. */
   readonly repeats: boolean;
-  /** True for Helm's `pre-upgrade` alone, which may need objects of later stages. */
+  /**
+   * True for a Helm hook that has `pre-upgrade` but not `pre-install`. Such a hook may need objects
+   * of later stages, which a first installation has not created yet.
+   */
   readonly needsInstallation: boolean;
-  /** The annotation that asks for its deletion when it has ended. */
+  /** The name of the annotation that asks to delete the hook when it has ended, if there is one. */
   readonly deletePolicy?: string;
 };
 
@@ -16,7 +19,10 @@ export type Placement = {
   /** Default: wave 0 of the main phase. */
   readonly stage?: Stage;
   readonly hook?: Hook;
-  /** The annotation that makes it a hook for something other than an installation or upgrade. */
+  /**
+   * Set for a hook of an event other than install or upgrade, such as a test or a deletion: the
+   * annotation with its value.
+   */
   readonly otherHook?: string;
 };
 
@@ -44,7 +50,10 @@ export const isRun = (apiVersion: string, kind: string): boolean =>
 export const compareStages = (one: Stage, other: Stage): number =>
   one.phase - other.phase || one.wave - other.wave;
 
-/** Argo CD's annotations take precedence, as they do there. Throws for what cannot be ordered. */
+/**
+ * Returns an object's stage and hook settings. Argo CD's annotations take precedence over Helm's,
+ * as they do in Argo CD. Throws for annotations that cannot be honoured.
+ */
 export function placementOf(
   { apiVersion, kind }: { readonly apiVersion: string; readonly kind: string },
   annotations: Readonly<Record<string, unknown>>,

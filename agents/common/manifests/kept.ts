@@ -22,7 +22,10 @@ const DATA_PREFIXES = [
   '/snapshot.storage.k8s.io/volumesnapshots/',
   '/snapshot.storage.k8s.io/volumesnapshotcontents/',
 ];
-/** Their controllers delete a whole application by a finalizer, with its claims. */
+/**
+ * Kinds that install applications. When such an object is deleted, its controller's finalizer
+ * deletes the whole application, including its PersistentVolumeClaims.
+ */
 const INSTALLER_PREFIXES = [
   CHARTS_PREFIX,
   '/helm.toolkit.fluxcd.io/helmreleases/',
@@ -35,7 +38,9 @@ const KEEP_MARKS = Object.entries({
   'argocd.argoproj.io/sync-options': /(^|,)\s*(Prune|Delete)=(false|confirm)\s*(,|$)/i,
 });
 
-/** True if it has the mark of Helm, Flux or Argo CD, as an annotation or a label. */
+/**
+ * True if the object has the annotation or label by which Helm, Flux or Argo CD is told to keep it.
+ */
 export function asksToBeKept({ metadata: { annotations, labels } }: KubeObject): boolean {
   return KEEP_MARKS.some(([name, value]) =>
     value.test(annotations?.[name] ?? labels?.[name] ?? ''),
@@ -66,7 +71,10 @@ export async function holdersOfData(reader: Reader, keys: readonly string[]): Pr
 export const objectAt = ({ objectApi }: Pick<Reader, 'objectApi'>, key: string) =>
   objectApi.stored(key)?.object as KubeObject | undefined;
 
-/** `prefix` is that of its kind's keys, such as `/apps/statefulsets/`. */
+/**
+ * True if deleting the object would itself destroy data. `prefix` is the key prefix of its kind,
+ * such as `/apps/statefulsets/`.
+ */
 export function holdsData(prefix: string, object: KubeObject): boolean {
   if (prefix === SETS_PREFIX) {
     const { persistentVolumeClaimRetentionPolicy: policy, volumeClaimTemplates = [] } = (

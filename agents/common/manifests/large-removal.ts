@@ -8,16 +8,22 @@ export type Effect = Readonly<Record<'removed' | 'staying' | 'added', readonly s
 export const WORKLOAD_KEY =
   /^\/(apps\/(deployments|statefulsets|daemonsets|replicasets)|batch\/cronjobs|core\/(pods|replicationcontrollers))\//;
 
-/** Each stands for whole applications. */
+/** Kinds of which one object stands for a whole application. */
 const APPLICATION_KEY = /^\/(helm\.cattle\.io\/helmcharts|skein\.io\/bundles)\//;
-/** These get a new name for each run. Holding the removal of an experiment would prolong its fault. */
+/**
+ * Kinds whose objects get a new name for each run, so their removal is routine and is never held.
+ * Holding the removal of a chaos experiment would also prolong the fault that it injects.
+ */
 const RUN_KEY =
   /^\/(batch\/jobs|chaos-mesh\.org|skein\.io\/(upgrades|backupruns|restores|nodechaos|gamedays))\//;
-/** Named by a hash of their data, as kustomize does. */
+/** ConfigMaps and Secrets whose names end in a hash of their data, as kustomize generates them. */
 const GENERATED_KEY = /^(\/core\/(?:configmaps|secrets))\/[^/]+(\/.+)-[a-z0-9]{10}$/;
 const NAMES_SHOWN_MAX = 20;
 
-/** New objects do not outweigh removed ones: a wrong file may well be larger than the right one. */
+/**
+ * True if the change removes a chart or Bundle, all workloads, or most of the objects. Added
+ * objects do not offset removed ones, since a wrong file may well be larger than the right one.
+ */
 export function isLargeRemoval({ removed, staying, added }: Effect): boolean {
   const stemOf = (key: string): string => key.replace(GENERATED_KEY, '$1$2');
   const lasts = (key: string): boolean => !RUN_KEY.test(key);

@@ -1,11 +1,12 @@
 /**
- * The port through which manifests reach objects of any kind, as one user. The client
- * has neither server-side apply nor the API's warnings. A key is `/group/resource/namespace/name`.
+ * The interface through which manifests read and write objects of any kind, as one user. The
+ * ordinary `Client` is not enough: it has no server-side apply and does not return the API's
+ * warnings. A key is `/group/resource/namespace/name`.
  */
 
 import type { KubeObject } from '../../../src/resources/types.ts';
 
-/** `isFinal`: waiting will not help. */
+/** Why an object is not ready. `isFinal` means that waiting will not help. */
 export type Unready = {
   readonly reason?: string;
   readonly message: string;
@@ -33,14 +34,14 @@ export interface ApiObject {
   readonly kind: string;
   /** A forced server-side apply with strict validation. It replaces what it cannot merge. */
   apply(body: object, signal: AbortSignal): Promise<Applied>;
-  /** The same without the write. */
+  /** Like `apply`, but writes nothing. */
   dryRun(body: object, signal: AbortSignal): Promise<Pick<Applied, 'isChanged'>>;
-  /** Updates it if the body has a resourceVersion, and creates it otherwise. */
+  /** Updates the object if the body has a resourceVersion, and creates the object otherwise. */
   put(body: KubeObject, options: { readonly dryRun: boolean }, signal: AbortSignal): Promise<void>;
   /** Sets one annotation, which later applies leave alone. */
   annotate(name: string, value: string, signal: AbortSignal): Promise<void>;
   allows(verb: string): Promise<boolean>;
-  /** Deletes it if it has this uid, and its dependents in the background. */
+  /** Deletes the object if it has this uid. Its dependents are deleted in the background. */
   delete(uid: string, signal: AbortSignal): Promise<void>;
 }
 
@@ -57,7 +58,10 @@ export interface ObjectApi {
   decode(document: string, validation?: 'Strict' | 'Ignore'): Promise<unknown>;
   /** Resolves when the local replica has all earlier writes. Rejects without a quorum. */
   readBarrier(signal: AbortSignal): Promise<void>;
-  /** If defined, await it before a lookup of a kind, which would otherwise hold the event loop. */
+  /**
+   * If defined, await this before looking up a kind. The lookup would otherwise block the event
+   * loop.
+   */
   readonly pending: Promise<void> | undefined;
   hasGroup(group: string): boolean;
   /** Undefined if the API does not serve the kind. */
@@ -66,7 +70,7 @@ export interface ObjectApi {
   /** The object in the local replica, parsed on access. */
   stored(key: string): { readonly revision: number; readonly object: unknown } | undefined;
   storedBelow(prefix: string): Iterable<{ readonly bytes: Buffer; readonly object: unknown }>;
-  /** Undefined if this stored object does what its spec asks for. */
+  /** Returns why the stored object is not ready, or undefined if it does what its spec asks for. */
   whyUnready(key: string, object: KubeObject): Unready | undefined;
   /** The part of a key that all objects of its kind share. */
   prefixOf(key: string): string;

@@ -18,11 +18,13 @@ import { asksToBeKept, CHARTS_PREFIX, holdersOfData, objectAt, type Reader } fro
 import { isLargeRemoval, namesOf, WORKLOAD_KEY } from './large-removal.ts';
 
 export type Change = {
-  /** The keys of the objects until now. */
+  /** The keys of the objects before the change. */
   readonly before: readonly string[];
-  /** The objects from now on, by key. Default: none. */
+  /** The objects after the change, by key. Default: none. */
   readonly after?: ReadonlyMap<string, ManifestObject>;
-  /** Only what is still its alone is removed. Default: all is. */
+  /**
+   * If set, only objects that still belong to this owner alone are removed. Default: no such check.
+   */
   readonly owner?: Owner;
 };
 
@@ -35,12 +37,14 @@ export type RemovalPlan = {
 
 export type Pruned = {
   readonly kept: readonly string[];
-  /** Those that a later call has to delete, or to see gone. */
+  /**
+   * The keys of objects that a later call still has to delete, or whose deletion is not finished.
+   */
   readonly left: readonly string[];
   readonly errors: readonly string[];
 };
 
-/** What workloads and charts need until they have ended. */
+/** Kinds that workloads and charts need until they have terminated. They are deleted last. */
 const SUPPORT_KEY =
   /^\/(core|(rbac\.authorization|networking|storage|scheduling)\.k8s\.io|helm\.cattle\.io\/helmchartconfigs)\//;
 
@@ -61,7 +65,8 @@ export async function planRemoval(reader: Reader, change: Change): Promise<Remov
       after.has(key) ||
       (owner && (annotations?.[owner.annotation] !== owner.name || owner.isClaimedByOther(key)));
     if (stays) {
-      // A namespace and its claims are no application.
+      // Objects that are never pruned, such as a namespace and its claims, do not count as a
+      // remaining part of the application, unless they are workloads.
       if (!isKept || WORKLOAD_KEY.test(key)) staying.push(key);
     } else if (isKept) kept.push(key);
     else {
@@ -78,7 +83,10 @@ export async function planRemoval(reader: Reader, change: Change): Promise<Remov
   return { removed, kept, large: isLarge ? { token, objects: removed } : undefined };
 }
 
-/** What to tell of a held removal. `object` takes the confirmation, and is as kubectl names it. */
+/**
+ * Describes a removal that waits for confirmation. `object` is the object on which the user
+ * confirms, written as kubectl names it.
+ */
 export function heldFault({ token, objects }: HeldRemoval, object: string) {
   const hasChart = objects.some((key) => key.startsWith(CHARTS_PREFIX));
   const note = hasChart ? ' (under a new name, a chart may start with empty claims)' : '';
@@ -115,7 +123,10 @@ export async function prune(
   return { kept, left: left.sort(), errors };
 }
 
-/** Custom objects and webhooks; charts and workloads, which may serve those; what these need. */
+/**
+ * The order of deletion. First come custom objects and webhooks, then charts and workloads (which
+ * may be their operators and servers), and last the objects that workloads need.
+ */
 function waveOf(key: string): number {
   if (WORKLOAD_KEY.test(key) || key.startsWith(CHARTS_PREFIX)) return 1;
   return SUPPORT_KEY.test(key) ? 2 : 0;

@@ -1,4 +1,7 @@
-/** Decides how far the stages of one content may be applied, and makes room for hooks that run again. */
+/**
+ * Decides up to which stage a set of manifest objects (a "content") may be applied, and deletes the
+ * previous runs of hooks that must run again.
+ */
 
 import { createHash } from 'node:crypto';
 import { isTransient } from '../../../src/client/errors.ts';
@@ -11,20 +14,26 @@ import type { ApiObject, Unready } from './object-api.ts';
 
 /** What later stages do not wait for. */
 export type Exemptions = {
-  /** True lets them begin after a hook has failed. Default false. */
+  /** If true, later stages begin even though a hook has failed. Default false. */
   readonly passesFailures?: boolean;
-  /** The key of an object that is ready only when all stages are, as the owner is. Default: none. */
+  /**
+   * The key of an object not to wait for because, like the owner itself, it becomes ready only
+   * after all stages have. Default: none.
+   */
   readonly unawaited?: string;
 };
 
 /** On each object of a content with hooks or waves: the digest of the content that wrote it last. */
 const SYNC_ANNOTATION = 'skein.io/sync';
-/** Hooks of any stage may need them. */
+/** Kinds that are applied before the first stage, since hooks of any stage may need them. */
 const BEFORE_ALL = ['Namespace', 'CustomResourceDefinition'];
 
-/** All progress is read from the annotation, so another node or leader goes on where this one was. */
+/**
+ * The stages of one content. All progress is read from SYNC_ANNOTATION on the stored objects, so
+ * another node or a new leader continues where this one stopped.
+ */
 export class Sequence {
-  /** Each in the order of the content. */
+  /** The objects of each stage, in the order in which the content lists them. */
   readonly stages: readonly (readonly ManifestObject[])[];
   /** What to add to each object. Empty if the content has neither hooks nor waves. */
   readonly annotations: Readonly<Record<string, string>>;
@@ -38,9 +47,12 @@ export class Sequence {
   }
 
   /**
-   * The last stage that has begun. Its predecessors were ready once, and are not awaited again. After
-   * a return to an earlier content, the objects that the change had not reached still have its digest,
-   * so nothing counts from the first stage on that has an object of another content.
+   * Returns the index of the last stage that has begun. Earlier stages were ready once, and are not
+   * awaited again.
+   *
+   * The search stops at the first stage that has an object with another content's digest. After a
+   * rollback, objects that the undone change never reached still carry the current digest, and must
+   * not make their stage count as begun.
    */
   async reached(): Promise<number> {
     if (this.stages.length === 1) return 0;
@@ -52,7 +64,10 @@ export class Sequence {
     return reached;
   }
 
-  /** Why the stage after this one cannot begin. A failure comes before a wait. */
+  /**
+   * Returns why the stage after stage `at` cannot begin. A failure is reported in preference to an
+   * object that is merely not ready yet.
+   */
   async obstacleIn(at: number, exemptions: Exemptions): Promise<Unready | undefined> {
     const { passesFailures = false, unawaited } = exemptions;
     const { objectApi, timeBudget } = this.#reader;
@@ -72,7 +87,10 @@ export class Sequence {
     return first;
   }
 
-  /** True if the stored object is this hook's run for another content. `body` is that of the next. */
+  /**
+   * True if the stored Job or Pod is a run of this hook for another content. `body` is the body of
+   * the next run.
+   */
   async isOldRun(
     { object, target, body }: { object: ManifestObject; target: ApiObject; body: object },
     signal: AbortSignal,
@@ -80,14 +98,15 @@ export class Sequence {
     const live = objectAt(this.#reader, target.key);
     if (!live || !object.hook?.repeats || !isRun(object.apiVersion, object.kind)) return false;
     if (live.metadata.annotations?.[SYNC_ANNOTATION]) return !this.#isCurrent(live);
-    // Release 0.4.0 has run it, and an upgrade of Skein must not run it again.
+    // A run without a digest was started by release 0.4.0, and upgrading Skein must not run the
+    // hook again. So the run counts as old only if the API refuses to update it to `body`.
     return target.dryRun(body, signal).then(
       () => false,
       (error: unknown) => !isTransient(error),
     );
   }
 
-  /** Rejects if that would destroy data. */
+  /** Deletes a hook's previous run. Rejects if that would destroy data. */
   async deleteRun(target: ApiObject, signal: AbortSignal): Promise<void> {
     if ((await holdersOfData(this.#reader, [target.key])).size > 0)
       throw new Error('its last run owns data; delete that run to let the hook run again');
@@ -155,7 +174,10 @@ function stagesOf(objects: readonly ManifestObject[]): ManifestObject[][] {
   return stages;
 }
 
-/** Without the counts of replicas, so that a site's new share of them waits for no hook. */
+/**
+ * Hashes the content. Replica counts are left out, so that a change in a site's share of the
+ * replicas does not have to wait for hooks.
+ */
 function digestOf(objects: readonly ManifestObject[]): string {
   const digest = createHash('sha256');
   for (const { json, namespace } of objects)

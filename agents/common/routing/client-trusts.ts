@@ -9,8 +9,9 @@ type TlsSocket = Extract<Socket, { protocol: 'TLS' }>;
 const NO_CERTIFICATE = { mode: 'https', certificates: [] } as const;
 
 /**
- * Gives each server name the trust of the host that answers it. A host gets a server name of its
- * own, with the certificate that it had, where a wider one would ask otherwise.
+ * Gives each TLS server name the ClientTrust (the CAs for client certificates) of the host that
+ * serves it. If the wider server name that covers a host would ask clients for something else than
+ * the host wants, the host gets its own server name with the same server certificate.
  */
 export function* withClientTrusts(socket: TlsSocket): Steps<TlsSocket> {
   if (!socket.hosts.some(({ clientTrust }) => clientTrust)) return socket;

@@ -1,6 +1,7 @@
 /**
- * Services of type ExternalName as backends. A name of the cluster is followed here, where consent
- * can be asked. Any other is left to the nodes, which accept only addresses outside the cluster.
+ * Services of type ExternalName as backends. A name that points to a Service of this cluster is
+ * resolved here, where the consent of the target's namespace can be checked. Any other name is
+ * resolved by the nodes, which accept only addresses outside the cluster.
  */
 
 import { isIP } from 'node:net';
@@ -25,7 +26,10 @@ export type Destination = ServiceAndPort & {
 type ServiceKey = { readonly namespace: string; readonly name: string };
 
 const ALIASES_MAX = 4;
-/** The default of 1 s suits the pod network, and not a site's uplink. */
+/**
+ * For backends outside the cluster. The default of 1 s suits the pod network, but not a site's
+ * uplink.
+ */
 const CONNECT_TIMEOUT_MS = 5000;
 const SERVICE_NAME = /^([a-z\d-]+)\.([a-z\d-]+)\.svc(\..+)?$/;
 /** Addresses that mean the node itself, its link, or its cloud's metadata. */
@@ -37,8 +41,9 @@ const LOCAL_RANGES = {
 };
 
 /**
- * Follows ExternalNames, and returns any other Service as it is. `whyForbidden` is asked before a
- * name leads into another namespace. A `problem` of its own is a whole sentence.
+ * Follows a chain of ExternalName Services; any other Service is returned unchanged. `whyForbidden`
+ * is called before a name is followed into another namespace, and its refusal is returned as it is.
+ * A `problem` that this function finds itself is a whole sentence.
  */
 export function followExternalNames<Refusal extends object>(
   view: RoutingView,
@@ -82,7 +87,10 @@ export function outsideBackendOf(source: string, name: string, port: number): Ba
   };
 }
 
-/** What a valid address is, such as `a loopback address`, if no ExternalName may lead to it. */
+/**
+ * If an ExternalName must not lead to this address, returns what kind of address it is, such as `a
+ * loopback address`. The address must be valid.
+ */
 export function localKindOf(address: string): string | undefined {
   const ip = unmappedIp(address);
   const holds = (cidr: string) => cidrContains(cidr, ip);
@@ -94,7 +102,11 @@ function localKindOfHost(name: string): string | undefined {
   return isIP(address) === 0 ? undefined : localKindOf(address);
 }
 
-/** Only nodes know the cluster domain. Under an unusual one, the namespace has to exist. */
+/**
+ * Returns the Service that a DNS name points to, if it is a name of this cluster. Only the nodes
+ * know the cluster domain, so a domain other than `cluster.local` is taken for the cluster's only
+ * if the named namespace exists.
+ */
 function serviceNamedBy(view: RoutingView, host: string): ServiceKey | undefined {
   const [, name, namespace, domain = '.cluster.local'] = SERVICE_NAME.exec(host) ?? [];
   if (name === undefined || namespace === undefined) return undefined;

@@ -27,13 +27,16 @@ export type ProxyReport = {
   /** At most one of each family. */
   readonly addresses: readonly string[];
   readonly ports: readonly number[];
-  /** Of the user that the proxy runs as, by which NetworkPolicies know its connections. */
+  /** The uid that the proxy runs as. NetworkPolicies recognize the proxy's connections by it. */
   readonly uid?: number;
   /** Absent while the proxy is idle, starts or runs. */
   readonly failure?: (typeof PROXY_FAILURES)[number];
 };
 
-/** The fields of a Node's report, unchecked; none if it is damaged, undefined if it is absent. */
+/**
+ * Returns the fields of a Node's report without validating them: an empty object if the report is
+ * damaged, undefined if it is absent.
+ */
 export function parseReport({
   metadata,
 }: KubeObject): Partial<Record<keyof ProxyReport, unknown>> | undefined {

@@ -78,7 +78,8 @@ function* mergeSockets(ofGateways: WithHosts, ofIngresses: WithHosts, merge: Mer
     if (serverName !== undefined) serverNames.push(serverName);
     if (endsStep()) yield;
     if (!sides.some(({ rules }) => rules.has(name))) continue;
-    // A solver of cert-manager is not hidden by a catch-all rule, and hides no wider host itself.
+    // The rules of cert-manager's solvers come first, so that no catch-all rule hides them. A wider
+    // Gateway host's rules come last, so that the solver does not hide that host.
     const challenges = ingress.rules.get(name)?.filter(isChallenge) ?? [];
     const covering = widerHosts(name).find(
       (pattern) => gateway.rules.has(pattern) || merge.owners.holdingOf(pattern),
@@ -95,7 +96,10 @@ function* mergeSockets(ofGateways: WithHosts, ofIngresses: WithHosts, merge: Mer
   return { ...ofIngresses, hosts, ...(ofIngresses.protocol === 'TLS' && { serverNames }) };
 }
 
-/** The first, unless the other is of another namespace and had the name before. */
+/**
+ * Returns the first server name, unless the second is from another namespace that the ledger
+ * records as the name's provider.
+ */
 function chooseServerName(
   [first, other]: readonly ServerName[],
   port: number,
@@ -106,7 +110,11 @@ function chooseServerName(
   return wasProvider(owners, namespace, { port, name: first.name }) ? other : first;
 }
 
-/** Warns the younger of two users of a host. A listener without routes keeps its certificate only while no Ingress has one. */
+/**
+ * Orders the Gateway side and the Ingress side of a host by their oldest objects, and warns the
+ * younger object. A listener without routes comes last, so its certificate is used only while no
+ * Ingress has one.
+ */
 function orderSides(
   name: HostPattern,
   [gateway, ingress]: [Side, Side],
@@ -114,7 +122,8 @@ function orderSides(
 ): [Side, Side] {
   const routes = usersOf(gateway, name, merge);
   const ingresses = usersOf(ingress, name, merge);
-  // Without a host, the paths of strangers do not overlap, and their age must not decide.
+  // Among rules without a host, the paths of different namespaces do not overlap. So prefer an
+  // Ingress that shares a namespace with a route: an unrelated Ingress's age must not decide.
   const namespaces = new Set(routes.map(({ metadata }) => metadata.namespace));
   const related = ingresses.find(
     ({ metadata }) => name !== '' || namespaces.has(metadata.namespace),
@@ -130,7 +139,7 @@ function orderSides(
   return isRouteOlder ? [gateway, ingress] : [ingress, gateway];
 }
 
-/** The oldest first. */
+/** Returns the objects that serve the host on this side, the oldest first. */
 function usersOf(side: Side, name: HostPattern, { objects }: Merge): KubeObject[] {
   const rules = side.rules.get(name)?.filter((rule) => !isChallenge(rule)) ?? [];
   const serverName = side.serverNames.get(name);

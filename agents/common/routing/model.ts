@@ -25,8 +25,10 @@ export type Socket = {
 );
 
 /**
- * In lower case, from the most specific form to the least: `example.com`; `*.example.com`, one more
- * label; `.example.com`, one or more, the longest first; the empty text, every name and none.
+ * A host name or wildcard in lower case. The forms, from the most specific to the least:
+ * `example.com` matches exactly; `*.example.com` matches one more label; `.example.com` matches one
+ * or more labels, and the longest such pattern wins; the empty text matches every name, and also a
+ * request without a name.
  */
 export type HostPattern = string;
 
@@ -74,7 +76,7 @@ export type ClientTrust = {
   readonly pem: string;
   /** PEM. If present, every CA of a chain needs its list here. */
   readonly crl?: string;
-  /** For a client without a valid certificate. Default false. */
+  /** If true, the handshake fails for a client without a valid certificate. Default false. */
   readonly failsHandshake?: boolean;
 };
 
@@ -83,7 +85,7 @@ export type VirtualHost = {
   readonly name: HostPattern;
   /** The first rule that matches applies. */
   readonly rules: readonly Rule[];
-  /** For the server names that lead here. Only `withClientTrusts` reads it. */
+  /** The CAs for the server names that lead to this host. Only `withClientTrusts` reads it. */
   readonly clientTrust?: ClientTrust;
 };
 
@@ -125,7 +127,7 @@ export type Action =
   | {
       readonly type: 'redirect';
       readonly status: number;
-      /** Default: the request's. So are hostname and path; the query is kept. */
+      /** Scheme, hostname and path default to those of the request. The query is kept. */
       readonly scheme?: 'http' | 'https';
       readonly hostname?: string;
       /** Default: the scheme's own if `scheme` is set, otherwise the socket's. 80 and 443 are left out. */
@@ -148,9 +150,9 @@ export type Target = {
   readonly weight: number;
   /** Absent if the reference is invalid: its share gets 500, or a closed connection. */
   readonly backend?: Backend;
-  /** Answers the share, instead of a backend. */
+  /** If set, this target's share of the requests is redirected instead of going to a backend. */
   readonly redirect?: Extract<Action, { type: 'redirect' }>;
-  /** After those of the rule. */
+  /** Applied after the filters of the rule. */
   readonly filters?: readonly Filter[];
 };
 
@@ -193,11 +195,11 @@ export type BackendTls = {
 };
 
 export type Retry = {
-  /** After the first try. */
+  /** The number of tries after the first. */
   readonly attempts: number;
-  /** Besides failed connects; of RETRY_STATUSES. */
+  /** Response statuses that cause a retry, as a failed connect does. A subset of RETRY_STATUSES. */
   readonly statuses: readonly number[];
-  /** Also after a response timeout. */
+  /** Whether to retry after a response timeout too. */
   readonly onTimeout: boolean;
 };
 
@@ -248,15 +250,18 @@ export type Filter =
       readonly type: 'client-certificate';
       /** The id of a ClientTrust. */
       readonly trust: string;
-      /** Each admits more. `any-issuer` still refuses a certificate that has expired, for example. */
+      /**
+       * Each value admits more clients than the one before. `any-issuer` still refuses a
+       * certificate that has expired, for example.
+       */
       readonly admits: 'verified' | 'verified-or-none' | 'any-issuer' | 'all';
       /** The intermediate CAs that a client may send. Default: any number. */
       readonly depthMax?: number;
-      /** 403 unless it matches the subject, as RFC 2253 writes it. */
+      /** The client gets 403 unless this matches its certificate's subject, in RFC 2253 format. */
       readonly subject?: Regex;
-      /** A URL: 302 instead of 400. */
+      /** If set, a refused client is redirected (302) to this URL instead of getting 400. */
       readonly errorPage?: string;
-      /** In `ssl-client-cert`. Default false. */
+      /** Passes the client's certificate to the backend in `ssl-client-cert`. Default false. */
       readonly passesCertificate?: boolean;
     }
   /** CIDRs. 403 for a client in `deny`, or outside a non-empty `allow`. */
@@ -264,7 +269,10 @@ export type Filter =
       readonly type: 'sources';
       readonly allow: readonly string[];
       readonly deny: readonly string[];
-      /** A client that passes skips the later authentication, which decides on all others. Default false. */
+      /**
+       * If true, a client that passes this filter skips the later authentication filters, and those
+       * filters decide on all other clients. Default false.
+       */
       readonly suffices?: boolean;
     }
   /** Hashes of htpasswd. 401 without valid credentials. */
@@ -283,9 +291,12 @@ export type Filter =
       readonly uri: Template;
       /** Default GET. The request has no body. */
       readonly method?: string;
-      /** They replace those of the request and of the proxy. */
+      /** Headers for the authentication request. They replace the client's and the proxy's. */
       readonly headers?: readonly HeaderTemplate[];
-      /** Copied from its response to the request; a client's own are removed. */
+      /**
+       * Headers to copy from the authentication response into the request. Values that the client
+       * sent for them are removed.
+       */
       readonly responseHeaders: readonly string[];
       /** Replaces 401 by a redirect, with the request's URL as a parameter. */
       readonly signIn?: Template;
@@ -301,9 +312,9 @@ export type Filter =
         readonly periodMs: number;
         readonly burst: number;
       }[];
-      /** Requests under way. */
+      /** The most requests that may be in progress at once. */
       readonly connections?: number;
-      /** CIDRs. */
+      /** The CIDRs of clients to which no limit applies. */
       readonly exempt: readonly string[];
     }
   /** 413 for a larger body. */
@@ -313,7 +324,7 @@ export type Filter =
       readonly type: 'cors';
       /** `*`, `null`, or `scheme://host[:port]`, where the host is a HostPattern. */
       readonly origins: readonly string[];
-      /** These three may hold `*`. */
+      /** `methods`, `headers` and `exposeHeaders` may contain `*`. */
       readonly methods: readonly string[];
       readonly headers: readonly string[];
       readonly exposeHeaders: readonly string[];
@@ -340,7 +351,7 @@ export type Filter =
   | {
       readonly type: 'affinity';
       readonly cookie: string;
-      /** `Path=/`, `Max-Age=60`, `Secure`. */
+      /** Cookie attributes, such as `Path=/`, `Max-Age=60` or `Secure`. */
       readonly attributes: readonly string[];
     }
   /** The longest silence of the backend; 504 before a response. 0: no limit. Default 60 s. */

@@ -31,7 +31,7 @@ const PENDING_CLASS: Trigger = {
 export const untilProxyNeeded = (client: Client, signal: AbortSignal): Promise<void> =>
   untilAny(client, ROUTING, signal);
 
-/** Likewise, and also for a GatewayClass that waits for its status. */
+/** Like `untilProxyNeeded`, but also resolves for a GatewayClass that waits for its status. */
 export const untilRoutingNeeded = (client: Client, signal: AbortSignal): Promise<void> =>
   untilAny(client, [...ROUTING, PENDING_CLASS], signal);
 

@@ -11,7 +11,7 @@ export function oldestFirst(a: KubeObject, b: KubeObject): number {
   return keyOf(a) < keyOf(b) ? -1 : 1;
 }
 
-/** Sorts as text. */
+/** Returns the creation timestamp, which can be compared as a string. */
 export function createdAt({ metadata }: KubeObject): string {
   return metadata.creationTimestamp ?? '';
 }

@@ -1,6 +1,7 @@
 /**
- * The record of the ports on which proxies listen. Ingress Services show the same numbers as `targetPort`s,
- * but a tenant can edit those, and would get the traffic of another ingress Service.
+ * The ConfigMap that records the ports on which proxies listen. Ingress Services show the same
+ * numbers as `targetPort`s, but those cannot be trusted: a tenant could edit them to get the
+ * traffic of another ingress Service.
  */
 
 import type { ConfigMap } from '../kinds.ts';

@@ -15,14 +15,14 @@ export type Unfit = { readonly problem: string };
 const PEM_BYTES_MAX = 30_000;
 const PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const CRL_BLOCK = /-----BEGIN X509 CRL-----[\s\w+/=]+-----END X509 CRL-----/g;
-/** OpenSSL compares each list with all earlier ones. */
+/** Limited because OpenSSL compares each revocation list with all earlier ones. */
 const CRLS_MAX = 100;
 const RSA_BITS_MIN = 2048;
 const RSA_BITS_MAX = 8192;
 const REGEX_CHARACTERS_MAX = 1024;
 const REGEX_INSTRUCTIONS_MAX = 2000;
 
-/** The certificate in `tls.crt` and `tls.key`. An expired one is fit: clients check that. */
+/** Parses `tls.crt` and `tls.key`. An expired certificate is accepted: clients check expiry. */
 export const certificateOf = cachedByVersion(parseCertificate);
 
 /** The certificates of a CA bundle, encoded anew. */

@@ -55,7 +55,7 @@ export type ReadRoute = {
   /** Set if no rule can be read. */
   readonly unfit: Problem | undefined;
   readonly backends: Backends;
-  /** One for each parent that is ours. */
+  /** One for each entry of `spec.parentRefs` whose parent this controller manages. */
   readonly references: readonly Reference[];
 };
 type Reference = {
@@ -64,7 +64,10 @@ type Reference = {
   readonly selected: readonly Binding[] | Problem;
 };
 
-/** Matches times hostnames times listeners, with the copies that flattening makes. */
+/**
+ * Rules are counted as matches times hostnames times listeners, plus the copies of wildcard
+ * hostnames' rules that each narrower host gets.
+ */
 export const RULES_PER_GATEWAY_MAX = 100_000;
 const PARENTS_MAX = 32;
 const PARENT_REF = struct(
@@ -111,7 +114,10 @@ export function* readRoutes(
   return routes;
 }
 
-/** Fills the listeners' tables in this order: an older route never loses its place. */
+/**
+ * Adds the routes to the listeners' tables and sets their statuses. `routes` must be sorted oldest
+ * first, so that an older route never loses its place to a newer one.
+ */
 export function* attachRoutes(objects: Objects, routes: readonly ReadRoute[]): Steps<void> {
   for (const one of routes) {
     const entries = yield* attachRoute(objects, one);
@@ -130,7 +136,7 @@ function namedSites(route: Stored, sites: ReadonlyMap<string, Site>): Map<number
   return named;
 }
 
-/** For a route that cannot be read, the entries of its status. */
+/** Reads one route. If its spec is invalid, returns the entries for its status instead. */
 function* readRoute(
   { kind, object }: { readonly kind: RouteKind; readonly object: Stored },
   named: ReadonlyMap<number, Site>,
@@ -161,7 +167,7 @@ function* readRoute(
 
 function* attachRoute({ owners }: Objects, read: ReadRoute): Steps<Entry[]> {
   const { route, dropped, unfit, backends } = read;
-  /** Several references may select one listener. */
+  /** Several references may select the same listener, which must get the route only once. */
   const bound = new Set<Listener>();
   const entries: Entry[] = [];
   for (const { ref, site, selected: bindings } of read.references) {
@@ -245,7 +251,7 @@ function* bind(
   for (const { listener, patterns } of fresh) {
     bound.add(listener);
     for (const pattern of patterns) {
-      // More than the estimate if the route's own hostnames cover each other.
+      // The cost exceeds the estimate above if the route's own hostnames cover each other.
       room.rules -= listener.table.costOf(pattern, size);
       listener.table.add(pattern, route, size);
       if (endsStep()) yield;
@@ -254,7 +260,7 @@ function* bind(
   return undefined;
 }
 
-/** The specification prescribes the first words. */
+/** The Gateway API specification requires the message to begin with "Dropped Rule". */
 function describeDropped(dropped: readonly Problem[]): Problem | undefined {
   const messages = dropped.map(({ message }) => message).join(' ');
   return dropped.length > 0

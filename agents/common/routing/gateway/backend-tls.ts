@@ -57,7 +57,10 @@ export class Policies {
     this.#objects = objects;
   }
 
-  /** An unfit policy keeps its targets: their traffic must fail, and not flow in the clear. */
+  /**
+   * Reads all policies. An invalid policy still applies to its targets: their traffic must fail
+   * rather than flow unencrypted.
+   */
   *read(): Steps<void> {
     for (const { object } of yield* this.#objects.oldestFirst('BackendTLSPolicy')) {
       const ancestors = new Set<Stored>();
@@ -73,7 +76,10 @@ export class Policies {
     }
   }
 
-  /** The policies that target a port. The first applies: the oldest of the port, or of the Service. */
+  /**
+   * Returns the policies that target a port. The first one applies: the oldest policy that names
+   * the port, or else the oldest that targets the whole Service.
+   */
   of({ metadata: { namespace, name } }: Service, portName: string | undefined): readonly Policy[] {
     if (this.#all.length === 0) return [];
     const ofService = this.#byTarget.get(targetKey(namespace, name, undefined)) ?? [];
@@ -81,7 +87,7 @@ export class Policies {
     return [...(this.#byTarget.get(targetKey(namespace, name, portName)) ?? []), ...ofService];
   }
 
-  /** Follows the attachment of routes, which finds the ancestors. */
+  /** Call after the routes are attached, since attaching them finds each policy's ancestors. */
   *setStatuses(): Steps<void> {
     for (const { object, tls, unresolved, isConflicted, ancestors } of this.#all) {
       const refused = tls instanceof Problem ? tls : undefined;
@@ -103,7 +109,7 @@ export class Policies {
 const targetKey = (...parts: unknown[]): string => JSON.stringify(parts);
 
 function targetKeysOf({ metadata, spec }: Stored): Set<string> {
-  // The first version had a single `targetRef`.
+  // The first version of BackendTLSPolicy had a single `targetRef`.
   const refs = [...itemsOf(spec, 'targetRefs'), fieldOf(spec, 'targetRef')];
   return new Set(
     refs
@@ -119,7 +125,8 @@ function readTls(objects: Objects, object: Stored): Pick<Policy, 'tls' | 'unreso
   const spec = read(POLICY, object.spec, 'spec');
   if (spec instanceof Problem) return invalid(spec.message);
   const { hostname: serverName, caCertificateRefs = [], subjectAltNames = [] } = spec.validation;
-  // Any one of the names suffices, and HAProxy can verify only the one that it sends as SNI.
+  // A backend's certificate has to match any one of `subjectAltNames`. HAProxy can verify only the
+  // name that it sends as SNI, so that name must be in the list.
   const isListed = subjectAltNames.some(
     ({ type, hostname }) => type === 'Hostname' && hostname === serverName,
   );
@@ -142,7 +149,10 @@ function readTls(objects: Objects, object: Stored): Pick<Policy, 'tls' | 'unreso
   return { tls: { serverName, authorities: { pem: pems.join('') } }, unresolved };
 }
 
-/** The PEM of an item of `caCertificateRefs`. `kindReason` is for an object of another kind. */
+/**
+ * Returns the PEM bundle that an item of `caCertificateRefs` names. `kindReason` is the problem's
+ * reason if the item names neither a ConfigMap nor a Secret.
+ */
 export function readBundle(
   objects: Objects,
   ref: Reference,

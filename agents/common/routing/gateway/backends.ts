@@ -55,12 +55,12 @@ export class Backends {
     return isHttp2 ? { ...backend, protocol: 'h2' } : backend;
   }
 
-  /** The backend of bytes that pass unchanged. */
+  /** Resolves a backend for connections that are forwarded unchanged. */
   forStreams(ref: BackendRef): Backend | undefined {
     return this.#find(ref)?.backend;
   }
 
-  /** The backend of bytes whose TLS a listener has terminated. */
+  /** Resolves a backend for connections whose TLS the listener terminates. */
   forTerminatedStreams(ref: BackendRef): Backend | undefined {
     const found = this.#find(ref);
     return found && this.#withTls(found);
@@ -96,7 +96,7 @@ export class Backends {
     const fail = (reason: string, why: string) =>
       this.fail(new Problem(reason, `Service ${keyOf(service)} ${why}.`));
     const transport = this.#route.kind === 'UDPRoute' ? 'UDP' : 'TCP';
-    // Datagrams pass no proxy, which would resolve the name.
+    // UDP does not pass through the proxy, and only the proxy resolves external names.
     if (outside !== undefined && transport === 'UDP')
       return fail(
         'InvalidKind',
@@ -115,7 +115,8 @@ export class Backends {
     for (const policy of policies) this.policies.add(policy);
     const tls = policies[0]?.tls;
     if (tls === undefined) return backend;
-    // An unfit policy says so in its own status: the route's references are in order.
+    // An invalid policy reports its problem in its own status. The route's references are valid, so
+    // its ResolvedRefs stays true.
     return tls instanceof Problem ? undefined : { ...backend, tls };
   }
 }

@@ -13,7 +13,7 @@ export type ClassState = KubeObject & {
   readonly status?: { readonly conditions?: readonly { readonly observedGeneration?: number }[] };
 };
 
-/** True if no condition concerns the present spec. */
+/** True if no condition in the status has observed the class's current generation. */
 export function isPendingClass({ metadata, status }: ClassState): boolean {
   return !status?.conditions?.some((one) => one.observedGeneration === metadata.generation);
 }

@@ -64,7 +64,7 @@ const NO_PARAMETERS = new Problem(
   'spec.parametersRef is not supported: this controller has no parameters. Remove it.',
 );
 
-/** Our classes. Sets their statuses. */
+/** Returns the GatewayClasses that name this controller, and sets their statuses. */
 export function* readClasses(objects: Objects): Steps<Classes> {
   const classes = new Map<string, Problem | undefined>();
   for (const { kind, object } of yield* objects.oldestFirst('GatewayClass')) {

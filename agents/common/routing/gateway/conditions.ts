@@ -17,7 +17,10 @@ export type StatusCondition = {
 export type Entry = { readonly ref: unknown; readonly conditions: readonly StatusCondition[] };
 
 const MESSAGE_CHARACTERS_MAX = 2048;
-/** Conditions of other types are other controllers', and stay. */
+/**
+ * The condition types that this controller writes. Conditions of other types belong to other
+ * controllers and are kept.
+ */
 const OWN_TYPES: ReadonlySet<unknown> = new Set([
   'Accepted',
   'Programmed',
@@ -27,7 +30,7 @@ const OWN_TYPES: ReadonlySet<unknown> = new Set([
   'PartiallyInvalid',
   'InsecureFrontendValidationMode',
 ]);
-/** The limits are those of the definitions. */
+/** This limit and those in ENTRY_LISTS come from the Gateway API's CustomResourceDefinitions. */
 const CONDITIONS_MAX = 8;
 const ENTRY_LISTS = {
   parents: { refField: 'parentRef', entriesMax: 32 },
@@ -57,18 +60,20 @@ export function holds(type: string, problem: Problem | undefined, message = ''):
     : { type, status: 'False', reason: problem.reason, message: problem.message };
 }
 
-/** A condition that is true because of a problem; none without one. */
+/**
+ * Returns a condition that is true because of the problem, or no condition if there is no problem.
+ */
 export function raised(type: string, problem: Problem | undefined): StatusCondition[] {
   if (problem === undefined) return [];
   return [{ type, status: 'True', reason: problem.reason, message: problem.message }];
 }
 
-/** A field of a value that may be no object. */
+/** Reads a field of a value that might not be an object. */
 export function fieldOf(value: unknown, name: string): unknown {
   return (value as Readonly<Record<string, unknown>> | null | undefined)?.[name];
 }
 
-/** The items of a field that may be no list. */
+/** Returns the items of a field, or an empty list if the field is not a list. */
 export function itemsOf(value: unknown, name: string): readonly unknown[] {
   const items = fieldOf(value, name);
   return Array.isArray(items) ? items : [];
@@ -88,8 +93,9 @@ export function mergeConditions(
 }
 
 /**
- * The status with `entries` instead of our former ones; undefined if it neither had nor gets any.
- * Entries keep their places, or two controllers would reorder them for ever.
+ * Returns the status with this controller's entries replaced by `entries`, or undefined if there
+ * are neither old nor new ones. Entries keep their positions, since two controllers would otherwise
+ * reorder the list forever.
  */
 export function mergeEntries(
   object: Stored,

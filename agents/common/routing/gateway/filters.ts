@@ -21,7 +21,7 @@ import {
 
 export type Filtering = {
   readonly filters: Filter[];
-  /** Answers instead of the backends. */
+  /** If set, this action answers the request instead of the backends. */
   readonly action?: Action | undefined;
 };
 
@@ -32,7 +32,10 @@ type Scope = {
 };
 
 const INT32_MAX = 2 ** 31 - 1;
-/** A route that changed them could make two requests of one, on connections that others use. */
+/**
+ * Headers that delimit a message. A route that changed them could split one request into two
+ * (request smuggling) on connections that others share.
+ */
 const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 const ORIGIN = /^(https?):\/\/(\*|(?:\*\.)?[a-z\d-]+(?:\.[a-z\d-]+)*)(?::(\d{1,5}))?$/i;
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { http: '80', https: '443' };
@@ -107,7 +110,10 @@ const FILTER = struct(
 );
 export const FILTERS = listOf(FILTER, 16);
 
-/** The filters at `scope.field`. One that cannot be resolved answers 500: it may be a guard. */
+/**
+ * Translates the filters at `scope.field`. A filter that cannot be resolved makes requests answer
+ * 500, since it may be meant to restrict access.
+ */
 export function translateFilters(list: Shaped<typeof FILTERS>, scope: Scope): Filtering | Problem {
   const filters: Filter[] = [];
   let action: Action | undefined;

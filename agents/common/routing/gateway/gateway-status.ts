@@ -29,7 +29,7 @@ type Facts = {
   readonly overlapping: ReadonlySet<Listener>;
 };
 
-/** The limit of the definition. */
+/** The limit on `status.addresses` in the Gateway's CustomResourceDefinition. */
 const ADDRESSES_MAX = 16;
 const CONFLICTS = ['HostnameConflict', 'ProtocolConflict'];
 const OVERLAP = new Problem(
@@ -114,7 +114,11 @@ function findOverlaps(listeners: readonly Listener[]): Set<Listener> {
   return overlapping;
 }
 
-/** A Gateway stays accepted while its certificates are missing: cert-manager makes them for it. */
+/**
+ * Returns the listeners that count against the parent's Accepted condition. A missing certificate
+ * does not count for a Gateway, which stays accepted so that cert-manager can issue the
+ * certificate.
+ */
 function faultyListeners({ kind, listeners }: Parent): readonly Listener[] {
   return listeners.filter((one) => (kind === 'Gateway' ? one.refused : whyInvalid(one)));
 }
@@ -129,7 +133,10 @@ function notValid(listeners: readonly Listener[]): Problem {
   return new Problem('ListenersNotValid', messages.join(' ') || 'spec.listeners is empty.');
 }
 
-/** ResolvedRefs is shown only by a Gateway that has a reference of its own. */
+/**
+ * Returns the conditions for `spec.tls`. A Gateway has a ResolvedRefs condition only if it refers
+ * to a client certificate for backends.
+ */
 function tlsConditions({ tls, listeners }: Gateway): StatusCondition[] {
   const { backendCertificate, insecurity } = tls;
   const ofListener = listeners.find(({ unresolved }) => unresolved)?.unresolved;

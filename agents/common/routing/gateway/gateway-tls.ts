@@ -74,7 +74,10 @@ export class GatewayTls {
       : undefined;
   }
 
-  /** The listener with its part of the settings, or refused because of them. */
+  /**
+   * Returns the listener with the TLS settings that apply to it. The returned listener is refused
+   * if those settings cannot be met.
+   */
   applyTo(given: Listener): Listener {
     const { backendCertificate } = this;
     const listener = backendCertificate ? { ...given, backendCertificate } : given;

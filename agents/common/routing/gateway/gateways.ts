@@ -38,7 +38,7 @@ export type Parent = {
 };
 
 export type Gateway = Parent & {
-  /** Empty if it cannot be read. */
+  /** Empty if the stored spec is invalid. */
   readonly spec: Partial<Spec>;
   readonly tls: GatewayTls;
   /** The oldest first, refused ones included. */
@@ -64,7 +64,10 @@ const LISTENER_SET = struct(
   {},
 );
 
-/** The Gateways, the oldest first. One that is being deleted is left out: so is its Service. */
+/**
+ * Returns the Gateways, the oldest first. A Gateway that is being deleted is left out, and with it
+ * its ingress Service.
+ */
 export function* readGateways(objects: Objects, classes: Classes): Steps<Gateway[]> {
   const gateways = new Map<string, Gateway>();
   for (const { kind, object } of yield* objects.oldestFirst('Gateway')) {

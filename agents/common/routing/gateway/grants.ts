@@ -16,7 +16,10 @@ const GRANT = struct(
   {},
 );
 
-/** The consent that grants and annotations give. An unfit grant permits nothing, and is warned. */
+/**
+ * Reads the consent that ReferenceGrants and annotations give. An invalid grant permits nothing and
+ * gets a warning.
+ */
 export function* readConsent(view: RoutingView): Steps<{ consent: Consent; warnings: Warning[] }> {
   const grants = new Set<string>();
   const warnings: Warning[] = [];

@@ -14,7 +14,10 @@ export const hostname = textThat(
   (name) => isDnsName(name.replace(/^\*\./, '')) && isIP(name) === 0,
 );
 
-/** A wildcard stands for one or more labels, and no hostname for every name. */
+/**
+ * Converts a Gateway API hostname to a pattern. A wildcard matches one or more labels, and an
+ * absent hostname matches every name.
+ */
 export function patternOf(name: string | undefined): HostPattern {
   return name?.replace(/^\*/, '') ?? '';
 }

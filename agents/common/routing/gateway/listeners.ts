@@ -34,9 +34,12 @@ export type Listener = {
   /** Absent if the listener cannot be read, or has an unknown protocol. */
   readonly mode?: Mode;
   readonly certificates: readonly Certificate[];
-  /** Of a listener that terminates TLS, whether or not the Secrets exist. */
+  /** Set for a listener that terminates TLS, whether or not the Secrets exist. */
   readonly certificateRefs?: readonly Reference[];
-  /** These two come from the Gateway's `spec.tls`. With a problem, backends with TLS are invalid. */
+  /**
+   * This field and `clientTrust` come from the Gateway's `spec.tls`. If this field is a Problem,
+   * all backends that use TLS are invalid.
+   */
   readonly backendCertificate?: Certificate | Problem;
   readonly clientTrust?: ClientTrust;
   readonly kinds: readonly RouteKind[];
@@ -129,7 +132,10 @@ export function whyInvalid(listener: Listener): Problem | undefined {
   return refused ?? (isUsable ? undefined : unresolved);
 }
 
-/** Tests namespaces against a choice that an object of the namespace `own` made. Default: none. */
+/**
+ * Returns a test of whether a namespace is allowed by `from` and `selector`, as set by an object in
+ * the namespace `own`. Without `from`, no namespace is allowed.
+ */
 export function namespaceFilter(
   { view }: Objects,
   { from, selector }: Shaped<typeof NAMESPACES>,
@@ -193,7 +199,10 @@ function kindsOf(
   return { kinds, problem: new Problem('InvalidRouteKinds', message) };
 }
 
-/** One unfit certificate refuses all: its clients would get another name's. */
+/**
+ * Reads a listener's certificates. One invalid certificate fails them all, since its clients would
+ * otherwise be shown a certificate for another name.
+ */
 function* readCertificates(
   objects: Objects,
   { tls }: ListenerSpec,

@@ -33,7 +33,10 @@ const GRPC_MATCH = struct(
 const PATH = /^\/(?:[\w/.~!$&'()*+,;=:@-]|%[\dA-Fa-f]{2})*$/;
 const NOT_NORMALIZED = /\/\/|\/\.\.?(?:\/|$)|%2f/i;
 const GRPC_NAME = /^[\w.]*$/;
-/** The specification leaves the place of expressions open. After prefixes, `/` would hide them. */
+/**
+ * The specification does not say how regular expressions rank. They rank above prefixes here, since
+ * the prefix `/` would otherwise hide them all.
+ */
 const PATH_RANKS = { exact: 2, regex: 1, prefix: 0, begins: 0 } as const;
 
 /** An item of an HTTPRoute's `matches`. */
@@ -84,7 +87,7 @@ function httpPath(
   return { type: 'prefix', value: value.replace(/(?<=.)\/$/, '') };
 }
 
-/** As the proxy does with requests (RFC 3986, 6.2.2). */
+/** Normalizes a percent escape the way the proxy does in requests (RFC 3986, 6.2.2). */
 function normalizeEscape(escaped: string): string {
   const character = String.fromCharCode(Number.parseInt(escaped.slice(1), 16));
   return /[\w.~-]/.test(character) ? character : escaped.toUpperCase();
@@ -103,7 +106,7 @@ function grpcPath(service: string, method: string, field: string): PathMatch | P
 function grpcPattern(service: string, method: string, field: string): Regex | Problem {
   const why = whyNoRegex(service) ?? whyNoRegex(method);
   if (why !== undefined) return unsupported(`${field} ${why}.`);
-  // An anchor of a part would stand in the middle of the path.
+  // Strip `^` and `$` from each part, since they would end up in the middle of the path.
   const part = (source: string) => `(?:${source.replace(/^\^|(?<!\\)\$$/g, '') || '[^/]+'})`;
   return wholeMatch(`/${part(service)}/${part(method)}`, field);
 }
@@ -131,7 +134,7 @@ function conditionsOn(
 
 function wholeMatch(source: string, field: string): Regex | Problem {
   const value = `^(?:${source})$`;
-  // `a)|(b` is an expression only between the parentheses.
+  // Check the source by itself too: `a)|(b` is invalid, but becomes valid inside the parentheses.
   const why = whyNoRegex(source) ?? whyNoRegex(value);
   return why === undefined ? { type: 'regex', value } : unsupported(`${field} ${why}.`);
 }

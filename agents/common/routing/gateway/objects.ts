@@ -44,7 +44,10 @@ export class Objects {
     this.warnings.push({ object, reason, message });
   }
 
-  /** Checks a reference to an object of the core group. The answer never shows if that exists. */
+  /**
+   * Checks that a reference to an object of the core group is permitted. The result never reveals
+   * whether that object exists.
+   */
   whyNotPermitted(from: Referrer, to: Referent): Problem | undefined {
     if (from.namespace === to.namespace || this.owners.consent.isGranted(from, to))
       return undefined;

@@ -1,7 +1,4 @@
-/**
- * Gives each listener a port of an ingress Service, and decides between listeners that want the
- * same.
- */
+/** Gives each listener a port of an ingress Service, and resolves conflicts between listeners. */
 
 import { createHash } from 'node:crypto';
 import { formatKey } from '../../../../src/client/keys.ts';
@@ -52,7 +49,10 @@ type Site = {
   readonly used: Set<Port>;
 };
 
-/** With its ListenerSets: the proxies' ports are few, and all Gateways draw on them. */
+/**
+ * The limit includes the Gateway's ListenerSets. The proxies have a limited range of ports, which
+ * all Gateways share.
+ */
 const PORTS_PER_GATEWAY_MAX = 64;
 
 /** Sets the `ingressService` of each Gateway that is not refused. */
@@ -130,14 +130,18 @@ function ownIngressService(gateway: Gateway): IngressService {
 }
 
 /**
- * The listeners that can be in conflict with each other. All of a Gateway's can. Its ListenerSets
- * rank below what is placed already, and a listener that loses to that takes no sibling with it.
+ * Returns the listeners of one parent that can conflict with each other. For a Gateway these are
+ * all its listeners. A ListenerSet ranks below the listeners that are already placed. Its listeners
+ * that lose to those are left out, so that they do not make a sibling fail too.
  */
 function contendersOf({ kind, listeners }: Parent, site: Site): readonly Listener[] {
   return kind === 'Gateway' ? listeners : listeners.filter((one) => !whyTaken(one, site));
 }
 
-/** Among the listeners of one object none is older, so a conflict has no winner. */
+/**
+ * Refuses all listeners of one object that conflict with each other. They have the same age, so
+ * none of them wins.
+ */
 function refuseIndistinct(listeners: readonly Listener[]): void {
   const readable = listeners.flatMap((listener) =>
     listener.mode ? [{ listener, protocol: MODES[listener.mode].socket }] : [],
@@ -175,7 +179,8 @@ function whyTaken(listener: Listener, site: Site): Problem | undefined {
 }
 
 /**
- * The ingress Service's port as it is held, or as it would be by a first listener of this protocol.
+ * Returns the ingress Service's port as listeners hold it. If no listener holds it yet, returns a
+ * new, empty Port for this protocol.
  */
 function portFor(
   port: number,

@@ -13,13 +13,19 @@ export type Route = {
   readonly kind: RouteKind;
   /** As `Rule.source`. */
   readonly source: string;
-  /** Of HTTPRoutes and GRPCRoutes: one for each match. */
+  /** For HTTPRoutes and GRPCRoutes: one rule for each match. */
   readonly rules: readonly RankedRule[];
-  /** Of the other kinds. */
+  /** For TLSRoutes, TCPRoutes and UDPRoutes. */
   readonly targets: readonly Target[];
-  /** Of TLSRoutes, for listeners that terminate: with the TLS of BackendTLSPolicies. */
+  /**
+   * For TLSRoutes at listeners that terminate TLS: the targets with their BackendTLSPolicies
+   * applied.
+   */
   readonly terminatedTargets: readonly Target[];
 };
 
-/** Takes criteria below 65,536, the weightiest first. One character each makes ranks comparable. */
+/**
+ * Builds a Rank from criteria below 65,536, the most significant first. Each criterion becomes one
+ * character, so ranks compare as strings.
+ */
 export const rankOf = (...criteria: number[]): Rank => String.fromCharCode(...criteria);

@@ -1,4 +1,4 @@
-/** Translates the rules of a route of any kind. An unfit rule leaves the others in force. */
+/** Translates the rules of a route of any kind. An invalid rule does not affect the others. */
 
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { durationMs } from '../../../../src/resources/patterns/formats.ts';
@@ -93,8 +93,9 @@ export function* translateRules(stored: readonly unknown[], origin: Origin): Ste
 }
 
 /**
- * Adds a rule of the model for each match that can be read. If the rest cannot, they answer with an
- * error: a wider rule would serve their requests without the filter that was meant to guard them.
+ * Adds a model rule for each valid match. If any other part of the stored rule is invalid, the
+ * valid matches answer with an error. Dropping them instead would let a wider rule serve their
+ * requests without the filter that was meant to guard them.
  */
 function* addRequestRule(
   rules: RankedRule[],
@@ -162,7 +163,9 @@ function failure(kind: RouteKind): Rule['action'] {
   return { type: 'respond', status: kind === 'GRPCRoute' ? 503 : 500 };
 }
 
-/** The shorter of the two limits; 0 is none. */
+/**
+ * Returns a timeout filter with the shorter of `request` and `backendRequest`. 0 means no limit.
+ */
 function timeoutOf({ timeouts = {} }: RequestRule): Filter[] {
   const limits = Object.values(timeouts).map(limitMs);
   if (limits.length === 0) return [];
@@ -170,7 +173,10 @@ function timeoutOf({ timeouts = {} }: RequestRule): Filter[] {
   return [{ type: 'timeout', ms: ms > TIMEOUT_MS_MAX ? 0 : ms }];
 }
 
-/** The proxy limits each try, so it retries after a timeout only if all tries fit `request`. */
+/**
+ * The proxy's timeout applies to each try, not to the whole request. So it retries after a timeout
+ * only if all tries together fit into `timeouts.request`.
+ */
 function retryOf({ retry, timeouts }: RequestRule): Retry | undefined {
   if (retry === undefined) return undefined;
   const { attempts = 1, codes = [] } = retry;

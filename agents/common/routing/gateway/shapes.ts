@@ -80,7 +80,10 @@ export function struct<Required extends Fields, Optional extends Fields>(
   };
 }
 
-/** A part that is read by itself, so that its faults stay its own. */
+/**
+ * Accepts any value. Used for a part that is checked separately, so that its faults do not
+ * invalidate the enclosing object.
+ */
 export const anything: Shape<unknown> = () => undefined;
 export const text = textThat(`text of at most ${TEXT_CHARACTERS_MAX} characters`, () => true);
 export const flag: Shape<boolean> = (value) =>

@@ -1,6 +1,6 @@
 /**
- * The ports of the shared ingress Service that Gateways may open: by the ledger, and by their
- * quota.
+ * Decides which ports of the shared ingress Service a Gateway may open, according to the ownership
+ * ledger and its namespace's ResourceQuota.
  */
 
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
@@ -16,10 +16,13 @@ import type { Objects } from './objects.ts';
 type Entry = {
   readonly listener: Listener;
   readonly parent: Parent;
-  /** That of the Gateway, which decides between its ListenerSets itself. */
+  /**
+   * The Gateway's namespace, also for a listener of a ListenerSet. Conflicts among a Gateway's
+   * ListenerSets are resolved within the Gateway.
+   */
   readonly namespace: string;
   readonly protocol: Socket['protocol'];
-  /** `TCP/80`. */
+  /** Protocol and number, such as `TCP/80`. */
   readonly port: string;
 };
 
@@ -32,7 +35,11 @@ export const POOL_REMEDY = 'An AddressPool gives each Gateway an address of its 
 
 const BALANCERS = 'services.loadbalancers';
 
-/** Precedes placement, which goes by age: an old Gateway could be edited to take another's port. */
+/**
+ * Refuses listeners that conflict with a listener that the ledger records for another namespace.
+ * Call before placement. Placement goes by age, so an old Gateway could otherwise be edited to take
+ * another namespace's port.
+ */
 export function* refuseRecordedPorts(
   { owners }: Objects,
   sharing: readonly Gateway[],
@@ -54,8 +61,9 @@ export function* refuseRecordedPorts(
 }
 
 /**
- * A Gateway or ListenerSet with other ports than those of Ingresses counts as one load balancer.
- * As with Services, a quota takes nothing away: ports that are open stay.
+ * Refuses listeners that exceed the quota `services.loadbalancers`. A Gateway or ListenerSet counts
+ * as one load balancer if it has ports other than those of Ingresses. As with Services, a quota is
+ * not retroactive: ports that are already open stay open.
  */
 export function* refuseBeyondQuota(objects: Objects, sharing: readonly Gateway[]): Steps<void> {
   const { ledger } = objects.owners;
@@ -82,7 +90,7 @@ export function* refuseBeyondQuota(objects: Objects, sharing: readonly Gateway[]
   }
 }
 
-/** Follows placement. */
+/** Records the accepted listeners in the ledger. Call after placement. */
 export function recordPorts({ owners }: Objects, sharing: readonly Gateway[]): void {
   for (const entry of entriesOf(sharing)) owners.ledger.note(entry.namespace, factOf(entry));
 }

@@ -18,7 +18,8 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
   if (valid.size === 0) return undefined;
   const place = { ingressService: formatKey(held.ingressService), port: held.port };
   if (protocol === 'TCP' || protocol === 'UDP') {
-    // Nothing tells the connections of two routes apart, so the oldest gets all.
+    // Plain TCP or UDP traffic cannot be assigned to one of several routes, so the oldest route
+    // gets all of it.
     return { ...place, protocol, targets: valid.get('')?.table.routesAt('')[0]?.targets ?? [] };
   }
   const hosts: VirtualHost[] = [];
@@ -48,7 +49,8 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
     }
   }
   if (protocol === 'HTTP') return { ...place, protocol, hosts };
-  // Where nothing speaks HTTPS, an unknown name is closed, and not answered with a 404.
+  // On a port that serves no HTTPS, a connection for an unknown server name is closed instead of
+  // being answered with a 404.
   const isRaw = hosts.length === 0 && !held.hasIngresses;
   if (isRaw && !serverNames.some(({ name }) => name === ''))
     serverNames.push({ name: '', mode: 'passthrough', targets: [] });
@@ -56,9 +58,12 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
 }
 
 /**
- * Listener isolation: a name belongs to the most specific listener that covers it. So a listener's
- * own hostname is a host even without routes. A listener of another namespace's Gateway takes only
- * names that it uses; a name that passes it by needs a server name of its own.
+ * Yields the host names that a listener serves. By the Gateway API's listener isolation, a name
+ * belongs to the most specific listener that covers it, so a listener's own hostname is a host even
+ * without routes.
+ *
+ * A more specific listener of a Gateway in another namespace takes only the names that it uses
+ * itself. A name that skips such a listener needs its own TLS server name.
  */
 function* namesOf(
   listener: Listener,
@@ -77,8 +82,9 @@ function* namesOf(
 }
 
 /**
- * The rules of the most specific hostname, then of each wider one whose routes are of the same
- * kind. `sorted` keeps those of each pattern for the next host.
+ * Returns the rules for a host: those of the most specific hostname, then those of each wider
+ * hostname whose routes are of the same kind. `sorted` caches each pattern's sorted rules for later
+ * hosts.
  */
 function* rulesOf(
   listener: Listener,

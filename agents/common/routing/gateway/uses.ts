@@ -23,8 +23,9 @@ type SelectingRoute = {
 };
 
 /**
- * The uses through the Gateways that `counts` accepts. Default: those that share, since one with an
- * address of its own has all names to itself there.
+ * Returns the names that are used through the Gateways that `counts` accepts. The default is the
+ * Gateways on the shared ingress Service, since a Gateway with its own address competes with nobody
+ * for names.
  */
 export function* usesOf(
   gateways: readonly Gateway[],
@@ -95,7 +96,10 @@ function listenerUses(gateways: readonly Gateway[]): { listener: Listener; use: 
   );
 }
 
-/** Without a hostname a route meets others only at the ports of Ingresses. */
+/**
+ * Returns the names that a route uses at a listener. A route without a hostname can collide with
+ * other namespaces only on the ports of Ingresses, so it uses no names on other ports.
+ */
 function namesOf({ kind, rules }: Route, { port }: Listener, pattern: HostPattern): Name[] {
   if (pattern !== '') return [hostName(pattern)];
   if (kind === 'UDPRoute' || kind === 'TCPRoute' || !INGRESS_PORTS.has(port)) return [];

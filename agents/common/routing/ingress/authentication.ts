@@ -12,7 +12,7 @@ import { matchesPath, mostSpecificFirst, plainMatchOf } from './paths.ts';
 import { findUsers, isKnownHash } from './secrets.ts';
 import { isRestricted, referenceOf, type ServedIngress } from './served-ingress.ts';
 
-/** The host whose rules are being made, among all. */
+/** The host whose rules are being built, and all hosts by name. */
 export type HostContext = { readonly host: Host; readonly hosts: ReadonlyMap<string, Host> };
 
 /** `name.namespace`, alone or before `.svc` and any cluster domain. */
@@ -86,7 +86,10 @@ function externalAuthOf(owner: ServedIngress, context: HostContext): readonly Fi
   ];
 }
 
-/** A URL that leads back to the proxy is asked at the backend that the proxy would choose. */
+/**
+ * Finds the backend for `auth-url`. If the URL leads back to the proxy, the authentication request
+ * goes directly to the backend that the proxy would choose for it.
+ */
 function findAuthBackend(
   owner: ServedIngress,
   url: AuthUrl,
@@ -100,7 +103,8 @@ function findAuthBackend(
     matchesPath(match, path),
   );
   matching.sort((a, b) => mostSpecificFirst(a.match, b.match));
-  // Any namespace could claim the name of a server elsewhere, and then admit whom it likes.
+  // Follow another host's Ingress only if it is in the same namespace. Any namespace could create
+  // an Ingress for the name of an external authentication server, and then admit anyone.
   if (!isOwnHost && matching[0]?.owner.namespace !== owner.namespace)
     return findService(owner, url);
   const route = matching.find((one) => isTrusted(one, owner, host?.name ?? ''));
@@ -118,7 +122,8 @@ function findAuthBackend(
         `auth-url: ${stranger?.owner.source} is not asked for ${path}, since ${why}`,
       );
   }
-  // The protected application itself, or a rewritten path of it, might answer 200 to anybody.
+  // Refuse a route that is itself restricted or rewritten. It may lead to the protected
+  // application, which might answer 200 to anybody.
   if (!route?.backend || isRestricted(route.owner) || route.owner.settings['rewrite-target'])
     return { problem: `no Ingress without restrictions or rewrites serves ${host?.name}${path}` };
   const port = resolvePort(route.owner, route.backend);
@@ -126,7 +131,11 @@ function findAuthBackend(
   return backend ?? { problem: `the backend of ${host?.name}${path} is invalid` };
 }
 
-/** Those who share a host by its owner's consent need not trust each other, nor do those without one. */
+/**
+ * True if `owner` may use the route as its authentication server: one of the two namespaces owns
+ * the host, or `owner` has consented. Sharing a host is not enough. Guests of the host's owner need
+ * not trust each other, nor need namespaces with rules that have no host.
+ */
 function isTrusted({ owner: other }: Route, owner: ServedIngress, host: string): boolean {
   const holder = owner.owners.holdingOf(host)?.namespace;
   return (
@@ -141,7 +150,8 @@ function findService(owner: ServedIngress, url: AuthUrl): Backend | Unfit {
   const { host, port, isTls } = url;
   const [, name, namespace, suffix] = SERVICE_NAME.exec(host) ?? [];
   if (name === undefined || namespace === undefined) return outsideOf(owner, url);
-  // `example.com` has the form of `name.namespace`.
+  // An external name such as `example.com` also has the form `name.namespace`. Without `.svc`, the
+  // name counts as a Service's only if that namespace or Service exists.
   const isOfCluster =
     suffix ??
     view.get('Namespace', { name: namespace }) ??
@@ -158,7 +168,10 @@ function findService(owner: ServedIngress, url: AuthUrl): Backend | Unfit {
   return 'problem' in found || !isTls ? found : { ...found, tls: { serverName: host } };
 }
 
-/** Its verdict crosses networks that the cluster does not control, so its certificate is verified. */
+/**
+ * Returns the backend of an authentication server outside the cluster. Its answer crosses networks
+ * that the cluster does not control, so with HTTPS its certificate is verified.
+ */
 function outsideOf({ source }: ServedIngress, { host, port, isTls }: AuthUrl): Backend | Unfit {
   if (!host.includes('.') || isIP(host) !== 0 || host.endsWith('.cluster.local'))
     return {

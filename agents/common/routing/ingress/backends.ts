@@ -23,7 +23,10 @@ const TRIES_DEFAULT = 3;
 const TRIES_MAX = 10;
 const SERVICE_FINDINGS_MAX = 8;
 
-/** By the replacements that an Ingress has. */
+/**
+ * Caches the findings on a Service's annotations. They depend on the Ingress's settings, so the
+ * inner map is keyed by the result of `replacementsIn`.
+ */
 const findingsOf = cachedByVersion((_: Service) => new Map<string, readonly ForeignFinding[]>());
 
 /** The port that `backend` names, the first if it names none. The `problem` is a whole sentence. */
@@ -52,12 +55,15 @@ export function findPort(
   return port?.appProtocol === 'kubernetes.io/h2c' ? { ...backend, protocol: 'h2' } : backend;
 }
 
-/** For questions of consent, whose answers must not show whether the Service exists. */
+/**
+ * Returns the Service, or a stub with only its name. For consent checks, whose result must not
+ * reveal whether the Service exists.
+ */
 export function serviceOrItsName(view: RoutingView, key: ObjectKey): KubeObject {
   return view.get('Service', key) ?? { kind: 'Service', metadata: key };
 }
 
-/** As `findPort` in the Ingress's namespace; undefined after a warning. */
+/** Like `findPort`, in the Ingress's namespace. On a problem, warns and returns undefined. */
 export function resolvePort(owner: ServedIngress, backend: IngressBackend): Backend | undefined {
   const found = findPort(owner, owner.namespace, backend);
   if (!('problem' in found)) return isClosedByService(owner, backend) ? undefined : found;
@@ -65,7 +71,10 @@ export function resolvePort(owner: ServedIngress, backend: IngressBackend): Back
   return undefined;
 }
 
-/** The port, or that of the annotation `default-backend` while it has no ready endpoint. */
+/**
+ * Resolves the backend. While it has no ready endpoint, returns the backend of the annotation
+ * `default-backend` instead.
+ */
 export function resolveOrDefault(
   owner: ServedIngress,
   backend: IngressBackend,
@@ -98,13 +107,20 @@ export function configureBackend(port: Backend, owner: ServedIngress): Backend |
   };
 }
 
-/** HAProxy has no EWMA; the fewest connections also favour fast endpoints. */
+/**
+ * Translates `load-balance`. HAProxy has no EWMA, so that becomes least-connections, which also
+ * favours fast endpoints.
+ */
 export function balanceOf({ 'load-balance': method }: Settings): Pick<Backend, 'balance'> {
   if (method === undefined) return {};
   return { balance: method === 'round_robin' ? 'round-robin' : 'least-connections' };
 }
 
-/** Reads Endpoints, which have the Service's key: a list of EndpointSlices would depend on all. */
+/**
+ * False if the backend is known to have no ready endpoint. This reads the Endpoints object, which
+ * can be fetched by the Service's key. Listing EndpointSlices would make the translation depend on
+ * every slice.
+ */
 export function mayBeReady(
   view: RoutingView,
   { namespace, service: name, external }: Backend,
@@ -114,7 +130,10 @@ export function mayBeReady(
   return endpoints === undefined || (endpoints.subsets ?? []).some((one) => one.addresses?.length);
 }
 
-/** Other controllers read annotations from a backend's Service too. Warns of those. */
+/**
+ * Other ingress controllers also read annotations from a backend's Service. Warns of such
+ * annotations, and returns true if one of them means that the path must answer 503.
+ */
 function isClosedByService(owner: ServedIngress, { service: reference }: IngressBackend): boolean {
   const { view, namespace } = owner;
   const service = reference && view.get('Service', { namespace, name: reference.name });
@@ -125,7 +144,11 @@ function isClosedByService(owner: ServedIngress, { service: reference }: Ingress
   return findings.some(({ closes }) => closes !== undefined);
 }
 
-/** As for the Ingress's own annotations, its class's settings replace nothing. */
+/**
+ * Returns the findings on other controllers' annotations on a Service. Only a setting on the
+ * Ingress itself counts as a replacement for such an annotation, not a default from its class. The
+ * same rule applies to the Ingress's own annotations.
+ */
 function foreignFindingsOf(service: Service, { settings, defaults }: ServedIngress) {
   const { annotations } = service.metadata;
   if (annotations === undefined) return [];

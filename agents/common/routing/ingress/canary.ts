@@ -31,7 +31,8 @@ export function splitsOf({ owner, canary }: Route, primary: Backend): readonly S
   ];
   const splits: Split[] = [];
   const given = settings['canary-by-header']?.toLowerCase();
-  // For nginx `x_canary` also names `x-canary`, the only spelling that passes by default.
+  // nginx treats `x_canary` and `x-canary` as the same header, so match both. By default only the
+  // spelling with a hyphen passes the proxy.
   for (const name of new Set(given === undefined ? [] : [given, given.replaceAll('_', '-')])) {
     const match = headerMatchOf(canary.owner);
     if (match === undefined) splits.push(...alwaysOrNever('header', name));

@@ -29,9 +29,12 @@ import type { Warnings } from '../warnings.ts';
 import { findCertificate } from './secrets.ts';
 
 export type OwnClass = {
-  /** For Ingresses that do not set them. */
+  /** Settings for the class's Ingresses that do not have the annotation themselves. */
   readonly defaults: Settings;
-  /** Why its Ingresses answer 503: the parameters that cannot be read may restrict access. */
+  /**
+   * Set if the class's parameters cannot be read. They might restrict access, so the class's
+   * Ingresses answer 503.
+   */
   readonly whyClosed?: string;
 };
 
@@ -97,7 +100,10 @@ export function readClasses(view: RoutingView, warnings: Warnings): Classes {
   };
 }
 
-/** As admission chooses: of those created in the same second, the first by name. */
+/**
+ * Chooses the default class as admission does: the newest, and among those created in the same
+ * second, the first by name.
+ */
 function newestDefault(byAge: readonly IngressClass[]): IngressClass | undefined {
   const marked = byAge.filter(
     (one) => one.metadata.annotations?.[DEFAULT_CLASS_ANNOTATION] === 'true',

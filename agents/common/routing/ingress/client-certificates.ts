@@ -1,6 +1,7 @@
 /**
- * The annotations `auth-tls-*`. Certificates are asked for in the handshake, before the path is
- * known. So a host has one set of CAs, and an Ingress covers its namespace's others of the host.
+ * The annotations `auth-tls-*`. Client certificates are requested in the TLS handshake, before the
+ * path is known. So a host has one set of CAs, and one Ingress's annotations also apply to the
+ * other Ingresses of its namespace on that host.
  */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
@@ -20,7 +21,7 @@ type Demand = {
   readonly trust: ClientTrust;
   readonly filter: Filter;
 };
-/** An Ingress's own demand, or why it cannot be met. */
+/** An Ingress's demand for client certificates, or why that demand cannot be met. */
 type Asked = Demand | (Unfit & { readonly owner: ServedIngress });
 
 const ADMITS = {
@@ -30,7 +31,7 @@ const ADMITS = {
 } as const;
 const DEPTH_DEFAULT = 1;
 
-/** Puts the check of certificates before all else in the rules that it covers. */
+/** Adds the client certificate check as the first filter of each rule that it applies to. */
 export function* withClientCertificates(host: Host, rules: HostRules): Steps<GuardedRules> {
   const asked = new Map<ServedIngress, Asked>();
   for (const owner of host.ingresses) {
@@ -53,7 +54,8 @@ export function* withClientCertificates(host: Host, rules: HostRules): Steps<Gua
   const guard = function* (some: readonly Rule[], isTls: boolean): Steps<Rule[]> {
     const guarded: Rule[] = [];
     for (const rule of some) {
-      // Without TLS there is no certificate, and a redirect is the way to one.
+      // Plain HTTP has no client certificate. Rules that do not forward to a backend are exempt
+      // there, so that a redirect can still send the client to HTTPS.
       const isExempt = !guards.has(rule.source) || (!isTls && rule.action.type !== 'forward');
       guarded.push(isExempt ? rule : guardedRule(rule, guards.get(rule.source)));
       if (endsStep()) yield;
@@ -65,8 +67,9 @@ export function* withClientCertificates(host: Host, rules: HostRules): Steps<Gua
 }
 
 /**
- * Of one demand for each namespace, that whose CAs the host gets: its owner's, or else the one that
- * the ledger has. Age comes last, since an old Ingress may have been edited just now.
+ * Chooses the demand whose CAs the host gets, given one demand for each namespace. The host's owner
+ * wins, then the namespace that the ledger records. Age comes last, since an old Ingress may have
+ * been edited just now.
  */
 function chooseDemand({ name }: Host, all: readonly Asked[]): Demand | undefined {
   const asks = `asks clients of ${describeHost(name)}`;
@@ -79,7 +82,8 @@ function chooseDemand({ name }: Host, all: readonly Asked[]): Demand | undefined
     fit.find((one) => had(one, asksFor(one))) ??
     fit.find((one) => had(one, asks));
   const chosen = entitled ?? fit[0];
-  // While a Secret is missing or unfit, others are served but not recorded.
+  // While the recorded namespace's Secret is missing or invalid, that namespace stays in the
+  // ledger. Another namespace's CAs are used meanwhile, but are not recorded.
   const absent = entitled ? [] : all.filter((one) => had(one, asks));
   for (const one of absent) note(one, asks);
   for (const one of fit) {
@@ -126,7 +130,10 @@ function demandOf(owner: ServedIngress): Asked | undefined {
   return { owner, trust, filter };
 }
 
-/** The filters of all demands that cover an Ingress; undefined, after a warning, if one cannot be met. */
+/**
+ * Returns the filters of all demands that apply to an Ingress. If a demand cannot be met, warns and
+ * returns undefined.
+ */
 function guardsOf(
   owner: ServedIngress,
   demands: readonly Asked[],
@@ -138,7 +145,9 @@ function guardsOf(
       demand.owner === owner ? '' : `${demand.owner.source} covers ${describeHost(host.name)}: `;
     if ('problem' in demand)
       return void owner.warn('InvalidAnnotation', `${whose}${demand.problem}; ${GETS_503}`);
-    // A default backend that gets unknown hosts by chance asks nobody there, and so admits nobody.
+    // An Ingress without a rule for this host is here only because its default backend was picked
+    // for unknown hosts. Its CAs are not requested here, so its filter admits nobody, and no
+    // conflict is reported.
     if (
       first !== undefined &&
       demand.trust.id !== first.trust.id &&

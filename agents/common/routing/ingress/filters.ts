@@ -41,7 +41,7 @@ export function ingressFiltersOf(
     sourcesOf(settings, settings.satisfy === 'any' && authenticates),
     ...responseRewritesOf(owner),
     customHeadersOf(owner),
-    // Browsers send preflight requests without credentials.
+    // CORS comes before authentication, since browsers send preflight requests without credentials.
     corsOf(settings),
     rateLimitOf(settings),
     bytes ? { type: 'body-limit', bytes } : undefined,
@@ -76,7 +76,8 @@ function sourcesOf(settings: Settings, hasAlternative: boolean): Filter | undefi
   const { 'allowlist-source-range': given = [], 'denylist-source-range': deny = [] } = settings;
   const allow = given.includes('0.0.0.0/0') && given.includes('::/0') ? [] : given;
   if (allow.length + deny.length === 0) return undefined;
-  // Not to be denied is no reason to skip authentication.
+  // Only an allow list can replace authentication (`satisfy: any`). Being absent from a deny list
+  // is not enough.
   return {
     type: 'sources',
     allow,
@@ -94,7 +95,9 @@ function corsOf(settings: Settings): Filter | undefined {
     methods: settings['cors-allow-methods'] ?? CORS_METHODS,
     headers: settings['cors-allow-headers'] ?? CORS_HEADERS,
     exposeHeaders: settings['cors-expose-headers'] ?? [],
-    // Browsers refused the `*` of ingress-nginx with credentials; an echoed origin they would accept.
+    // ingress-nginx answers with the origin `*`, which browsers refuse for requests with
+    // credentials. This proxy echoes the origin, which they would accept, so credentials are
+    // switched off for `*`.
     credentials: !origins.includes('*') && (settings['cors-allow-credentials'] ?? true),
     maxAgeSeconds: settings['cors-max-age'] ?? CORS_MAX_AGE_SECONDS,
   };
@@ -118,7 +121,7 @@ function rateLimitOf(settings: Settings): Filter | undefined {
   };
 }
 
-/** The proxy has one timer for both directions. */
+/** The proxy has one timer for both directions, so the longer of the two timeouts applies. */
 function timeoutOf(settings: Settings): Filter | undefined {
   const { 'proxy-read-timeout': read, 'proxy-send-timeout': send } = settings;
   const seconds = Math.max(read || TIMEOUT_SECONDS, send ?? 0);

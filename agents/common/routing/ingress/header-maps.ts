@@ -16,11 +16,11 @@ export type HeaderMap = {
 };
 
 const CHARACTERS_MAX = 8192;
-/** These say where a message ends. */
+/** Headers that control the connection or say where a message ends. They must not be set. */
 const FRAMING_HEADER =
   /^(content-length|transfer-encoding|connection|upgrade|keep-alive|te|trailer)$/;
 
-/** Empty if the setting is absent. */
+/** Reads the headers from the ConfigMap that the setting names. Empty if the setting is absent. */
 export function findHeaders(
   owner: ServedIngress,
   setting: 'custom-headers' | 'auth-proxy-set-headers',

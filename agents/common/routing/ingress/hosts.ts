@@ -1,4 +1,7 @@
-/** Merges the rules of all Ingresses by host and path. The host's owner, then the oldest wins. */
+/**
+ * Merges the rules of all Ingresses by host and path. In a conflict the namespace that owns the
+ * host wins, and then the oldest Ingress.
+ */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { HTTPIngressPath, IngressBackend } from '../../kinds.ts';
@@ -21,7 +24,10 @@ export type Route = {
   /** As written; empty for a default backend. */
   readonly path: string;
   readonly match: PlainMatch;
-  /** Absent if the route only keeps requests from falling through to a neighbour: 503. */
+  /**
+   * Absent for a route that only answers 503, to keep its requests from falling through to another
+   * route.
+   */
   readonly backend?: IngressBackend;
   canary?: { readonly owner: ServedIngress; readonly backend: IngressBackend };
 };
@@ -35,7 +41,7 @@ export type Refusal = {
 export type Host = {
   /** Empty for rules without a host. */
   readonly name: string;
-  /** The oldest first, and guests last. */
+  /** The oldest first. Guests (Ingresses outside the namespace that owns the host) come last. */
   readonly ingresses: Set<ServedIngress>;
   /** By the type and value of their match, the oldest first. */
   readonly routes: Map<string, Route>;
@@ -58,20 +64,26 @@ export type HostTable = {
 type Merging = HostTable & {
   readonly uses: IngressUses;
   readonly refused: { readonly host: string; readonly refusal: Refusal }[];
-  /** Kept paths that the ledger does not show as served. They get what all others leave. */
+  /**
+   * KeptPaths that the ledger does not record as served. They are added last, so they get a path
+   * only if no other Ingress has it.
+   */
   readonly waiting: KeptPath[];
 };
 
-/** It is served without consent, as before the upgrade. */
+/**
+ * A path that is served without its host owner's consent, because it was already shared before the
+ * upgrade from release 0.3.0.
+ */
 type KeptPath = {
   readonly host: Host;
   readonly path: HTTPIngressPath;
   readonly owner: ServedIngress;
 };
 
-/** Of one namespace. */
+/** The most paths that one namespace may have on one host. */
 export const HOST_PATHS_MAX = 5000;
-/** A request is tried against each expression in turn. */
+/** A lower limit for regular expressions, since a request is tried against each in turn. */
 const HOST_REGEX_PATHS_MAX = 500;
 const HOST_CHALLENGES_MAX = 100;
 const TAKES_UNKNOWN_HOSTS = 'answers unknown hosts';
@@ -112,7 +124,10 @@ export function describeHost(name: string): string {
   return name === '' ? 'any host' : `host ${name}`;
 }
 
-/** False for an Ingress of the host whose default backend gets unknown hosts by chance. */
+/**
+ * False if the Ingress is on this host only because its default backend was picked for unknown
+ * hosts (see `takeUnknownHosts`).
+ */
 export function hasRuleFor({ ingress: { spec } }: ServedIngress, { name }: Host): boolean {
   return name !== '' || !spec.rules?.length || spec.rules.some(({ host }) => !host);
 }
@@ -160,7 +175,10 @@ function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Step
   }
 }
 
-/** Age counts only for a path that has won before: an old Ingress may have been edited just now. */
+/**
+ * Adds a kept path now if the ledger records that its namespace served it, and queues it otherwise.
+ * Age alone must not win, since an old Ingress may have been edited just now.
+ */
 function offerKeptPath({ waiting }: Merging, kept: KeptPath): void {
   const { owners, namespace } = kept.owner;
   if (owners.ledger.isAdopting || owners.ledger.had(namespace, servesFact(kept))) addKeptPath(kept);
@@ -178,7 +196,10 @@ function servesFact({ host, path, owner }: KeptPath): string {
   return `serves ${describeHost(host.name)} ${keyOf(plainMatchOf(path, owner))}`;
 }
 
-/** Without an Ingress that exists for them, unknown hosts go to any default backend, and stay there. */
+/**
+ * Picks a backend for unknown hosts when no Ingress is explicitly meant for them. Any Ingress's
+ * default backend qualifies. The ledger records the choice, so it stays with that namespace.
+ */
 function* takeUnknownHosts(table: HostTable, primaries: readonly ServedIngress[]): Steps<void> {
   const willing: ServedIngress[] = [];
   for (const one of primaries.filter(({ ingress }) => ingress.spec.defaultBackend)) {
@@ -194,7 +215,10 @@ function* takeUnknownHosts(table: HostTable, primaries: readonly ServedIngress[]
   setFallback(hostOf(table, '', owner), owner, backend);
 }
 
-/** The requests of a restricted path that is left out must not reach its backend by a wider one. */
+/**
+ * When a restricted path is refused, its requests could reach the same backend through a wider,
+ * unrestricted path of the namespace. Makes those wider paths answer 503.
+ */
 function closeWiderPaths(host: Host, { owner, path: { path = '/' } }: Refusal): void {
   const close = (route: Route): Route => {
     if (route.owner.namespace !== owner.namespace || isRestricted(route.owner)) return route;
@@ -253,7 +277,8 @@ function addPath(host: Host, given: HTTPIngressPath, owner: ServedIngress): void
     const isAdded = add({ owner, path, match: plainMatchOf(given, owner), backend: given.backend });
     if (isAdded && isRegex) host.withRegex.add(namespace);
   } else if (isRestricted(owner)) {
-    // Left out, its requests could reach the same backend through an unrestricted path.
+    // Answer 503 for the invalid path. If it were left out, its requests could reach the same
+    // backend through an unrestricted path.
     const start = literalStartOf(path).slice(0, PATH_CHARACTERS_MAX);
     warn('InvalidPath', `${problem}; ${GETS_503} from ${start} on`);
     add({ owner, path: start, match: { type: 'begins', value: start } });
@@ -271,7 +296,10 @@ function setFallback(host: Host, owner: ServedIngress, backend: IngressBackend):
   );
 }
 
-/** Whoever answers a challenge gets a certificate for the host, so it takes consent like any path. */
+/**
+ * Adds the path of a cert-manager solver. Whoever answers a challenge gets a certificate for the
+ * host, so the path needs the host owner's consent like any other.
+ */
 function addChallenge(
   { challenges, uses }: Merging,
   host: string,

@@ -7,11 +7,14 @@ import { type IngressUses, twinOf } from './uses.ts';
 export type OtherName = {
   readonly host: Host;
   readonly owner: ServedIngress;
-  /** To the host; otherwise the name has the host's rules. */
+  /** True if the name redirects to the host. Otherwise it is served with the host's rules. */
   readonly redirects: boolean;
 };
 
-/** By name. A host of any rule wins over them, and of two the one of the older host. */
+/**
+ * Returns the aliases and redirects by name. A host that any rule names takes precedence over them.
+ * If two hosts want the same name, the older host gets it.
+ */
 export function otherNamesOf(
   hosts: ReadonlyMap<string, Host>,
   uses: IngressUses,
@@ -26,7 +29,8 @@ export function otherNamesOf(
       const { 'server-alias': aliases = [], 'from-to-www-redirect': redirects } = owner.settings;
       const twin = redirects ? twinOf(host.name) : undefined;
       const mayUse = (name: string) => !uses.whyRefused(owner, { host: name });
-      // An Ingress often lists both names, to get a certificate for both.
+      // No warning if the twin is taken: an Ingress often lists both names, to get a certificate
+      // for both.
       if (twin !== undefined && mayUse(twin) && !hosts.has(twin) && !names.has(twin))
         names.set(twin, { host, owner, redirects: true });
       if (aliases.length === 0 || aliased.has(owner)) continue;

@@ -18,7 +18,7 @@ const SPECIAL = /[\\.+*?()|[\]{}^$]/;
 const SPECIALS = new RegExp(SPECIAL, 'g');
 const VERDICTS_MAX = 10_000;
 
-/** Compiling a regular expression takes up to a millisecond. */
+/** Caches the results of `whyNoRegex`: compiling a regular expression takes up to a millisecond. */
 const verdicts = new Map<string, string | undefined>();
 
 /** The match of a path on a host without regular expressions. */
@@ -40,7 +40,10 @@ export function asksForRegex(path: string, { settings, rewritesPrefix }: ServedI
   return isRewritten || settings['use-regex'] === true;
 }
 
-/** Matches from the start and in any case. A path that is no valid expression stands for itself. */
+/**
+ * Returns a match that is anchored at the start and ignores case. A path that is not a valid
+ * regular expression is matched literally.
+ */
 export function regexMatchOf(path: string): PathMatch {
   if (path === '/') return EVERY_PATH;
   return {
@@ -54,7 +57,7 @@ export function whyNoPathRegex(path: string): string | undefined {
   return SPECIAL.test(path) ? whyNoPattern(anchored(path)) : undefined;
 }
 
-/** `whyNoRegex`, with a memory. */
+/** `whyNoRegex`, with a cache. */
 export function whyNoPattern(pattern: string): string | undefined {
   if (!verdicts.has(pattern)) {
     if (verdicts.size >= VERDICTS_MAX) verdicts.clear();
@@ -68,7 +71,7 @@ export function literalStartOf(path: string): string {
   return path.split(SPECIAL, 1)[0] ?? '/';
 }
 
-/** Exact paths first, then the longest; of equally long ones, the match by segments. */
+/** Sorts exact paths first, then the longest. At equal length, `prefix` comes before `begins`. */
 export function mostSpecificFirst(a: PlainMatch, b: PlainMatch): number {
   const by = (type: PlainMatch['type']) => Number(b.type === type) - Number(a.type === type);
   return by('exact') || b.value.length - a.value.length || by('prefix');

@@ -42,8 +42,9 @@ export function appRootOf({ name, ingresses }: Host): Rule[] {
 }
 
 /**
- * nginx redirects `/a` to the path `/a/`, unless `/a` is a path too. Only ImplementationSpecific
- * leaves room for that. Another namespace cannot end the redirect by a path that begins alike.
+ * Imitates nginx, which redirects `/a` to `/a/` if `/a/` is a path and `/a` is not. This applies
+ * only to paths of type ImplementationSpecific. Another namespace cannot suppress the redirect with
+ * an ImplementationSpecific path `/a`.
  */
 export function slashRedirectsOf({ routes, withRegex }: Host): Rule[] {
   return [...routes.values()].flatMap(({ owner, match: { type, value }, backend }) => {

@@ -20,7 +20,7 @@ export type RuleOptions = HostContext & {
   readonly trustsForwardedHeaders: boolean;
 };
 
-/** Above that of the longest path. */
+/** Higher than the rank of the longest path that is not exact. */
 const EXACT_RANK = 1_000_000;
 const UNAVAILABLE: Action = { type: 'respond', status: 503 };
 const TO_HTTPS: Action = { type: 'redirect', status: 308, scheme: 'https' };
@@ -74,8 +74,9 @@ export function plainRule({ source }: ServedIngress, path: PathMatch, action: Ac
 }
 
 /**
- * Exact paths first, then the longest; among regular expressions only length counts. Of routes that
- * match alike the oldest comes first, unless another stands for an invalid path.
+ * Sorts exact paths first, then the longest; among regular expressions only length counts. At equal
+ * length the oldest route comes first, except that a route without a backend (the 503 that replaces
+ * an invalid path) precedes the others.
  */
 function orderedRoutes({ routes, withRegex, fallback }: Host): readonly Route[] {
   const rankOf = ({ owner, path, match, backend }: Route): number => {

@@ -26,7 +26,10 @@ type BackendKeys = {
 
 const USERS_MAX = 1000;
 const USER_CHARACTERS_MAX = 256;
-/** The schemes that the proxy verifies. bcrypt's cost and SHA-crypt's rounds hold it up. */
+/**
+ * The hash schemes that the proxy verifies. bcrypt's cost and SHA-crypt's rounds are limited, since
+ * expensive hashes would stall the proxy.
+ */
 const KNOWN_HASH =
   /^(\$(apr1|1)\$|\{(S?SHA|PLAIN)\}|\$2[aby]\$(0[4-9]|1[0-2])\$|\$[56]\$(?!rounds=(?!100000\$)\d{6})|[\w./]{13}$)/;
 

@@ -25,9 +25,12 @@ export type ServedIngress = {
   /** `Ingress/<namespace>/<name>`. */
   readonly source: string;
   readonly settings: Settings;
-  /** The class's part of `settings`, and those that the Ingress overrides. */
+  /** The class's default settings, including those that the Ingress overrides. */
   readonly defaults: Settings;
-  /** Its paths answer 503; with `host`, so do those of its namespace on the same hosts. */
+  /**
+   * Set if the Ingress's paths answer 503. With `host`, so do the paths of all Ingresses of its
+   * namespace on the same hosts.
+   */
   readonly closes: 'ingress' | 'host' | undefined;
   /** Rules, paths and TLS hosts together. */
   readonly size: number;
@@ -49,7 +52,10 @@ const RESTRICTIONS: readonly (keyof Settings)[] = [
   'auth-tls-secret',
 ];
 
-/** By the features that its class switches on: whether a fault closes an Ingress depends on them. */
+/**
+ * Caches the parsed annotations. Whether a fault makes an Ingress answer 503 depends on the
+ * features that its class switches on, so the inner map is keyed by those features.
+ */
 const readingsOf = cachedByVersion((_: Ingress) => new Map<string, Reading>());
 
 /** Reads the annotations and warns of their faults. Undefined if the Ingress is too large. */

@@ -26,11 +26,11 @@ type Inputs = {
 
 /** What the `spec.tls` of one Ingress offers, by host pattern. */
 type Offers = {
-  /** In `hosts`; without a certificate if the Secret is missing or unfit. */
+  /** The names in `hosts`. The value is undefined if the Secret is missing or invalid. */
   readonly listed: Map<string, Certificate | undefined>;
-  /** In the certificates. */
+  /** The names in the certificates themselves. */
   readonly covered: Map<string, Certificate>;
-  /** Of the first entry without `hosts`. */
+  /** The certificate of the first entry without `hosts`. */
   unnamed?: Certificate;
 };
 
@@ -83,8 +83,9 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
 
   const names = new Map([...claims].map(([name, { serverName }]) => [name, serverName]));
   if (defaultCertificate) names.set('', terminating('', defaultCertificate));
-  // Names without a rule of their own, as for rules without a host, yield to all others. So does a
-  // certificate for another name, which is still better than a self-signed one.
+  // Spare certificates are used only for names that have no certificate yet. They are those for
+  // names without a rule of their own (served by rules without a host, for example), and those that
+  // do not match their host, which are still better than a self-signed certificate.
   const spare: Spare[] = [];
   for (const [owner, { listed, unnamed }] of offers) {
     for (const [name, certificate] of listed)
@@ -98,7 +99,11 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
   return { serverNames: [...names.values()], secured };
 }
 
-/** A wildcard that is another namespace's still serves the `hosts` of the namespace that lists it. */
+/**
+ * Adds the spare certificates for names that have none. If a namespace lists a wildcard but another
+ * namespace gets that server name, the certificate is still used for the first namespace's own
+ * `hosts` below the wildcard.
+ */
 function* addSpares(
   names: Map<string, ServerName>,
   spares: readonly Spare[],
@@ -106,7 +111,7 @@ function* addSpares(
 ): Steps<void> {
   const add = (name: string, { owner, certificate }: Spare) =>
     names.set(name, { ...terminating(name, certificate), provider: owner.source });
-  /** By namespace and name. */
+  /** The spares that lost their name to another namespace, by namespace and name. */
   const lost = new Map<string, Spare>();
   for (const spare of [...spares.filter(wasServed), ...spares]) {
     const { owner, name, certificate } = spare;
@@ -120,7 +125,8 @@ function* addSpares(
   for (const host of lost.size > 0 ? hosts : []) {
     const holding = owners?.holdingOf(host);
     const spare = lost.get(`${holding?.namespace} ${wildcardOf(host)}`);
-    // Unlike the wildcard, the host's own name could displace a listener.
+    // Skip hosts that a Gateway serves. Unlike the wildcard, a server name for the exact host could
+    // displace the Gateway's listener.
     if (spare && !names.has(host) && !holding?.uses.some(({ gateway }) => gateway))
       add(host, spare);
     if (endsStep()) yield;
@@ -155,7 +161,10 @@ function wasServed({ owner: { owners, namespace }, name }: Spare): boolean {
   return wasProvider(owners, namespace, { port: HTTPS_PORT, name });
 }
 
-/** A wildcard is listed for the sake of a host below it, so its loss is worth no warning. */
+/**
+ * True if the Ingress may provide the certificate for this name. A refused wildcard causes no
+ * warning, since an Ingress lists a wildcard only for the sake of a host below it.
+ */
 function mayOffer({ owners, ingress: object }: ServedIngress, name: string): boolean {
   const use = { object, name: hostName(name) };
   return name === '' || name.startsWith('*') ? owners.allows(use) : !owners.whyRefused(use, 'TLS');

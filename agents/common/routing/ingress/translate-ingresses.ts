@@ -31,8 +31,8 @@ const HTTP_PORT = 80;
 const STATUS_MANAGER = 'skein-ingress';
 
 /**
- * Its translation has no ingress Service and no sockets while no Ingress is of a class of this
- * controller.
+ * Reads the Ingresses. While none has a class of this controller, the translation has no ingress
+ * Service and no sockets.
  */
 export function* readIngresses(view: RoutingView, owners: Owners): Steps<IngressReading> {
   const warnings = new Warnings();
@@ -49,7 +49,7 @@ export function* readIngresses(view: RoutingView, owners: Owners): Steps<Ingress
       served.push(read);
       statuses.push(statusOf(ingress, addresses));
     } else if (hasOurAddresses(ingress)) statuses.push(statusOf(ingress, []));
-    // Without any class, the controller is about to create its own.
+    // Do not warn if there is no class at all: the controller is about to create its own.
     else if (!ownClass && allClasses.length > 0 && !ingress.status?.loadBalancer?.ingress?.length) {
       const why = whyUnserved(ingress, allClasses);
       if (why !== undefined) warnings.add(ingress, 'NoIngressClass', why);
@@ -111,7 +111,10 @@ function* socketsOf(
   ];
 }
 
-/** A solver's host goes on serving whatever it served before, also by the rules of a wildcard. */
+/**
+ * Puts the rules of cert-manager's solvers first on their hosts. A host that exists only for a
+ * solver gets a copy of the rules that served it before, such as those of a wildcard host.
+ */
 function* withChallenges(
   rules: ReadonlyMap<string, GuardedRules>,
   challenges: HostTable['challenges'],
@@ -138,7 +141,10 @@ function* withChallenges(
   return all;
 }
 
-/** An address of a node may have only some ports of the ingress Service: those of Gateways. */
+/**
+ * Returns the shared ingress Service's addresses for the status of Ingresses. A node's address may
+ * serve only some ports, such as those of Gateways. It is left out unless it has port 80 or 443.
+ */
 function addressesOf(view: RoutingView): IngressLoadBalancerIngress[] {
   const entries = view.get('Service', SHARED_INGRESS_SERVICE)?.status?.loadBalancer?.ingress ?? [];
   return entries
@@ -157,7 +163,10 @@ function statusOf(object: Ingress, ingress: readonly IngressLoadBalancerIngress[
   };
 }
 
-/** The addresses themselves prove nothing: another controller may answer on the same nodes. */
+/**
+ * True if managedFields shows that this controller wrote the addresses in the status. The addresses
+ * themselves prove nothing, since another controller may answer on the same nodes.
+ */
 function hasOurAddresses({ metadata, status }: Ingress): boolean {
   if (!status?.loadBalancer?.ingress?.length) return false;
   return ((metadata.managedFields ?? []) as readonly FieldOwner[]).some(

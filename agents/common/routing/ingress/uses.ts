@@ -1,5 +1,6 @@
 /**
- * The names of the shared ingress Service that Ingresses use, and those at which each is served.
+ * Finds the names (hosts and paths) that Ingresses use on the shared ingress Service, and tells at
+ * which of them each Ingress is served.
  */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
@@ -26,8 +27,9 @@ export class IngressUses {
   readonly #withRegex = new Set<string>();
 
   /**
-   * Precedes `whyRefused`. Canaries and solvers of cert-manager gain no name: they are guests of other Ingresses. Nor do
-   * `tls.hosts`, since many namespaces list one wildcard there.
+   * Returns the names that the Ingresses use. Call before `whyRefused`. Canaries and cert-manager's
+   * solvers claim no name, since they only join the hosts of other Ingresses. `tls.hosts` claims no
+   * name either, since many namespaces list the same wildcard there.
    */
   *read(ingresses: readonly ServedIngress[]): Steps<Use[]> {
     const primaries = ingresses.filter(({ settings }) => !settings.canary);
@@ -49,14 +51,19 @@ export class IngressUses {
     return uses;
   }
 
-  /** Why the Ingress is not served there, of which it is warned; undefined if it is. */
+  /**
+   * Returns why the Ingress is not served at this spot, and warns it. Undefined if it is served.
+   */
   whyRefused(owner: ServedIngress, spot: Spot): string | undefined {
     const { host, path } = spot;
     const use = { object: owner.ingress, name: this.#nameOf(owner, spot) };
     return owner.owners.whyRefused(use, host === '' ? '' : path && (path.path || '/'));
   }
 
-  /** False where the Ingress is refused, or only kept as before the upgrade. */
+  /**
+   * False where the Ingress is refused, and also where it is served only because it was before the
+   * upgrade from release 0.3.0.
+   */
   allows(owner: ServedIngress, spot: Spot): boolean {
     return owner.owners.allows({ object: owner.ingress, name: this.#nameOf(owner, spot) });
   }
@@ -67,14 +74,18 @@ export class IngressUses {
     if (path === undefined || value === '/') return ROOT;
     const isRegex =
       this.#withRegex.has(owner.namespace) && !owner.rewritesPrefix && !isSolverPath(path);
-    // A path that is too long may be closed from its literal start on.
+    // An overlong path may be replaced by a 503 for everything that begins with its literal start,
+    // so it claims the same name as a regular expression.
     return isRegex || value.length > PATH_CHARACTERS_MAX
       ? pathName('expression', { type: 'regex', value })
       : pathName('path', plainMatchOf(path, owner));
   }
 }
 
-/** True at another namespace's host, unless the Ingress has kept its place since the upgrade. */
+/**
+ * True if another namespace owns the host, unless the Ingress has been served there without consent
+ * since before the upgrade from release 0.3.0.
+ */
 export function isGuest({ owners, ingress, namespace }: ServedIngress, host: string): boolean {
   const holder = owners.holdingOf(host)?.namespace ?? namespace;
   if (holder === namespace) return false;

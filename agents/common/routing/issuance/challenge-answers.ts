@@ -42,7 +42,10 @@ export function* withChallengeAnswers(
   return all;
 }
 
-/** By host. Only requested hosts count, since the administrator of a namespace might write a status. */
+/**
+ * Returns the answering rule for each host. A host in a TLSCertificate's status counts only if it
+ * was also requested, since a namespace's administrator might write that status.
+ */
 function* answersOf(
   requests: readonly SecretRequest[],
   view: RoutingView,
@@ -66,7 +69,11 @@ function* answersOf(
   return answers;
 }
 
-/** Only cert-manager's solvers precede an answer. A host that a wider one serves stays with that. */
+/**
+ * Inserts each answer before all rules except those of cert-manager's solvers. If a wider host
+ * serves the name, the answer goes into that host's rules, so that the name's other requests are
+ * still served there.
+ */
 function* withAnswers(
   hosts: readonly VirtualHost[],
   answers: ReadonlyMap<string, Rule>,

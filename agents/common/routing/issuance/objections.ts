@@ -30,7 +30,7 @@ export type Applicant = {
 };
 
 export type Objection = {
-  /** With the remedy. */
+  /** The message includes the remedy. */
   readonly message: string;
   /**
    * True if the proxies give the host to the objector. Any namespace can raise the other objections
@@ -41,12 +41,12 @@ export type Objection = {
 
 export class Objections {
   readonly #owners: Owners;
-  /** Of Gateways with an address of their own, by host. */
+  /** The hosts that are used on Gateways with their own address, by host. */
   readonly #apart = new Map<HostPattern, Holding[]>();
-  /** At any address, by the wildcard of a certificate that covers them. */
+  /** The hosts that are used at any address, by the certificate wildcard that would cover them. */
   readonly #covered = new Map<string, Holding[]>();
 
-  /** `owners` must be settled. */
+  /** Call after `owners.settle`. */
   static *read(
     owners: Owners,
     { gateways, routes, uses }: GatewayReading,

@@ -24,11 +24,17 @@ export type SecretRequest = Applicant & {
 type Entry = Applicant & {
   readonly secretName?: string | undefined;
   readonly names: readonly string[];
-  /** Of a listener that is not accepted. Another namespace's may serve its host at the Gateway. */
+  /**
+   * Set for a listener that is not accepted. Another namespace's listener may then be serving its
+   * host on the Gateway.
+   */
   readonly refusal?: Objection | undefined;
 };
 
-/** The requests, those of the oldest object first. An object is warned of each that cannot be met. */
+/**
+ * Returns the requests, those of the oldest object first. An entry that lacks hosts or a valid
+ * Secret name causes a warning instead.
+ */
 export function* readSecretRequests(
   owners: Owners,
   gateways: GatewayReading,
@@ -64,7 +70,10 @@ export function* readSecretRequests(
   return requests;
 }
 
-/** An entry without hosts is for those of the rules. */
+/**
+ * Yields the `spec.tls` entries of the Ingresses that ask for certificates. An entry without hosts
+ * stands for the hosts of the Ingress's rules.
+ */
 function* ingressEntries({ served }: IngressReading): Iterable<Entry> {
   const ingressService = formatKey(SHARED_INGRESS_SERVICE);
   for (const { ingress: object, settings } of served) {
@@ -81,7 +90,10 @@ function* ingressEntries({ served }: IngressReading): Iterable<Entry> {
   }
 }
 
-/** A ReferenceGrant lets a Gateway read a Secret of another namespace, not have it written. */
+/**
+ * Yields the listeners that ask for certificates. A Secret in another namespace is never requested:
+ * a ReferenceGrant lets a Gateway read the Secret, but not have it written.
+ */
 function* listenerEntries({ gateways }: GatewayReading): Iterable<Entry> {
   for (const gateway of gateways) {
     if (gateway.ingressService === undefined) continue;

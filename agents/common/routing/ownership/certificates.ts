@@ -15,8 +15,8 @@ type Site = {
 };
 
 /**
- * True if the record says that the namespace provides this server name of the shared ingress
- * Service.
+ * True if the ledger records the namespace as the provider of this server name on the shared
+ * ingress Service.
  */
 export function wasProvider(
   { ledger }: Owners,
@@ -31,8 +31,8 @@ export const providingNamespace = ({ provider }: ServerName): string | undefined
   provider?.split('/')[1];
 
 /**
- * Gives a host a server name of its own where a stranger's would apply. `offered` also has the
- * server names that lost to another.
+ * Gives a host its own server name if a wider server name from an untrusted namespace would
+ * otherwise apply. `offered` also includes the server names that lost a conflict.
  */
 export function* shieldHosts(
   socket: TlsSocket,
@@ -60,7 +60,11 @@ export function* shieldHosts(
   return { ...socket, serverNames: [...serverNames, ...shields] };
 }
 
-/** A host without any other certificate inherits the one that is in place when it is first used. */
+/**
+ * Chooses among the wider server names that cover a host: the first that the host's owner trusts or
+ * has inherited. A host without a trusted one inherits the certificate that is in place when the
+ * host is first used.
+ */
 function choose(
   { namespace, name }: Holding,
   wider: readonly ServerName[],
@@ -80,7 +84,8 @@ function choose(
   if (chosen === undefined || isTrusted(chosen)) return chosen;
   ledger.note(namespace, factOf(chosen));
   if (chosen.mode !== 'https' || chosen.clientTrust === undefined) return chosen;
-  // A stranger lends its certificate, and has no say in who may connect.
+  // The other namespace only lends its certificate. It must not decide which clients may connect,
+  // so its client CAs are dropped.
   const { clientTrust: _, ...lent } = chosen;
   return lent;
 }

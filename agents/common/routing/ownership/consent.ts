@@ -13,7 +13,9 @@ export type Referent = Referrer & { readonly name: string };
 export type Grants = (from: Referrer, to: Referent) => boolean;
 
 export class Consent {
-  /** References of the Gateway API take no other consent. */
+  /**
+   * Checks ReferenceGrants only. They are the only consent that counts for Gateway API references.
+   */
   readonly isGranted: Grants;
   readonly #view: RoutingView;
 

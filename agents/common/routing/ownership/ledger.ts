@@ -1,6 +1,6 @@
 /**
- * The record of what each namespace has at the shared ingress Service: read by all, written by the
- * leader.
+ * The ledger: a ConfigMap that records which hosts, paths and ports each namespace has on the
+ * shared ingress Service. Every node reads it, and the leader writes it.
  */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
@@ -20,21 +20,24 @@ export type NextLedger = {
 
 /** Has a key for each namespace, with one fact a line. */
 export const LEDGER = { namespace: 'kube-system', name: 'skein-ingress-owners' } as const;
-/** Begins the facts that the controller lets expire. */
+/** The prefix of facts about names that a namespace has given up. The controller expires them. */
 export const LEFT = 'left ';
 
-/** Of its JSON. A ConfigMap holds 1 MiB. */
+/** The limit on the ledger's data, as JSON. A ConfigMap holds at most 1 MiB. */
 const LEDGER_BYTES_MAX = 900_000;
 
 export class Ledger {
-  /** True until the first record after an upgrade from 0.3.0, which let all namespaces share. */
+  /**
+   * True after an upgrade from release 0.3.0, until the ledger is first written. That release let
+   * all namespaces share hosts, so whatever is shared at this moment is kept.
+   */
   readonly isAdopting: boolean;
   readonly #before: ConfigMap | undefined;
   /** Namespaces by fact. */
   readonly #recorded = new Map<string, Set<string>>();
   readonly #noted = new Map<string, Set<string>>();
 
-  /** Reads the record, whose size tenants set. */
+  /** Reads the ledger in steps, since tenants control how large it is. */
   static *read(view: RoutingView): Steps<Ledger> {
     const ledger = new Ledger(view);
     for (const [namespace, text] of Object.entries(ledger.#before?.data ?? {})) {
@@ -75,7 +78,10 @@ export class Ledger {
     addTo(this.#noted, namespace, asLine(fact));
   }
 
-  /** True if the namespace has done this without consent ever since the upgrade. */
+  /**
+   * True if the namespace has done `what` without consent ever since the upgrade from release
+   * 0.3.0. If so, the fact is also carried into the next record.
+   */
   keeps(namespace: string, what: string): boolean {
     const isKept = this.isAdopting || this.had(namespace, `keeps ${what}`);
     if (isKept) this.note(namespace, `keeps ${what}`);
@@ -127,8 +133,11 @@ function addTo(sets: Map<string, Set<string>>, key: string, value: string): void
   sets.set(key, (sets.get(key) ?? new Set()).add(value));
 }
 
-/** As stored. The quotes of a fact stand for its escaped line end. */
+/**
+ * The size of a text as stored in JSON. For a fact, the two quotes account for the escaped newline
+ * that follows it.
+ */
 const bytesOf = (text: string): number => Buffer.byteLength(JSON.stringify(text));
 
-/** Paths are users' text. */
+/** Makes a fact one well-formed line. Facts contain paths, which users choose. */
 const asLine = (fact: string): string => fact.replaceAll('\n', ' ').toWellFormed().trim();

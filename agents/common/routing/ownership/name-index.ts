@@ -1,11 +1,11 @@
-/** Things that have a name of the shared ingress Service, and which of them a new name overlaps. */
+/** An index of items by their Name (a host or path), which finds the items that a name overlaps. */
 
 import { widerHosts } from '../precedence.ts';
 import { formatName, hostName, type Name } from './names.ts';
 
 type Named = { readonly name: Name };
 
-/** No question reads all names: a tenant chooses how many there are, and how many are asked for. */
+/** No lookup scans all names, since tenants control both the number of names and of lookups. */
 export class NameIndex<T extends Named> {
   /** By `formatName`. */
   readonly #byName = new Map<string, T>();
@@ -18,7 +18,7 @@ export class NameIndex<T extends Named> {
     return this.#byName.get(formatName(name));
   }
 
-  /** Its name must be new. */
+  /** Adds an item, whose name must not be in the index yet. */
   add(one: T): void {
     const { kind, value } = one.name;
     this.#byName.set(formatName(one.name), one);
@@ -28,13 +28,18 @@ export class NameIndex<T extends Named> {
       sorted.splice(placeOf(value, sorted), 0, one);
   }
 
-  /** The first that `matches` of those whose requests the name could take. */
+  /**
+   * Returns the first item that satisfies `matches`, among the items whose requests `name` could
+   * take.
+   */
   findOverlapped(name: Name, matches: (one: T) => boolean): T | undefined {
     for (const one of this.#overlappedBy(name)) if (matches(one)) return one;
     return undefined;
   }
 
-  /** The one of this very name, if there is one; otherwise the nearest wider ones. */
+  /**
+   * Returns the item with exactly this name, if there is one; otherwise the nearest wider items.
+   */
   #overlappedBy(name: Name): Iterable<T> {
     const same = this.get(name);
     if (same !== undefined) return [same];
@@ -58,7 +63,7 @@ export class NameIndex<T extends Named> {
   }
 }
 
-/** The index of the first whose value is not less. */
+/** Binary search: the index of the first item whose value is not less than `value`. */
 function placeOf(value: string, sorted: readonly Named[]): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {

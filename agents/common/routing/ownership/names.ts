@@ -1,6 +1,7 @@
 /**
- * What a namespace can own at the shared ingress Service: a host, or a path of the rules without a
- * host. Those have no owner as a whole, since sites without DNS put all their applications there.
+ * What a namespace can own on the shared ingress Service: a host, or a path of the rules without a
+ * host. Rules without a host have no single owner, since sites without DNS put all their
+ * applications there.
  */
 
 import type { HostPattern, PathMatch } from '../model.ts';
@@ -13,7 +14,9 @@ export type Name =
        * tried before them, and a `route` of a Gateway before or after.
        */
       readonly kind: 'path' | 'expression' | 'route';
-      /** In lower case. With a slash appended, every path that it matches begins so. */
+      /**
+       * In lower case. Every matching request path, with a slash appended, begins with this value.
+       */
       readonly value: string;
     };
 
@@ -49,9 +52,13 @@ export function describeName({ kind, value }: Name): string {
   return `path ${value.replace(/(?<=.)\/$/, '')} of any host`;
 }
 
-/** The text with which every match begins. In doubt it is shorter, which claims more. */
+/**
+ * Returns a text with which every match of the expression begins. When in doubt the text is
+ * shorter, so that the expression claims more paths.
+ */
 function sureStartOf(expression: string): string {
-  // An alternative outside of all groups may begin anyhow. Classes and escapes can feign a group.
+  // With a `|` outside all groups, a match can begin with anything. Groups are stripped only if
+  // there are no classes or escapes, in which parentheses may merely look like a group.
   const outer = /[[\\]/.test(expression) ? expression : expression.replace(/\([^()]*\)/g, '');
   if (outer.includes('|')) return '';
   const [literal = ''] = /^[^\\.+*?()|[\]{}^$]*/.exec(expression) ?? [];

@@ -31,7 +31,7 @@ export type Holding = {
   readonly namespace: string;
   readonly name: Name;
   readonly uses: [Use, ...Use[]];
-  /** By the kind, namespace and Gateway of a user. */
+  /** Caches `Owners.consents`, by the kind, namespace and Gateway of the object that asks. */
   readonly consents: Map<string, boolean>;
 };
 
@@ -47,7 +47,10 @@ export class Owners {
     this.ledger = ledger;
   }
 
-  /** Gives the names their holders: first as recorded, then by age. Precedes all questions. */
+  /**
+   * Assigns each name to a namespace: first as the ledger records, then by age. Call before all
+   * other methods.
+   */
   *settle(uses: readonly Use[]): Steps<void> {
     const wanted = yield* holdingsOf(uses);
     const { ledger } = this;
@@ -65,7 +68,8 @@ export class Owners {
       const overlapped = vacated.get(one.name)
         ? undefined
         : vacated.findOverlapped(one.name, ({ name }) => this.#noteLeft(name, one.namespace));
-      // It is not recorded while the former owner may return, which then objects to it as before.
+      // If the name overlaps one that another namespace has just given up, serve it but do not
+      // record it. The former owner may return, and can then object to it as before.
       if (overlapped !== undefined) this.#holdings.add(one);
       else this.#hold(one);
     }
@@ -76,15 +80,20 @@ export class Owners {
     return this.#holdings.get(hostName(host));
   }
 
-  /** True if the use has the consent of all whom it concerns. It need not have been settled. */
+  /**
+   * True if every namespace that the use affects has consented. The use need not have been passed
+   * to `settle`.
+   */
   allows(use: Use): boolean {
     return this.objectorTo(use) === undefined;
   }
 
   /**
-   * Why the use is not served, of which its object is warned; undefined if it is. What was shared
-   * before the upgrade is kept for each `part` of a host, so it cannot grow: a path, or the name of
-   * a setting that acts on the whole host.
+   * Returns why the use is not served, and warns its object. Returns undefined if it is served.
+   *
+   * Sharing from before the upgrade from release 0.3.0 is kept without consent. It is recorded for
+   * each `part` of a host, so that it cannot grow. A part is a path, or the name of a setting that
+   * acts on the whole host.
    */
   whyRefused(use: Use, part = ''): string | undefined {
     const objector = this.objectorTo(use);
@@ -107,7 +116,10 @@ export class Owners {
     return message;
   }
 
-  /** As `Consent.whyNotGiven`, for references that needed no consent before the upgrade. */
+  /**
+   * Like `Consent.whyNotGiven`, but a reference that has existed since before the upgrade from
+   * release 0.3.0, when it needed no consent, is kept with a warning.
+   */
   whyNotReferable(user: KubeObject, target: KubeObject): string | undefined {
     const why = this.consent.whyNotGiven(user, target);
     const isKept = why && this.ledger.keeps(namespaceOf(user), `${target.kind} ${keyOf(target)}`);
@@ -122,7 +134,10 @@ export class Owners {
     return this.#holdings.findOverlapped(use.name, (holding) => !this.consents(holding, use));
   }
 
-  /** Whoever uses a Gateway trusts its namespace, and all that its `allowedRoutes` admit. */
+  /**
+   * True if the holding's namespace consents to the use. Using a Gateway implies consent to the
+   * Gateway's namespace, and to every route that its `allowedRoutes` admit.
+   */
   consents({ namespace, uses, consents }: Holding, { object, gateway }: Use): boolean {
     if (namespace === namespaceOf(object)) return true;
     const key = `${object.kind} ${namespaceOf(object)} ${gateway && keyOf(gateway)}`;
@@ -146,7 +161,10 @@ export class Owners {
     if (!this.ledger.had(namespace, leftFact(name))) this.#noteLeft(name, namespace);
   }
 
-  /** The recorded names that their namespaces no longer use. Some fall to the holder of a wider one. */
+  /**
+   * Returns the recorded names that their namespaces no longer use. If another namespace holds an
+   * overlapping name and so takes over the requests, the name is recorded as `left`.
+   */
   *#vacatedNames(): Steps<NameIndex<{ readonly name: Name }>> {
     const vacated = new NameIndex();
     for (const fact of this.ledger.recorded()) {
@@ -161,8 +179,9 @@ export class Owners {
   }
 
   /**
-   * A chart that is installed anew must not lose a name to the `successor` that serves it meanwhile.
-   * False if no other namespace had the name.
+   * Records that the name's former owners have `left` it, so that they get it back if they return.
+   * A chart that is reinstalled must not lose a name to the `successor` that serves it meanwhile.
+   * Returns false if no other namespace had the name.
    */
   #noteLeft(name: Name, successor: string): boolean {
     const { ledger } = this;
