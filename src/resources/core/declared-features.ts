@@ -46,7 +46,7 @@ export function featuresOfUpdate(spec: PodSpec, old: PodSpec): string[] {
   return DECLARED_FEATURES.filter((name) => FEATURES[name]?.isNeededFor?.(spec, old));
 }
 
-/** Those of `needed` that the node does not declare. */
+/** The features in `needed` that the node does not declare. */
 export function missingFeatures({ status }: Node, needed: readonly string[]): string[] {
   return needed.filter((name) => !status?.declaredFeatures?.includes(name));
 }

@@ -1,4 +1,7 @@
-/** The Service kube-dns, by which tools find the cluster's DNS. Each node answers at its cluster IP. */
+/**
+ * The Service kube-dns, by which tools find the cluster's DNS. It has no pods: each node's own
+ * resolver answers at the Service's cluster IP.
+ */
 
 import type { KindMap } from '../generated/kinds.ts';
 
@@ -6,7 +9,7 @@ export const DNS_SERVICE = { namespace: 'kube-system', name: 'kube-dns' } as con
 
 const NODE_RESOLVER_LABEL = 'skein.io/node-resolver';
 
-/** The Service as Skein creates it. Without `clusterIPs` they are allocated. */
+/** The Service as Skein creates it. If `clusterIPs` is empty, the API allocates the addresses. */
 export function dnsService(clusterIPs: readonly string[]): KindMap['Service'] {
   const [clusterIP] = clusterIPs;
   return {
@@ -24,7 +27,10 @@ export function dnsService(clusterIPs: readonly string[]): KindMap['Service'] {
   };
 }
 
-/** False for a kube-dns that a user created or gave a selector: that is an ordinary Service. */
+/**
+ * True for the kube-dns Service that Skein created, which the nodes' resolvers serve. If a user
+ * created it or gave it a selector, it is an ordinary Service.
+ */
 export function isServedByNodes({ metadata, spec }: KindMap['Service']): boolean {
   const isKubeDns =
     metadata.namespace === DNS_SERVICE.namespace && metadata.name === DNS_SERVICE.name;

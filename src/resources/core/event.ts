@@ -242,6 +242,8 @@ function seriesErrors({ series }: Event): FieldError[] {
   ];
 }
 
-/** An empty source and a count of zero are unset. */
+/**
+ * True if a deprecated field has a value. An empty `source` and a `count` of zero count as unset.
+ */
 const isSet = (value: Event[(typeof OLD_FIELDS)[number]]): boolean =>
   typeof value === 'object' ? Object.values(value).some(Boolean) : Boolean(value);

@@ -1,6 +1,6 @@
 /**
- * Validation of a custom resource's content: values, embedded resources, list sets and maps, then
- * CEL rules, which rely on the former.
+ * Validation of a custom resource's content: its values, its embedded resources, and duplicates in
+ * lists of type set or map. CEL rules run last, because they rely on those checks.
  */
 import { invalid } from '../common/field-errors.ts';
 import type { CustomResourceSubresourceScale } from '../generated/kinds.ts';
@@ -23,8 +23,8 @@ const UNCHECKED =
   'some validation rules were not checked because the object was invalid; correct the existing errors to complete validation';
 
 /**
- * Validates an object after the errors `found` already; with its old state, reports only errors
- * that the update causes (ratcheting).
+ * Validates an object, and returns its errors after those already `found`. If `old` is given, only
+ * errors that the update causes are reported (ratcheting).
  */
 export type ContentCheck = (
   found: readonly FieldError[],

@@ -12,8 +12,8 @@ type Json = Record<string, unknown>;
 type Run = { changed: boolean; addedBytes: number };
 
 /**
- * A default in each item of a long list can make gigabytes of a small object. Defaulting stops
- * here, where the store refuses the object in any case.
+ * The most bytes that defaults may add to one object. A default in each item of a long list could
+ * otherwise grow a small object to gigabytes. The store refuses an object of this size anyway.
  */
 const ADDED_BYTES_MAX = 2 * 1024 * 1024;
 
@@ -94,7 +94,7 @@ function copyDefault(node: SchemaNode, key: string, run: Run): unknown {
 
 function dropNulls(object: Json, node: SchemaNode, run: Run): void {
   for (const key of Object.keys(object)) {
-    // An object from a client in this process has not passed through JSON.
+    // An object from the in-process client was never serialized, so it can contain `undefined`.
     if (object[key] === undefined) delete object[key];
     if (object[key] !== null) continue;
     const inner = memberNode(node, key);

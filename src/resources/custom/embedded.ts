@@ -53,7 +53,7 @@ function resourceErrors(object: Json, prefix: string): FieldError[] {
   }
   if (typeof metadata !== 'object' || metadata === null) return errors;
   const meta = metadata as Partial<ObjectMeta>;
-  // It is not stored by itself: name and namespace are optional.
+  // An embedded resource is not stored on its own, so its name and namespace are optional.
   const rules = { nameRule: 'path-segment', namespaced: (meta.namespace ?? '') !== '' } as const;
   const named = { ...meta, name: meta.name || 'unnamed' };
   return [...errors, ...validateObjectMeta(named, { ...rules, field: `${prefix}metadata` })];

@@ -1,6 +1,6 @@
 /**
- * Pruning: removes unknown fields before an object is stored. A later version of the schema could
- * give them a meaning.
+ * Pruning removes unknown fields before an object is stored. If they were kept, a later version of
+ * the schema could give the unvalidated values a meaning.
  */
 import { checkStructure } from '../common/decode.ts';
 import type { SchemaNode, StructureProblem } from '../schema-types.ts';
@@ -49,7 +49,8 @@ function pruneValue(
   if (Array.isArray(value)) {
     if (node?.preservesUnknown === true && node.items === undefined) return;
     for (let index = 0; index < value.length; index += 1) {
-      // A path for each scalar of a long list would take longer than all the rest.
+      // Skip scalars before building their paths. For a long list, building those strings would
+      // take longer than the rest of the pruning.
       if (typeof value[index] !== 'object') continue;
       pruneValue(value[index], node?.items, `${path}[${index}]`, gone);
     }

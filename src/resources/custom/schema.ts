@@ -133,8 +133,8 @@ class LazyNode implements SchemaNode {
   #list(name: 'allOf' | 'anyOf' | 'oneOf'): readonly SchemaNode[] {
     const sources = this.source[name];
     if (sources === undefined || sources.length === 0) return NONE;
-    // Schemas under `allOf` and the like have no rules, and are not covered by
-    // the marks of the tree.
+    // Schemas under `allOf` and the like cannot have rules, and `marksOf` does not visit them. So
+    // they are compiled as separate trees, without this tree's marks.
     this.#combinations[name] ??= sources.map(compileSchema);
     return this.#combinations[name];
   }

@@ -22,10 +22,10 @@ import { memberNode } from './schema.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Go's integers end before this. */
+/** The first number that is too large for Go's int64. */
 const INT64 = 2 ** 63;
 
-/** For the budget on the event loop. */
+/** The work that validating one value charges to the event loop's work budget. */
 const STEPS_PER_SCALAR = 10;
 const STEPS_PER_CONTAINER = 200;
 
@@ -132,7 +132,7 @@ function checkNumber(
   }
 }
 
-/** 0.3 is a multiple of 0.1, despite binary floating point. */
+/** Allows for rounding errors of binary floating point, so that 0.3 is a multiple of 0.1. */
 function isMultiple(value: number | bigint, of: number): boolean {
   if (typeOf(value) === 'integer' && Number.isInteger(of))
     return toBigInt(value) % toBigInt(of) === 0n;
@@ -249,8 +249,8 @@ function checkCombinations(
 }
 
 /**
- * The index of the `anyOf` or `oneOf` alternative whose errors are reported: as upstream, the first
- * of those that say most about the value.
+ * The index of the `anyOf` or `oneOf` alternative whose errors are reported. As upstream, this is
+ * the alternative with the most subschemas that apply to the value, and the first one in a tie.
  */
 function nearest(value: unknown, alternatives: readonly SchemaNode[]): number {
   const counts = alternatives.map((one) => countChecks(value, one));

@@ -1,4 +1,7 @@
-/** The one declaration of a kind that Skein installs as a CustomResourceDefinition. Pure. */
+/**
+ * Declares a kind that Skein installs as a CustomResourceDefinition. One declaration yields both
+ * the TypeScript type and the definition. Pure.
+ */
 
 import * as v from 'valibot';
 import type { Frozen, Infer } from '../../lib/schema.ts';
@@ -29,12 +32,12 @@ import {
 export interface DeclaredKinds {}
 
 export type KindOptions<Name extends string, S extends Schema> = {
-  /** Of the definition: `<plural>.<group>`. */
+  /** The name of the CustomResourceDefinition: `<plural>.<group>`. */
   readonly name: Name;
   readonly kind: string;
   /** Default: v1. */
   readonly version?: string;
-  /** Served too, with the same fields, but not stored. Default: none. */
+  /** An older version that is also served, with the same fields, but not stored. Default: none. */
   readonly olderVersion?: string;
   /** Default: Cluster. */
   readonly scope?: 'Cluster' | 'Namespaced';
@@ -42,15 +45,18 @@ export type KindOptions<Name extends string, S extends Schema> = {
   readonly shortNames?: readonly string[];
   /** Default: none. */
   readonly categories?: readonly string[] | undefined;
-  /** Of the definition. Default: none. */
+  /** Annotations of the CustomResourceDefinition. Default: none. */
   readonly annotations?: Readonly<Record<string, string>>;
   /** The JSON path of a field for field selectors. Default: none. */
   readonly selectableField?: string | undefined;
-  /** Of the whole object. */
+  /** The schema of the whole object. */
   readonly schema: S;
   /** Default: true if the schema has `status`. */
   readonly hasStatusSubresource?: boolean;
-  /** Without that subresource, has `subresources: {}` as upstream's definition does. Default: false. */
+  /**
+   * If the kind has no status subresource, the definition gets `subresources: {}`, to match an
+   * upstream definition that has it. Default: false.
+   */
   readonly hasEmptySubresources?: boolean;
   /** For `kubectl get`. Default: name and age. */
   readonly columns?: readonly CustomResourceColumnDefinition[];
@@ -65,14 +71,20 @@ export type DeclaredKind<Name extends string = string, S extends Schema = Schema
   definition(): CustomResourceDefinition;
 };
 
-/** Kinds by the names of their definitions. A node that has no object of one never loads its schema. */
+/**
+ * Functions that load declared kinds, by the names of their definitions. Loading is lazy, so that a
+ * node never loads the schema of a kind of which it has no object.
+ */
 export type KindLoaders = Readonly<Record<string, () => Promise<Pick<DeclaredKind, 'definition'>>>>;
 
 /** The type of the objects of a kind, as the API returns them. */
 export type Stored<K extends DeclaredKind> = KubeObject &
   Omit<Infer<K['schema']>, keyof KubeObject>;
 
-/** The same without the API's defaults: as a client writes it, or as a user's own definition keeps it. */
+/**
+ * Like `Stored`, but without the defaults that the API fills in. Objects have this type when a
+ * client writes them, or when they are stored under a definition that the user installed.
+ */
 export type Written<K extends DeclaredKind> = KubeObject &
   Omit<Frozen<v.InferInput<K['schema']>>, keyof KubeObject>;
 

@@ -36,7 +36,7 @@ export function toOpenApi(schema: Schema): JSONSchemaProps {
     target: 'openapi-3.0',
     ignoreActions: ['check'],
     overrideSchema({ valibotSchema, jsonSchema }) {
-      // Annotations describe a custom schema.
+      // A `v.custom` schema cannot be converted. Its OpenAPI keywords come from `annotated`.
       if (valibotSchema.type === 'custom') return {};
       if (jsonSchema.required?.length === 0) delete jsonSchema.required;
       return undefined;
@@ -44,7 +44,7 @@ export function toOpenApi(schema: Schema): JSONSchemaProps {
   }) as JSONSchemaProps;
 }
 
-/** The schema with further keywords of OpenAPI, which only the API obeys. */
+/** Adds OpenAPI keywords to a schema. Only the API obeys them; Valibot's own check does not. */
 export function annotated<S extends Schema>(keywords: JSONSchemaProps, schema: S): S {
   return v.pipe(schema, v.metadata(keywords)) as Schema as S;
 }
@@ -87,7 +87,10 @@ export function int32(minimum?: number, maximum?: number): v.GenericSchema<numbe
   return annotated({ format: 'int32' }, integer(minimum, maximum));
 }
 
-/** An integer of 64 bits. The type fits those that Skein counts itself. */
+/**
+ * A 64-bit integer. Its TypeScript type is `number`, which is exact enough for values that Skein
+ * counts itself.
+ */
 export function int64(minimum?: number): v.GenericSchema<number> {
   return annotated({ format: 'int64' }, integer(minimum));
 }

@@ -130,7 +130,10 @@ function defaultLevel(level: PriorityLevelConfiguration): void {
   queuing.queueLengthLimit ||= 50;
 }
 
-/** The older versions; `levelOf` returns the priority level's limits of an object that has them. */
+/**
+ * Declares the older versions. For PriorityLevelConfigurations, pass `levelOf`, which returns the
+ * object as that type, so that its concurrency shares are defaulted and converted.
+ */
 function olderVersions<T extends KubeObject>(
   kind: string,
   levelOf?: (object: T) => PriorityLevelConfiguration,

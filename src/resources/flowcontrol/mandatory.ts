@@ -1,6 +1,7 @@
 /**
  * Mandatory and suggested FlowSchemas and PriorityLevelConfigurations. The mandatory ones cannot be
- * changed: they keep administrators able to act, and catch all other requests.
+ * changed: `exempt` ensures that administrators' requests are always served, and `catch-all` covers
+ * every request that nothing else matches.
  */
 import type {
   FlowSchemaSpec,

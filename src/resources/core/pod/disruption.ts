@@ -1,6 +1,6 @@
 /**
- * The condition DisruptionTarget, by which Jobs and batch operators tell a pod that the cluster
- * removed from one whose program failed. Pure.
+ * The pod condition DisruptionTarget. Jobs and batch operators use it to distinguish a pod that the
+ * cluster removed from a pod whose program failed. Pure.
  */
 
 import { isConditionTrue } from '../../common/conditions.ts';
@@ -26,8 +26,9 @@ export const NODE_GONE: PodDisruption = {
 const TYPE = 'DisruptionTarget';
 
 /**
- * A copy of the pod with the condition. The first cause stays, and a pod that has ended gets none:
- * its failure was its own.
+ * Returns a copy of the pod with the condition DisruptionTarget. A pod that already has the
+ * condition keeps its first reason. A pod that has already ended is returned unchanged, because the
+ * disruption did not cause its end.
  */
 export function withDisruption(pod: Pod, disruption: PodDisruption, nowIso: string): Pod {
   const { phase, conditions = [] } = pod.status ?? {};

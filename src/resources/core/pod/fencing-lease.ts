@@ -20,13 +20,18 @@ export type FencingLease = {
 
 type Annotated = Pick<PodTemplateSpec, 'metadata'>;
 
-/** On a pod or its PriorityClass. */
+/** Requests a lease of this many seconds. It is set on a pod or on the pod's PriorityClass. */
 export const LEASE_ANNOTATION = 'skein.io/fencing-lease-seconds';
 export const LEASE_CONDITION = 'skein.io/FencingLease';
 export const LEASE_SECONDS_MAX = 3600;
-/** A lease has to outlast a renewal interval and an election. */
+/**
+ * The shortest lease. A lease has to last longer than a renewal interval plus a leader election.
+ */
 const LEASE_SECONDS_MIN = 5;
-/** A PodCondition has no other field for data than its message. */
+/**
+ * The lease's data is encoded in the condition's message, since a PodCondition has no other field
+ * for it.
+ */
 const MESSAGE_FORMAT = /^seconds=(\d+) instance=(\S*) revision=(\d+)$/;
 
 /** The duration that the pod requests; undefined without a valid request. */
@@ -58,13 +63,19 @@ export function leasePatch(pod: Pod, lease: Omit<FencingLease, 'revision'>, nowM
   return { type: 'strategic', body } as const;
 }
 
-/** Identifies a node's release and boot. After a change it may run a release without fencing. */
+/**
+ * Identifies a node's release and boot. If this value has changed since a lease was armed, the node
+ * may now be running a release that does not implement fencing.
+ */
 export function nodeInstance(node: Node | undefined): string {
   const { kubeletVersion = '', bootID = '' } = node?.status?.nodeInfo ?? {};
   return encodeURI(`${kubeletVersion}/${bootID}`);
 }
 
-/** Copies the annotation of its PriorityClass to a new pod that has none and can have a lease. */
+/**
+ * Copies the lease annotation from a PriorityClass to a new pod, unless the pod has its own or
+ * cannot be fenced. Mutates `pod`.
+ */
 export function inheritLease(pod: Pod, priorityClass: Annotated): void {
   const value = annotationOf(priorityClass);
   if (value === undefined || whyNotFenceable(pod) !== undefined) return;
@@ -87,7 +98,10 @@ export function validatePodLease(pod: PodTemplateSpec, field: string): FieldErro
   return validateLeaseSeconds(pod, field);
 }
 
-/** A pod's annotation is immutable: a partitioned node would not learn of the change. */
+/**
+ * Refuses any change of a pod's lease annotation, because a node that is cut off from the cluster
+ * would not learn of the change.
+ */
 export function validatePodLeaseUpdate(pod: Pod, old: Pod): FieldError[] {
   if (annotationOf(pod) === annotationOf(old)) return [];
   const why =

@@ -12,7 +12,7 @@ export type ImageName = {
 };
 
 export const DEFAULT_REGISTRY = 'docker.io';
-/** A tag that stands for a digest. */
+/** Matches a tag of the form `sha256-<hex>`, which stands for the digest `sha256:<hex>`. */
 export const DIGEST_TAG = /^sha256-([0-9a-f]{64})$/;
 
 const COMPONENT = /^[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*$/;
@@ -21,7 +21,7 @@ const HOST = new RegExp(`^(?:${HOST_LABEL}(?:\\.${HOST_LABEL})*|\\[[0-9A-Fa-f:]+
 const TAG = /^\w[\w.-]{0,127}$/;
 const DIGEST = /^[a-z0-9]+(?:[.+_-][a-z0-9]+)*:[0-9a-f]{32,}$/;
 const IDENTIFIER = /^[0-9a-f]{64}$/;
-/** Without registry, tag and digest. */
+/** The maximum length of the repository path, not counting registry, tag and digest. */
 const REPOSITORY_LENGTH_MAX = 255;
 
 /** Parses an image reference; undefined if it is malformed. */

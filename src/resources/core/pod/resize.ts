@@ -14,7 +14,7 @@ export function sameResources(one: PodSpec, other: PodSpec): boolean {
   return isDeepStrictEqual(resourcesOf(one), resourcesOf(other));
 }
 
-/** `pod` with the resources of `source`, another version of it. */
+/** Returns `pod` with the resources of `source`, which is another version of the same pod. */
 export function withResourcesOf(pod: Pod, source: Pod): Pod {
   if (sameResources(pod.spec, source.spec)) return pod;
   const byName = new Map(containersOf(source.spec).map(({ name, resources }) => [name, resources]));
@@ -22,15 +22,16 @@ export function withResourcesOf(pod: Pod, source: Pod): Pod {
   return { ...pod, spec: { ...spec, resources: source.spec.resources } };
 }
 
-/** True if the node has refused the spec's resources for good. */
+/** True if the node has permanently refused the resize that the spec asks for. */
 export function isResizeInfeasible(pod: Pod): boolean {
   return findCondition(pod, 'PodResizePending')?.reason === 'Infeasible';
 }
 
 /**
- * The spec with the maximum of desired, allocated and actual resources, for the pod and each
- * container: a decrease frees nothing before the node has applied it. `ignoreDesired` (default
- * false) leaves out the first.
+ * Returns the spec with the resources that the pod holds: the maximum of the desired, allocated and
+ * actual resources, for the pod and for each container. The maximum counts because a decrease frees
+ * nothing until the node has applied it. `ignoreDesired` (default false) leaves out the desired
+ * resources.
  */
 export function heldSpec({ spec, status }: Pod, { ignoreDesired = false } = {}): PodSpec {
   if (status?.containerStatuses === undefined) return spec;
@@ -59,11 +60,13 @@ function heldByPod(
 ): PodSpec['resources'] {
   if (actual === undefined && allocatedResources === undefined) return resources;
   const desired = ignoreDesired ? undefined : resources;
-  // The other entries are sums over the containers, which would hide a resize of those.
+  // Use only the allocated resources that the pod requests at pod level. The other entries are sums
+  // over the containers, and using them would hide a resize of the containers.
   const allocated = Object.fromEntries(
     Object.entries(allocatedResources ?? {}).filter(([name]) => resources.requests?.[name]),
   );
-  // Until a limit that was added is applied, the containers may use the sum of theirs.
+  // Until the node has applied a newly added pod-level limit, the containers can still use the sum
+  // of their own limits.
   const added = Object.keys(resources.limits ?? {}).filter((name) => !actual?.limits?.[name]);
   const sums =
     added.length === 0
@@ -77,7 +80,7 @@ function heldByPod(
 }
 
 function larger(one: ResourceList, other: ResourceList): ResourceList {
-  // The usual case parses no quantity.
+  // Fast path for the usual case: if `other` adds nothing to `one`, no quantity needs parsing.
   if (Object.entries(other ?? {}).every(([name, text]) => one?.[name] === text)) return one;
   return writeAmounts(maxAmounts(readAmounts(one), readAmounts(other)));
 }

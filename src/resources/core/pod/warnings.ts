@@ -63,7 +63,10 @@ export function podWarnings(pod: Partial<PodTemplateSpec> | undefined, at = ''):
   ];
 }
 
-/** Docker looks up the groups of a user in the image only if it is given no group. */
+/**
+ * Warns that `supplementalGroupsPolicy: Merge` has no effect together with `runAsGroup`. Docker
+ * looks up a user's groups in the image only if no group is specified.
+ */
 function groupWarnings(spec: PodSpec, field: string): string[] {
   if (spec.securityContext?.supplementalGroupsPolicy !== 'Merge') return [];
   const all = [spec, ...(spec.initContainers ?? []), ...(spec.containers ?? [])];
@@ -104,7 +107,7 @@ function secretWarnings(secrets: readonly LocalObjectReference[], field: string)
 }
 
 function containerWarnings({ env = [], resources }: Container, field: string): string[] {
-  // A variable may refer to its own earlier definition.
+  // No warning for a variable that refers to its own earlier definition.
   const isNew = ({ name, value = '' }: EnvVar) => !value.includes(`$(${name})`);
   return [
     ...repeated(env, ({ name }) => name)

@@ -78,7 +78,10 @@ function isPod({ group, plural }: Measured): boolean {
   return group === '' && plural === 'pods';
 }
 
-/** The increase in usage; a decrease is only credited after the write has taken effect. */
+/**
+ * The increase in usage that a write causes. Decreases are left out: they are credited only after
+ * the write has taken effect.
+ */
 function growthOf({ measured, object, old, nowMs }: ChargedWrite): Amounts {
   const usage = usageOf(measured, object, nowMs);
   const before = old === undefined ? undefined : usageOf(measured, old, nowMs);

@@ -5,7 +5,7 @@ import { isExtended } from '../../common/resource-names.ts';
 import type { Container, Pod } from '../../generated/kinds.ts';
 import { heldSpec } from '../pod/resize.ts';
 
-/** Clocks of nodes differ by less than this. */
+/** The largest difference between the clocks of nodes that is assumed to be normal. */
 const CLOCK_SKEW_MS_MAX = 60_000;
 const ONE = quantityFromUnits(1, 'DecimalSI');
 const COMPUTE = ['cpu', 'memory', 'ephemeral-storage'] as const;
@@ -26,7 +26,8 @@ const REQUIRED_PER_CONTAINER: readonly string[] = [
 export function podUsage(pod: Pod, nowMs: number): Amounts {
   const counted = new Map([['count/pods', ONE]]);
   if (chargedUntilMs(pod) <= nowMs || wasDeletedAhead(pod, nowMs)) return counted;
-  // An infeasible resize counts too: its correction is charged only the difference.
+  // The desired resources count even if the resize is infeasible. An update that corrects the
+  // resize is charged only the difference from them, so they must have been counted.
   const spec = heldSpec(pod);
   const overhead = readAmounts(pod.spec.overhead);
   const requests = addAmounts(podAmounts(spec, 'requests'), overhead);
@@ -37,8 +38,8 @@ export function podUsage(pod: Pod, nowMs: number): Amounts {
 }
 
 /**
- * When the pod's usage ends, except for its count: 0 if it has, infinity unless it is being
- * deleted.
+ * The time at which a pod stops counting against quotas, except for `count/pods`. It is 0 for a
+ * terminated pod, and infinity for any other pod that is not being deleted.
  */
 export function chargedUntilMs({ metadata, status }: Pod): number {
   if (status?.phase === 'Succeeded' || status?.phase === 'Failed') return 0;
@@ -46,13 +47,14 @@ export function chargedUntilMs({ metadata, status }: Pod): number {
   if (deletionTimestamp === undefined || deletionGracePeriodSeconds === undefined) {
     return Number.POSITIVE_INFINITY;
   }
-  // The node may be lost; the pod's replacement must not wait for it.
+  // Stop charging after the grace period even if the pod still exists. Its node may be lost, and
+  // the pod's replacement must not have to wait for that node.
   return Date.parse(deletionTimestamp) + deletionGracePeriodSeconds * 1_000;
 }
 
 /**
- * True if deletionTimestamp lies further ahead than the grace period allows: the clock that set it
- * was ahead, and the quota must not wait until the present has caught up.
+ * True if deletionTimestamp is further in the future than the grace period can explain. That means
+ * that the clock that set it was ahead, and the pod must not use up quota until that time.
  */
 function wasDeletedAhead({ metadata }: Pod, nowMs: number): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = metadata;
@@ -106,7 +108,7 @@ function computeUsage(requests: Amounts, limits: Amounts): Amounts {
   return usage;
 }
 
-/** `requests.`, `limits.` or an empty prefix, and the rest. */
+/** Splits a resource name into its prefix (`requests.`, `limits.` or empty) and the rest. */
 function split(name: string): readonly string[] {
   return (
     /^(requests\.|limits\.)?(.*)$/

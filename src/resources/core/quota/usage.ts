@@ -12,7 +12,10 @@ import { isPodResource, podUsage } from './pod-usage.ts';
 export type Measured = { readonly group: string; readonly plural: string };
 
 const ONE = quantityFromUnits(1, 'DecimalSI');
-/** Kinds with a quota resource of their own name, older than `count/`. */
+/**
+ * Kinds that a quota can also count under their plain plural name, the form that predates
+ * `count/<plural>`.
+ */
 const COUNTED_BY_NAME: ReadonlySet<string> = new Set([
   'configmaps',
   'persistentvolumeclaims',
@@ -46,7 +49,7 @@ export function usageOf(measured: Measured, object: KubeObject, nowMs: number): 
 export function namesFor(measured: Measured, names: readonly string[]): readonly string[] {
   const name = nameOf(measured);
   switch (name) {
-    // Events expire by themselves.
+    // Quotas do not count Events, since they expire by themselves.
     case 'events':
       return [];
     case 'pods':
@@ -81,12 +84,15 @@ function count(measured: Measured): Map<string, typeof ONE> {
   return isOld(measured) ? usage.set(measured.plural, ONE) : usage;
 }
 
-/** The worst case for each DeviceClass: the largest subrequest, and a full allocation for `All`. */
+/**
+ * The most devices of each DeviceClass that a claim could get. Of a request's alternatives the
+ * largest counts, and `allocationMode: All` counts as the largest possible allocation.
+ */
 function deviceUsage({ spec }: ResourceClaim): Amounts {
   let usage = NO_AMOUNTS;
   for (const { exactly, firstAvailable = [] } of spec.devices?.requests ?? []) {
     const worst = new Map<string, typeof ONE>();
-    // `All` has no count.
+    // A request with `allocationMode: All` has no `count`.
     for (const { deviceClassName, count = RESULTS_MAX } of exactly ? [exactly] : firstAvailable) {
       const name = deviceClassName + DEVICES_SUFFIX;
       const amount = quantityFromUnits(count, 'DecimalSI');

@@ -51,7 +51,7 @@ export function validateAddressChange(spec: ServiceSpec, old: ServiceSpec): Fiel
   } else if (isReplaced(before, after, 1)) {
     errors.push(invalid('spec.clusterIPs[1]', after, UNCHANGING));
   }
-  // No address ties a headless Service to a family.
+  // A headless Service has no cluster IP, so its IP families may change.
   if (isHeadless(spec) || isHeadless(old)) return errors;
   for (const index of [0, 1]) {
     if (!isReplaced(familiesBefore, families, index)) continue;

@@ -130,7 +130,10 @@ function sourceRangeErrors({ metadata, spec }: Service, balances: boolean): Fiel
   return [...only(at), ...listed.flatMap((range) => validateCidr(range.trim(), at))];
 }
 
-/** Refuses a Service with both topology annotations that disagree: one replaced the other. */
+/**
+ * Refuses a Service whose two topology annotations disagree. `topology-mode` is the successor of
+ * `topology-aware-hints`.
+ */
 function topologyErrors({ metadata }: Service): FieldError[] {
   const { [TOPOLOGY_HINTS]: older, [TOPOLOGY_MODE]: mode } = metadata.annotations ?? {};
   if (older === undefined || mode === undefined || older === mode) return [];

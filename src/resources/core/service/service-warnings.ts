@@ -34,7 +34,7 @@ export function endpointsWarnings({ subsets = [] }: Endpoints): string[] {
 function ignoredFields(spec: Service['spec']): string[] {
   const ofHeadless = [
     ...(spec.loadBalancerIP ? ['spec.loadBalancerIP'] : []),
-    // With the capital of Kubernetes' warning, which clients match.
+    // The capital S matches the text of upstream's warning, which clients match on.
     ...(spec.sessionAffinity === 'ClientIP' ? ['spec.SessionAffinity'] : []),
   ];
   return [

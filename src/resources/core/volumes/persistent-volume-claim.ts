@@ -78,8 +78,9 @@ export const persistentVolumeClaimKind = declareKind<PersistentVolumeClaim>({
 });
 
 /**
- * Keeps `dataSource` and `dataSourceRef` equal. `dataSource` cannot name another namespace, and
- * drops unsupported kinds, unless the stored claim has one.
+ * Keeps `dataSource` and `dataSourceRef` equal by copying one to the other. A `dataSourceRef` with
+ * a namespace is not copied, since `dataSource` cannot name one. A `dataSource` of an unsupported
+ * kind is dropped, unless the stored claim already has a `dataSource`.
  */
 function alignSources(
   spec: PersistentVolumeClaimSpec,

@@ -2,10 +2,12 @@
 
 import { goDurationMs } from '../../common/go-duration.ts';
 
-/** The parameter of a StorageClass. */
+/** The StorageClass parameter that sets how long the data is kept. */
 export const KEEP_PARAMETER = 'keepDeletedFor';
 export const KEEP_RULE = 'a duration from 0s to 8760h, such as 24h, or 168h for a week';
-/** The same on a PersistentVolume, which may outlive its class. */
+/**
+ * The same setting as an annotation of a PersistentVolume, since a volume may outlive its class.
+ */
 export const KEEP_ANNOTATION = 'skein.io/keep-deleted-for';
 export const KEEP_MS_DEFAULT = 24 * 3_600_000;
 
@@ -24,7 +26,7 @@ export function keepWarnings(annotations: Readonly<Record<string, string>> | und
   return [`metadata.annotations[${KEEP_ANNOTATION}]: has no effect; set it to ${KEEP_RULE}`];
 }
 
-/** The warning about a KEEP_ANNOTATION on a claim. */
+/** Warns about KEEP_ANNOTATION on a claim, where it has no effect. */
 export function misplacedKeepWarnings(
   annotations: Readonly<Record<string, string>> | undefined,
 ): string[] {

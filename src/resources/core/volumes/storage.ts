@@ -34,7 +34,7 @@ export const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
 export const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
 /** On a claim: the provisioner that is to create its volume. */
 export const STORAGE_PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
-/** The same annotation for provisioners before 1.23. */
+/** The older name of STORAGE_PROVISIONER, which provisioners from before Kubernetes 1.23 read. */
 export const STORAGE_PROVISIONER_BETA = 'volume.beta.kubernetes.io/storage-provisioner';
 /** Finalizer of dynamically provisioned volumes: the object is deleted after its data. */
 export const PROVISIONER_FINALIZER = 'external-provisioner.volume.kubernetes.io/finalizer';
@@ -48,7 +48,10 @@ export const DEFAULT_CLASS_ANNOTATIONS: readonly string[] = [
 export const LOCAL_PROVISIONER = 'skein.io/local';
 const HOSTNAME = 'kubernetes.io/hostname';
 
-/** The storage class of a claim or volume, before `storageClassName`. */
+/**
+ * The annotation that named the storage class of a claim or volume before the field
+ * `storageClassName` existed.
+ */
 export const CLASS_ANNOTATION = 'volume.beta.kubernetes.io/storage-class';
 
 const SHORT_MODES = [

@@ -24,7 +24,7 @@ const DEPRECATED_SOURCES: Readonly<Record<string, string>> = {
 
 const NO_DEVICES =
   'has no effect, since nodes neither format nor mount a device; mount it on the node, and give that directory as path';
-/** The mount options that hold for a directory of the node. */
+/** The mount options that are valid for a volume that is a directory on the node. */
 const OPTIONS_OF_PATHS: readonly string[] = ['', 'bind', 'defaults', 'ro', 'rw'];
 
 /** Warnings about a pod's volumes. */
@@ -50,11 +50,15 @@ export function sourceWarnings(source: object, field: string): string[] {
   });
 }
 
-/** Warnings about the fields that nodes cannot apply to a path of their own. */
+/**
+ * Warns about `fsType` and `mountOptions` of a `local` or `hostPath` volume, which nodes cannot
+ * apply to an existing directory.
+ */
 export function nodePathWarnings(volume: PersistentVolume): string[] {
   const { local, hostPath, volumeMode } = volume.spec;
   if (!(local ?? hostPath) || volumeMode === 'Block') return [];
-  // The local provisioner records in `fsType` what it has formatted.
+  // No warning for a volume of the local provisioner, which uses `fsType` to record the file system
+  // that it has created.
   const asksForFormat = local?.fsType && nodeOfLocalVolume(volume) === undefined;
   const options = mountOptionsOf(volume).filter((option) => !OPTIONS_OF_PATHS.includes(option));
   return [
@@ -67,7 +71,10 @@ export function nodePathWarnings(volume: PersistentVolume): string[] {
   ];
 }
 
-/** Upstream refuses these; release 0.4.0 ran such pods. */
+/**
+ * Warns about a `clusterTrustBundle` source that selects bundles in no way or in two ways. Upstream
+ * refuses both, but here they stay valid because release 0.4.0 ran such pods.
+ */
 function trustBundleWarnings({ projected }: Volume, field: string): string[] {
   return (projected?.sources ?? []).flatMap(({ clusterTrustBundle: source }, index) => {
     if (source === undefined) return [];

@@ -24,7 +24,10 @@ const LISTED_COST_MIN = SCHEMA_COST_MAX / 100;
 
 const UNTYPED =
   'internal error: failed to construct type information for x-kubernetes-validations rules: unable to convert structural schema to CEL declarations';
-/** By the field of a rule: the type of its expression, and upstream's words in errors about it. */
+/**
+ * For each expression field of a rule: the result type that it must have, and the words that
+ * upstream uses in errors about it.
+ */
 const WORDS = {
   rule: {
     type: 'bool',

@@ -28,7 +28,10 @@ type Compiled = {
   readonly message: Program | undefined;
 };
 
-/** For the budget on the event loop: a rule may first compare the whole object with its old state. */
+/**
+ * The work that each rule charges to the event loop's work budget. Before a rule runs, its value
+ * may be compared with the old value, and that value can be the whole object.
+ */
 const STEPS_PER_RULE = 500;
 
 /** The rules of one schema. */
@@ -51,7 +54,8 @@ export class Rules {
   #rulesOf(node: SchemaNode): readonly Compiled[] {
     const compiled = this.#compiled.get(node) ?? [];
     this.#compiled.set(node, compiled);
-    // One by one: an attempt that runs out of time leaves less to do for the next.
+    // Cache each rule as soon as it is compiled. If the work budget interrupts this attempt, the
+    // next attempt continues with the remaining rules.
     for (const rule of node.rules.slice(compiled.length)) {
       const environment = ruleEnvironment(selfType(this.#root, node) ?? DYN, rule);
       const message = rule.messageExpression
@@ -137,7 +141,10 @@ function explain(error: string): string {
   return `'${error}': call arguments did not match a supported operator, function or macro signature for`;
 }
 
-/** If the messageExpression fails, the rule's failure is still reported. */
+/**
+ * Returns the message for a failed rule. If its messageExpression fails or gives no usable text,
+ * the fixed message is used, so that the rule's failure is still reported.
+ */
 function messageFor({ rule, message }: Compiled, variables: Variables, run: Run): string {
   const made = message?.run(variables);
   run.left -= made?.cost ?? 0;

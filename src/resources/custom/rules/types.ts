@@ -19,7 +19,7 @@ import type { SchemaNode } from '../../schema-types.ts';
 import { compileSchema } from '../schema.ts';
 import { sizeMax } from './sizes.ts';
 
-/** Makes the type of all metadata, under a name. */
+/** Makes the type of the complete ObjectMeta, with `name` as the name of the type. */
 type MetadataType = (name: string) => Type;
 
 const SCALARS = new Map([
@@ -45,13 +45,19 @@ const RESOURCE = compileSchema({
   },
 });
 
-/** The type of `self` for rules on `node` in the schema `root`; undefined if it declares none. */
+/**
+ * The type of `self` for rules on `node` in the schema `root`. Undefined if the node's schema has
+ * no CEL type.
+ */
 export function selfType(root: SchemaNode, node: SchemaNode): Type | undefined {
   const isResource = node === root && node.type === 'object' && typeof node.additional !== 'object';
   return isResource ? objectTypeOf(node, 'selfType', { isResource }) : typeOf(node, 'selfType');
 }
 
-/** The type of whole objects as policies have them: rules see only the names of their metadata. */
+/**
+ * The type of a whole object as admission policies see it, with complete metadata. In contrast,
+ * validation rules see only `metadata.name` and `metadata.generateName`.
+ */
 export function resourceType(root: SchemaNode, name: string, metadata: MetadataType): Type {
   return objectTypeOf(root, name, { isResource: true, metadata });
 }
@@ -109,7 +115,10 @@ function objectTypeOf(
   return { name, params: [], fields: (identifier) => declaredField(identifier, name, find) };
 }
 
-/** True if `node` has all fields of `wanted`. Only then does upstream use their limits. */
+/**
+ * True if `node` declares all fields of `wanted` with the same types. Upstream uses a schema's own
+ * size limits for apiVersion, kind and metadata only if it declares all of them.
+ */
 function declares(node: SchemaNode | undefined, wanted: SchemaNode): boolean {
   if (node?.type !== wanted.type) return false;
   return [...wanted.properties].every(([name, inner]) =>

@@ -232,7 +232,10 @@ function hostPortErrors(container: Container, taken: Set<string>, at: string): F
   return errors;
 }
 
-/** Defaulting gives every container `resources`, if only an empty one. */
+/**
+ * True if the container sets the field. An empty `resources` does not count, because defaulting
+ * gives one to every container.
+ */
 function isGiven(container: EphemeralContainer, name: (typeof NOT_EPHEMERAL)[number]): boolean {
   if (name === 'resources') return Object.keys(container.resources ?? {}).length > 0;
   const value = container[name];

@@ -63,8 +63,8 @@ function mountErrors(
 }
 
 /**
- * `field` is the path of the list and `at` that of the mount: upstream's errors name either, and so
- * do the checks below.
+ * `field` is the path of the list, and `at` is the path of this mount. Upstream uses one or the
+ * other depending on the error, and so does this function.
  */
 function subPathErrors(mount: VolumeMount, field: string, at: string): FieldError[] {
   const { subPath = '', subPathExpr = '' } = mount;

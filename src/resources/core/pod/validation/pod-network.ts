@@ -48,7 +48,7 @@ function hostPortErrors(spec: PodSpec, field: string, isPod: boolean): FieldErro
   if (spec.hostNetwork !== true) return [];
   return (spec.containers ?? []).flatMap((container, index) =>
     (container.ports ?? []).flatMap(({ hostPort = 0, containerPort }, position) => {
-      // Pods created from the template get the default.
+      // A template may omit `hostPort`, because pods created from it get it by default.
       if (hostPort === containerPort || (hostPort === 0 && !isPod)) return [];
       const at = `${field}.containers[${index}].ports[${position}].hostPort`;
       return [invalid(at, hostPort, 'must match `containerPort` when `hostNetwork` is true')];

@@ -30,7 +30,7 @@ import { validateWindowsOptions } from './windows.ts';
 
 const SYSCTL_LENGTH_MAX = 253;
 const SYSCTL = '^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$';
-/** Sysctls that belong to the host if a pod uses `hostNetwork` or `hostIPC`. */
+/** Sysctls that would change the host's settings if the pod uses `hostNetwork` or `hostIPC`. */
 const SHARED_PARAMETERS = {
   hostNetwork: /^net\./,
   hostIPC: /^(kernel\.(shm|msg)|kernel\.sem$|fs\.mqueue\.)/,

@@ -53,7 +53,8 @@ export function validatePod(pod: Pod): FieldError[] {
 }
 
 /**
- * The name of an ephemeral volume's claim joins the names of pod and volume, which may be too long.
+ * The claim of an ephemeral volume is named `<pod>-<volume>`. Refuses a volume for which that name
+ * would be too long.
  */
 function claimErrors({ metadata, spec }: Pod): FieldError[] {
   return (spec.volumes ?? []).flatMap(({ name, ephemeral }, index) => {
@@ -178,7 +179,7 @@ function nameErrors(spec: PodSpec, field: string): FieldError[] {
     ...subdomain('serviceAccountName'),
     ...subdomain('nodeName'),
     ...subdomain('priorityClassName'),
-    // An empty string is not absent.
+    // Unlike the names above, `runtimeClassName` is invalid if it is an empty string.
     ...validateGrammar(runtimeClassName, dnsSubdomainProblems, `${field}.runtimeClassName`),
   ];
 }

@@ -45,7 +45,8 @@ function termsOf({ affinity }: PodSpec): readonly NodeSelectorTerm[] {
 }
 
 /**
- * Terms are ORed, so another one would widen the affinity; the requirements of a term are ANDed.
+ * Checks that the required terms are only narrowed. Terms are ORed, so adding a term would widen
+ * the affinity. The requirements within a term are ANDed, so they may be appended.
  */
 function termErrors(terms: readonly NodeSelectorTerm[], old: typeof terms): FieldError[] {
   if (old.length === 0) return [];

@@ -36,8 +36,8 @@ export function unselectedError({ metadata }: PodTemplateSpec): FieldError {
 }
 
 /**
- * Refuses templates whose restartPolicy is not Always, or that have activeDeadlineSeconds: `kind`
- * replaces its pods for ever.
+ * Refuses a template whose restartPolicy is not Always, or that has activeDeadlineSeconds. The pods
+ * of a workload of this `kind` are meant to run forever.
  */
 export function validateRunsForever(template: PodTemplateSpec, kind: string): FieldError[] {
   const errors: FieldError[] = [];

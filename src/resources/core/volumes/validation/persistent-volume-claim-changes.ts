@@ -93,7 +93,7 @@ function fixedPart(claim: PersistentVolumeClaim, old: PersistentVolumeClaim): ob
   const bound = old.status?.phase === 'Bound';
   return {
     ...rest,
-    // Each of these may be set once.
+    // `volumeName` and `storageClassName` may each be set once, if the old claim has none.
     volumeName: old.spec.volumeName ? volumeName : undefined,
     storageClassName: old.spec.storageClassName === undefined ? undefined : storageClassName,
     ...(bound && { volumeAttributesClassName: undefined }),

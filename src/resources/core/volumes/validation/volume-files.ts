@@ -57,7 +57,8 @@ export function validateDownwardFiles(
 }
 
 /**
- * Validates a `projected` volume: each source is one of the above, and no two have the same path.
+ * Validates a `projected` volume. Each source may have only one type, and no two files may have the
+ * same path.
  */
 export function validateProjected(projected: ProjectedVolumeSource, field: string): FieldError[] {
   const taken = new Set<string>();
@@ -79,8 +80,8 @@ export function validateProjected(projected: ProjectedVolumeSource, field: strin
 }
 
 /**
- * `at`: the path of the source; upstream's errors about a service account token's path name the
- * whole volume, `field`.
+ * Validates one source of a projected volume. `at` is the path of the source. `field` is the path
+ * of the whole volume, which upstream uses in errors about a service account token's `path`.
  */
 function projectionErrors(
   source: Projection,
@@ -136,8 +137,8 @@ function lifetimeErrors(seconds: number, field: string): FieldError[] {
 }
 
 /**
- * The paths or objects of a source whose files an earlier source has `taken`. Adds the others to
- * it.
+ * Finds the files of `source` whose paths are already in `taken`, and adds all its paths to
+ * `taken`. For each conflict it returns the name of the Secret or ConfigMap, or else the path.
  */
 function conflicts(source: Projection, taken: Set<string>): string[] {
   const isTaken = ({ path = '' }: { readonly path?: string }) => {

@@ -76,7 +76,7 @@ export const VOLUME_SOURCES: SourceChecks<Omit<Volume, 'name'>> = {
     ...missingParts(repository, ['repository'], at),
     ...validateLocalPath(repository.directory ?? '', `${at}.directory`),
   ],
-  // Upstream's path, which differs from the field's name.
+  // Upstream's errors call this field `persistentDisk`.
   gcePersistentDisk: (disk, at) =>
     diskErrors(disk, 'pdName', at.replace(/gcePersistentDisk$/, 'persistentDisk')),
   awsElasticBlockStore: (disk, at) => diskErrors(disk, 'volumeID', at),
@@ -143,7 +143,7 @@ export function validateSource<T extends object>(
   return [
     ...(checks[first]?.(source, `${field}.${first}`) ?? []),
     ...more.map((name) => {
-      // Upstream's path, which differs from the field's name.
+      // Upstream's errors spell the field `cephfs` as `cephFS`.
       const at = `${field}.${name === 'cephfs' ? 'cephFS' : name}`;
       return forbidden(at, 'may not specify more than 1 volume type');
     }),
