@@ -18,10 +18,13 @@ type Context = ControllerContext & { readonly aggregator: Aggregator };
 
 const NAME = 'api-services';
 const CHECK_MS = 10_000;
-/** Each goes to a random endpoint, so that one bad replica rarely fails the check. */
+/**
+ * Discovery requests per check. Each goes to a random endpoint and one success is enough, so a
+ * single bad replica rarely fails the check.
+ */
 const ATTEMPTS = 3;
 const CONFIG_MAP = { namespace: 'kube-system', name: 'extension-apiserver-authentication' };
-/** No APIService has this name. */
+/** The work queue key for the ConfigMap. It cannot collide with an APIService's name. */
 const CONFIG_MAP_KEY = '/authentication';
 
 /** Creates the APIService controller. */
@@ -51,7 +54,8 @@ export function createApiServicesController(
         {
           kind: 'APIService',
           keys: OWN_KEY,
-          // Messages name a random endpoint: checking again after each new one would never end.
+          // Ignore this controller's own status updates. A failure message names a random endpoint,
+          // so a check after each new message would write another message, without end.
           filter: (event) =>
             event.type !== 'modified' ||
             !sameStatus(essenceOf(event.previous), essenceOf(event.object)),

@@ -13,7 +13,7 @@ import type {
 export type Availability = {
   readonly reason: string;
   readonly message: string;
-  /** Absent: discovery was not read. */
+  /** Whether the backend has deletable namespaced resources. Absent if discovery was not read. */
   readonly hasNamespacedObjects?: boolean;
 };
 
@@ -42,7 +42,7 @@ export function serviceProblem(
   return isReady ? undefined : { reason: 'MissingEndpoints', message };
 }
 
-/** The conditions after a check; those of other writers stay. */
+/** The conditions after a check. Conditions of other writers are kept. */
 export function decideConditions(
   present: readonly APIServiceCondition[],
   { reason, message, hasNamespacedObjects }: Availability,

@@ -40,7 +40,10 @@ import {
 
 const NAME = 'attach-detach';
 const INDEX = 'attach-detach/volume';
-/** Marks this controller's VolumeAttachments with the unique name, which outlives the PersistentVolume. */
+/**
+ * Marks this controller's VolumeAttachments with the volume's unique name, so that they can still
+ * be found after the PersistentVolume is deleted.
+ */
 const VOLUME_ANNOTATION = 'skein.io/volume';
 
 /** Creates the attach/detach controller. */
@@ -58,7 +61,7 @@ export function createAttachDetachController(deps: ControllerDeps) {
     return runReconciler({
       ...context,
       name: NAME,
-      // Volumes of one node would conflict on its status.
+      // Concurrent reconciles of two volumes on one node would conflict on the Node's status.
       concurrency: 1,
       watches: [
         { kind: 'PersistentVolume', keys: keysOfVolume, prefilter: ['volumeHandle'] },
@@ -167,7 +170,8 @@ function placementsOf(client: Client, name: string): readonly Placement[] {
 
 function usersOfVolume(client: Client, volume: PersistentVolume): readonly User[] {
   const { csi, claimRef: { namespace, name = '', uid } = {} } = volume.spec;
-  // The status of a ReplicatedVolume says which node may mount it.
+  // Replicated volumes need no attachment: the ReplicatedVolume's status says which node may mount
+  // the volume.
   if (!csi || csi.driver === REPLICATED_DRIVER) return [];
   if (!requiresAttach(client.informer('CSIDriver').get({ name: csi.driver }))) return [];
   const claim = client.informer('PersistentVolumeClaim').get({ namespace, name });
@@ -243,7 +247,10 @@ async function attach(
   });
 }
 
-/** Conflicts if the node has meanwhile added the volume to volumesInUse, which cancels a detach. */
+/**
+ * Updates the Node's volumesAttached. The patch conflicts if the node has meanwhile added the
+ * volume to volumesInUse, and that cancels a detach.
+ */
 async function report(
   client: Client,
   name: string,

@@ -5,7 +5,7 @@ import { attachedVolumes } from '../../../src/resources/storage/csi-volumes.ts';
 import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../common/kinds.ts';
 import { TAINT_NOT_READY, TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
 
-/** A pod that needs the volume attached, and the PersistentVolume by which it does. */
+/** A pod that needs the volume attached, and the PersistentVolume through which the pod uses it. */
 export type User = { readonly pod: Pod; readonly volume: PersistentVolume };
 
 /** One volume on one node. */
@@ -18,9 +18,15 @@ export type Placement = {
 
 /** The history of an attachment since its node stopped being ready, or was removed. */
 export type Outage = {
-  /** Every user since then had a fencing lease, so one that is deleted is dead. */
+  /**
+   * Whether every pod that used the volume during the outage had a fencing lease. If so, a pod that
+   * has been deleted is known to have stopped.
+   */
   readonly isFenced: boolean;
-  /** As last seen. The removal of such a node declares it dead; any other still stops its containers. */
+  /**
+   * Whether the node was unreachable when last seen. Removing an unreachable node declares it dead,
+   * whereas any other removed node is still stopping its containers.
+   */
   readonly isUnreachable: boolean;
   readonly unusedSinceMs?: number;
 };
@@ -35,10 +41,13 @@ export type AttachStep = { readonly at: Placement } & (
   | { readonly kind: 'wait'; readonly forMs: number }
 );
 
-/** The wait for a node that is not ready to unmount a volume, as upstream. */
+/** How long to wait for a node that is not ready to unmount a volume, as upstream does. */
 const FORCE_DETACH_MS = 6 * 60_000;
 
-/** The steps, in order, for the volume with the unique `name`. `outages`, by node, is the previous result. */
+/**
+ * Returns the steps, in order, for the volume with the unique `name`. `past.outages` is the
+ * `outages` of the previous call for this volume, keyed by node name.
+ */
 export function decideAttachments(
   name: string,
   placements: readonly Placement[],
@@ -83,7 +92,10 @@ export function decideAttachments(
   return { steps, outages };
 }
 
-/** The event for a user that has to wait for `holder`. Pods of other namespaces are not named. */
+/**
+ * The event message for a pod that has to wait because the volume is attached at `holder`. Pods of
+ * other namespaces are counted but not named.
+ */
 export function multiAttachMessage({ pod, volume }: User, holder: Placement): string {
   const start = `Multi-Attach error for volume "${volume.metadata.name}" Volume is already`;
   if (holder.users.length === 0)

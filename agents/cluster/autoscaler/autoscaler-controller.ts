@@ -42,10 +42,13 @@ const PERIOD_MS = 15_000;
  * Autoscalers evaluated within this time share the metrics, which are requested from every node.
  */
 const SHARED_MS = 5_000;
-/** Evaluations mostly wait, for adapters and scrapes; a slow one must not delay the others. */
+/**
+ * High, because evaluations mostly wait for metrics adapters and scrapes, and a slow evaluation
+ * must not delay the others.
+ */
 const CONCURRENCY = 128;
 const NAMESPACE_CONCURRENCY = 8;
-/** For all custom and external metrics of one evaluation. */
+/** Total time for fetching all custom and external metrics of one evaluation. */
 const FETCH_MS = 60_000;
 
 const NO_CUSTOM_METRICS: CustomMetrics = () => Promise.reject(new Error('it is not served'));
@@ -84,7 +87,7 @@ class Autoscaler {
         {
           kind: KIND,
           keys: OWN_KEY,
-          // Ignores changes of its own status.
+          // Ignores changes of the autoscaler's status, which this controller writes itself.
           filter: (event) =>
             event.type !== 'modified' || !sameStatus(event.object.spec, event.previous.spec),
         },
@@ -157,7 +160,8 @@ class Autoscaler {
     });
     const { rescale, failures = [] } = decision;
     for (const { reason, message } of failures) events.event(subject, 'Warning', reason, message);
-    // A target at zero is woken only if ScaledToZero says so, and leadership may end between two writes.
+    // When scaling to zero, write the status first. A target at zero is scaled up again only if
+    // ScaledToZero is true, and leadership may end between the two writes.
     const { status } = decision;
     const written =
       rescale?.replicas === 0
@@ -202,7 +206,7 @@ class Autoscaler {
     const { user: name, groups } = identityOf(ACCOUNT);
     const endMs = clock.monotonicMs() + FETCH_MS;
     const fetched: (Fetched | undefined)[] = [];
-    // One after the other: spec.metrics has no maximum length.
+    // Query one metric at a time, because spec.metrics has no maximum length.
     for (const metric of spec.metrics ?? []) {
       const deadlineMs = Math.min(PERIOD_MS, Math.ceil(endMs - clock.monotonicMs()));
       const ask = async (inner: AbortSignal) => {
@@ -236,7 +240,7 @@ class Autoscaler {
   }
 }
 
-/** A kind without a definition gets a name that the API refuses. */
+/** Resolves scaleTargetRef. An unknown kind gets a made-up kind name, which the API refuses. */
 function targetOf(client: Client, { metadata, spec }: HorizontalPodAutoscaler): ScaleTarget {
   const { scaleTargetRef: reference } = spec;
   const kind =
@@ -251,7 +255,7 @@ async function writeScale(client: Client, { kind, key }: ScaleTarget, replicas: 
   await client.patch(kind, key, patch, { subresource: 'scale' });
 }
 
-/** Undefined if the scale has no selector. */
+/** The pods that match the selector `text`. Undefined if the selector is empty or invalid. */
 async function podsOf(
   context: ControllerContext,
   namespace: string,

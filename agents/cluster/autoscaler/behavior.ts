@@ -96,7 +96,7 @@ function scaleLimit(
     const before = current - added(periodSeconds);
     if (type === 'Pods') return before + direction * value;
     const end = before * (1 + (direction * value) / 100);
-    // No percentage of zero pods would ever be one.
+    // Any percentage of zero pods is zero, so scaling up always allows at least one pod.
     return direction > 0 ? Math.max(1, Math.ceil(end - 1e-9)) : Math.trunc(end + 1e-9);
   });
   const farthest = (selectPolicy === 'Max') === direction > 0;

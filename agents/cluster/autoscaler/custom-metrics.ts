@@ -23,7 +23,7 @@ type Inputs = Measured & {
   readonly present: number;
 };
 type Source = NonNullable<MetricSpec['pods']>;
-/** A string is the reason for a failure. */
+/** A recommendation, or a string with the reason why none could be computed. */
 type Computed =
   | { readonly replicas: number; readonly current: { value?: string; averageValue?: string } }
   | string;

@@ -16,10 +16,10 @@ import { type Measured, propose } from './measure.ts';
 
 export type AutoscalerInputs = Omit<Measured, 'replicas' | 'behavior'> & {
   readonly autoscaler: HorizontalPodAutoscaler;
-  /** Replicas in spec and status of the scale. */
+  /** `wanted` is spec.replicas of the target's scale, and `present` is its status.replicas. */
   readonly wanted: number;
   readonly present: number;
-  /** By the index in spec.metrics; undefined for CPU and memory. */
+  /** Answers of the metrics APIs, in the order of spec.metrics; undefined for CPU and memory. */
   readonly fetched: readonly (Fetched | undefined)[];
   readonly history: History;
 };
@@ -179,7 +179,10 @@ function decideStatus(
   return { status, history };
 }
 
-/** Tells a target that the autoscaler has scaled to zero, and will wake, from one that somebody has stopped. */
+/**
+ * The update of the ScaledToZero condition, if any. The condition distinguishes a target that the
+ * autoscaler scaled to zero, and will scale up again, from a target that somebody else stopped.
+ */
 function zeroCondition(
   autoscaler: HorizontalPodAutoscaler,
   from: number,

@@ -31,12 +31,12 @@ export type Measured = {
   readonly pods: readonly Pod[];
   /** By pod name; pods without metrics are absent. */
   readonly figures: ReadonlyMap<string, PodFigures>;
-  /** May set a tolerance. */
+  /** The autoscaler's spec.behavior, which may set a tolerance. */
   readonly behavior?: HorizontalPodAutoscalerBehavior | undefined;
   readonly nowMs: number;
 };
 
-/** The recommendation of a metric. `reason` is that of the condition for a failure. */
+/** The recommendation of a metric. For a failure, `reason` becomes the condition's reason. */
 export type Proposal =
   | {
       readonly kind: 'replicas';
@@ -48,9 +48,15 @@ export type Proposal =
 
 /** Default tolerance: a ratio of current to target usage this close to 1 changes nothing. */
 const TOLERANCE = '0.1';
-/** CPU usage in this time after a pod's start is ignored. */
+/**
+ * For this long after a pod's start, its CPU usage counts only if the pod was ready during the
+ * whole averaging window.
+ */
 const CPU_INITIALIZATION_MS = 300_000;
-/** A pod that is not ready within this time after its start was never ready. */
+/**
+ * A pod that is unready, and whose Ready condition last changed within this time after its start,
+ * is assumed never to have been ready.
+ */
 const FIRST_READINESS_MS = 30_000;
 
 type Resource = 'cpu' | 'memory';
@@ -125,7 +131,7 @@ type Groups = {
 type Reckoning = {
   readonly used: (pod: Pod) => number;
   readonly wantOf: (pod: Pod) => number;
-  /** The target in per cent; absent for amounts. */
+  /** The target utilization in per cent; absent if the target is an average value. */
   readonly utilization?: number | undefined;
 };
 
@@ -180,7 +186,10 @@ function downTo(amount: number): number {
   return Math.floor(amount + 1e-9);
 }
 
-/** Sorts the pods that count. `isTooEarly`: the pod's metric is not meaningful yet. */
+/**
+ * Groups the active pods into sampled, unready and missing a metric. `isTooEarly` says that a pod's
+ * metric is not meaningful yet.
+ */
 export function groupPods(
   pods: readonly Pod[],
   hasMetric: (pod: Pod) => boolean,
@@ -223,7 +232,10 @@ function usedBy(
   return used && [...used.values()].reduce((sum, one) => sum + one, 0);
 }
 
-/** Thousandths of the request of the pod or of its containers, or the message that one is missing. */
+/**
+ * The request of the pod or of its containers, in thousandths of the resource's unit. Returns an
+ * error message if a request is missing.
+ */
 function requestOf(pod: Pod, resource: Resource, container: string | undefined): number | string {
   const { spec, metadata } = pod;
   if (container === undefined && Object.keys(spec.resources?.requests ?? {}).length > 0) {

@@ -22,7 +22,10 @@ export class NamespaceShares {
     return hasRoom;
   }
 
-  /** Returns the key that is admitted in its place, which the caller must enqueue. */
+  /**
+   * Frees the worker of `key`. Returns the waiting key that is admitted next, if any; the caller
+   * must enqueue that key.
+   */
   release(key: string): string | undefined {
     const { namespace } = parseKey(key);
     const share = this.#shares.get(namespace);

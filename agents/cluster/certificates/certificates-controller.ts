@@ -31,7 +31,7 @@ export interface CertificateSigner {
 const NAME = 'certificates';
 /** Default lifetime of a certificate. */
 const LIFETIME_MS = 365 * 86_400_000;
-/** Timers do not notice adjustments of the wall clock. */
+/** The longest delay between checks, because timers do not notice wall clock adjustments. */
 const RECHECK_MS = 600_000;
 
 /** Creates the controller of certificate requests. */

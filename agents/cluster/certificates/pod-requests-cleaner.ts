@@ -1,4 +1,7 @@
-/** Deletes old PodCertificateRequests. A node keeps its certificate, and asks again if it has none. */
+/**
+ * Deletes old PodCertificateRequests. That is safe because a node keeps the certificate that it
+ * received, and makes a new request if it has none.
+ */
 
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';

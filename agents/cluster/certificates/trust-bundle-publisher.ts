@@ -13,7 +13,10 @@ const ACCOUNT = 'kube-apiserver-serving-clustertrustbundle-publisher';
 const SIGNER = 'kubernetes.io/kube-apiserver-serving';
 const PREFIX = 'kubernetes.io:kube-apiserver-serving:';
 const HASH_LENGTH = 24;
-/** An administrator's bundles for this signer have other names, and stay. */
+/**
+ * Matches the names of the bundles published here. An administrator's bundles for this signer have
+ * other names and are not deleted.
+ */
 const PUBLISHED = new RegExp(`^${PREFIX}[0-9a-f]{${HASH_LENGTH}}$`);
 
 /** Creates the publisher. */
@@ -30,7 +33,7 @@ export function createTrustBundlePublisher(deps: ControllerDeps, authority: Clus
   });
 }
 
-/** The new bundle comes before the old ones go, so that a pod always finds one. */
+/** Creates the new bundle before deleting the old bundles, so that a pod always finds one. */
 async function publish(client: Client, trustBundle: string): Promise<ReconcileResult> {
   const bundles = client.informer('ClusterTrustBundle');
   const name = PREFIX + hash('sha256', trustBundle).slice(0, HASH_LENGTH);

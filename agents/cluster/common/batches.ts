@@ -1,8 +1,8 @@
 /** Bounds the writes that a controller starts at once. */
 
-/** Pods that one reconcile asks for; the rest follows. */
+/** The most pods that one reconcile creates or deletes; later reconciles handle the rest. */
 export const BURST_MAX = 500;
-/** Concurrent writes. Their steps run in the same turns of the event loop. */
+/** The most concurrent writes. The writes of a batch run in the same turns of the event loop. */
 export const BATCH_MAX = 32;
 
 /** Calls `write` for each item, a batch at a time. Rejects with the first failure. */

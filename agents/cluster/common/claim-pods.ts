@@ -1,7 +1,7 @@
 /**
  * Adoption and release: aligns the ownerReferences of pods with their owner's selector. An owner
- * that is being deleted neither adopts nor releases; before an adoption, the API is asked whether
- * it is, not a cache.
+ * that is being deleted neither adopts nor releases. Before an adoption the owner is read from the
+ * API, because the cache may not show its deletion yet.
  */
 
 import type { Client } from '../../../src/client/types.ts';
@@ -87,8 +87,8 @@ async function adopt(
 }
 
 /**
- * In one write: in between, another owner could adopt the pod, and the finalizer would never be
- * removed.
+ * Removes the ownerReference and the finalizer in one write. Between two writes another owner could
+ * adopt the pod, and the finalizer would never be removed.
  */
 async function release(client: Client, owner: PodOwner, { pod, finalizer }: Held): Promise<void> {
   const { ownerReferences = [], finalizers = [] } = pod.metadata;

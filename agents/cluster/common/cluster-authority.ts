@@ -3,11 +3,14 @@
 export type ClusterAuthority = {
   /** The trusted certificates, PEM. The text changes whenever the key that signs tokens does. */
   bundle(): string;
-  /** Calls `listener` after the bundle changed. Returns the function that stops it. */
+  /** Calls `listener` after the bundle changed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 };
 
-/** Calls `listener` after each change of the bundle, until `stopped` settles; settles like it. */
+/**
+ * Calls `listener` after each change of the bundle until `stopped` settles. The returned promise
+ * settles as `stopped` does.
+ */
 export function followAuthority(
   authority: ClusterAuthority,
   stopped: Promise<void>,

@@ -37,14 +37,14 @@ export function customKindOf({ metadata, spec }: Definition): SweptKind {
 /** All current kinds, built-in and custom. */
 export class KindsInUse {
   readonly #present = new Map<string, { readonly kind: SweptKind; readonly leave: () => void }>();
-  /** By `kind` in ownerReferences; kinds of several groups may share that. */
+  /** The kinds by their `kind` in ownerReferences. Kinds of several groups may share that name. */
   readonly #byReference = new Map<string, SweptKind[]>();
   readonly #meet: (kind: SweptKind) => () => void;
   readonly #unsubscribe: () => void;
 
   /**
-   * Calls `meet` for every current and future kind, and the function that it returned when the kind
-   * is removed or `stop` is called.
+   * Calls `meet` for every current and future kind. `meet` returns a cleanup function, which is
+   * called when the kind is removed or `stop` is called.
    */
   constructor(
     client: Client,

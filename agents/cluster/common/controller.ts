@@ -35,7 +35,7 @@ export type ControllerContext = ControllerDeps & {
 };
 
 export type ControllerOptions = {
-  /** Name of the actor, its logs and its client with the fence. */
+  /** The name of the actor, which also names its logger and its fenced client. */
   readonly name: string;
   /** source.component of its events: `deployment-controller`. */
   readonly component: string;
@@ -59,7 +59,8 @@ export type Controller = {
 type Ended = { readonly kind: 'ended' };
 
 /**
- * The fence of controllers: only the newest term may write. It is claimed before a scope opens.
+ * The fence that guards all controllers' writes: only the newest leadership term may write. A
+ * leader claims the fence before its leadership scope opens.
  */
 export const CLUSTER_FENCE = 'cluster-agents';
 

@@ -22,7 +22,7 @@ export type TaintSources = {
   readonly slices: Informer<ResourceSlice>;
 };
 
-/** `rule`: the name of the DeviceTaintRule that it comes from, if any. */
+/** A device's taint. `rule` is the name of the DeviceTaintRule that it comes from, if any. */
 export type FoundTaint = DeviceTaint & { readonly rule?: string };
 
 const BY_SELECTOR = 'device-taints/selector';
@@ -38,7 +38,7 @@ export function addTaintIndexes({ rules, slices }: TaintSources): void {
   slices.addIndex(BY_POOL, sliceIndex);
 }
 
-/** A selector as a key of indexes. */
+/** Encodes a selector as an index key, with `*` for each field that is not set. */
 export function selectorKey({
   driver = '*',
   pool = '*',
@@ -52,7 +52,10 @@ export function poolKey({ spec }: ResourceSlice): string {
   return selectorKey({ driver: spec.driver, pool: spec.pool.name });
 }
 
-/** The keys of the eight selectors that match a device. */
+/**
+ * The keys of the eight selectors that match a device: driver, pool and device are each either set
+ * or left out.
+ */
 export function selectorKeysOf(reference: DeviceReference): string[] {
   return [reference.driver, undefined].flatMap((driver) =>
     [reference.pool, undefined].flatMap((pool) =>
@@ -68,7 +71,7 @@ export function ruleTaintsOf({ rules }: TaintSources, device: DeviceReference): 
     .map(({ metadata, spec }) => ({ ...spec.taint, rule: metadata.name }));
 }
 
-/** All taints of an allocated device. Of its pool, only the newest generation counts. */
+/** All taints of an allocated device. Only the newest generation of its pool's slices counts. */
 export function taintsOf(sources: TaintSources, reference: DeviceReference): FoundTaint[] {
   const { driver, pool, device } = reference;
   const slices = sources.slices.byIndex(BY_POOL, selectorKey({ driver, pool }));
@@ -85,7 +88,10 @@ export function newestOf(slices: readonly ResourceSlice[]): ResourceSlice[] {
   return slices.filter(({ spec }) => spec.pool.generation === newest);
 }
 
-/** The tolerations of an allocated device. Release 0.4.0 did not copy them from the request. */
+/**
+ * The tolerations of an allocated device. Falls back to those of the claim's request, because
+ * release 0.4.0 did not copy them into the allocation result.
+ */
 export function tolerationsOf(
   { spec }: ResourceClaim,
   result: DeviceRequestAllocationResult,
@@ -106,8 +112,8 @@ export function toleratedMs(taint: DeviceTaint, tolerations: readonly DeviceTole
 }
 
 /**
- * The first taint that keeps a request from a device. A toleration whose time is over does not
- * count: each new pod would be evicted at once.
+ * The first taint that prevents allocating a device to a request. A toleration whose
+ * tolerationSeconds have passed does not count, because each new pod would be evicted at once.
  */
 export function barringTaint(
   taints: readonly DeviceTaint[],

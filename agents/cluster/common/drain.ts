@@ -20,8 +20,8 @@ const DRAINED = {
 } as const;
 
 /**
- * As `kubectl drain --ignore-daemonsets`; also true for a pod that is terminating. A pod without a
- * controller stays: nothing would bring it back.
+ * True if a drain evicts the pod, as with `kubectl drain --ignore-daemonsets`; also true for a pod
+ * that is terminating. A pod without a controller stays, because nothing would recreate it.
  */
 export function leavesInDrain(pod: Pod): boolean {
   const { ownerReferences = [], annotations = {} } = pod.metadata;
@@ -30,7 +30,10 @@ export function leavesInDrain(pod: Pod): boolean {
   return !isPodFinished(pod) && !isStatic && owner !== undefined && owner.kind !== 'DaemonSet';
 }
 
-/** For a reboot. A successor that came back in spite of the cordon stays, or the drain would never end. */
+/**
+ * The pods to evict before a node reboots. A replacement pod that tolerates the cordon and was
+ * created after the drain began is left alone; otherwise the drain would never end.
+ */
 export function podsToDrain(client: Pick<Client, 'informer'>, node: Node): Pod[] {
   const since = rebootNoteOf(node)?.since ?? '';
   const cameBack = ({ metadata, spec }: Pod) =>
@@ -41,7 +44,10 @@ export function podsToDrain(client: Pick<Client, 'informer'>, node: Node): Pod[]
   );
 }
 
-/** The budgets that refuse to evict one of `pods`. The API also refuses a pod that has several. */
+/**
+ * The PodDisruptionBudgets that block the eviction of any of `pods`. If several budgets select a
+ * pod, all are returned, because the API refuses to evict such a pod.
+ */
 export function blockingBudgets(
   client: Pick<Client, 'informer'>,
   pods: readonly Pod[],
@@ -56,7 +62,10 @@ export function blockingBudgets(
   return [...new Map(blocking.map((budget) => [keyOf(budget), budget])).values()];
 }
 
-/** Returns false if the pod was gone, and the API's refusal, which is a 429 for a disruption budget. */
+/**
+ * Evicts a pod. Returns true on success, false if the pod was already gone, or the error with which
+ * the API refused (status 429 for a disruption budget).
+ */
 export async function maybeEvict(
   client: Client,
   pod: Pod,

@@ -15,7 +15,7 @@ import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector
 /** Marks the endpoints of Services without a cluster IP. */
 export const HEADLESS_LABEL = 'service.kubernetes.io/headless';
 
-/** A Service maps to itself. */
+/** A change of a Service queues that Service's own key. */
 export const serviceWatch: WatchOf<'Service'> = {
   kind: 'Service',
   keys: OWN_KEY,
@@ -82,7 +82,7 @@ export function targetRefOf(pod: Pod) {
   return { kind: 'Pod', namespace, name, uid };
 }
 
-/** The fields of a pod that endpoints depend on; undefined while it is in none. */
+/** The fields of a pod that endpoints depend on; undefined if the pod has no endpoint. */
 function endpointFacts(pod: Pod): string | undefined {
   if (!hasEndpoint(pod, true)) return undefined;
   return JSON.stringify([
@@ -96,7 +96,7 @@ function endpointFacts(pod: Pod): string | undefined {
   ]);
 }
 
-/** A pod maps to the Services that select it, before and after the change. */
+/** A change of a pod queues the Services that select it before or after the change. */
 export function podWatch(client: Client): WatchOf<'Pod'> {
   addLabelIndex(client.informer('Pod'));
   addPlainSelectorIndex(client.informer('Service'));
@@ -111,7 +111,7 @@ export function podWatch(client: Client): WatchOf<'Pod'> {
   };
 }
 
-/** The candidatePods of a managed Service. */
+/** A superset of the pods that a managed Service selects; the caller applies the selector. */
 export function candidatesOf(client: Client, { metadata, spec }: Service): IteratorObject<Pod> {
   return candidatePods(client.informer('Pod'), metadata.namespace ?? '', spec.selector);
 }

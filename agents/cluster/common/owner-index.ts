@@ -45,8 +45,8 @@ export function ownedPods(
 }
 
 /**
- * Candidates for `owner` and `selector`: objects that it controls, and orphans in its namespace,
- * which include all selected ones.
+ * The candidates that `owner` may claim: the objects that it controls, and orphans in its
+ * namespace. The orphans include all that match `selector`, and possibly others.
  */
 export function* claimable<T extends KubeObject>(
   informer: Informer<T>,
@@ -71,8 +71,8 @@ export function siblingsOf<T extends KubeObject>(
 }
 
 /**
- * The objects with that index value which the fewest objects have: they include all objects that
- * have every value.
+ * Scans the objects under whichever of the index `values` has the fewest objects. The result is a
+ * superset of the objects that have all of the values.
  */
 export function rarest<T extends KubeObject>(
   informer: Informer<T>,

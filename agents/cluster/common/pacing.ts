@@ -1,7 +1,7 @@
 /**
- * Spaces the reconciles of an object that has many pods. Each reads all of them, and each change of
- * one asks for the next: a rollout of a thousand pods would read millions. After a pause one
- * reconcile serves all changes of that time.
+ * Adds pauses between the reconciles of an object that has many pods. Each reconcile reads all the
+ * pods, and each change of a pod triggers another reconcile, so a rollout of a thousand pods would
+ * cause millions of reads. After a pause, one reconcile handles all changes made during the pause.
  */
 
 import type { ReconcileResult } from '../../../src/client/types.ts';
@@ -9,13 +9,13 @@ import type { Clock } from '../../../src/lib/clock.ts';
 
 type Reconcile = (key: string) => Promise<ReconcileResult>;
 
-/** An object with up to so many pods never waits. */
+/** An object with at most this many pods is reconciled without pauses. */
 const PODS_UNPACED = 200;
-/** For each further pod: several times what a reconcile spends on it. */
+/** The pause per pod above PODS_UNPACED: several times what a reconcile spends on one pod. */
 const PAUSE_MS_PER_POD = 0.2;
 const PAUSE_MS_MAX = 1000;
 
-/** Returns `reconcile`, with a pause after each success by the key's number of pods. */
+/** Wraps `reconcile` so that each success is followed by a pause that grows with the pod count. */
 export function paced(
   { clock }: { readonly clock: Clock },
   countPods: (key: string) => number,
@@ -30,7 +30,7 @@ export function paced(
     notBeforeMs.delete(key);
     const result = await reconcile(key);
     const pauseMs = Math.min(PAUSE_MS_MAX, (countPods(key) - PODS_UNPACED) * PAUSE_MS_PER_POD);
-    // The answer `again` during a pause would reset the backoff of a key that fails.
+    // No pause after a failure: answering `again` during the pause would reset the key's backoff.
     if (pauseMs > 0 && result.kind !== 'retry') notBeforeMs.set(key, clock.monotonicMs() + pauseMs);
     return result;
   };

@@ -16,8 +16,9 @@ export function addLabelIndex(pods: Informer<Pod>): void {
 }
 
 /**
- * Pods of `namespace`, parsed lazily, among which are all that have `labels`. The caller selects:
- * a filter here would parse all that it drops in one step.
+ * A superset of the pods in `namespace` that have all `labels`, parsed lazily. The caller applies
+ * the selector: a filter here would parse any number of non-matching pods in a single iteration
+ * step.
  */
 export function candidatePods(
   pods: Informer<Pod>,
@@ -28,7 +29,7 @@ export function candidatePods(
   return values.length > 0 ? rarest(pods, LABEL_INDEX, values) : pods.scan(namespace);
 }
 
-/** The approximate number of `candidatePods` for at least one label. Reads none of them. */
+/** The approximate number of `candidatePods`, without reading any. `labels` must not be empty. */
 export function countCandidates(pods: Informer<Pod>, namespace: string, labels: Labels): number {
   const values = Object.entries(labels).map((label) => labelled(namespace, label));
   return Math.min(...values.map((value) => pods.countByIndex(LABEL_INDEX, value)));
@@ -41,7 +42,7 @@ function labelIndex({ metadata: { namespace = '', labels = {} } }: Pod): readonl
 const labelled = (namespace: string, [key, value]: readonly [string, string]) =>
   `${namespace}/${key}=${value}`;
 
-/** Index of pods by spec.nodeName; finished ones, which may be thousands, apart. */
+/** Index of pods by spec.nodeName. Finished pods, which may be thousands, have a separate key. */
 const NODE_INDEX = 'cluster/node-name';
 
 /** Registers the index. Idempotent. */
@@ -54,9 +55,10 @@ export function podsOn(pods: Informer<Pod>, node: string): IteratorObject<Pod> {
   return pods.scanIndex(NODE_INDEX, node);
 }
 
-/** Those, and then the finished ones. */
+/** All pods of a node: first the unfinished pods, then the finished ones. */
 export function* allPodsOn(pods: Informer<Pod>, node: string): Generator<Pod> {
-  // Both are looked up at once: a pod that finishes during the scan is in only one.
+  // Start both lookups before yielding, so that a pod that finishes during the scan appears in only
+  // one of them.
   for (const some of [podsOn(pods, node), pods.scanIndex(NODE_INDEX, finishedOn(node))])
     yield* some;
 }

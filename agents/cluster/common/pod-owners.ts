@@ -27,7 +27,7 @@ export type Owners<T> = {
   /** Registers the indexes that `selecting` needs. */
   addIndexes(client: Client): void;
   get(client: Client, key: ObjectKey): T | undefined;
-  /** Those whose selector matches the labels of a pod. */
+  /** The owners whose selector matches the labels of a pod. */
   selecting(client: Client, pod: Pod): readonly T[];
 };
 
@@ -48,8 +48,8 @@ export type PodOwnersWork<T> = {
   /** Further watches. */
   readonly watches?: readonly ReconcilerWatch[];
   /**
-   * The owners that an orphaned pod concerns. Default: every object whose selector matches it, and
-   * which may adopt it.
+   * The keys of the owners to reconcile when an orphaned pod changes. Default: every owner whose
+   * selector matches the pod, and which may therefore adopt it.
    */
   candidateOwners?(pod: Pod): readonly string[];
   /** Called when the cache reflects all writes for `object`. */
@@ -104,7 +104,8 @@ export function podOwnersController<T extends Pick<PodOwner, 'metadata'>>(
       ...(concurrency === undefined ? {} : { concurrency }),
       watches: [
         { kind: owners.kind, keys: OWN_KEY } as unknown as ReconcilerWatch,
-        // The owners of existing pods are reconciled anyway.
+        // Existing pods are not replayed at the start, because every owner is reconciled then
+        // anyway.
         { kind: 'Pod', keys: keysOfPod, since: 'now' },
         ...(work.watches ?? []),
       ],

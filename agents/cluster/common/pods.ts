@@ -25,7 +25,9 @@ export function hasBeenReady(pod: Pod): boolean {
   if (ready?.status === 'True') return true;
   const { startTime = '' } = pod.status ?? {};
   const lostMs = Date.parse(ready?.lastTransitionTime ?? '');
-  // The first report sets both times; only a restarted pod is initialized later, and that is late.
+  // The node's first report gives Ready and Initialized the same time, so a later Ready time means
+  // that the pod was ready in between. A restarted pod is initialized again, which hides that
+  // difference; its Ready time is then recognized by being long after startTime.
   const initialized = findCondition(pod, 'Initialized')?.lastTransitionTime;
   return (
     lostMs > Date.parse(initialized ?? startTime) ||
@@ -39,7 +41,7 @@ export function isPodFinished(pod: Pod): boolean {
   return phase === 'Succeeded' || phase === 'Failed';
 }
 
-/** When a pod's conditions last changed: for a finished pod, about its end. */
+/** When a pod's conditions last changed. For a finished pod, this is roughly when it ended. */
 export function lastTransitionOf({ status }: Pod): string | undefined {
   return status?.conditions
     ?.map((one) => one.lastTransitionTime ?? '')

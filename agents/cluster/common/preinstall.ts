@@ -18,22 +18,34 @@ export type PreinstallOptions = {
 
 /** Definitions that are installed together. */
 export type Bundle = PreinstallOptions & {
-  /** Of the controller. */
+  /** The name of the controller that installs the bundle. */
   readonly name: string;
-  /** Counts the changes of the definitions: only those of a lower revision are replaced. */
+  /**
+   * Increases with each change of the definitions. An installed definition is replaced only if its
+   * revision is lower.
+   */
   readonly revision: number;
-  /** Each is loaded only for a write. */
+  /** Loaders of the definitions. A definition is loaded only when it has to be written. */
   readonly kinds: KindLoaders;
-  /** An object that is installed too: after each change of it or of any definition. Default: none. */
+  /**
+   * An extra object to install. `ensure` is called after each change of that object or of any
+   * CustomResourceDefinition. Default: none.
+   */
   readonly object?: { readonly kind: KindName; readonly name: string; ensure(): Promise<void> };
 };
 
 const KIND = 'CustomResourceDefinition';
-/** Follows the revision in the label until the controller has given up its fields. */
+/**
+ * Suffix of the revision in the label, until the controller has given up its ownership of the
+ * definition's fields (see `withoutOwnership`).
+ */
 const OWNED = '-owned';
-/** The feature level has no event. */
+/** How often `mayInstall` is polled: no event announces a change of the feature level. */
 const LEVEL_RECHECK_MS = 5_000;
-/** `kubectl delete` hangs if it misses the absence, and a user may want to create their own. */
+/**
+ * The delay before a deleted object is restored. `kubectl delete` hangs if it never sees the object
+ * absent, and a user may want to create their own in its place.
+ */
 const RESTORE_DELAY_MS = 5_000;
 
 /** Keeps the bundle installed until the context's signal fires. */
@@ -75,13 +87,16 @@ export async function preinstall(context: ControllerContext, bundle: Bundle): Pr
   await reconciler.stopped.finally(stopObjects).finally(stopOutlines);
 }
 
-/** The apiVersion in which a custom kind is written. A user's definition may store another than ours. */
+/**
+ * The apiVersion in which to write a custom kind: the storage version of its definition. A user's
+ * definition may have a different storage version than Skein's.
+ */
 export function storedApiVersion(client: Client, kind: KindName): string {
   const spec = client.definitionOutlines().get({ name: kind })?.spec;
   return `${spec?.group}/${spec?.versions.find(({ storage }) => storage)?.name}`;
 }
 
-/** Takes one step; its write queues the key for the next. */
+/** Makes at most one write. The event of that write queues the key again for the next step. */
 async function ensureDefinition(
   client: Client,
   bundle: Bundle,
@@ -113,8 +128,9 @@ function labelled(
 }
 
 /**
- * Metadata in which only the label has an owner, so that nobody's server-side apply conflicts. One
- * entry must stay: without any, the first apply ascribes all fields to `before-first-apply`.
+ * Metadata whose managedFields claim only the label, so that nobody's server-side apply conflicts.
+ * One entry must stay: with empty managedFields, the first apply ascribes all fields to
+ * `before-first-apply`.
  */
 function withoutOwnership(manager: string, revision: number) {
   const entry = {

@@ -80,8 +80,8 @@ export function isDynamic({ provisioner }: StorageClass): boolean {
 }
 
 /**
- * True if `allowedTopologies` of the class match the node. Zones of a missing cloud exclude
- * nothing.
+ * True if `allowedTopologies` of the class match the node. They are ignored if the class names a
+ * cloud's provisioner that is not installed.
  */
 export function allowsNode(
   { provisioner, allowedTopologies = [] }: StorageClass,

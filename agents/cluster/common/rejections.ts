@@ -1,10 +1,11 @@
 /**
- * Backoff for pods that their node rejects at admission. The scheduler does not know every reason,
- * and would send each successor the same way, many times a second.
+ * Backoff for pods that their node rejects at admission. The scheduler does not know every reason
+ * for a rejection, and would send each replacement pod to the same node, many times a second.
  *
- * A successor's annotation counts its rejected predecessors. If it is rejected too, it keeps its
- * place until its backoff ends, and only that place stays empty. The backoff is read from the pod,
- * so a new leader continues it; deleting the pod or changing the template ends it.
+ * An annotation on a replacement pod (a successor) counts its rejected predecessors. If the
+ * successor is rejected too, it is not replaced until its backoff ends; the owner's other pods are
+ * not affected. The backoff is read from the pod, so a new leader continues it. Deleting the pod or
+ * changing the template ends the backoff.
  */
 
 import { formatKey } from '../../../src/client/keys.ts';
@@ -18,17 +19,20 @@ type Streak = { readonly count: number; readonly endsMs: number };
 
 /** `<rejected predecessors>/<revision of the template>`. */
 const REJECTIONS = 'skein.io/rejections';
-/** After the second rejection in a row; the first has none. */
+/** The backoff starts with the second rejection in a row. The first is retried at once. */
 const BACKOFF = { initialMs: 1000, maxMs: 10_000 };
-/** Only a person ends these. A shortage, a taken port or a missing device may pass at any time. */
+/**
+ * Rejection reasons that last until a person acts, and so get a longer backoff. Other reasons, such
+ * as a shortage, a taken port or a missing device, may pass at any time.
+ */
 const LASTING = /^(SysctlForbidden|AppArmor|PodOS)/;
 const LASTING_BACKOFF = { ...BACKOFF, maxMs: 300_000 };
-/** A pod that is created later than this after the end of a backoff is no successor. */
+/** A pod created more than this long after the end of a backoff starts a new count. */
 const STREAK_MS = 120_000;
 
 /**
- * For how long a rejected pod still keeps its place, if its successor would be of `revision`. 0 for
- * any other pod. `nowMs` is wall time.
+ * How much longer the replacement of a rejected pod must wait, if the replacement would have the
+ * template `revision`. 0 for any other pod. `nowMs` is wall time.
  */
 export function rejectionBackoffMs(pod: Pod, revision: string, nowMs: number): number {
   if (!isPodRejected(pod) || pod.metadata.deletionTimestamp !== undefined) return 0;
@@ -37,15 +41,18 @@ export function rejectionBackoffMs(pod: Pod, revision: string, nowMs: number): n
 }
 
 /**
- * Carries the count from a rejected pod to its successor, which may be created after it is gone. A
- * change of leader between the two starts that count again.
+ * Carries the rejection count from a rejected pod to its successor, which may be created after the
+ * rejected pod is gone. The count is in memory, so a change of leader in between resets it.
  */
 export class RejectionStreaks {
   readonly #placeOf: (pod: Pod) => string;
   /** By owner, then by place and revision. */
   readonly #streaks = new Map<string, Map<string, Streak>>();
 
-  /** `placeOf` names what a pod and its successor share. Default: an owner's pods are all alike. */
+  /**
+   * `placeOf` returns what a pod and its successor have in common, such as a DaemonSet pod's node.
+   * By default all pods of an owner share one count.
+   */
   constructor(placeOf: (pod: Pod) => string = () => '') {
     this.#placeOf = placeOf;
   }
@@ -59,7 +66,8 @@ export class RejectionStreaks {
       const { count, revision } = predecessorsOf(pod);
       const place = `${this.#placeOf(pod)}/${revision}`;
       const dueMs = backoffEndMs(pod, nowMs);
-      // Only a backoff that has ended counts, or it would grow with each further replica.
+      // Increase the count only once the backoff has ended. Otherwise the count would grow with
+      // each further replica.
       const streak = { count: dueMs <= nowMs ? count + 1 : count, endsMs: dueMs + STREAK_MS };
       if (streak.endsMs > nowMs && streak.count >= (streaks.get(place)?.count ?? 0))
         streaks.set(place, streak);
@@ -94,7 +102,10 @@ function predecessorsOf({ metadata }: Pod): { count: number; revision: string } 
   return { count: Number(count), revision };
 }
 
-/** Counts from the creation: a pod that ran for long before its node rejected it does not wait. */
+/**
+ * When a rejected pod's backoff ends. The backoff counts from the pod's creation, so a pod that ran
+ * for a long time before its node rejected it is replaced at once.
+ */
 function backoffEndMs(pod: Pod, nowMs: number): number {
   const { count } = predecessorsOf(pod);
   const createdMs = sinceMs(pod, pod.metadata.creationTimestamp, nowMs) || 0;

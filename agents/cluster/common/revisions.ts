@@ -61,7 +61,7 @@ export async function deleteOldRevisions(
   }
 }
 
-/** The template that a revision is of. */
+/** The pod template stored in a revision. */
 export function templateOf({ data }: ControllerRevision): PodTemplateSpec {
   const { spec } = data as { spec: { template: PodTemplateSpec & { $patch?: string } } };
   const { $patch: _replace, ...template } = spec.template;

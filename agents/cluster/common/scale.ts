@@ -1,4 +1,4 @@
-/** The scale subresource of what a reference names: a workload, or a custom resource. */
+/** Reads the scale subresource of a referenced workload or custom resource. */
 
 import { kindNamed } from '../../../src/client/kind-named.ts';
 import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';

@@ -36,12 +36,15 @@ export function selecting<T extends Selecting>(
   );
 }
 
-/** The same for a kind whose selector is a map of labels. */
+/** Registers the index of a kind whose selector is a map of labels. Idempotent. */
 export function addPlainSelectorIndex<T extends PlainSelecting>(informer: Informer<T>): void {
   informer.addIndex(PLAIN_SELECTORS, plainSelectorIndex);
 }
 
-/** The same for a kind whose selector is a map of labels; an absent or empty one selects nothing. */
+/**
+ * Like `selecting`, for a kind whose selector is a map of labels. An absent or empty selector
+ * selects nothing.
+ */
 export function plainSelecting<T extends PlainSelecting>(
   informer: Informer<T>,
   { metadata }: Pick<KubeObject, 'metadata'>,
@@ -52,9 +55,9 @@ export function plainSelecting<T extends PlainSelecting>(
 }
 
 /**
- * Sets of label names in selectors: `app` alone, `name` with `instance`, ... There are few, so an
- * object's labels are looked up once for each of them. They are never removed: an object's index
- * keys must not depend on the time.
+ * The sets of label names seen in selectors, such as {app} or {name, instance}. There are few sets,
+ * so a lookup tries each of them with the object's labels. Sets are never removed, because an
+ * object's index keys must not change over time.
  */
 const keySets = new Map<string, readonly string[]>();
 /** Maximum of such sets. Selectors beyond it are indexed by their first label. */

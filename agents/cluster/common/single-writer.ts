@@ -10,7 +10,10 @@ export type ClaimLookup = (
   name: string,
 ) => Pick<PersistentVolumeClaim, 'spec'> | undefined;
 
-/** True for StatefulSet pods, and for users of a claim that one node may write to. A claim that is not found counts as such. */
+/**
+ * True for StatefulSet pods, and for pods with a claim that only one node may write to. A claim
+ * that is not found is assumed to be such a claim.
+ */
 export function mustEndFirst(pod: Pod, claim: ClaimLookup): boolean {
   if (controllerOf(pod)?.kind === 'StatefulSet') return true;
   const { namespace = '' } = pod.metadata;

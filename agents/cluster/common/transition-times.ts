@@ -16,7 +16,10 @@ type Timed<S> = {
 /** The fields that identify an entry of a status's list: a condition, listener, parent or ancestor. */
 const KEY_FIELDS = ['type', 'name', 'controllerName', 'parentRef', 'ancestorRef'];
 
-/** `status` with the times of `before` where a condition's status is the same, and otherwise `now`. */
+/**
+ * Returns `status` with a lastTransitionTime in each condition: the time from `before` if the
+ * condition's status is unchanged, and otherwise `now`.
+ */
 export function withTransitionTimes<S extends object>(
   status: S,
   before: unknown,

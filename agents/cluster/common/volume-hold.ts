@@ -30,7 +30,7 @@ export function volumeRefOf(volume: PersistentVolume): VolumeRef | undefined {
   return { kind: local?.fsType ? 'sized' : 'directory', name: volume.metadata.name };
 }
 
-/** Holds a volume, and says where it is now. Repeat it while it is `waiting`. */
+/** Holds a volume and returns the node that has it. Call again while the result is `waiting`. */
 export async function holdVolume(
   client: Client,
   persistent: PersistentVolume,

@@ -38,7 +38,7 @@ export function usersOf(pods: Informer<Pod>, { metadata }: PersistentVolumeClaim
   return pods.byIndex(USERS, `${metadata.namespace}/${metadata.name}`);
 }
 
-/** Also the finished ones, which may be thousands; parsed lazily. */
+/** Like `usersOf`, but includes finished pods, which may be thousands. Parsed lazily. */
 export function* allUsersOf(pods: Informer<Pod>, claim: PersistentVolumeClaim): Generator<Pod> {
   const key = `${claim.metadata.namespace}/${claim.metadata.name}`;
   yield* pods.scanIndex(USERS, key);
@@ -68,7 +68,7 @@ export function volumesOn(
   return volumes.byIndex(VOLUMES, onNode(node));
 }
 
-/** Unbound claims of a class; those without a class under ''. */
+/** Unbound claims of the StorageClass `name`. Pass '' for claims without a class. */
 export function openClaimsOfClass(
   claims: Informer<PersistentVolumeClaim>,
   name: string,
@@ -76,7 +76,7 @@ export function openClaimsOfClass(
   return claims.byIndex(OPEN_CLAIMS, ofClass(name));
 }
 
-/** Unbound claims with this selected node; under '' those without one. */
+/** Unbound claims whose selected node is `node`. Pass '' for claims without a selected node. */
 export function openClaimsOn(
   claims: Informer<PersistentVolumeClaim>,
   node: string,

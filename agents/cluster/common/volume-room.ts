@@ -8,10 +8,10 @@ import type { Node, PersistentVolumeClaim, StorageClass } from '../../common/kin
 import { volumeSpaceOf } from '../../common/volume-space.ts';
 
 export type VolumeNeed = {
-  /** What it reserves on the disk: nothing, if it is a directory. */
+  /** The bytes that the volume reserves on the disk; 0 for a plain directory. */
   readonly bytes: number;
   readonly isReplicated: boolean;
-  /** Why no node can create it. */
+  /** Set if no node can create the volume: the reason. */
   readonly refusal?: string;
 };
 
@@ -19,7 +19,10 @@ export type VolumeNeed = {
 export const NO_SPACE = 'node(s) did not have enough free storage';
 const NO_REPORT = 'node(s) did not report their free storage (which needs release 0.4 or later)';
 
-/** Undefined for the classes of other provisioners. */
+/**
+ * What the claim's volume needs of a node. Undefined unless the class has the local or the
+ * replicated provisioner.
+ */
 export function needOf(
   claim: PersistentVolumeClaim,
   storageClass: StorageClass | undefined,
@@ -36,8 +39,8 @@ export function needOf(
 }
 
 /**
- * Why `node` cannot create the volume, as a reason of the scheduler; undefined if it can.
- * `promisedBytes` of its free space are meant for other volumes.
+ * Why `node` cannot create the volume, worded for the scheduler's message; undefined if it can.
+ * `promisedBytes` of the node's free space are already meant for other volumes.
  */
 export function whyNoRoom(need: VolumeNeed, node: Node, promisedBytes = 0): string | undefined {
   if (need.refusal !== undefined) return `node(s) could not create the volume (${need.refusal})`;
@@ -51,8 +54,9 @@ export function whyNoRoom(need: VolumeNeed, node: Node, promisedBytes = 0): stri
 }
 
 /**
- * Returns the function that gives the free bytes by which to rank one of `nodes`. A node that has not
- * reported counts as average, so that an upgrade does not draw all volumes to the first nodes.
+ * Returns a function that gives a node's free bytes, for ranking `nodes`. A node that has not
+ * reported its space counts as average, so that during an upgrade the first upgraded nodes do not
+ * get all the volumes.
  */
 export function freeBytesAmong(nodes: readonly Node[]): (node: Node) => number {
   const reported = nodes.flatMap((node) => volumeSpaceOf(node)?.freeBytes ?? []);

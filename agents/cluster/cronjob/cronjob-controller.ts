@@ -61,7 +61,7 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
   return { kind: 'again', afterMs: Math.min(againMs, LOOK_AGAIN_MS) };
 }
 
-/** Jobs that ran when they were last seen, and that somebody has deleted since. */
+/** Emits a MissingJob event for each Job in status.active that has since been deleted. */
 async function tellMissing(
   { client, events }: ControllerContext,
   cronJob: CronJob,

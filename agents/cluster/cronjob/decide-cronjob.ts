@@ -48,7 +48,7 @@ export function decideCron(cronJob: CronJob, jobs: readonly Job[], nowMs: number
   const again = { ...idle, againMs: nextMs === undefined ? undefined : nextMs - nowMs };
   const scheduledMs = dueMs(cronJob, schedule, nowMs);
   if (scheduledMs === undefined) return again;
-  // A run that waits for another one stays due: the end of that Job triggers it.
+  // A run that waits for an active Job stays due, and the end of that Job triggers a reconcile.
   if (spec.concurrencyPolicy === 'Forbid' && active.length > 0) return again;
   const job = jobOf(cronJob, scheduledMs);
   if (jobs.some(({ metadata }) => metadata.name === job.metadata.name)) return again;

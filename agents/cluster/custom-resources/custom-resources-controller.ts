@@ -1,7 +1,8 @@
 /**
- * Manages CustomResourceDefinitions after their creation. When one is being deleted, its objects
- * are deleted like any others, respecting finalizers, and the definition is removed when none is
- * left. One whose names conflict is checked again when another one of its group changes.
+ * Manages CustomResourceDefinitions after their creation. When a definition is being deleted, its
+ * objects are deleted like any others, respecting finalizers, and the definition is removed when no
+ * object is left. A definition whose names conflict is checked again when another definition of its
+ * group changes.
  */
 
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
@@ -37,7 +38,7 @@ export function createCustomResourcesController(deps: ControllerDeps) {
       const reconciler: Reconciler = runReconciler({
         ...context,
         name: NAME,
-        // Names are accepted one after the other.
+        // Definitions compete for names, so they are reconciled one at a time.
         concurrency: 1,
         watches: [],
         reconcile: (name) => reconcile(context, name),
@@ -50,7 +51,7 @@ export function createCustomResourcesController(deps: ControllerDeps) {
   );
 }
 
-/** The definition itself, and those of its group that wait for a name. */
+/** The definition itself, and the definitions of its group whose names are not accepted yet. */
 function affectedDefinitions({ client }: ControllerContext, name: string): string[] {
   // A definition is named `<plural>.<group>`: `crontabs.example.com`.
   const group = name.slice(name.indexOf('.') + 1);
@@ -58,7 +59,7 @@ function affectedDefinitions({ client }: ControllerContext, name: string): strin
   return [name, ...waiting.map((other) => other.metadata.name)];
 }
 
-/** The group of a definition that waits for a name. */
+/** Index function: a definition whose names are not accepted yet is indexed by its group. */
 function waitingIn(definition: Definition): string[] {
   return isWaiting(definition) ? [definition.spec.group] : [];
 }
@@ -76,7 +77,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   if (!isLeaving && !isWaiting(outline)) return { kind: 'done' };
   const definition = client.informer(KIND).get({ name });
   if (definition === undefined) return { kind: 'done' };
-  // Every write of a definition accepts its names.
+  // The API tries to accept a definition's names on every write, so an unchanged update is enough.
   if (!isLeaving) {
     await client.update(KIND, definition);
     return { kind: 'done' };

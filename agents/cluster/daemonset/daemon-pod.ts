@@ -35,7 +35,7 @@ export function toleratingPod(daemonSet: DaemonSet): Pod {
   return pod;
 }
 
-/** The pod for `node`: its node affinity allows only that node to the scheduler. */
+/** The pod for `node`. Its node affinity lets the scheduler bind it to that node only. */
 export function daemonPod(daemonSet: DaemonSet, node: string, hash: string): Pod {
   const pod = toleratingPod(daemonSet);
   const generation = daemonSet.metadata.annotations?.[GENERATION];

@@ -59,7 +59,8 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
     if (daemonSet.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
     const { metadata } = await currentRevision(client, owner, daemonSet.spec.template);
     const hash = metadata.labels?.[REVISION_LABEL] ?? '';
-    // One time for both decisions: a backoff that ended between them would get no reconcile.
+    // Both calls of `decide` use the same time. If a backoff ended between them, the first would
+    // not act on it and the second would not schedule another reconcile.
     const nowMs = clock.nowMs();
     const decide = (pods: readonly Pod[]) =>
       decideDaemons({

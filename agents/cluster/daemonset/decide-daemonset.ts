@@ -17,7 +17,7 @@ import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
 export type DaemonInputs = {
   readonly daemonSet: DaemonSet;
   readonly nodes: readonly Node[];
-  /** Its pods, including terminating ones. */
+  /** The DaemonSet's pods, including terminating ones. */
   readonly pods: readonly Pod[];
   /** The hash of the current template, as in the pods' label. */
   readonly hash: string;
@@ -107,7 +107,7 @@ function surplusPods(
   return [...over, ...current.slice(1), ...old.slice(1)];
 }
 
-/** For how long a finished pod still keeps its place. */
+/** How much longer a finished pod is kept before it is deleted and replaced. */
 function keptMs(pod: Pod, hash: string, nowMs: number): number {
   if (isPodRejected(pod)) return rejectionBackoffMs(pod, hash, nowMs);
   return pastMs(pod, createdMs(pod), nowMs) + FAILED_REPLACED_MS - nowMs;
@@ -132,7 +132,8 @@ function decideUpdate(
   const limits = rollingLimits(maxSurge, maxUnavailable, wanted.length);
   const sides = wanted.map(({ node, running, pods }) => ({
     node,
-    // A failed pod keeps its place: with maxSurge it would get a successor beside the old pod at once.
+    // A failed pod of the current template still counts as the node's current pod. Otherwise, with
+    // maxSurge, a replacement would be created beside the old pod at once.
     current: running.find(isCurrent) ?? pods.find(isCurrent),
     old: running.find((pod) => hashOf(pod) !== hash),
   }));

@@ -240,7 +240,7 @@ function upToDate(
   };
 }
 
-/** The revision of the current ReplicaSet, unless the Deployment has it already. */
+/** The current ReplicaSet's revision; undefined if the Deployment's annotation already has it. */
 function newRevision(deployment: Deployment, current: ReplicaSet): string | undefined {
   const revision = current.metadata.annotations?.[REVISION];
   invariant(revision !== undefined, 'the current ReplicaSet has a revision', {
@@ -319,7 +319,10 @@ function report(
   return { actions, revision, status, againMs: againMs === 0 ? undefined : againMs };
 }
 
-/** The status is written after `actions`: without their sizes, another write would follow it. */
+/**
+ * The counts for the status. They include the size changes of `actions`, because the status is
+ * written after the actions; otherwise a second status write would be needed.
+ */
 function countsOf(
   { deployment, replicaSets }: RolloutInputs,
   current: ReplicaSet | undefined,

@@ -63,8 +63,8 @@ export function sum(
 
 /**
  * The maximum size of the current ReplicaSet (now `size`, 0 if it does not exist yet), given `all`
- * existing ones. Pods that others gave up only free a place once the status says so, or there could
- * be more pods than allowed for a moment.
+ * existing ReplicaSets. The pods of a scaled-down ReplicaSet count until its status shows them
+ * gone; otherwise there could briefly be more pods than allowed.
  */
 export function scaleUpNew(
   deployment: Deployment,

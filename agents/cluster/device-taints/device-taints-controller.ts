@@ -1,4 +1,4 @@
-/** Starts the eviction for device taints when the cluster has its first one. */
+/** Loads and starts the eviction code once the cluster has its first device taint. */
 
 import { type Trigger, untilAny } from '../../common/until-any.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';

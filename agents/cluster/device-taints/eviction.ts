@@ -37,7 +37,7 @@ const DISRUPTION = {
 } as const;
 /** Changes of a rule's claims within this time share one write of its status. */
 const REPORT_DELAY_MS = 1_000;
-/** Timers do not notice adjustments of the wall clock. */
+/** The longest delay between checks, because timers do not notice wall clock adjustments. */
 const RECHECK_MS = 600_000;
 const DONE = { kind: 'done' } as const;
 
@@ -75,7 +75,7 @@ class Eviction {
       name: `${NAME}-rules`,
       watches: [
         { kind: 'DeviceTaintRule', keys: OWN_KEY },
-        // These two only have to be complete.
+        // These two watches queue nothing. They only make the reconciler wait for their caches.
         { kind: 'ResourceClaim', keys: OWN_KEY, since: 'now', filter: () => false },
         { kind: 'Pod', keys: OWN_KEY, since: 'now', filter: () => false },
       ],
@@ -94,7 +94,8 @@ class Eviction {
       watches: [
         {
           kind: 'ResourceClaim',
-          // Also called with a claim's former state: a rule must learn that it has lost one.
+          // Also called with a claim's previous state, so that a rule that no longer matches the
+          // claim gets its status updated too.
           keys: (claim) => {
             reportLater(claim);
             return [keyOf(claim)];
@@ -143,7 +144,8 @@ class Eviction {
     const rules = new Set(due.flatMap(({ taint }) => taint.rule ?? []));
     const text = `Marking for deletion: device ${deviceId(first.result)} has the taint ${first.taint.key}`;
     await inBatches(this.#podsOf(claim), async ({ metadata }) => {
-      // A pod may have several claims, and is counted for the first.
+      // A pod may have several claims. The precondition lets only the first deletion succeed, so
+      // that the pod is counted once.
       const options = {
         disruption: DISRUPTION,
         preconditions: { resourceVersion: `${metadata.resourceVersion}` },
@@ -156,7 +158,7 @@ class Eviction {
     return DONE;
   }
 
-  /** The claim's pods that are on a node, and are not ending. */
+  /** The claim's pods that are bound to a node and are neither terminating nor finished. */
   #podsOf({ metadata: { namespace }, status }: ResourceClaim): Pod[] {
     const pods = this.#context.client.informer('Pod');
     return (status?.reservedFor ?? []).flatMap(({ name, uid }) => {

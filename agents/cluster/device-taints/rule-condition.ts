@@ -5,7 +5,7 @@ import type { Condition } from '../../common/kinds.ts';
 /** What a rule affects, or would with the effect NoExecute. */
 export type RuleCounts = {
   readonly allocatedDevices: number;
-  /** Pods that do not tolerate it for ever, and are not being deleted yet. */
+  /** Pods that do not tolerate the taint indefinitely, and are not being deleted yet. */
   readonly pods: number;
   readonly namespaces: number;
   readonly evicted: number;

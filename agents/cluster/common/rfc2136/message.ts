@@ -20,7 +20,7 @@ export type ResourceRecord = {
 
 export type Request = {
   readonly opcode: keyof typeof OPCODES;
-  /** The zone section of an update. */
+  /** The question section; in an update, the zone section. */
   readonly question: { readonly name: string; readonly type: string };
   readonly prerequisites?: readonly ResourceRecord[];
   readonly updates?: readonly ResourceRecord[];
@@ -118,12 +118,15 @@ export function decodeResponse(bytes: Buffer): Response {
   return { ...head, answers };
 }
 
-/** The name at `start`, and the offset behind it. Unusual bytes become `\DDD`, as in zone files. */
+/**
+ * Decodes the name at `start`; `end` is the offset after it. Unusual bytes become `\DDD`, as in
+ * zone files.
+ */
 export function decodeName(bytes: Buffer, start: number): { name: string; end: number } {
   const labels: string[] = [];
   let end: number | undefined;
   let offset = start;
-  // Pointers count too, so that a loop of them ends.
+  // Compression pointers count as steps too, so that a cycle of pointers cannot loop forever.
   for (let steps = 0; steps <= 2 * LABELS_MAX; steps++) {
     const length = bytes.readUInt8(offset);
     if (length === 0) return { name: labels.join('.').toLowerCase(), end: end ?? offset + 1 };

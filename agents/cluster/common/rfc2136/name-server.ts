@@ -32,12 +32,15 @@ export type NameServerDeps = {
 
 const CONNECT_MS_MAX = 5_000;
 const EXCHANGE_MS_MAX = 30_000;
-/** A zone is kept in memory. */
+/** A zone is kept in memory, so its size is limited. */
 const ZONE_RECORDS_MAX = 200_000;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 const STALE_RCODES = ['NXDOMAIN', 'YXDOMAIN', 'YXRRSET', 'NXRRSET'];
 
-/** Methods reject with peer-unreachable, deadline-exceeded or config-invalid, and name the remedy. */
+/**
+ * The methods reject with peer-unreachable, deadline-exceeded or config-invalid, and the error
+ * message says how to fix the problem.
+ */
 export class NameServer {
   readonly #deps: NameServerDeps;
   readonly #settings: ServerSettings;

@@ -1,4 +1,4 @@
-/** The keys of a Secret that name a primary server, its zones and the key for them. */
+/** Reads the keys of a Secret that configure a primary DNS server, its zones and its TSIG key. */
 
 import { isIP } from 'node:net';
 import { withoutLineBreaks } from '../../../../src/lib/base64.ts';
@@ -10,7 +10,7 @@ export type ServerKey = keyof typeof SERVER_REMEDIES;
 
 type ServerKeys = {
   readonly server: ServerSettings | undefined;
-  /** The longest first. */
+  /** The zone names, longest first. */
   readonly zones: readonly string[];
   readonly validity: Readonly<Record<ServerKey, boolean>>;
 };
@@ -26,7 +26,10 @@ export const SERVER_REMEDIES = {
   'tsig-algorithm': `use one of ${TSIG_ALGORITHMS.join(', ')}`,
 } as const;
 
-/** `text` returns a key's trimmed value, or the empty text. The result is usable if all keys are valid. */
+/**
+ * Parses the Secret's values. `text` returns a key's trimmed value, or '' if the key is missing.
+ * The result is usable only if every entry of `validity` is true.
+ */
 export function readServerKeys(text: (key: ServerKey) => string): ServerKeys {
   const address = parseServer(text('server'));
   const zones = [

@@ -15,10 +15,10 @@ export type TsigKey = {
 export const TSIG_ALGORITHMS = [1, 224, 256, 384, 512].map((bits) => `hmac-sha${bits}`);
 
 const FUDGE_SECONDS = 300;
-/** Unsigned messages in a row within a transfer (5.3.1). */
+/** The most unsigned messages in a row within a transfer (RFC 8945, 5.3.1). */
 const UNSIGNED_MAX = 99;
 const ADDITIONAL_COUNT_OFFSET = 10;
-/** Time signed and fudge. */
+/** The size of the TSIG fields Time Signed and Fudge together. */
 const TIMERS_BYTES = 8;
 const CLOCKS_DIFFER = `the clocks of the server and of this node differ by over ${FUDGE_SECONDS} s: set them`;
 const ERRORS: Readonly<Record<number, string>> = {
@@ -87,7 +87,7 @@ export class TsigExchange {
     this.#isFirst = false;
   }
 
-  /** 4.3.3. `tail`: the error and the other data. */
+  /** The TSIG variables (RFC 8945, 4.3.3). `tail` holds the error code and the other data. */
   #variables(timers: Buffer, tail: Buffer): Buffer {
     const { name, algorithm } = this.#key;
     const classAnyAndTtl = uint16s(255, 0, 0);
@@ -101,7 +101,7 @@ export class TsigExchange {
   }
 }
 
-/** The bytes behind their length: a MAC, or a message on TCP. */
+/** Prefixes the bytes with their 16-bit length, as needed for a MAC or a message on TCP. */
 export function sized(bytes: Buffer): Buffer {
   return Buffer.concat([uint16s(bytes.length), bytes]);
 }
