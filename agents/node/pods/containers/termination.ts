@@ -55,7 +55,10 @@ export function killHoldersOfLostVolumes(step: ContainersStep): boolean {
   return killAtOnce(step, [...containers.values()].filter(isAlive).filter(holds), 'volume-lost');
 }
 
-/** Kills live containers without hooks or grace; one that is starting, once it runs. True for none. */
+/**
+ * Kills the `alive` containers without hooks or grace. A container that is still starting is killed
+ * by a later call, once it runs. Returns true if `alive` is empty.
+ */
 export function killAtOnce(
   step: ContainersStep,
   alive: readonly ContainerRecord[],

@@ -33,7 +33,7 @@ type CdiSpec = {
   readonly devices: readonly { readonly name: string; readonly containerEdits?: CdiEdits }[];
 };
 
-/** A device's own edits, and those that all devices of its spec share. */
+/** A device's own edits, and the edits that all devices of its spec share. */
 type Definition = {
   readonly name: string;
   readonly path: string;
@@ -42,7 +42,7 @@ type Definition = {
 };
 
 export type CdiOptions = {
-  /** A later one overrides an earlier one. */
+  /** The directories of CDI specs. A later directory overrides an earlier one. */
   readonly directories: readonly string[];
   /** Resolves with a text such as `docker://20.10.24`. */
   readonly runtimeVersion: () => Promise<string>;
@@ -51,7 +51,10 @@ export type CdiOptions = {
 const FIRST_DOCKER_WITH_CDI = 25;
 const PROPAGATIONS = ['rshared', 'rslave'] as const;
 
-/** The edits for the named devices. Rejects, with the remedy, if one is unknown or unsupported. */
+/**
+ * The edits for the named devices. If a device is unknown or unsupported, rejects with a message
+ * that says how to fix it.
+ */
 export async function resolveCdi(
   names: readonly string[],
   { directories, runtimeVersion }: CdiOptions,
@@ -106,7 +109,7 @@ async function readSpec(path: string, kinds: readonly string[]): Promise<readonl
   const text = await readTextFile(path);
   const isJson = path.endsWith('.json');
   if (!isJson && !kinds.some((kind) => text.includes(kind))) return [];
-  // As text: a device may be named `y` or `01`.
+  // Read YAML scalars as text: a device may be named `y` or `01`.
   const { kind, devices, containerEdits }: CdiSpec = isJson
     ? JSON.parse(text)
     : readYaml(text, { scalars: 'text' });

@@ -17,13 +17,16 @@ type Allocation = Choice & {
   readonly podUid: string;
   readonly resource: string;
   readonly edits: ContainerEdits;
-  /** If false, the container can restart while the plugin is down. */
+  /**
+   * Whether the plugin wants PreStartContainer. If false, the container can restart while the
+   * plugin is down.
+   */
   readonly preStartRequired: boolean;
 };
 
 type Saved = { readonly resources: readonly string[]; readonly allocations: readonly Allocation[] };
 
-/** A plugin with the options of the calls for one pod. */
+/** A connection to a plugin, with the signal and timeout for the calls made for one pod. */
 type Call = Connection & {
   readonly limits: { readonly signal: AbortSignal; readonly timeoutMs: number };
 };
@@ -34,7 +37,7 @@ const CDI_ANNOTATION = 'cdi.k8s.io/';
 export class DevicePlugins {
   readonly endpoints: PluginEndpoints;
   readonly #file: StateFile;
-  /** By resource: a choice holds only until the next one is made. */
+  /** Serializes allocations per resource, so that two pods cannot choose the same free devices. */
   readonly #choosing = new KeyedMutex();
   #allocations: readonly Allocation[];
 
@@ -73,7 +76,7 @@ export class DevicePlugins {
   ): Promise<readonly ContainerEdits[]> {
     const uid = uidOf(pod);
     for (const resource of this.#resourcesOf(spec)) {
-      // The sandbox is older than the plugin's first registration.
+      // The sandbox was created before the plugin first registered, so nothing is allocated yet.
       if (!this.holds(uid, resource)) await this.#allocate(pod, resource, signal);
     }
     const own = this.#allocations.filter(
@@ -140,7 +143,10 @@ export class DevicePlugins {
     }
   }
 
-  /** A retired resource is forgotten at the next restart; until then the Node shows 0 of it. */
+  /**
+   * Saves resources and allocations. A retired resource without allocations is left out, so it is
+   * forgotten at the next restart. Until then the Node shows 0 of it.
+   */
   #save(): Promise<void> {
     const allocations = this.#allocations;
     const resources = [...this.endpoints.resources]
@@ -156,7 +162,10 @@ function countOf({ resources }: AnyContainer, resource: string): number {
   return unitsOf(quantityOf(resources?.limits?.[resource]));
 }
 
-/** Takes from `free`. Later containers reuse an init container's devices, as the scheduler assumes. */
+/**
+ * Chooses each container's devices and removes them from `free`. Later containers reuse an init
+ * container's devices, as the scheduler assumes.
+ */
 async function chooseDevices(
   { client, options, limits }: Call,
   pod: Pod,

@@ -24,7 +24,7 @@ export type DevicesDeps = DriversDeps &
     readonly events: EventRecorder;
   };
 
-/** As the pod agent's options. */
+/** The fields of `PodsAgentOptions` that devices need. */
 export type DevicesOptions = {
   readonly root: string;
   readonly kubeletDir?: string;
@@ -45,7 +45,7 @@ export class Devices {
     },
     DevicePlugin: {
       register: async (plugin) => (await this.#loadPlugins()).endpoints.register(plugin),
-      // The end of ListAndWatch tells the same.
+      // Nothing to do: the end of the plugin's ListAndWatch stream already marks it as gone.
       deregister: () => {},
     },
   };
@@ -135,7 +135,10 @@ export class Devices {
     await this.#claims?.release(podUid);
   }
 
-  /** Repeats `release` until it succeeds: a finished pod's claims go to other pods. Rejects on abort. */
+  /**
+   * Repeats `release` until it succeeds. The pod must not finish earlier, because a finished pod's
+   * claims are given to other pods. Rejects on abort.
+   */
   async releaseWithRetries(pod: Pod, signal: AbortSignal): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       try {
@@ -165,7 +168,9 @@ export class Devices {
   }
 }
 
-/** As the API stores it (`1k`), or the Node would be patched at every sync. */
+/**
+ * Formats a count as the API stores it (`1k`). Otherwise the Node would be patched at every sync.
+ */
 function quantityText(count: number): string {
   return formatQuantity(quantityFromUnits(count, 'DecimalSI'));
 }

@@ -36,20 +36,26 @@ type Service = typeof DRAPlugin | typeof BetaPlugin;
 type Driver = GrpcClient<typeof DRAPlugin> | GrpcClient<typeof BetaPlugin>;
 type Response<R> = { readonly claims: Readonly<Record<string, R>> };
 
-/** The preferred one first. */
+/** The supported API versions, the preferred one first. */
 const SERVICES = new Map<string, Service>([
   ['v1.DRAPlugin', DRAPlugin],
   ['v1beta1.DRAPlugin', BetaPlugin],
 ]);
 const CALL_TIMEOUT_MS = 45_000;
-/** A driver that is being updated returns within this time, and keeps its slices. */
+/**
+ * How long a driver may be gone before its ResourceSlices are deleted. A driver that is being
+ * updated returns within this time, and keeps its slices.
+ */
 const WIPE_DELAY_MS = 30_000;
 
 export class DraDrivers {
   readonly #deps: DriversDeps;
   /** In the order of registration: during an update, the newest plugin of a name is called. */
   readonly #plugins = new Map<Plugin, Service>();
-  /** Cancels the pending wipe, by driver; '' for the one of all drivers after the node's start. */
+  /**
+   * Cancels the pending deletion of a driver's ResourceSlices, by driver name. The key '' is the
+   * deletion that follows the node's start and covers all drivers.
+   */
   readonly #wipes = new Map<string, AbortController>();
 
   constructor(deps: DriversDeps) {
@@ -57,7 +63,7 @@ export class DraDrivers {
     void this.#wipeLater('');
   }
 
-  /** Throws with the reason for the plugin. */
+  /** Throws if the plugin is refused. The error's message is reported to the plugin. */
   register(plugin: Plugin): void {
     const [, service] =
       [...SERVICES].find(([name]) => plugin.supportedVersions.includes(name)) ?? [];
@@ -91,7 +97,7 @@ export class DraDrivers {
     return devices.map(({ requestNames, cdiDeviceIds }) => ({ requestNames, cdiDeviceIds }));
   }
 
-  /** NodeUnprepareResources. Idempotent as well. */
+  /** NodeUnprepareResources. Idempotent, like `prepare`. */
   async unprepare(driver: string, claim: ClaimReference): Promise<void> {
     const { signal } = this.#deps;
     await this.#call<{ error: string }>(driver, claim, (client) =>
@@ -121,7 +127,11 @@ export class DraDrivers {
     }
   }
 
-  /** Pods must not be scheduled for devices that nobody can prepare. */
+  /**
+   * After `WIPE_DELAY_MS`, deletes this node's ResourceSlices of `driver` ('' for any driver)
+   * unless the driver is registered by then. Pods must not be scheduled for devices that no driver
+   * can prepare.
+   */
   async #wipeLater(driver: string): Promise<void> {
     const { client, clock, log, nodeName } = this.#deps;
     const wipe = new AbortController();

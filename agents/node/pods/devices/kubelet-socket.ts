@@ -18,7 +18,8 @@ export async function listenForPlugins(
   const path = join(directory, 'kubelet.sock');
   await mkdir(directory, { recursive: true, mode: 0o750 });
   if (await isListening(path)) throw new Error(`another kubelet listens on ${path}`);
-  // Plugins take the loss of their own socket, or a new kubelet.sock, as the order to register.
+  // Delete all sockets. A plugin registers again when its own socket disappears or a new
+  // kubelet.sock appears.
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     if (entry.isSocket()) await rm(join(directory, entry.name), { force: true });
   }

@@ -20,7 +20,7 @@ export type EndpointsDeps = {
   readonly clock: Clock;
   readonly log: Logger;
   readonly signal: AbortSignal;
-  /** A resource's numbers of devices changed. */
+  /** Called when a resource's number of devices, or of healthy devices, has changed. */
   readonly onChange: () => void;
 };
 
@@ -35,7 +35,7 @@ type Resource = {
   connection: Connection | undefined;
   healthy: ReadonlySet<string>;
   capacity: number;
-  /** Without a plugin for the whole grace period. */
+  /** True once the resource has had no plugin for `GRACE_MS`. */
   isRetired: boolean;
 };
 
@@ -89,7 +89,7 @@ export class PluginEndpoints {
     server.emit('connection', withRegisterHeaders(socket));
   }
 
-  /** Connects to the plugin and follows its devices. Rejects with the reason for the plugin. */
+  /** Connects to the plugin and watches its devices. Rejects with a message for the plugin. */
   async register({ name, endpoint, supportedVersions }: Plugin): Promise<void> {
     if (!supportedVersions.includes(VERSION)) {
       throw new Error(
@@ -114,7 +114,7 @@ export class PluginEndpoints {
     });
   }
 
-  /** Some plugins register before their own socket listens. */
+  /** Retries for `CONNECT_TIMEOUT_MS`: some plugins register before their own socket listens. */
   async #readOptions(client: Connection['client']): Promise<DevicePluginOptions> {
     const { clock, signal } = this.#deps;
     const endMs = clock.monotonicMs() + CONNECT_TIMEOUT_MS;

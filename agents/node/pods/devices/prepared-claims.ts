@@ -15,7 +15,10 @@ import {
 } from './dra-drivers.ts';
 import type { StateFile } from './state-file.ts';
 
-/** One entry of a pod's `spec.resourceClaims`. It has all that a node without the API needs. */
+/**
+ * One entry of a pod's `spec.resourceClaims`, with all that is needed to prepare and unprepare the
+ * claim while the API is unreachable.
+ */
 type Use = {
   readonly podUid: string;
   readonly entry: string;
@@ -30,7 +33,7 @@ export class PreparedClaims {
   readonly #deps: DriversDeps;
   readonly #file: StateFile;
   readonly #uses: Set<Use>;
-  /** By claim: one pod's unprepare must not overtake the prepare of the next. */
+  /** Serializes calls per claim: one pod's unprepare must not overtake the next pod's prepare. */
   readonly #calls = new KeyedMutex();
 
   constructor(deps: DriversDeps, file: StateFile) {
@@ -40,7 +43,10 @@ export class PreparedClaims {
     this.#uses = new Set(file.read<readonly Use[]>());
   }
 
-  /** Writes the file too: it tells the next process to look for slices of lost drivers. */
+  /**
+   * Registers a driver. Also writes the state file, because its existence makes the next process
+   * load DRA and delete the ResourceSlices of drivers that do not return.
+   */
   async register(plugin: Plugin): Promise<void> {
     await this.#save();
     this.drivers.register(plugin);
@@ -92,12 +98,13 @@ export class PreparedClaims {
   ): Promise<readonly PreparedDevice[]> {
     const use = this.#useOf(pod, entry) ?? (await this.#lookUp(pod, entry, signal));
     if (use === undefined) return [];
-    // Nothing is recorded for a driver that was never installed, or the pod could not be deleted.
+    // Fail before the use is recorded. A recorded use must be unprepared, so with a driver that was
+    // never installed the pod could never be deleted.
     const missing = use.drivers.find((driver) => !this.drivers.isRegistered(driver));
     if (missing !== undefined) throw new Error(`DRA driver ${missing} is not registered`);
     const unlock = await this.#calls.take(use.claim.uid, signal);
     try {
-      // A call that fails, or that a crash interrupts, may have prepared something.
+      // Record the use first: a call that fails or is cut off by a crash may prepare something.
       this.#uses.add(use);
       await this.#save();
       const devices: PreparedDevice[] = [];

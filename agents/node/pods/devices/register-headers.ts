@@ -1,7 +1,8 @@
 /**
  * Go plugins that dial `kubelet.sock` by its path send that path as `:authority`, plain or escaped.
- * Go's server accepts both; nghttp2 resets the stream for the first, and Connect throws for the
- * second. The socket has one method, so the headers of every request are replaced with that one's.
+ * Go's server accepts both forms, but nghttp2 resets the stream for the plain form, and Connect
+ * throws for the escaped one. The socket serves only the Register method, so the headers of every
+ * request are replaced with fixed headers for Register.
  */
 
 import type { Socket } from 'node:net';
@@ -31,7 +32,7 @@ const HEADER_BLOCK = Buffer.from(
   ]),
 );
 
-/** The connection as an HTTP/2 server should see it. */
+/** Wraps the socket for an HTTP/2 server, replacing the headers of each request. */
 export function withRegisterHeaders(socket: Socket): Duplex {
   const readable = Readable.from(rewriteFrames(socket), { objectMode: false });
   return Duplex.from({ readable, writable: socket });

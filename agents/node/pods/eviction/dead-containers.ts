@@ -13,9 +13,10 @@ import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 type Latest = Pick<ContainerSummary, 'createdAtMs'> & { readonly restartCount: number };
 
 /**
- * Those of a pod's exited containers that are kept only for their logs: all of a terminated pod, and
- * otherwise all but the latest attempt, which decides about restarts. With `endedByMs`, only those
- * known to have exited by then. Pure.
+ * Selects the exited containers of a pod that are kept only for their logs. For a terminated pod
+ * that is all of them. Otherwise the latest attempt of each container stays, because restart
+ * decisions depend on it. With `endedByMs`, only containers known to have exited by then are
+ * selected. Pure.
  */
 function deadContainers(
   containers: readonly ContainerSummary[],
@@ -36,7 +37,8 @@ function deadContainers(
     if (state !== 'exited') return false;
     const { container = '', restartCount = 0 } = ownedBy(labels) ?? {};
     const last = latest.get(container);
-    // An attempt had exited when the latest one was created.
+    // An earlier attempt must have exited by the time the latest one was created. Use that time if
+    // the status has no finishedAt.
     const next = last !== undefined && restartCount < last.restartCount ? last : undefined;
     const endedAtMs = ends.get(id) ?? next?.createdAtMs ?? Number.POSITIVE_INFINITY;
     return (over || next !== undefined) && endedAtMs <= endedByMs;
@@ -62,7 +64,10 @@ export type DeadContainerDeps = {
   readonly log: Logger;
 };
 
-/** Removes the dead containers of known pods; one that cannot be removed stays. Rejects when they cannot be listed. */
+/**
+ * Removes the dead containers of known pods. A failed removal is logged and skipped. Rejects if the
+ * containers cannot be listed.
+ */
 export async function removeDeadContainers(
   { runtime, clock, nodeName, log }: DeadContainerDeps,
   podOf: (uid: string) => Pod | undefined,

@@ -27,7 +27,7 @@ export type EvictionManagerComponents = {
   readonly services: PodServices;
   /** The node's pods that have an actor; undefined while they are not known. */
   readonly pods: () => readonly Pod[] | undefined;
-  /** Finds finished pods as well. */
+  /** Looks up a pod by uid. Unlike `pods`, this also finds finished pods. */
   readonly podOf: (uid: string) => Pod | undefined;
   readonly actorOf: (uid: string) => ActorRef<PodMessage> | undefined;
   /** The node's limit of processes and threads. */
@@ -87,7 +87,8 @@ export class EvictionManager {
           throw error;
         },
       );
-      // Memory must be observed while the runtime hangs. A later sync gets a late answer.
+      // Memory must be observed even while the runtime hangs, so wait only for the usual timeout.
+      // The call itself continues, and a later sync uses its answer.
       const answer = known;
       return withTimeout('inspect', call, () => answer);
     };

@@ -35,7 +35,7 @@ export type EvictionPorts = {
   readonly use: (signal: AbortSignal) => Promise<ReadonlyMap<string, PodUse>>;
   /** True if imagefs and nodefs are one file system. */
   readonly sharedDisk: (signal: AbortSignal) => Promise<boolean>;
-  /** Gives up the kept logs and the deleted volumes on a disk while `isShort`. */
+  /** Deletes the retained logs and the deleted volumes on a disk, as long as `isShort` is true. */
   giveUpKept?(
     disk: 'nodefs' | 'imagefs',
     isShort: () => Promise<boolean>,
@@ -65,7 +65,7 @@ export type EvictionMessage =
 type SyncResult = { readonly history: PressureHistory; readonly nextMs: number };
 type State = { readonly history: PressureHistory };
 
-/** A kubelet's interval, and a shorter one while a threshold is near. */
+/** The kubelet's sync interval, and a shorter one for when memory is near a threshold. */
 const SYNC_MS = 10_000;
 const SYNC_NEAR_MS = 1_000;
 const GRACE_SECONDS_HARD = 1;
@@ -137,7 +137,10 @@ class EvictionSync {
     return { history, nextMs: near ? SYNC_NEAR_MS : SYNC_MS };
   }
 
-  /** What is only kept goes before there is DiskPressure, which would keep new pods away for minutes. */
+  /**
+   * Observes the signals. If a disk is below a threshold, first deletes retained logs and deleted
+   * volumes, to avoid DiskPressure, which would keep new pods away for minutes.
+   */
   async #observeAfterGivingUp(signal: AbortSignal): Promise<Observations> {
     const { observe, giveUpKept } = this.#ports;
     let seen = await observe(signal);
@@ -187,7 +190,7 @@ class EvictionSync {
     const { reclaims, parts } = diskRules(threshold, await this.#ports.sharedDisk(signal));
     if (reclaims) {
       await this.#ports.reclaimDisk(signal);
-      // The logs of the containers that were just removed may have been kept.
+      // The logs of the containers just removed may have been retained, so delete those too.
       const left = await this.#observeAfterGivingUp(signal);
       if (isRelieved(this.#options.thresholds, left)) return false;
     }

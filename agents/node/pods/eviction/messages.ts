@@ -67,7 +67,10 @@ export function hasStorageLimit({ spec }: Pod): boolean {
   );
 }
 
-/** The eviction message if the pod exceeds a limit. `parts`: the parts on nodefs. */
+/**
+ * The eviction message if the pod exceeds a storage limit. `parts` lists the parts of its disk
+ * usage that are on nodefs.
+ */
 export function storageExcess(
   { spec }: Pod,
   use: PodUse,

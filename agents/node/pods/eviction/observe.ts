@@ -71,7 +71,7 @@ async function diskOf(path: string): Promise<Disk | undefined> {
   return (
     disk && {
       bytes: { available: disk.bavail * disk.bsize, capacity: disk.blocks * disk.bsize },
-      // Some file systems report 0 inodes.
+      // Some file systems report 0 inodes. `observe` omits a signal whose capacity is 0.
       inodes: { available: disk.ffree, capacity: disk.files },
     }
   );

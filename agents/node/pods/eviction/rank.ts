@@ -96,7 +96,7 @@ function requestOf({ spec }: Pod, starved: Starved): number {
   return amount === undefined ? 0 : unitsOf(amount);
 }
 
-/** Two that are both infinite are equal. */
+/** A descending comparator that, unlike `b - a`, treats two infinite values as equal. */
 function descending(a: number, b: number): number {
   return a === b ? 0 : b > a ? 1 : -1;
 }

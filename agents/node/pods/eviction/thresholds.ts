@@ -36,7 +36,7 @@ export type Threshold = {
   readonly reclaim?: Level;
 };
 
-/** Items of the settings, each of one signal. */
+/** The unparsed eviction settings. Each list item is about one signal. */
 export type ThresholdTexts = {
   /** `signal<level`. */
   readonly hard: readonly string[];
@@ -53,7 +53,7 @@ const DISK_DEFAULTS = [
   'imagefs.available<15%',
   'imagefs.inodesFree<5%',
 ];
-/** Below this, 100Mi are more than a tenth. */
+/** On a machine with less memory than this, 100Mi is more than a tenth of the memory. */
 const SMALL_MEMORY_BYTES = 1000 * 1024 * 1024;
 
 const DURATION_UNITS: Readonly<Record<string, number>> = {
@@ -63,7 +63,7 @@ const DURATION_UNITS: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 
-/** The hard thresholds of a kubelet, but that of memory is at most a tenth of it. */
+/** The kubelet's default hard thresholds, with that for memory capped at 10% of `memoryBytes`. */
 export function hardDefaults(memoryBytes = Number.POSITIVE_INFINITY): readonly string[] {
   const level = memoryBytes < SMALL_MEMORY_BYTES ? '10%' : '100Mi';
   return [`memory.available<${level}`, ...DISK_DEFAULTS];
@@ -95,7 +95,7 @@ export function readReclaim(text: string): { readonly signal: Signal; readonly l
   return { signal: readSignal(name), level };
 }
 
-/** Milliseconds of a duration as Go writes it, `1m30s`; undefined if it is none. */
+/** Parses a Go duration such as `1m30s` to milliseconds; undefined if the text is invalid. */
 export function readDuration(text: string): number | undefined {
   if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text)) return undefined;
   let ms = 0;
@@ -105,7 +105,7 @@ export function readDuration(text: string): number | undefined {
   return ms;
 }
 
-/** All thresholds that the settings make. Throws if a soft one has no grace period. */
+/** Parses the settings into thresholds. Throws if a soft threshold has no grace period. */
 export function readThresholds(texts: ThresholdTexts): Threshold[] {
   const graces = new Map(texts.softGracePeriod.map(readGracePeriod).map((g) => [g.signal, g.ms]));
   const reclaims = new Map(texts.minimumReclaim.map(readReclaim).map((r) => [r.signal, r.level]));
@@ -130,7 +130,7 @@ export function readThresholds(texts: ThresholdTexts): Threshold[] {
   return [...hard, ...soft, ...together];
 }
 
-/** A level in units, of a capacity. */
+/** Converts a level to an absolute amount, given the resource's capacity. */
 export function levelIn(level: Level, capacity: number): number {
   return level.kind === 'units' ? level.units : Math.floor(capacity * level.share);
 }

@@ -37,7 +37,7 @@ function fencedRuntime({ runtime, log }: FencingComponents, keeper: LeaseKeeper)
     }
     if (keeper.mayRun(labels[LABEL.podUid] ?? '')) return;
     const message = "the pod's fencing lease has expired; the node needs a quorum to renew it";
-    // Without a quorum the pod's event cannot be written.
+    // Log the refusal too, because without a quorum the pod's event cannot be written.
     log.warn({ pod: `${labels[LABEL.podNamespace]}/${labels[LABEL.podName]}` }, message);
     throw new SkeinError('no-leader', message, { retryable: true });
   };

@@ -34,11 +34,14 @@ export type LeaseKeeperComponents = {
 
 type Lease = {
   readonly pod: LeasedPod;
-  /** While it is only requested the leader does not rely on it, and the pod runs like any other. */
+  /**
+   * While the lease is only `requested`, the leader does not rely on it, and the pod runs like any
+   * other.
+   */
   state:
     | { readonly kind: 'requested' }
     | { readonly kind: 'valid'; readonly deadlineMs: number }
-    /** Also a lease that this process has not renewed yet. */
+    /** `expired` also covers a lease that this process has not renewed yet. */
     | { readonly kind: 'expired' }
     /** The pod has terminated, and has no watchdog any more. */
     | { readonly kind: 'ended' };
@@ -98,7 +101,7 @@ export class LeaseKeeper {
     return state.kind === 'valid' && this.#components.watchdogs.nowMs() < state.deadlineMs;
   }
 
-  /** True from the end of a valid lease's watchdog until the next renewal starts another. */
+  /** True if the lease is valid but its watchdog has exited. The next renewal starts another. */
   lacksWatchdog(uid: string): boolean {
     const lease = this.#leases.get(uid);
     return lease?.state.kind === 'valid' && !this.#components.watchdogs.isRunning(lease.pod);
@@ -134,7 +137,7 @@ export class LeaseKeeper {
     let readAtMs: number | undefined;
     try {
       await readBarrier({ deadlineMs: BARRIER_DEADLINE_MS });
-      // Barriers overlap: a late one must not move deadlines back.
+      // Barriers can overlap. One that finishes late must not move deadlines back.
       readAtMs = Math.max(this.#readAtMs ?? beganMs, beganMs);
       this.#readAtMs = readAtMs;
     } catch (error) {
@@ -181,24 +184,28 @@ export class LeaseKeeper {
       const patch = leasePatch(current, { state: 'Armed', seconds, instance }, clock.nowMs());
       await client.patch('Pod', lease.pod, patch, { subresource: 'status' });
     };
-    // The leader may be about to delete the pod: only one of the two writes succeeds.
+    // The leader may be about to delete the pod. Both writes have the pod's resourceVersion as a
+    // precondition, so only one succeeds.
     if (stored?.state === 'Revoked') await writeArmed(pod);
     const deadlineMs = readAtMs + seconds * 1000;
     watchdogs.setDeadline(lease.pod, deadlineMs);
     await watchdogs.ensure(lease.pod);
-    // SIGTERM may have ended it already; the next renewal starts another.
+    // SIGTERM may have ended the watchdog already; the next renewal starts another.
     if (!watchdogs.isRunning(lease.pod)) return;
     lease.state = { kind: 'valid', deadlineMs };
     const latest = this.#podOf(lease);
     if (latest !== undefined && leaseOf(latest)?.instance !== instance) await writeArmed(latest);
   }
 
-  /** The watchdog has to outlive the pod's containers, and the record its checkpoint. */
+  /**
+   * Releases the lease of a pod that has ended. The watchdog is stopped only when no container runs
+   * any more. The lease's record is removed only when the pod's checkpoint is gone.
+   */
   async #release(lease: Lease): Promise<void> {
     const { runtime, watchdogs, hasCheckpoint, clock } = this.#components;
     const { uid } = lease.pod;
     if (lease.state.kind !== 'ended') {
-      // No container may start after the list.
+      // Expire the lease first, so that no container can start after the list below.
       if (lease.state.kind === 'valid') lease.state = { kind: 'expired' };
       const containers = await withDeadline(
         (signal) => runtime.list(`${LABEL.podUid}=${uid}`, signal),

@@ -27,10 +27,13 @@ export type LeasedPod = { readonly namespace: string; readonly name: string; rea
 export interface Watchdogs {
   /** The clock of deadlines: the same for all processes, never set, running during suspend. */
   nowMs(): number;
-  /** The pods between `ensure` and `forget`, also after a power failure. */
+  /** The pods for which `ensure` was called but not `forget`. Survives a power failure. */
   recorded(): Promise<readonly LeasedPod[]>;
   setDeadline(pod: LeasedPod, deadlineMs: number): void;
-  /** Starts the pod's watchdog unless it runs, and records the pod. Without a deadline it kills. */
+  /**
+   * Starts the pod's watchdog unless it is running, and records the pod on disk. A watchdog that
+   * has no deadline kills the pod at once.
+   */
   ensure(pod: LeasedPod): Promise<void>;
   /** False also for a watchdog that is about to end. */
   isRunning(pod: LeasedPod): boolean;
@@ -49,15 +52,14 @@ export type WatchdogOptions = {
 
 /**
  * The watchdog of one pod, for busybox sh. It exits with 0 once its loop runs in the background.
- * The loop uses only builtins, so it needs neither a process id nor the disk. It waits by reading
- * from a FIFO that stays empty.
- *
+ * The loop uses only builtins, so it needs neither a free process id nor the disk. It waits by
+ * reading from a FIFO that stays empty.
  * $1 is its directory, with the files `deadline` (hundredths of a second since boot), `cgroups`
- * (one directory per line) and `pid`. The loop ends when that directory is removed, or after
- * SIGTERM once the cgroups are empty: at a power-off systemd waits for every process.
- *
- * Before it ends for SIGTERM it empties `pid`, so that the node starts no more containers, and looks
- * at the cgroups again. A container that the node allowed before has a sandbox there, or fails.
+ * (one directory per line) and `pid`. The loop ends when that directory is removed. It also ends
+ * after SIGTERM once the cgroups are empty, because at a power-off systemd waits for every process.
+ * Before it ends for SIGTERM it empties `pid`, so that the node starts no more containers, and then
+ * checks the cgroups again. A container start that the node had already allowed either has its
+ * sandbox in those cgroups, which keeps the loop running, or fails.
  */
 const WATCHDOG_SCRIPT = `
 set -e
@@ -202,7 +204,7 @@ export class ProcessWatchdogs implements Watchdogs {
     renameSync(`${path}.new`, path);
   }
 
-  /** Has the boot id in its name: a deadline means nothing in another boot. */
+  /** The watchdog's directory. Its name has the boot id, since deadlines count from the boot. */
   #directoryOf({ uid }: LeasedPod): string {
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     return join(this.#runDirectory, `${uid}.${bootId}`);
@@ -219,7 +221,10 @@ function isRunning(directory: string): boolean {
   }
 }
 
-/** The directories that the pod's cgroup can get, and those it has from an earlier --cgroup-root. */
+/**
+ * Every directory that the pod's cgroup could get (by QoS class and cgroup driver), plus any that
+ * it already has, for example from an earlier --cgroup-root.
+ */
 async function cgroupsOf(uid: string, cgroupRoot: string): Promise<string[]> {
   const isV2 = existsSync('/sys/fs/cgroup/cgroup.controllers');
   const hierarchy = isV2 ? '/sys/fs/cgroup' : '/sys/fs/cgroup/pids';

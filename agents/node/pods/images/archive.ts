@@ -51,7 +51,8 @@ export async function unpackArchive(
 ): Promise<void> {
   const entries = extract();
   const reading = pipeline(archive, entries);
-  // The loop sees errors too; this promise is awaited only after it.
+  // The loop below gets the same error. This promise is awaited only after the loop, so prevent an
+  // unhandled rejection.
   reading.catch(() => {});
   for await (const entry of entries) {
     const { name, type, size = 0 } = entry.header;
@@ -65,8 +66,8 @@ export async function unpackArchive(
 }
 
 /**
- * An archive of one image with these names. Layers that are missing from the store are left out: Docker
- * takes the ones it has. `layers` are all of them, the lowest first.
+ * Packs an archive of one image with these names. `layers` lists all of the image's layers, the
+ * lowest first. Those missing from `blobs` are left out, and Docker uses its own copies.
  */
 export async function* packArchive(
   image: {

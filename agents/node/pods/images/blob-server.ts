@@ -17,7 +17,7 @@ export type BlobServerDeps = {
 
 /** Concurrent transfers; further readers are refused and try another node. */
 const READERS_MAX = 8;
-/** Docker writes an image to its own disk once before it hands it out. */
+/** Unpacking needs twice the image's size: Docker writes a copy to disk before it exports it. */
 const COPIES = 2;
 const DISK_RESERVE_SHARE = 0.05;
 
@@ -39,7 +39,7 @@ export class BlobServer implements BlobSource {
     const { blobs } = this.#deps;
     this.#readers++;
     const release = once(() => this.#readers--);
-    // Also if the blob is never read.
+    // Release the reader's slot on abort too, because the blob may never be read.
     signal.addEventListener('abort', release, { once: true });
     try {
       if ((await blobs.sizeOf(digest)) === undefined) await this.#provide(image, digest);

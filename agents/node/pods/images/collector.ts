@@ -32,7 +32,7 @@ export type ImageCollectorDeps = {
   readonly pins?: Pick<ImagePins, 'read'> | undefined;
   /** Removes old dead containers, which keep their images in use. */
   readonly removeOldContainers: (signal: AbortSignal) => Promise<void>;
-  /** Frees up to `bytes` that kept logs take, and resolves with how many. Default: none are kept. */
+  /** Deletes retained logs to free up to `bytes`, and returns the bytes freed. Default: no logs. */
   readonly giveUpLogs?: (bytes: number, signal: AbortSignal) => Promise<number>;
   /** Records an event of the Node. */
   readonly recordEvent: (event: EventText) => void;
@@ -60,7 +60,7 @@ export class ImageCollector {
   #seen = new Map<string, Seen>();
   #last: Promise<unknown> = Promise.resolve();
   #failures = 0;
-  /** The size of the images that only their pin kept in the last round. */
+  /** The total size of the images that the last round kept only because they are pinned. */
   #pinnedBytes = 0;
 
   constructor(deps: ImageCollectorDeps, policy: Partial<CollectionPolicy> = {}) {
@@ -94,7 +94,7 @@ export class ImageCollector {
         throw new Error(message);
       }
       const wanted = bytesToFree(disk, this.#policy);
-      // Also for 0 bytes: this records when images were first seen and last used.
+      // Call this even if `wanted` is 0: it records when images were first seen and last used.
       const freed = await this.#free(wanted, signal);
       if (freed.bytes >= wanted) return freed;
       const message = `Failed to garbage collect required amount of images. Attempted to free ${wanted} bytes, but only found ${freed.bytes} bytes eligible to free.${this.#pinnedHint()}`;

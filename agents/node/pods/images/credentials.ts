@@ -107,13 +107,14 @@ export async function tryCredentials(
     const isLimited = last.kind === 'unreachable' && last.limited;
     if (last.kind !== 'refused' && !isLimited) break;
     const next = await pull(auth);
-    // A wrong password says nothing about the credentials that ran into the limit.
+    // If these credentials are refused, keep the earlier rate-limit outcome: the earlier
+    // credentials may still be valid.
     if (next.kind !== 'refused' || !isLimited) last = next;
   }
   return last.kind === 'pulled' ? last : { ...last, message: withoutSecrets(last.message, auths) };
 }
 
-/** The outcome of a registry's HTTP error. A rate limit or an outage is no verdict on the pull. */
+/** Maps a registry's HTTP error to an outcome. A rate limit or an outage is not a refusal. */
 export function outcomeOfStatus(status: number | undefined, message: string): PullOutcome {
   if (status === 429) return { kind: 'unreachable', message, answered: true, limited: true };
   const isOutage = status === 502 || status === 503 || status === 504;
@@ -138,7 +139,10 @@ export function authOf(server: string, entry: unknown): RegistryAuth | undefined
   return { username, password, serveraddress: server };
 }
 
-/** `https://r.example/v1/` is r.example; `r.example/team` is one path of it. */
+/**
+ * Splits a server entry into host and path. `https://r.example/v1/` is the host r.example with no
+ * path; `r.example/team` has the path `team`.
+ */
 function serverOf(server: string): { readonly host: string; readonly path: string } {
   const [host = '', ...rest] = server.replace(/^https?:\/\//, '').split('/');
   const [first, ...others] = rest;

@@ -86,7 +86,7 @@ export class ImageVolumes {
     const end = await this.#mutex.take(directory, signal);
     try {
       if (existsSync(link)) return;
-      // Users of the machine must not reach an image's setuid programs and devices.
+      // Mode 0700: users of the machine must not reach an image's setuid programs and devices.
       for (const path of [this.#images, dirname(link)])
         await mkdir(path, { recursive: true, mode: 0o700 });
       // The link comes first, so that the pod's teardown also removes an interrupted extraction.
@@ -152,7 +152,10 @@ export class ImageVolumes {
     }
   }
 
-  /** An image's size may be the compressed one, and others write to the disk too. */
+  /**
+   * Passes the archive through and checks the free space along the way. The first check is not
+   * enough: an image's reported size may be the compressed one, and others write to the disk too.
+   */
   async *#whileSpaceLasts(archive: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
     let uncheckedBytes = 0;
     for await (const chunk of archive) {
@@ -198,7 +201,10 @@ export class ImageVolumes {
     });
   }
 
-  /** Throws for errors other than a missing file, which must not make files look unused. */
+  /**
+   * The image directories that pods link to. Throws for any error other than a missing file,
+   * because an unreadable link must not make an image's files look unused.
+   */
   async #linked(): Promise<ReadonlySet<string>> {
     const linked = new Set<string>();
     for (const uid of await this.uids()) {

@@ -1,6 +1,7 @@
 /**
- * Ensures images by imagePullPolicy: local, from the registry, or from a peer. An unreachable
- * registry is cached for a while, so that an offline node starts its pods without delay.
+ * Ensures images by imagePullPolicy: local, from the registry, or from a peer. The fact that a
+ * registry is unreachable is cached for a while, so that an offline node starts its pods without
+ * delay.
  */
 
 import { createHash } from 'node:crypto';
@@ -56,7 +57,10 @@ export type ImageOutcome =
     }
   /** The policy is Always, the registry is unreachable, and the local image is used. */
   | { readonly kind: 'fallback'; readonly image: UsableImage; readonly message: string }
-  /** No image for this machine can be had. One that names another architecture is tried: its label may be wrong. */
+  /**
+   * No image for this machine is available, so one labelled with another architecture is tried. The
+   * label may be wrong.
+   */
   | { readonly kind: 'foreign'; readonly image: UsableImage; readonly message: string }
   | { readonly kind: 'never' }
   | { readonly kind: 'invalid-name' }
@@ -74,7 +78,10 @@ export type EnsureOptions = {
 
 /** A registry that did not answer is not asked again for this long. */
 const UNREACHABLE_CACHE_MS = 60_000;
-/** When it is retried, a pod with a local image waits this long for progress. */
+/**
+ * When an unreachable registry is tried again, a pod with a local image waits this long for
+ * progress.
+ */
 const FIRST_PROGRESS_MS = 5_000;
 const INSPECT_DEADLINE_MS = 10_000;
 /** A pull may take long; this only ends one that hangs for ever. */
@@ -102,7 +109,10 @@ type SharedPull = {
   readonly watchers: Set<(progress: PullProgress) => void>;
 };
 
-/** The local image that serves, or else the one of another architecture that has the name. */
+/**
+ * The result of a local lookup: a usable image, or else an image of another architecture that has
+ * the name.
+ */
 type Local = {
   readonly image?: UsableImage;
   readonly foreign?: Extract<ImageOutcome, { kind: 'foreign' }>;
@@ -111,7 +121,7 @@ type Local = {
 type PullRequest = {
   readonly name: string;
   readonly isAlways: boolean;
-  /** No container runs it. */
+  /** True if the image is only mounted as a volume, so that its architecture does not matter. */
   readonly anyArchitecture: boolean;
   readonly local: UsableImage | undefined;
   readonly auths: readonly RegistryAuth[];
@@ -122,7 +132,10 @@ export class Images {
   readonly #fallback: ImagePullFallback;
   readonly #slots: Slots;
   readonly #pulls = new Map<string, SharedPull>();
-  /** Containers that wait for a pull, and would take a loaded image as well. */
+  /**
+   * Containers that wait for a pull but would also accept an image loaded meanwhile. `look` checks
+   * again whether the image is present.
+   */
   readonly #waiting = new Set<{ readonly name: string; readonly look: () => void }>();
   readonly #unreachable = new Map<string, { readonly untilMs: number; readonly message: string }>();
 
@@ -168,13 +181,16 @@ export class Images {
     return { kind: 'failed', message: outcome.message };
   }
 
-  /** These images were loaded, perhaps on this node. */
+  /** Call this when images were loaded on any node. Containers waiting for them check again. */
   arrived(names: readonly string[]): void {
     const arrived = new Set(names.map(canonicalName));
     for (const { name, look } of this.#waiting) if (arrived.has(canonicalName(name))) look();
   }
 
-  /** The pull's outcome, or the image if it is loaded first: a dead uplink holds a pull a minute. */
+  /**
+   * Resolves with the pull's outcome, or with the image if it is loaded before that. With a dead
+   * uplink a pull takes a minute to fail.
+   */
   #unlessLoaded(name: string, pull: Promise<FetchOutcome>, find: () => Promise<Local>) {
     const loaded = Promise.withResolvers<Extract<ImageOutcome, { kind: 'present' }>>();
     const look = () =>
@@ -190,7 +206,8 @@ export class Images {
   /** Joins or starts a pull. One pod's deletion does not abort it. */
   async #joinPull(request: PullRequest, how: EnsureOptions): Promise<FetchOutcome> {
     const unreachable = this.#cachedUnreachable(request.name);
-    // No source: a pod with a local image starts at once, without a Pulling event.
+    // With no registry and no peers there is nothing to try. A pod with a local image starts at
+    // once, without a Pulling event.
     if (unreachable !== undefined && this.#deps.nodes === undefined) return unreachable;
     const key = keyOf(request);
     let shared = this.#pulls.get(key);
@@ -329,8 +346,8 @@ export class Images {
   }
 
   /**
-   * The image under its name, the tag that stands for its digest, or this machine's platform tag.
-   * One of another architecture only if there is no better.
+   * Finds the image under its name, the tag that stands for its digest, or this machine's platform
+   * tag. Returns an image of another architecture only if no native one is found.
    */
   async #inspect(name: string, signal: AbortSignal): Promise<UsableImage | undefined> {
     const { runtime, clock } = this.#deps;
@@ -361,7 +378,10 @@ export function imageIdOf(image: ImageInfo): string {
 
 const registryOf = (name: string): string => parseImageName(name)?.registry ?? '';
 
-/** Includes the credentials: a pod must not profit from another pod's. */
+/**
+ * The key under which pods share a pull. It includes the credentials, so that a pod cannot get an
+ * image through another pod's credentials.
+ */
 function keyOf({ name, isAlways, anyArchitecture, auths }: PullRequest): string {
   const keys = createHash('sha256').update(JSON.stringify(auths)).digest('base64');
   return `${name} ${isAlways} ${anyArchitecture} ${keys}`;

@@ -62,7 +62,7 @@ export class Keyring {
       if (text.trim() !== '') JSON.parse(text);
       return text;
     } catch (error) {
-      // The parser's message would quote the file.
+      // Log only a code: the JSON parser's message would quote the file, which holds secrets.
       const { code = 'invalid JSON' } = error as NodeJS.ErrnoException;
       if (code === 'ENOENT') return '';
       const facts = { file: this.#configPath, problem: code };
@@ -101,8 +101,8 @@ export class Keyring {
       return auth === undefined ? [] : [auth];
     } catch {
       signal.throwIfAborted();
-      // Its output may be secret, and is not logged. Helpers also fail when they have no
-      // credential.
+      // The helper's output may be secret, and is not logged. This is only a debug message, because
+      // helpers also fail when they simply have no credential.
       this.#log.debug({ program, registry }, 'a credential helper returned no credential');
       return [];
     }

@@ -30,18 +30,18 @@ import type { ImageContent, ImageStore } from './store.ts';
 import { TagTimes } from './tag-times.ts';
 import { Transfer } from './transfer.ts';
 
-/** Release 0.4.0 does not send `architecture`. */
+/** A peer's answer that it has an image. Release 0.4.0 does not send `architecture`. */
 export type Offer = Built & {
-  /** Name of the node. */
+  /** The name of the node that has the image. */
   readonly node: string;
   /** The image's `configId`. */
   readonly id: string;
   readonly sizeBytes: number;
-  /** All names it has there; digests are among them as tags that stand for them. */
+  /** All of the image's names on that node. Digests appear as tags (see `digestTag`). */
   readonly names: readonly string[];
   /** Sideloaded: built, or loaded from an archive. The field's name is part of the wire format. */
   readonly isHandmade: boolean;
-  /** A copy inherits the pin. Release 0.3.0 does not send it. */
+  /** Whether the peer has pinned the image. A copy inherits the pin. Release 0.3.0 omits this. */
   readonly isPinned?: boolean;
   /** Wall time at which the image got the name that was asked for; 0: unknown. */
   readonly sinceMs: number;
@@ -80,9 +80,9 @@ export type FetchOptions = {
   readonly which: 'sideloaded' | 'any';
   /** The image is not to be run here, but held or mounted. Default false. */
   readonly anyArchitecture?: boolean;
-  /** With `anyArchitecture`: one for this machine wins over a newer one. Default false. */
+  /** With `anyArchitecture`: a native image wins over a newer foreign one. Default false. */
   readonly prefersNative?: boolean;
-  /** The name that it gets here. Default: the one that was asked for. */
+  /** The name that the image gets on this node. Default: the name that was asked for. */
   readonly tag?: string;
   /** The id of the local image with this name. */
   readonly localId?: string | undefined;
@@ -91,7 +91,7 @@ export type FetchOptions = {
 
 export type FetchOutcome =
   | { readonly kind: 'fetched'; readonly id: string; readonly from: string }
-  /** No peer has the image, or a newer one. */
+  /** No peer has the image, or none has a newer one than this node. */
   | { readonly kind: 'none' }
   /** `foreign`: peers have it only for architectures that this node cannot run. */
   | { readonly kind: 'failed' | 'foreign'; readonly message: string };
@@ -108,7 +108,7 @@ const CARRIED_KEPT_MS = 14 * 24 * 3_600_000;
 const UNREAD_MS = 60_000;
 /** A node that sent corrupt content is skipped for this long. */
 const DISTRUST_MS = 10 * 60_000;
-/** The blobs, Docker's unpacked copy, and the image itself. */
+/** A transfer needs three times the image's size: blobs, Docker's unpacked copy, and the image. */
 const COPIES = 3;
 const FOREIGN_IDS_MAX = 256;
 
@@ -117,10 +117,13 @@ export class PeerImages {
   readonly #blobs: BlobStore;
   readonly #times: TagTimes;
   readonly #distrusted = new Map<string, number>();
-  /** The architectures of images that offers did not name, and that this node cannot run. By id. */
+  /**
+   * By image id, the architectures of images that this node turned out to be unable to run. Needed
+   * for offers that name no architecture.
+   */
   readonly #foreign = new Map<string, string | undefined>();
   readonly #transfers = new Map<string, Promise<FetchOutcome>>();
-  /** The content of this node's images, for others. */
+  /** Serves the blobs of this node's images to other nodes. */
   readonly own: BlobServer;
   readonly pins: ImagePins;
   /** The blobs of images that arrive from a hub, which may take days. */
@@ -153,7 +156,10 @@ export class PeerImages {
     return (await this.#blobs.sweep(UNREAD_MS)) + (await this.carried.sweep(UNREAD_MS));
   }
 
-  /** Like `own`, for a caller that limits its readers itself. They take no place from the peers. */
+  /**
+   * Like `own`, for a caller that limits its readers itself. Its readers do not count toward the
+   * limit for peers.
+   */
   unlimitedServer(): BlobSource {
     return new BlobServer({ ...this.#deps, blobs: this.#blobs }, Number.POSITIVE_INFINITY);
   }
@@ -167,7 +173,7 @@ export class PeerImages {
     const sinceMs = (await this.#times.since(name, id, nowMs)) ?? taggedMs;
     const isPinned = (await this.pins.read())(image);
     const origin = await this.#originOf(image, signal);
-    // No registry knows the tag of a Bundle's image, wherever the image came from.
+    // A Bundle's image counts as sideloaded wherever it came from: no registry knows its tag.
     const isHandmade = origin.isHandmade || CARRIED_TAG.test(name);
     return {
       id,
@@ -201,12 +207,13 @@ export class PeerImages {
     this.#transfers.set(key, running);
     const wasKnown = this.#foreign.has(choice.id);
     const outcome = await running.finally(() => this.#transfers.delete(key));
-    // Its configuration has shown what its offer did not say; another offer may be right.
+    // The image's configuration showed an architecture that its offer did not name and that this
+    // node cannot run. Choose again: another offer may fit.
     const isNews = outcome.kind === 'failed' && !wasKnown && this.#foreign.has(choice.id);
     return isNews ? this.fetch(name, options, signal) : outcome;
   }
 
-  /** Pins images that were loaded under these names, and records that they got them now. */
+  /** Pins the images that were just loaded under these names, and records now as their tag time. */
   async loaded(names: readonly string[], signal: AbortSignal): Promise<void> {
     for (const name of names) {
       const image = await this.#find(name, signal);
@@ -217,7 +224,10 @@ export class PeerImages {
     }
   }
 
-  /** Pins this node's copy, if it had one before the same image was loaded on a peer. */
+  /**
+   * Pins this node's copy of an image if a peer has pinned the same image. This covers a node that
+   * already had the image when it was loaded on the peer.
+   */
   async adoptPin(name: string, signal: AbortSignal): Promise<void> {
     const local = await this.offer(name, signal);
     if (local === undefined || local.isPinned) return;
@@ -237,7 +247,10 @@ export class PeerImages {
     return { names: [...new Set([...image.tags, ...exact])], isHandmade };
   }
 
-  /** Releases without pins recorded a time for each image that they loaded or copied. */
+  /**
+   * Infers the pins when there is no pin file. Releases without pins recorded a tag time for each
+   * image that they loaded or copied, so sideloaded images with a tag time are pinned.
+   */
   async #inferPins(): Promise<readonly Pin[]> {
     const { stopping } = this.#deps;
     const pins: Pin[] = [];
@@ -307,11 +320,11 @@ export class PeerImages {
     const transferMs = Math.round(arrivedMs - startedMs);
     const loadMs = Math.round(clock.monotonicMs() - arrivedMs);
     log.info({ image: name, id, from, transferMs, loadMs }, 'fetched an image from peers');
-    // Empty if an earlier attempt had fetched every blob.
+    // `from` is empty if an earlier attempt had fetched every blob.
     return from.length > 0 ? from : choice.nodes;
   }
 
-  /** By the configuration, which has arrived before any layer. */
+  /** Throws if this node cannot run the image. Reads the configuration, which arrives first. */
   async #checkArchitecture({ id, nodes }: Choice): Promise<void> {
     const image = { architecture: architectureOf(await readSmall(this.#blobs, id)) };
     if (await canRun(image)) return;
@@ -327,7 +340,10 @@ export class PeerImages {
     throw new SkeinError('store-full', text);
   }
 
-  /** Now, or later than the peers' times: a wrong clock must not let an older image win. */
+  /**
+   * The tag time for an image that was just loaded: now, but later than any peer's time for the
+   * name, so that a wrong clock cannot let an older image win.
+   */
   async #newestTime(name: string, signal: AbortSignal): Promise<number> {
     const names = [...new Set([name, plainName(name)])];
     const offers = (await Promise.all(names.map((one) => this.#offers(one, signal)))).flat();
@@ -363,7 +379,7 @@ export class PeerImages {
   }
 }
 
-/** The offers for this machine's architecture; without any, the others that it can run. */
+/** The offers for this machine's architecture. If there are none, the others that it can run. */
 async function runnable(offers: readonly Offer[]): Promise<readonly Offer[]> {
   if (offers.some(isNative)) return offers.filter(isNative);
   const runs = await Promise.all(offers.map((offer) => canRun(offer)));

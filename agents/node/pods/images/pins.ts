@@ -1,6 +1,7 @@
 /**
- * The images of this node that garbage collection leaves alone, because no registry would give them
- * back. A pin is a name with the image's `configId`, and holds while the name refers to that image.
+ * The images of this node that garbage collection leaves alone, because they could not be pulled
+ * again from a registry. A pin is a name with the image's `configId`, and holds while the name
+ * refers to that image.
  */
 
 import { mkdir, readFile } from 'node:fs/promises';
@@ -10,7 +11,7 @@ import { writePrivateFile } from '../../../../src/lib/private-file.ts';
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { StoredImage } from './store.ts';
 
-/** The name of an image without one is its `configId`. */
+/** An image that has no name is pinned with its `configId` as the name. */
 export type Pin = readonly [name: string, configId: string];
 
 type Pins = ReadonlyMap<string, string>;
@@ -27,14 +28,17 @@ export class ImagePins {
     this.#infer = infer;
   }
 
-  /** Returns a test for images. Rejects if the pins are unknown: then no image may be removed. */
+  /**
+   * Returns a function that tells whether an image is pinned. Rejects if the pins are unknown, in
+   * which case no image may be removed.
+   */
   async read(): Promise<(image: StoredImage) => boolean> {
     const pins = this.#pins ?? (await this.#change(() => {}));
     return ({ configId, tags, digests }) =>
       [configId, ...tags, ...digests].some((name) => pins.get(keyOf(name)) === configId);
   }
 
-  /** Resolves when the pin is durable. It replaces that of the image that had the name before. */
+  /** Resolves when the pin is durable. It replaces any earlier pin of the same name. */
   async add(name: string, configId: string): Promise<void> {
     await this.#change((pins) =>
       pins.set(name.startsWith('sha256:') ? configId : keyOf(name), configId),
@@ -48,7 +52,7 @@ export class ImagePins {
     });
   }
 
-  /** One change at a time; memory follows the file. */
+  /** Applies changes one at a time. The pins in memory change only after the file is written. */
   #change(edit: (pins: Map<string, string>) => void): Promise<Pins> {
     const work = async () => {
       this.#pins ??= await this.#load();
@@ -64,13 +68,15 @@ export class ImagePins {
   }
 
   async #load(): Promise<Pins> {
-    // A file that cannot be read now may be whole, and holds pins that cannot be inferred.
+    // Any read error but a missing file rejects. The file may be intact, and may hold pins that
+    // cannot be inferred.
     const text = await readFile(this.#path, 'utf8').catch(ifMissing(''));
     try {
       return new Map(JSON.parse(text) as Pin[]);
     } catch {
       const pins = new Map((await this.#infer()).map(([name, id]) => [keyOf(name), id]));
-      // A full disk must not keep the collector from freeing it; they are inferred again.
+      // Ignore a failed save: a full disk must not stop the collector from freeing space. The next
+      // process infers the pins again.
       await this.#save(pins).catch(() => {});
       return pins;
     }

@@ -1,8 +1,8 @@
 /**
- * Prepares an archive for a cluster of both architectures. Docker would give a name to whichever
- * image comes last, or load only one platform of an index. So the archive's list of images is
- * replaced with one in which the name goes to this machine's image, and the other architecture's
- * gets a platform tag, under which peers find it.
+ * Prepares an image archive for a cluster with both amd64 and arm64 nodes. Docker would give a name
+ * to whichever image comes last, or load only one platform of an index. So the archive's list of
+ * images is replaced. In the new list the name goes to this machine's image, and the other
+ * architecture's image gets a platform tag (`app:1--linux-arm64`), under which peers find it.
  */
 
 import { buffer } from 'node:stream/consumers';
@@ -19,12 +19,15 @@ import { platformTag } from './platforms.ts';
 /** An entry of Docker's `manifest.json`. */
 type Listed = v.InferOutput<typeof LISTED>;
 type Found = Listed & { readonly architecture: string };
-/** All files by path; those that may be JSON with their content. */
+/** All files of the archive by path. The content is kept only for files that may be JSON. */
 type Files = Map<string, Buffer | undefined>;
 /** True if this machine has an image of its own architecture under the name. */
 type HasOwn = (name: string) => Promise<boolean>;
 
-/** These come last, when all that they refer to is known. */
+/**
+ * The files that list the archive's images. They are written last, once all that they refer to is
+ * known.
+ */
 const LISTS = ['manifest.json', 'index.json', 'oci-layout'];
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const KEPT_BYTES_MAX = 32 * 1024 * 1024;
@@ -46,8 +49,9 @@ const MANIFEST = v.object({ config: DESCRIPTOR, layers: listOf(DESCRIPTOR, ENTRI
 const CONFIG = v.object({ os: v.literal('linux'), architecture: v.string() });
 
 /**
- * Yields the archive, with another list if it has a named image for the other architecture of nodes.
- * What is not a plain tar archive passes as it is. Throws the errors of the source and of a broken tar.
+ * Yields the archive. If it has a named image for the other node architecture, its list of images
+ * is replaced. Input that is not a plain tar archive passes through unchanged. Throws the errors of
+ * the source and of a broken tar.
  */
 export async function* withPlatformTags(
   archive: AsyncIterable<Uint8Array>,
@@ -66,7 +70,7 @@ export async function* withPlatformTags(
   }
   if (!head.toString('latin1', MAGIC_OFFSET).startsWith('ustar')) return yield* whole();
   const [entries, out] = [extract(), pack()];
-  // Its errors reach `copy` through `entries`.
+  // The pipeline's errors reach `copy` through `entries`.
   pipeline(whole(), entries).catch(() => {});
   copy(entries, out, hasOwn).catch((error: Error) => out.destroy(error));
   try {
@@ -101,7 +105,8 @@ async function copy(
       out.entry(header, content, (error) => (error ? reject(error) : resolve()));
     });
   }
-  // A list that was too large to keep has gone ahead, and Docker would follow it.
+  // A list file that was too large to buffer has already been written to the output, and Docker
+  // would use it. In that case the lists are not replaced.
   const isWhole = LISTS.every((path) => !files.has(path) || files.get(path));
   const list = isWhole ? await relisted(imagesIn(files), hasOwn) : undefined;
   if (list) out.entry({ name: 'manifest.json' }, JSON.stringify(list));
@@ -112,7 +117,10 @@ async function copy(
   out.finalize();
 }
 
-/** The whole images of the OCI index and of Docker's list, which may both have one. */
+/**
+ * The images of the OCI index that have all their layers, and the images of Docker's
+ * `manifest.json`. An image may appear in both.
+ */
 function imagesIn(files: Files): Found[] {
   const read = <T>(schema: v.GenericSchema<T>, path: string): T | undefined => {
     const value = jsonOrUndefined(files.get(path)?.toString('utf8') ?? '');
@@ -123,7 +131,7 @@ function imagesIn(files: Files): Found[] {
     const { annotations = {} } = top;
     const name =
       annotations['io.containerd.image.name'] ?? annotations['org.opencontainers.image.ref.name'];
-    // The second may be a bare tag.
+    // `org.opencontainers.image.ref.name` may be a bare tag, which is not an image name.
     const RepoTags = name && /^[^@]*[:/][^@]*$/.test(name) ? [taggedName(name)] : [];
     return (read(INDEX, pathOf(top))?.manifests ?? [top]).flatMap((one): Listed[] => {
       const manifest = read(MANIFEST, pathOf(one));
@@ -137,7 +145,10 @@ function imagesIn(files: Files): Found[] {
     .flatMap(({ config, ...image }) => (config ? { ...image, ...config } : []));
 }
 
-/** Undefined if Docker's own reading is right. Of equals the first gets a name, as in an index. */
+/**
+ * The new list of images, or undefined if Docker would name them correctly by itself. If several
+ * images of equal rank have a name, the first gets it, as in an index.
+ */
 async function relisted(images: readonly Found[], hasOwn: HasOwn): Promise<Listed[] | undefined> {
   const other = NODE_ARCHITECTURES.find((architecture) => architecture !== ARCHITECTURE) ?? '';
   if (!images.some((one) => one.architecture === other && one.RepoTags?.length)) return undefined;

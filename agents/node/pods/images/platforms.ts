@@ -15,7 +15,7 @@ const TAG_LENGTH_MAX = 128;
 /** The 32-bit programs that a 64-bit kernel usually runs too. */
 const ALSO_RUNS: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' };
 
-/** `e_machine` of ELF, as the bytes of a header have it. */
+/** ELF's `e_machine` by architecture, in hex and in the byte order of the file header. */
 const ELF_MACHINES: Readonly<Record<string, string>> = {
   386: '0300',
   amd64: '3e00',
@@ -59,7 +59,7 @@ export async function canRun(image: Built, binfmt = '/proc/sys/fs/binfmt_misc'):
   return false;
 }
 
-/** Why none of `images` serves, with the remedy. `holder` is who has them, such as `node2`. */
+/** Says why none of `images` can run here, and what to do. `holder` is who has them: `node2`. */
 export function describeForeign(images: readonly Built[], holder: string): string {
   const built = [...new Set(images.map(({ architecture }) => architecture))].join(' and ');
   return `the image on ${holder} is built for ${built}, and this node is ${ARCHITECTURE}: load or push one for ${ARCHITECTURE}, or select nodes by kubernetes.io/arch`;

@@ -3,7 +3,7 @@
 import type { BlobStore } from '../../common/blob-store.ts';
 import type { ImageContent, ImageStore } from './store.ts';
 
-/** Images that are searched for layers in common. */
+/** At most this many local images are searched for common layers. */
 const COMPARED_MAX = 100;
 
 /**
@@ -31,7 +31,8 @@ export async function presentLayers(
     while (same < layers.length && own[same] === layers[same]) same++;
     common = Math.max(common, same);
   }
-  // Docker needs the file of a layer that comes again above the prefix, as an empty one often does.
+  // If a layer of the prefix occurs again above it, as an empty layer often does, Docker needs its
+  // file. Such a layer must not be omitted.
   return new Set(layers.slice(0, common).filter((layer) => !layers.includes(layer, common)));
 }
 

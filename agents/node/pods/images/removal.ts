@@ -6,10 +6,10 @@ import type { ImagePins } from './pins.ts';
 import { platformTags } from './platforms.ts';
 import type { ImageStore, StoredImage } from './store.ts';
 
-/** `in-use`: a container has the image, which stays without its pin. */
+/** `in-use`: a container uses the image, so the image stays and only its pin is removed. */
 export type Removal = 'removed' | 'in-use' | 'absent';
 
-/** As `skein image list` shows an id, or longer. */
+/** An image id, at least as long as `skein image list` shows it. */
 const ID = /^(?:sha256:)?([0-9a-f]{12,64})$/;
 
 type Holdings = { readonly store: ImageStore; readonly pins: ImagePins };
@@ -48,7 +48,7 @@ async function removeNamed(
   if ((await store.inUse(signal)).has(image.id)) removal = 'in-use';
   else if (oneOfSeveral === undefined) removal = await store.remove(image.id, signal);
   else await store.rename(oneOfSeveral, [], signal);
-  // Last: on a full disk the file can be written only after the image is gone.
+  // Unpin last: on a full disk the pin file can be written only after the image is gone.
   await pins.delete(oneOfSeveral ? [name] : [image.configId, ...image.tags, ...image.digests]);
   return removal;
 }

@@ -9,7 +9,9 @@ import type { DiskUse } from './gc-policy.ts';
 import type { Built } from './platforms.ts';
 
 export type StoredImage = {
-  /** The runtime's id: the digest of the configuration, or with the containerd store of a manifest. */
+  /**
+   * The runtime's id: the digest of the configuration, or of a manifest in the containerd store.
+   */
   readonly id: string;
   /** The digest of the configuration, which is the same in every store: the id between nodes. */
   readonly configId: string;
@@ -17,7 +19,7 @@ export type StoredImage = {
   readonly tags: readonly string[];
   /** `name@sha256:...` of the registries it came from, if `hasRegistry`. */
   readonly digests: readonly string[];
-  /** With the layers that it shares with others. */
+  /** The size, including layers shared with other images. */
   readonly sizeBytes: number;
 };
 
@@ -48,7 +50,7 @@ export interface ImageStore {
   blobFiles(signal: AbortSignal): Promise<ReadonlyMap<string, string> | undefined>;
   /** True if the runtime pulled or pushed the image, or cannot rule that out. */
   hasRegistry(image: StoredImage, signal: AbortSignal): Promise<boolean>;
-  /** Gives the image `name` the `tags`, in their order, and takes `name` from it unless that is its id. */
+  /** Adds `tags`, in order, to the image called `name`. Then untags `name`, unless it is an id. */
   rename(name: string, tags: readonly string[], signal: AbortSignal): Promise<void>;
   /** The file system of a container, as a tar archive. */
   exportContainer(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;

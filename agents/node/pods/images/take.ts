@@ -10,22 +10,25 @@ import type { ImageStore } from './store.ts';
 /** One of the images that an archive has for a name. `id` is its `configId`. */
 export type LoadedImage = Built & { readonly id: string };
 
-/** Release 0.4.0 sends only `name`, and then an image that the node cannot run is better than none. */
+/**
+ * A request to copy an image. Release 0.4.0 sends only `name`. For such a request the node falls
+ * back to an image that it cannot run.
+ */
 export type TakeOrder = {
   readonly name: string;
-  /** True: whatever image has the name. False: only one that the node can run. */
+  /** True: take any image that has the name. False: only an image that the node can run. */
   readonly anyArchitecture?: boolean | undefined;
   readonly loaded?: readonly LoadedImage[] | undefined;
 };
 
-/** `warning` follows the names of nodes that have got an image of another architecture. */
+/** `warning` is printed after the names of the nodes that got an image of another architecture. */
 export type Taken = { readonly warning?: string };
 
 type Holdings = { readonly store: ImageStore; readonly peers: PeerImages };
 
 const UNAVAILABLE = 'no node within reach has it';
 
-/** Copies and pins the image. Rejects with runtime-failed if it cannot be had. */
+/** Copies and pins the image. Rejects with runtime-failed if it cannot be fetched. */
 export async function takeImage(
   holdings: Holdings,
   order: TakeOrder,
@@ -35,7 +38,8 @@ export async function takeImage(
   const [foreign] = loaded.some(isNative) ? [] : loaded;
   if (foreign) return takeForeign(holdings, { ...foreign, name }, signal);
   await takeNamed(holdings.peers, order, signal);
-  // An older image must not stay pinned under the platform tag.
+  // Update the platform tags that this node already has, so that no older image stays pinned under
+  // them.
   for (const image of loaded.filter((one) => !isNative(one))) {
     const tag = tagBeside(name, image);
     if (tag && (await holdings.store.find(tag, signal)))
@@ -44,7 +48,11 @@ export async function takeImage(
   return {};
 }
 
-/** For an archive without an image for this node: its label may be wrong, or the node is a hub. */
+/**
+ * Handles an archive that has no image for this node's architecture. The foreign image is still
+ * taken, because its architecture label may be wrong, or the node may be a hub that holds images
+ * for others.
+ */
 async function takeForeign(
   holdings: Holdings,
   image: LoadedImage & { readonly name: string },
@@ -55,7 +63,8 @@ async function takeForeign(
   const what = `the archive has ${name} for ${architecture}, and not for ${ARCHITECTURE}`;
   const [named, runs] = [await store.find(name, signal), await canRun(image)];
   const beside = tagBeside(name, image);
-  // A 32-bit image has no platform tag, and replaces the node's own.
+  // A native image keeps its name. The exception is a runnable image that has no platform tag, such
+  // as a 32-bit one, which replaces the native image.
   if (named && isNative(named) && (beside || !runs)) {
     if (beside) await hold(holdings, { id, tags: [beside] }, signal);
     const fate = beside ? `is ${beside}` : 'is not copied';
@@ -67,7 +76,7 @@ async function takeForeign(
   return runs ? {} : { warning: `${what}; its containers may not start there` };
 }
 
-/** The platform tag, if the image is for an architecture of nodes. */
+/** The image's platform tag; undefined unless its architecture is one that nodes can have. */
 function tagBeside(name: string, { architecture }: Built): string | undefined {
   const known = NODE_ARCHITECTURES.find((one) => one === architecture);
   return known && platformTag(name, known);
@@ -76,13 +85,14 @@ function tagBeside(name: string, { architecture }: Built): string | undefined {
 /** Takes the newest image that any node has under the name. */
 async function takeNamed(peers: PeerImages, order: TakeOrder, signal: AbortSignal): Promise<void> {
   const { name } = order;
-  // A replica holds the images of Bundles for other nodes and sites. An older leader does not say so.
+  // A replica holds the images of Bundles for other nodes and sites, so any architecture will do.
+  // An older leader does not set `anyArchitecture`, so recognize such images by their tag.
   const anyArchitecture = order.anyArchitecture === true || CARRIED_TAG.test(name);
   const named = await peers.offer(name, signal);
   const local = named && (anyArchitecture || (await canRun(named))) ? named : undefined;
   const options = { which: 'any', localId: local?.id, anyArchitecture } as const;
   const outcome = await peers.fetch(name, options, signal);
-  // Also on a node that has no pins yet.
+  // Pin here too: the transfer pins the copy only if its source had a pin.
   if (outcome.kind === 'fetched') return peers.pins.add(name, outcome.id);
   if (outcome.kind !== 'failed' && local !== undefined) return peers.pins.add(name, local.id);
   if (outcome.kind !== 'failed' && order.anyArchitecture === undefined && !order.loaded)
@@ -91,7 +101,7 @@ async function takeNamed(peers: PeerImages, order: TakeOrder, signal: AbortSigna
   throw failure(name, outcome.kind === 'none' ? lack : outcome.message);
 }
 
-/** Gives the tags to the image with this id, which it fetches if need be, and pins them. */
+/** Gives the tags to the image with this id and pins them. Fetches the image if it is missing. */
 async function hold(
   { store, peers }: Holdings,
   { id, tags }: { readonly id: string; readonly tags: readonly string[] },

@@ -73,7 +73,7 @@ export class Transfer {
     this.#progressMs = deps.clock.monotonicMs();
   }
 
-  /** Resolves when everything is in the store: all layers of the image, and the nodes they came from. */
+  /** Resolves when all blobs are in the store, with the image's layers and the source nodes. */
   async run(): Promise<{ readonly layers: readonly string[]; readonly from: readonly string[] }> {
     const { blobs } = this.#deps;
     const { id, present, isSinglePass } = this.#request;
@@ -100,8 +100,9 @@ export class Transfer {
 
   async #download(digest: string): Promise<void> {
     const writer = await this.#deps.blobs.write(digest);
-    // The source of an earlier attempt's bytes is unknown. A single pass blames its only source
-    // anyway: over a bad link, no blob may ever arrive in one piece.
+    // The source of an earlier attempt's bytes is unknown, so no node is blamed for a wrong digest
+    // after a resume. A single pass blames its only source anyway, because over a bad link a blob
+    // may never arrive in one attempt.
     const isMixed = writer.offset > 0 && !this.#request.isSinglePass;
     const writers = new Set(isMixed ? ['an earlier attempt'] : []);
     let mayMixSources = true;
@@ -200,7 +201,6 @@ class Sources {
     }
   }
 
-  /** Removes a node. */
   refuse(node: string): void {
     this.#sources.delete(node);
   }

@@ -21,11 +21,11 @@ export type AdoptedPod = {
 /** The runs of each container, oldest first. */
 type Runs = Map<string, ContainerInspection[]>;
 
-/** Docker gives it to the containers that it finds dead at its start. */
+/** The exit code that Docker gives to containers that it finds dead when it starts. */
 const FOUND_DEAD_EXIT_CODE = 255;
-/** The reason that containerd gives them. */
+/** The termination reason that containerd gives to such containers. */
 const FOUND_DEAD = 'Unknown';
-/** Docker goes through all containers within this time, which is less than a reboot takes. */
+/** When it starts, Docker marks all dead containers within this time. A reboot takes longer. */
 const FOUND_TOGETHER_MS = 10_000;
 
 /** Inspects the listed containers; undefined if there are none. Rejects if the runtime fails. */
@@ -54,7 +54,8 @@ export async function inspectPod(
     };
     const { id, limits, hasRecursiveMounts = false } = latest;
     const { restartCount = 0, hash = '' } = ownedBy(latest.labels) ?? {};
-    // Adoption changes no reported field; a container does not know its image's registry digest.
+    // Prefer the values in the pod's status, so that adoption changes no reported field. In
+    // particular, a container does not know its image's registry digest.
     const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
     const imageId = status?.imageID || `docker://${latest.imageId}`;
     const startedAtMs = Date.parse(status?.state?.running?.startedAt ?? '') || latest.startedAtMs;
@@ -68,8 +69,9 @@ export async function inspectPod(
 }
 
 /**
- * True if the run has ended with the machine. Programs exit with 255 too, but a sandbox never does.
- * Once that sandbox is removed, only the pod's status tells.
+ * True if the run ended because the machine went down. Exit code 255 alone does not prove that,
+ * because programs can exit with it too. A sandbox never does, so look for a sandbox that got 255
+ * at about the same time. Once that sandbox is removed, only the pod's status has the answer.
  */
 function wasFoundDead(
   { id, exitCode, finishedAtMs }: ContainerInspection,

@@ -41,7 +41,8 @@ export const LIFECYCLE_EFFECTS: Effects<LifecycleAction, LifecycleScope> = {
   'delete-object'(_, { services, context, record, status }) {
     context.pipe(
       async (signal) => {
-        // The pod protects its claims from deletion as long as a driver has them mounted.
+        // The Pod object protects its claims from deletion, so keep it until CSI drivers have
+        // unmounted them.
         await services.volumes.csi?.loaded?.whenReleased(uidOf(record.pod), signal);
         for (let attempt = 0; (await status.finalize(record, signal)) === 'failed'; attempt++) {
           await sleep(backoffMs(attempt, DELETE_BACKOFF, context.random), services.clock, signal);

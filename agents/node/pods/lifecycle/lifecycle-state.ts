@@ -43,7 +43,10 @@ export function finishPod(step: LifecycleStep, { deadlineMs: _, ...termination }
   step.emit({ kind: 'finish-pod', phase: phaseOf(step.record) });
 }
 
-/** A finished pod keeps its logs until it is deleted; then it leaves the API, then the node. */
+/**
+ * A finished pod stays on the node, with its logs, until it is deleted. Then its API object is
+ * removed, and after that its containers and files.
+ */
 export function syncFinishedPod(step: LifecycleStep, cause: StopCause): void {
   if (cause === 'vanished') {
     step.update({ lifecycle: { kind: 'gone' } });

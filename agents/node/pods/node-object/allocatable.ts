@@ -38,9 +38,15 @@ const MEMORY = 'memory';
 const PID = 'pid';
 
 const MIB = 1024 * 1024;
-/** The shims of a sandbox and one container, and their share of dockerd and containerd. */
+/**
+ * Memory per pod: the shims of a sandbox and one container, and their share of dockerd and
+ * containerd.
+ */
 const RUNTIME_POD_MIB = 9;
-/** Even small pods use three times what Docker needs for them, so memory ends before `podsMax`. */
+/**
+ * The runtime's reserve is at most this share of memory. Even small pods use three times what
+ * Docker needs for them, so a small node runs out of memory before it reaches `podsMax`.
+ */
 const RUNTIME_SHARE_MAX = 1 / 4;
 
 /** status.capacity, without extended resources. */
@@ -81,8 +87,8 @@ export function nodeGroupLimits(facts: NodeFacts, reserved: Reservations): Group
 }
 
 /**
- * The bytes that Docker spends outside the pods' cgroups, on as many pods as the node may run or as
- * its memory has room for, beside the other reserves.
+ * The bytes that Docker uses outside the pods' cgroups. Counts `podsMax` pods, or fewer if the
+ * memory left after the other reserves has no room for that many.
  */
 export function runtimeReserveBytes(
   memoryBytes: number,

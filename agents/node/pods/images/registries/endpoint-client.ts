@@ -24,9 +24,10 @@ const TOKEN_CHARS_MAX = 1024 * 1024;
 /** A mirror that is switched off must not hold up the next endpoint for long. */
 const CONNECT_MS = 10_000;
 
-/** The machine's authorities and the files of `tls`. Rejects with config-invalid. */
+/** A TLS context with the machine's CAs and the files of `tls`. Rejects with config-invalid. */
 export async function secureContextOf(tls: RegistryTls | undefined): Promise<SecureContext> {
-  // Reading them and building the context take tens of milliseconds each, in separate turns.
+  // Reading the system CAs and building the context each block for tens of milliseconds, so they
+  // run in separate turns of the event loop.
   const system = new Set(getCACertificates('system'));
   await setImmediate();
   try {
@@ -176,7 +177,7 @@ async function bearerOf(response: IncomingMessage): Promise<string> {
     const { token, access_token: accessToken } = JSON.parse(text) as Record<string, unknown>;
     if (token || accessToken) return `Bearer ${token || accessToken}`;
   } catch {
-    // The parser's message would quote the body.
+    // Ignored: the JSON parser's message would quote the body, which may hold a token.
   }
   throw new TokenError(response);
 }

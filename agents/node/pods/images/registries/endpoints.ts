@@ -16,7 +16,7 @@ import {
 
 export type Endpoint = {
   readonly url: URL;
-  /** After rewrites. */
+  /** The repository's path on this endpoint, after rewrites. */
   readonly repository: string;
   /** The image's registry, if this endpoint is on another host. */
   readonly mirrorOf: string | undefined;
@@ -42,7 +42,8 @@ export function endpointsOf(
     const { url, host } = address;
     const exact = configs.get(host) ?? configs.get(url.host);
     const config = exact ?? configs.get('*');
-    // A pod can name any host as its registry, and must not collect the credentials of `*` there.
+    // A pod can name any host as its registry. So the credentials configured for `*` are not sent
+    // to the default endpoint, or a pod could collect them.
     const auth = (address === own ? exact : config)?.auth;
     const isOwn = url.host === own.url.host;
     return {

@@ -21,7 +21,7 @@ export type MirrorDeps = {
   readonly runtime: Pick<ContainerRuntime, 'pull'>;
   readonly store: Pick<ImageStore, 'find' | 'rename'>;
   readonly clock: Clock;
-  /** Of `registries.yaml`. */
+  /** The path of `registries.yaml`. */
   readonly path: string;
 };
 
@@ -35,7 +35,7 @@ const MANIFEST_TYPES = [
 ].join(', ');
 /** A pull-through cache may have to ask its own upstream first. */
 const ANSWER_MS = 60_000;
-/** Codes of errors that mean no answer, unlike those of TLS and HTTP. */
+/** Error codes that mean the endpoint did not answer. TLS and HTTP errors are not among them. */
 const NO_ANSWER = /^(?:ECONN|EHOST|ENET|EADDR|EAI_|ENOTFOUND|ETIMEDOUT|deadline-exceeded)/;
 
 /** Rejects with config-invalid, which names the file. */
@@ -47,7 +47,10 @@ export async function readRegistries(path: string): Promise<Registries> {
   }
 }
 
-/** Only the image's own registry can refuse. Rejects with config-invalid, and when the signal fires. */
+/**
+ * Tries each endpoint in turn. The outcome is `refused` only if the image's own registry refused; a
+ * mirror's refusal counts as `unreachable`. Rejects with config-invalid, and when the signal fires.
+ */
 export async function pullMirrored(
   deps: MirrorDeps,
   name: string,
@@ -84,7 +87,8 @@ async function pullFrom(
   const client = new EndpointClient(endpoint, auth);
   const request = { method: 'HEAD', headers: { accept: MANIFEST_TYPES } };
   try {
-    // Asked before Docker does, whose message would name the relay and not the cause.
+    // Ask for the manifest before Docker does. Docker's error message would name the relay and not
+    // the cause.
     const head = await withDeadline(
       (inner) =>
         client.request(`manifests/${image.digest ?? image.tag}`, { ...request, signal: inner }),
@@ -118,7 +122,8 @@ async function pullThroughRelay(pull: Pull, client: EndpointClient): Promise<Pul
     }
     const repository = `${image.registry}/${image.repository}`;
     const digests = image.digest ? [relayed] : ((await store.find(relayed, signal))?.digests ?? []);
-    // The digest's tag comes first: without it, peers would take the image for a sideloaded one.
+    // Add the tag that stands for the digest first. An image without that tag would look sideloaded
+    // to peers.
     const tags = digests
       .filter((name) => name.startsWith(`${relay.repository}@`))
       .flatMap((name) => digestTag(name.replace(relay.repository, repository)) ?? []);

@@ -38,7 +38,7 @@ export type HostConfig = {
   readonly tls: RegistryTls | undefined;
 };
 
-/** Both by host, or `*`. */
+/** The keys of both maps are hosts, or `*`. */
 export type Registries = {
   readonly mirrors: ReadonlyMap<string, Mirror>;
   readonly configs: ReadonlyMap<string, HostConfig>;
@@ -125,7 +125,7 @@ function readConfig(value: unknown, field: string): HostConfig {
 }
 
 function readAuth(value: unknown, field: string): RegistryAuth | undefined {
-  // k3s has documented `token`, but does not read it.
+  // `token` is accepted and ignored: k3s has documented it, but does not read it.
   const { token: _, ...texts } = textsOf(value, field, [
     'username',
     'password',
@@ -170,7 +170,8 @@ function fieldsOf<Key extends string>(
   const map = mapOf(value, field);
   const unknown = Object.keys(map).find((key) => !keys.includes(key as Key));
   if (unknown === undefined) return map;
-  // In `{password: a,b}` and `{password:a}` a secret becomes a key without a value.
+  // In `{password: a,b}` and `{password:a}`, YAML turns a secret into a key without a value. So
+  // such a key is not quoted.
   const shown = map[unknown] === null ? 'an unknown key' : `the unknown key "${unknown}"`;
   return refuse(field, `has ${shown}${didYouMean(unknown, keys)}; known are ${keys.join(', ')}`);
 }

@@ -12,7 +12,10 @@ import type { EndpointClient } from './endpoint-client.ts';
 export type Relay = {
   /** The image name to pull, without a tag. */
   readonly repository: string;
-  /** Other users of the machine must not read with the node's credentials. */
+  /**
+   * The relay's random credentials. They keep other users of the machine from pulling with the
+   * node's registry credentials.
+   */
   readonly auth: RegistryAuth;
   /** The latest error of a request to the endpoint, if any. */
   failure(): unknown;
