@@ -3,10 +3,10 @@
  * at most one voter, so that old and new majorities overlap; several steps go through a joint
  * configuration.
  *
- * Laws of a configuration: voters and learners are disjoint; `learnersNext` are voters of the
+ * Invariants of a configuration: voters and learners are disjoint; `learnersNext` are voters of the
  * outgoing half that become learners; outside a joint configuration `votersOutgoing`,
  * `learnersNext` and `autoLeave` are empty or false; there is at least one voter; a removed member
- * never becomes a member again; witnesses are no majority of the voters.
+ * never becomes a member again; witnesses are never a majority of the voters.
  */
 
 import { areWitnessesMajority, isWitness } from './quorum.ts';
@@ -32,9 +32,9 @@ export function bootstrapConfState(voters: readonly NodeId[]): ConfState {
 }
 
 /**
- * The context of a change that makes a group record removed members from then on. Propose it only
- * once every member knows the rule: refusals must follow from the log alone, or members would apply
- * a change differently.
+ * A membership change with this `context` makes the group record removed members from then on, and
+ * refuse to add them again. Propose such a change only once every member runs a release that knows
+ * this rule. Otherwise some members would refuse a change that others apply.
  */
 export const rememberingContext = Uint8Array.of(1);
 
@@ -108,7 +108,7 @@ export function membersOf(confState: ConfState): Set<NodeId> {
   return new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]);
 }
 
-/** Returns the law above that `confState` breaks, or undefined. */
+/** Returns the invariant (see the top of this file) that `confState` violates, or undefined. */
 export function brokenConfigLaw(confState: ConfState): string | undefined {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
   if (learners.some((node) => voters.includes(node) || votersOutgoing.includes(node)))

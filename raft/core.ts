@@ -1,6 +1,6 @@
 /**
  * The state of one member, shared by the files with its rules, and the few ways to send. Plain
- * fields: each rule's file says which it changes. Randomness and time are inputs.
+ * fields: each rule's file says which fields it changes. Randomness and time are inputs.
  */
 
 import { RaftLog } from './log.ts';
@@ -63,11 +63,22 @@ export type LeaseState = {
 
 /** What a witness remembers; see witness.ts. */
 type WitnessState = {
-  /** Since replicas have been asking for pre-votes; `electable`: one of them got ours. */
+  /**
+   * Set once a replica asks this witness for a pre-vote while there is no live leader. `ticks`: the
+   * time since the first request. `electable`: a replica that asked had a log as up to date as
+   * ours, so it may win by itself.
+   */
   vacancy: { ticks: number; electable: boolean } | undefined;
-  /** Since a replica has been asking while we have a leader; `proven`: the leader outlived that. */
+  /**
+   * Set while a replica keeps asking this witness for votes although the witness has a live leader.
+   * `ticks`: the time since the first request. `quietTicks`: the time since the latest request.
+   * `proven`: the leader was still heard more than an election timeout after the first request.
+   */
   contest: { ticks: number; quietTicks: number; proven: boolean } | undefined;
-  /** The replica that we campaign for, and the end of its log. */
+  /**
+   * The replica whose log is too short to win an election, and the end of its log. The witness
+   * campaigns in order to send this replica the missing entries.
+   */
   survivor: (LogPosition & { readonly node: NodeId }) | undefined;
   /** Replicas that were sent TimeoutNow in this term. */
   readonly tried: Set<NodeId>;
@@ -98,7 +109,7 @@ export type Core = {
 
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** Heartbeats in a row that leave out an idle learner or witness; see resting.ts. */
+  /** How many heartbeats in a row may skip an idle learner or witness; see resting.ts. */
   restHeartbeats: number;
   /** Minimum election timeout in ticks; adapted by the driver. */
   electionTicks: number;
@@ -198,8 +209,8 @@ export function createCore(options: RaftOptions, initial: InitialState): Core {
 
 /**
  * Ticks after which this role campaigns: in [n, 2n), redrawn at each role change, so that split
- * votes do not repeat (5.2). A pre-candidate retries sooner: pre-votes disturb nobody, and voters
- * that refused because they had heard from the leader a moment later than we did would grant it
+ * votes do not repeat (5.2). A pre-candidate retries sooner: pre-votes disturb nobody, and a voter
+ * that refused only because it heard the leader a moment later than we did would grant the pre-vote
  * now.
  */
 export function electionTimeout({ role, electionTicks, jitter, settings }: Core): number {
@@ -259,7 +270,10 @@ function resolveOptions(options: RaftOptions): Settings {
   return settings;
 }
 
-/** The tick in which a promise begins may be almost over: it does not count. */
+/**
+ * Converts the lease promise to ticks. One tick is added, because the tick in which a promise
+ * begins may be almost over.
+ */
 function resolveLease({ promiseMs, tickMs }: LeaseOptions): LeaseSettings {
   if (!(promiseMs > 0 && tickMs > 0)) throw new RangeError('a promise and a tick take time');
   return { promiseMs, promiseTicks: Math.ceil(promiseMs / tickMs) + 1 };

@@ -80,7 +80,7 @@ export function inLease(core: Core): boolean {
   return core.leader !== undefined && core.electionElapsed < leaseTicks(core);
 }
 
-/** Answers a vote or pre-vote request whose term is not below ours; terms are compared before. */
+/** Answers a vote or pre-vote request. The caller has checked that its term is not below ours. */
 export function answerVoteRequest(core: Core, request: VoteRequest): void {
   learnCommit(core, request);
   const { type, from, term } = request;
@@ -116,9 +116,10 @@ function assistReplica(core: Core, { from, lastIndex, lastTerm }: VoteRequest): 
 }
 
 /**
- * True if a witness asks for a pre-vote although this member has the same log, and is a replica that
- * could lead, or a campaigning witness with a lower id. One request of a survivor starts the
- * campaigns of all witnesses at once, and they would split their votes each time.
+ * True if we refuse a witness's pre-vote request because we have the same log and are the better
+ * candidate: either a replica that could campaign, or a campaigning witness with a lower id. The id
+ * breaks ties because one request from a lagging replica makes all witnesses campaign at once, and
+ * they would split their votes each time.
  */
 function outranksWitness(core: Core, { type, from, lastIndex, lastTerm }: VoteRequest): boolean {
   const { confState, log } = core;
@@ -178,16 +179,18 @@ function knownCommit({ log }: Core): Pick<VoteRequest, 'commit' | 'commitTerm'> 
 }
 
 /**
- * Learns the commit index from vote requests and refusals, as a membership change takes effect only
- * where it is known to be committed. Without this no election could succeed when
+ * Learns the commit index from vote requests and refusals. A membership change takes effect only on
+ * members that know it to be committed, so without this rule no election could succeed in two
+ * cases.
  *
- * - 1. a leader commits a member's removal and crashes; only the removed member knows. 2. The
- *   others still need its vote. 3. It refuses, its log being longer, and does not campaign, being
- *   no voter;
- * - 1. a leader commits that a member became a voter, and loses its newest entries in a crash; they
- *   are on the new voter's disk, which has not received that commit index. 2. The leader needs its
- *   vote. 3. It refuses, its log being longer, and does not campaign, not knowing that it is a
- *   voter.
+ * First: a leader commits the removal of member M and crashes, and only M knows of the commit. The
+ * other members still need M's vote. M refuses because its log is longer, and M does not campaign
+ * because it is no longer a voter.
+ *
+ * Second: a leader commits the promotion of member M to voter, then crashes and loses its newest
+ * entries. M has those entries on disk, but has not received the commit index. The former leader
+ * needs M's vote. M refuses because its log is longer, and M does not campaign because it does not
+ * know that it is a voter.
  */
 export function learnCommit(
   core: Core,

@@ -74,7 +74,10 @@ export function handleSnapshot(core: Core, message: Snapshot): void {
   acknowledge(core, from, snapshot.index);
 }
 
-/** Tells a leader of an older term our term, so that it steps down; nothing else would tell it. */
+/**
+ * Sends our term to a leader of an older term, so that it steps down. No other message would inform
+ * that leader.
+ */
 export function correctOldLeader(core: Core, to: NodeId): void {
   const { id: from, term, log } = core;
   sendAfterPersist(core, {

@@ -31,7 +31,10 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** A message above the byte limit may leave when nothing else is in flight, or it never could. */
+  /**
+   * True once the window has reached a bound. The size of the next message is not considered, or a
+   * message larger than the byte limit could never be sent.
+   */
   get full(): boolean {
     return this.#count >= this.#messagesMax || this.#bytes >= this.#bytesMax;
   }

@@ -20,7 +20,7 @@ export function failInvariant(law: string, facts: Readonly<Record<string, unknow
   throw new RaftInvariantError(law, facts);
 }
 
-/** Ends a total switch: the compiler proves that it is unreachable. */
+/** For the default case of an exhaustive switch: the compiler proves that it is unreachable. */
 export function unreachable(value: never): never {
   throw new RaftInvariantError('a switch covers every variant', { value: JSON.stringify(value) });
 }

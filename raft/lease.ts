@@ -20,7 +20,10 @@ type HeartbeatResponse = Extract<Message, { type: 'heartbeat-response' }>;
 
 /** The share of a promise that is not relied on, as clocks do not run equally fast. */
 const clockDriftMax = 0.1;
-/** Subtracted as well: timers that fire early, and clock jumps too small to be noticed. */
+/**
+ * Also subtracted from each promise, to allow for timers that fire early and for clock jumps too
+ * small to be noticed.
+ */
 const marginMs = 25;
 /** Heartbeat rounds whose send time is remembered. */
 const sentMax = 64;

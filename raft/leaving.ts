@@ -1,8 +1,10 @@
 /**
- * A removed leader (dissertation 4.2.2). It must not stop at once: it may be the only member that
- * knows the removal to be committed, and the others still need its vote, which it refuses when its
- * log is longer than theirs. So it keeps leading, without counting itself, until a quorum of the
- * new configuration confirmed a heartbeat with that commit index; for an election timeout at most.
+ * A leader that removes itself (dissertation 4.2.2) must not stop at once. It may be the only
+ * member that knows the removal to be committed. The other members would then still need its vote,
+ * and it refuses that vote when its log is longer than theirs.
+ *
+ * So the leader keeps leading, without counting itself, until a quorum of the new configuration has
+ * confirmed a heartbeat with that commit index, but for one election timeout at most.
  */
 
 import type { Core } from './core.ts';

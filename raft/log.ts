@@ -1,7 +1,8 @@
 /**
- * One member's log: the entries and four cursors, `applied <= handed <= commit <= last` and
- * `stable <= last`. The driver moves two of them: `stable` is durable, `applied` has reached the
- * state machine. Writes are acknowledged in the order they were handed out.
+ * One member's log: the entries and four cursors, `applied <= handed <= commit <= last` and `stable
+ * <= last`. Entries up to `handed` were given to the driver to apply. The driver moves two of the
+ * cursors: `stable` is durable, `applied` has reached the state machine. Writes are acknowledged in
+ * the order they were handed out.
  */
 
 import { failInvariant } from './invariant.ts';
@@ -220,10 +221,12 @@ export class RaftLog {
   }
 
   /**
-   * Truncates conflicting entries. Their writes are still acknowledged later, and must not count:
-   * 1. entry 5 of term 1 is being written; 2. term 2 replaces it; 3. term 3 brings entry 5 of term
-   * 1 back; 4. the first write ends. On disk the write of step 2 follows it: entry 5 is durable
-   * only when the write of step 3 is.
+   * Truncates conflicting entries. Writes of those entries may still be in progress, and must not
+   * advance `stable` when they end.
+   *
+   * Example: entry 5 of term 1 is being written. A leader of term 2 replaces the entry, and a
+   * leader of term 3 brings the original back. When the first write ends, the replacement of term 2
+   * is still going to overwrite it on disk. So entry 5 is durable only when the third write ends.
    */
   #truncateAfter(last: LogIndex): void {
     if (last >= this.lastIndex) return;

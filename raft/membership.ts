@@ -62,7 +62,8 @@ export function applyConfChange(core: Core, change: ConfChange | undefined): Con
 export function maybeLeaveJoint(core: Core): void {
   if (core.role !== 'leader' || !core.confState.autoLeave) return;
   if (core.log.applied < core.pendingConfIndex) return;
-  // Its only entry is the empty one: replicas accept no other that a witness made.
+  // A leading witness appends only the empty entry of its term, because replicas accept no other
+  // entry created by a witness.
   if (witnesses(core)) return;
   // Exempt from quota and leadership transfer: without it the group would stay joint for ever.
   const data = encodeConfChange(leaveJointChange);

@@ -6,7 +6,8 @@
  * - replicate: appends stream optimistically, bounded by the in-flight window;
  * - snapshot: the peer is behind the retained log and is being sent a snapshot; no appends.
  *
- * Law: `match < next`, and in state replicate everything in [match + 1, next - 1] is in flight.
+ * Invariant: `match < next`, and in state replicate everything in [match + 1, next - 1] is in
+ * flight.
  */
 
 import { Inflights } from './inflights.ts';
@@ -32,23 +33,29 @@ export class Progress {
   pendingSnapshot = 0 as LogIndex;
   /** A message arrived from the peer since the last quorum check. */
   recentlyActive = false;
-  /** Quorum checks in a row without one. */
+  /** Consecutive quorum checks at which no message had arrived from the peer. */
   silentChecks = 0;
   /** Periodic heartbeats sent since the peer's last answer to one. */
   unanswered = 0;
   learner: boolean;
   witness = false;
-  /** The newest read round the peer confirmed, and the rank of that response among all. */
+  /**
+   * `readAck`: the newest read round that the peer confirmed. `readAckOrder`: the arrival order of
+   * that response among the responses of all peers, used to find the fastest peers.
+   */
   readAck = 0;
   readAckOrder = 0;
   /** Context and commit index of the last heartbeat sent. */
   heartbeatContext = 0;
   heartbeatCommit = 0 as LogIndex;
-  /** Context of the first heartbeat with that commit index; 0: none was sent. See resting.ts. */
+  /**
+   * Context of the first heartbeat that carried `heartbeatCommit`; 0 if none was sent. See
+   * resting.ts.
+   */
   commitContext = 0;
-  /** Periodic heartbeats that may still be left out. */
+  /** How many more periodic heartbeats may skip this peer while it is idle; see resting.ts. */
   restHeartbeats = 0;
-  /** The same while a witness' answer to the last one is under way. */
+  /** How many more periodic heartbeats may skip a witness while its answer is awaited. */
   pauseHeartbeats = 0;
   /** End of the peer's lease promise, on the driver's clock; see lease.ts. */
   promisedUntilMs = 0;
@@ -71,7 +78,7 @@ export class Progress {
     return this.state === 'snapshot' || this.#waiting;
   }
 
-  /** True if `commit` is news to the peer and covers entries that were sent to it. */
+  /** True if the peer has not been sent `commit` yet, and `commit` covers entries sent to it. */
   wantsCommit(commit: LogIndex): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }

@@ -14,7 +14,8 @@ export function propose(core: Core, data: readonly Uint8Array[]): ProposeOutcome
   if (data.length === 0) return { kind: 'dropped', reason: 'there is nothing to propose' };
   let bytes = 0;
   for (const item of data) bytes += item.length;
-  // One proposal above the quota may pass when nothing else is uncommitted, or it never could.
+  // A proposal larger than the quota is accepted when nothing else is uncommitted. Otherwise it
+  // could never be accepted.
   const { uncommittedBytesMax } = core.settings;
   if (
     core.uncommittedBytes > 0 &&

@@ -85,7 +85,10 @@ export function isWitness({ witnesses }: Pick<ConfState, 'witnesses'>, node: Nod
   return witnesses?.includes(node) === true;
 }
 
-/** True if the witnesses among `voters` are a majority of them: no replica would need a write. */
+/**
+ * True if witnesses are a majority of `voters`. A write could then commit without reaching any
+ * replica.
+ */
 export function areWitnessesMajority(
   confState: Pick<ConfState, 'witnesses'>,
   voters: readonly NodeId[],

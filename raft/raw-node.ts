@@ -37,7 +37,7 @@ export { decodeConfChange, encodeConfChange } from './config-codec.ts';
 
 export interface RaftNode {
   /**
-   * Handles a message from a peer. Those of unknown members and older terms are answered or
+   * Handles a message from a peer. Messages of unknown members and older terms are answered or
    * ignored.
    */
   step(message: Message): void;
@@ -59,7 +59,8 @@ export interface RaftNode {
    */
   forbidCampaign(reason: string | undefined): void;
   /**
-   * Forgets the leader at once: an external failure detector says that it is dead (checklist 10).
+   * Forgets the leader at once: an external failure detector says that it is dead (behaviour 10 in
+   * README.md).
    */
   forgetLeader(): void;
   /** Reports that the transport cannot reach `node`: optimistic replication to it stops. */
@@ -72,8 +73,9 @@ export interface RaftNode {
    */
   adaptElectionTicks(ticks: number): void;
   /**
-   * Lets `heartbeats` periodic heartbeats in a row leave out a learner or a witness that lacks
-   * nothing. For a driver that reports every broken connection; see resting.ts. Initially 0.
+   * Lets up to `heartbeats` consecutive periodic heartbeats skip a learner or witness that has the
+   * whole log and the commit index. Only for a driver that reports every broken connection; see
+   * resting.ts. Initially 0.
    */
   restLearners(heartbeats: number): void;
   hasReady(): boolean;
@@ -165,7 +167,8 @@ class CoreNode implements RaftNode {
     if (core.role !== 'follower' || core.leader === undefined) return;
     core.settings.trace?.('forget-leader', { leader: core.leader, term: core.term });
     core.leader = undefined;
-    // Its timer has run during its rest, and the replicas must get their turn first.
+    // A witness's election timer keeps running while heartbeats skip it (see resting.ts). Restart
+    // the timer, so that the replicas get to campaign first.
     if (witnesses(core)) core.electionElapsed = 0;
   }
 

@@ -79,10 +79,11 @@ export function beginReadRound(core: Core, nowMs: number | undefined): number | 
 }
 
 /**
- * The peers asked in a read round: a bare quorum, since each heartbeat costs both ends more than
- * everything computed for it. Peers that answered the newest round come first, by speed; so the
- * same ones are asked again. If one does not answer, the next periodic heartbeat goes to all peers,
- * and the first to answer takes its place. A witness is asked only while the replicas are too few.
+ * Chooses the peers to ask in a read round. Only a bare quorum is asked, because sending and
+ * receiving heartbeats is the main cost of a round. Peers that answered the newest round come
+ * first, the fastest at the front, so the same peers tend to be asked again. If a chosen peer does
+ * not answer, the next periodic heartbeat goes to all peers, and the first to answer takes its
+ * place. A witness is asked only while the responsive replicas are not a quorum.
  */
 export function confirmersOf(core: Core): Progress[] {
   const { confState } = core;

@@ -75,8 +75,10 @@ function changedHardState(core: Core): HardState | undefined {
 }
 
 /**
- * A lost commit index alone is learned again. Not so when a membership change takes effect with it:
- * after a crash the member would count votes in the previous configuration.
+ * Whether the batch must be synced to disk. A change of only the commit index normally needs no
+ * sync, because a member learns the index again after a crash. The exception is a commit index that
+ * puts a membership change into effect: after losing it, the member would count votes in the
+ * previous configuration.
  */
 function mustSync(
   core: Core,

@@ -42,7 +42,8 @@ function maybeSendAppend(core: Core, progress: Progress): boolean {
   const prevIndex = (progress.next - 1) as LogIndex;
   const prevTerm = log.tail.termAt(prevIndex);
   if (prevTerm === undefined) return maybeSendSnapshot(core, progress);
-  // With a full window, an append without entries detects that all of them were lost.
+  // With a full window, send an append without entries. If the appends in flight were lost, the
+  // peer refuses it, which reveals the loss.
   const windowFull = progress.state === 'replicate' && progress.inflights.full;
   const entries: Entry[] =
     windowFull || progress.next > log.lastIndex
@@ -69,7 +70,8 @@ function maybeSendAppend(core: Core, progress: Progress): boolean {
 }
 
 /**
- * Sends a snapshot to a peer behind the retained log. A silent peer would only waste the bandwidth.
+ * Sends a snapshot to a peer that is behind the retained log. A peer that was not heard recently
+ * gets none, because the transfer would only waste bandwidth.
  */
 function maybeSendSnapshot(core: Core, progress: Progress): boolean {
   const { snapshot } = core.log;
@@ -121,7 +123,7 @@ export function maybeCommit(core: Core): boolean {
   if (index <= log.commit || log.tail.termAt(index) !== core.term) return false;
   for (let at = log.commit + 1; at <= index && core.uncommittedBytes > 0; at++) {
     const entry = log.tail.entryAt(at as LogIndex);
-    // Entries of earlier leaders were never counted.
+    // Entries of earlier leaders were never added to `uncommittedBytes`.
     if (entry?.term === core.term) core.uncommittedBytes -= entry.data.length;
   }
   log.commitTo(index);
@@ -173,8 +175,9 @@ function acknowledged(core: Core, progress: Progress, index: LogIndex): void {
       progress.becomeReplicate();
       break;
     case 'snapshot':
-      // The retained log continues from the peer's position, whatever brought it there: the
-      // transfer's report may be missing, or the snapshot may have been another one.
+      // Resume replication as soon as the retained log continues from the peer's position, however
+      // the peer got there. The report of the transfer may be missing, or the peer may have
+      // restored a different snapshot.
       if (progress.match + 1 >= core.log.firstIndex) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -215,8 +218,9 @@ export function reportUnreachable(core: Core, node: NodeId): void {
 }
 
 /**
- * The lost replica campaigns before our next heartbeat, and a witness that has rested would vote for
- * it although we live.
+ * Sends a heartbeat to the voting witnesses right after a replica became unreachable. That replica
+ * may campaign before our next periodic heartbeat. A witness that recent heartbeats have skipped
+ * (see resting.ts) would vote for it, although this leader is alive.
  */
 function alertWitnesses(core: Core): void {
   const voting = [...core.peers.values()].filter(({ witness, learner }) => witness && !learner);

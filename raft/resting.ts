@@ -1,16 +1,21 @@
 /**
- * Slow heartbeats for learners and witnesses. Neither has an election timeout, so it needs a
- * heartbeat only to learn of the leader and of the commit index. One that has confirmed both, and
- * holds the whole log, rests: most heartbeats leave it out. It counts as active meanwhile, so the
- * driver must report a broken connection (`reportUnreachable`), which ends the rest like a new entry
- * does. A voting witness rests only while the replicas are a quorum without it.
+ * Fewer heartbeats for learners and witnesses. Neither campaigns after the normal election timeout,
+ * so they need heartbeats only to learn the leader and the commit index.
+ *
+ * A learner or witness that has confirmed both and holds the whole log "rests": most heartbeats
+ * skip it. A resting peer counts as active, so the driver must report a broken connection
+ * (`reportUnreachable`). That report ends the rest, and so does a new entry. A voting witness rests
+ * only while the replicas are a quorum without it.
  */
 
 import type { Core } from './core.ts';
 import type { Progress } from './progress.ts';
 import { replicasSuffice } from './witness.ts';
 
-/** Heartbeats left out after one to a witness that may rest: its answer takes that long. */
+/**
+ * After a heartbeat to a witness that may rest, this many heartbeats skip the witness, to give its
+ * answer time to arrive.
+ */
 const ANSWER_HEARTBEATS = 4;
 
 /** True while periodic heartbeats leave the peer out. */
@@ -21,7 +26,7 @@ export function isResting(core: Core, progress: Progress): boolean {
   return restHeartbeats > 0 && lacksNothing && mayRest(core, progress);
 }
 
-/** Returns the peers of one periodic heartbeat, and counts it for those that rest. */
+/** Returns the peers that get this periodic heartbeat, and counts down the skipped peers' rest. */
 export function takeHeartbeatPeers(core: Core): Progress[] {
   const due: Progress[] = [];
   for (const progress of core.peers.values()) {
@@ -36,7 +41,10 @@ export function takeHeartbeatPeers(core: Core): Progress[] {
   return due;
 }
 
-/** True if a response to a heartbeat to `peers` may begin a rest: it must then name its round. */
+/**
+ * True if a response from one of `peers` may begin a rest. The heartbeat then needs a context of
+ * its own, so that the leader can tell which heartbeat was answered.
+ */
 export function mayBeginRest(core: Core, peers: readonly Progress[]): boolean {
   return core.restHeartbeats > 0 && peers.some(({ learner, witness }) => learner || witness);
 }

@@ -39,15 +39,15 @@ export function becomeCandidate(core: Core): void {
 }
 
 /**
- * Becomes leader of the current term and appends an empty entry: only its commit commits older ones
- * (5.4.2).
+ * Becomes leader of the current term and appends an empty entry, because entries of older terms are
+ * committed only together with an entry of the leader's own term (5.4.2).
  */
 export function becomeLeader(core: Core): void {
   if (core.role === 'follower') failInvariant('a follower becomes candidate before it leads');
   enterTerm(core, core.term);
   core.leader = core.id;
-  // The log may hold membership changes of earlier terms: none is proposed before all of them are
-  // applied.
+  // The log may hold membership changes of earlier terms: no new change is proposed before all of
+  // them are applied.
   core.pendingConfIndex = core.log.lastIndex;
   for (const node of membersOf(core.confState)) {
     if (node === core.id) continue;

@@ -49,7 +49,8 @@ export function step(core: Core, message: Message): void {
     core.settings.trace?.('misrouted', { type: message.type, from: message.from, to: message.to });
     return;
   }
-  // A demoted voter may campaign before it has applied that change, and knows no leader then.
+  // A demoted voter may campaign before it has applied its demotion, and it forgets the leader when
+  // it does. Resume its heartbeats (see resting.ts), so that it learns the leader again.
   if (message.type === 'pre-vote') core.peers.get(message.from)?.wake();
   if (!adaptTerm(core, message)) return;
   switch (message.type) {
@@ -78,8 +79,8 @@ export function step(core: Core, message: Message): void {
 function adaptTerm(core: Core, message: Message): boolean {
   const { type, term, from } = message;
   if ((type === 'vote' || type === 'pre-vote') && isRemoved(core.confState, from)) {
-    // Ids are never reused, so no entry that is missing here could make it a member again; the
-    // others know the members that could win in its place (4.2.3).
+    // Ignore a removed candidate. Ids are never reused, so no entry that we lack could have made it
+    // a member again, and the remaining members can elect one of themselves (4.2.3).
     core.settings.trace?.('removed-candidate', { type, candidate: from, term });
     return false;
   }
@@ -107,9 +108,9 @@ function answerOld(core: Core, message: Message): void {
   // A committed entry stays committed in every later term.
   if (isVoteTraffic(message)) learnCommit(core, message);
   if (isFromLeader(message)) {
-    // A member with a higher term would stay out of the group for ever: its leader ignores
-    // pre-votes during the lease, and it ignores the leader. The response's term makes the leader
-    // step down once.
+    // Without a response, this member would stay out of the group for ever: it ignores the leader
+    // because of its higher term, and the leader ignores its pre-votes during the lease. The term
+    // in the response makes the leader step down once.
     correctOldLeader(core, message.from);
   } else if (message.type === 'pre-vote') {
     refuseOldPreVote(core, message);
@@ -154,8 +155,9 @@ function fromLeader(core: Core, message: LeaderMessage): void {
 }
 
 /**
- * Handles requests to the leader. Only a leader has peers, so others ignore them, as it does
- * non-members.
+ * Handles the remaining messages, most of which are meant for the leader. Only a leader has entries
+ * in `core.peers`, so a check of that map ignores a request both on a non-leader and from a
+ * non-member.
  */
 function fromPeer(core: Core, message: PeerMessage): void {
   switch (message.type) {
@@ -221,11 +223,13 @@ function tickElection(core: Core): void {
   const timeout = witnessTimeout(core) ?? electionTimeout(core);
   if (core.electionElapsed < timeout && !(alone && core.role === 'follower')) return;
   core.electionElapsed = 0;
-  // Also if we may not campaign: the restarted timer would renew the silent leader's lease.
+  // Forget the leader even if we may not campaign. Otherwise the timer reset above would renew the
+  // silent leader's lease, and we would go on refusing votes.
   core.leader = undefined;
   // Our vote and our requests wait for the disk: a new campaign would restart that wait.
   if (core.role === 'candidate' && !core.votes.has(core.id)) return;
-  // A witness does not insist: a replica that needs it asks again.
+  // A witness does not retry a failed campaign. A replica that needs the witness to lead sends
+  // another pre-vote request, which starts a new campaign.
   if (witnesses(core) && core.role !== 'follower') becomeFollower(core, core.term, undefined);
   else maybeCampaign(core, 'pre-vote');
 }

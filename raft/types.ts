@@ -46,13 +46,13 @@ export type ConfState = {
   readonly learnersNext: readonly NodeId[];
   readonly autoLeave: boolean;
   /**
-   * Ids of former members: ids are never reused. Absent: not recorded, as in groups with members of
-   * the first release, which would not refuse them.
+   * Ids of removed members, which may never be added again. Absent if the group does not record
+   * them, as in a group with members of the first release, which would not refuse such an id.
    */
   readonly removed?: readonly NodeId[];
   /**
-   * Ids of the witnesses (witness.ts), voting or not. Removed ones stay: they must never pass for
-   * replicas. Absent: there never was one.
+   * Ids of the witnesses (witness.ts), voting or not. A removed witness stays in the list, so that
+   * it is never mistaken for a replica. Absent if the group never had a witness.
    */
   readonly witnesses?: readonly NodeId[];
 };
@@ -62,16 +62,19 @@ export type ConfChangeKind = 'add-voter' | 'add-learner' | 'remove' | 'add-witne
 export type ConfChangeStep = { readonly kind: ConfChangeKind; readonly node: NodeId };
 
 /**
- * A membership change: one step is applied directly, several through a joint configuration. No
- * steps leaves a joint configuration. `context` belongs to the proposer and is handed back at
- * apply.
+ * A membership change: one step is applied directly, several through a joint configuration. A
+ * change without steps ends the joint configuration. `context` belongs to the proposer and is
+ * handed back at apply.
  */
 export type ConfChange = {
   readonly steps: readonly ConfChangeStep[];
   readonly context: Uint8Array;
 };
 
-/** From `index` on a log is of `term`, whose leader had this `nonce` (0: unknown). */
+/**
+ * A stretch of the log: entries from `index` on are of `term`. `nonce` is the value that the term's
+ * leader put into its first entry (see `RaftOptions.termNonce`), or 0 if unknown.
+ */
 export type Epoch = readonly [index: number, term: number, nonce: number];
 
 /** Metadata of a snapshot; its bytes belong to the driver. */
@@ -81,7 +84,7 @@ export type SnapshotMeta = {
   readonly confState: ConfState;
   /**
    * Set by the driver: the feature level of the snapshot's format. The core passes it on. Absent:
-   * the first.
+   * the first level.
    */
   readonly level?: number;
   /** Set by the driver, and passed on like `level`: the newest terms of the log up to `index`. */
@@ -235,7 +238,7 @@ export type InitialState = {
 
 /** Entries base.index+1 .. snapshot.index, contiguous, all of them covered by the snapshot. */
 export type RetainedEntries = {
-  /** The position right before the first of them. */
+  /** The position right before the first of `entries`. */
   readonly base: { readonly index: LogIndex; readonly term: Term };
   readonly entries: readonly Entry[];
 };

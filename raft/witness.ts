@@ -10,13 +10,22 @@ import type { Progress } from './progress.ts';
 import { committedIndex, isVoter, isWitness } from './quorum.ts';
 import type { LogIndex, NodeId } from './types.ts';
 
-/** In election timeouts: a witness' wait for a replica that may win without it. */
+/**
+ * How long a witness waits before it campaigns, if a replica may win the election by itself. In
+ * election timeouts.
+ */
 const DEFERENCE = 2;
-/** In election timeouts: its wait without a leader or a request, and its lease in a contest. */
+/**
+ * In election timeouts: how long a witness waits before it campaigns without being asked, and how
+ * long it refuses votes after a leader's message during a contest (see `leaseTicks`).
+ */
 const LONG_WAIT = 5;
 /** Quorum checks in a row that a link to or from a witness may be silent. */
 const SILENT_CHECKS_MAX = 2;
-/** Unanswered heartbeats at which a replica counts as lost: fewer than its election timeout. */
+/**
+ * A replica counts as lost after this many unanswered heartbeats, which is sooner than the
+ * replica's election timeout.
+ */
 const UNANSWERED_MAX = 2;
 
 /** True if this member is a witness. */
@@ -25,9 +34,14 @@ export function witnesses(core: Core): boolean {
 }
 
 /**
- * Returns the election timeout in ticks where a witness changes it. Votes that cross its link get a
- * timeout more. A following witness campaigns unasked only as the last resort, for a survivor that
- * has not learned that it votes; a leader that is silent may be letting it rest.
+ * Returns the election timeout in ticks, or undefined if witnesses do not affect it.
+ *
+ * An election whose votes cross the slow link to a witness gets one extra timeout.
+ *
+ * A witness that is a follower waits much longer. It campaigns without being asked only as a last
+ * resort, for a surviving replica that has not learned that it is a voter. While the witness knows
+ * a leader, it also waits for two rests, because the leader may be skipping its heartbeats on
+ * purpose (see resting.ts).
  */
 export function witnessTimeout(core: Core): number | undefined {
   const { role, confState, electionTicks, settings } = core;
@@ -55,13 +69,14 @@ export function isNeededAsLeader(core: Core, node: NodeId, last: LogPosition): b
   }
   state.survivor = { node, ...last };
   const { voters, votersOutgoing } = core.confState;
-  // Of two replicas the other one is the lost leader, and would have asked by now.
+  // With at most three voters, the only other replica is the lost leader. If that replica were
+  // alive, it would have asked for a pre-vote by now, so waiting for it is pointless.
   const isAlone = !state.vacancy.electable && new Set([...voters, ...votersOutgoing]).size <= 3;
   const hasWaited = state.vacancy.ticks >= DEFERENCE * core.electionTicks;
   return core.role === 'follower' && (isAlone || hasWaited);
 }
 
-/** Notes a request that a witness ignores because it has a leader. */
+/** Notes a vote or pre-vote request that this witness ignores because it has a live leader. */
 export function noteContest(core: Core): void {
   if (!witnesses(core)) return;
   core.witness.contest ??= { ticks: 0, quietTicks: 0, proven: false };
@@ -69,8 +84,10 @@ export function noteContest(core: Core): void {
 }
 
 /**
- * Ticks after a leader's message in which votes are refused. When two replicas are cut from each
- * other, one asks the witness all the time: every hiccup of the leader's link would elect it.
+ * Returns for how many ticks after a leader's message this member refuses votes. A witness refuses
+ * for longer during a "contest": two replicas cannot reach each other, and the one that does not
+ * lead keeps asking the witness for its vote. With the normal timeout, every short outage of the
+ * leader's link to the witness would elect the other replica.
  */
 export function leaseTicks({ witness, electionTicks }: Core): number {
   return witness.contest?.proven ? LONG_WAIT * electionTicks : electionTicks;
@@ -80,7 +97,8 @@ export function leaseTicks({ witness, electionTicks }: Core): number {
 export function noteLeaderAlive({ witness, electionTicks }: Core): void {
   witness.vacancy = undefined;
   witness.survivor = undefined;
-  // Messages that were under way when a leader died prove nothing.
+  // A message that arrives early in the contest may have been sent just before the leader died.
+  // Only a message after a full election timeout proves that the leader is alive.
   if (witness.contest && witness.contest.ticks > electionTicks) witness.contest.proven = true;
 }
 
@@ -100,7 +118,10 @@ export function resetWitness({ witness }: Core): void {
   witness.tried.clear();
 }
 
-/** Starts the survivor's replication where its log ends, which saves the round trip of a probe. */
+/**
+ * Called on a new leader. If it is a witness that campaigned for a lagging replica (the survivor),
+ * replication to that replica starts where its log ends, which saves the round trip of a probe.
+ */
 export function aimAtSurvivor(core: Core): void {
   const { survivor } = core.witness;
   const progress = survivor && core.peers.get(survivor.node);
@@ -110,8 +131,9 @@ export function aimAtSurvivor(core: Core): void {
 }
 
 /**
- * Makes `progress` the target of a leading witness' transfer, if it can take over. Each replica gets
- * its turn: one with a stalled state machine ignores TimeoutNow.
+ * If this leader is a witness, makes the peer of `progress` the target of a leadership transfer,
+ * provided that the peer can take over. The replicas are tried in turn, because a replica with a
+ * stalled state machine ignores TimeoutNow.
  */
 export function maybeHandOver(core: Core, progress: Progress): void {
   if (core.transferTarget !== undefined || !witnesses(core)) return;
@@ -141,7 +163,10 @@ export function replicasSuffice(core: Core): boolean {
   return committedIndex(core.confState, (node) => (answers(node) ? 1 : 0)) === 1;
 }
 
-/** True if a silent peer still counts in check-quorum: the election timeout is not made for its link. */
+/**
+ * True if a silent peer still counts as active in check-quorum. A link to or from a witness may be
+ * slower than the election timeout allows for, so it may miss `SILENT_CHECKS_MAX` checks.
+ */
 export function isExcused(core: Core, peer: Progress): boolean {
   return (peer.witness || witnesses(core)) && peer.silentChecks < SILENT_CHECKS_MAX;
 }
