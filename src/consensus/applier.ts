@@ -22,7 +22,7 @@ export type ApplierEvents = {
   onConfig(entry: Entry): void;
   /** Everything up to `index` is applied. */
   onProgress(index: LogIndex, term: Term): void;
-  /** Equal versions of applied entries that take less memory. */
+  /** Replacements for applied entries that read the same but take less memory. */
   onLean(entries: readonly Entry[]): void;
   onError(error: unknown): void;
 };
@@ -117,8 +117,8 @@ export class Applier {
   }
 
   /**
-   * Applies the next run of data entries as one page, or one other entry. Returns undefined if that
-   * is done already.
+   * Applies the next run of data entries as one page, or one other entry. Returns undefined if the
+   * page was applied synchronously.
    */
   #applyPage(): Promise<void> | undefined {
     const page: Entry[] = [];
@@ -163,9 +163,9 @@ export class Applier {
 }
 
 /**
- * An applied entry that the log keeps for lagging members without its data. It is rarely needed, so
- * the data is rebuilt at each read, and not cached: a batch is read once when it is sent. Equal to
- * `entry` in everything that can be read.
+ * An applied entry that the log keeps for lagging members, without holding its data in memory. The
+ * data is rarely needed, and is read only once when a batch is sent, so it is rebuilt at each read
+ * and not cached. Every field reads the same as in the original entry.
  */
 class LeanEntry implements Entry {
   readonly index: LogIndex;

@@ -18,9 +18,15 @@ import {
 } from './membership.ts';
 import { betterLeader } from './placement.ts';
 
-/** How long a voter must have kept up before leadership moves to it; longer than reports settle. */
+/**
+ * How long a voter must have kept up before leadership moves to it. Longer than the time after
+ * which a member reports its links (`SETTLE_MS` in link-reports.ts).
+ */
 const SUCCESSOR_STABLE_MS = 15_000;
-/** The pause after such a move. It doubles, because the successor may refuse or hand back. */
+/**
+ * The pause after a leadership transfer to a better placed voter. It doubles with repeated
+ * transfers, because the successor may refuse or hand leadership back.
+ */
 const MOVE_PAUSE_MS = 60_000;
 const MOVE_PAUSE_MS_MAX = 3_600_000;
 
@@ -115,8 +121,9 @@ export class Autopilot {
       metered: facts?.metered === true,
       links: facts?.links,
       stale: facts === undefined && directory.size > 0,
-      // 1. a leader dies; 2. the next one counts the dead voter as present, and demotes a live one;
-      //    3. no majority is left.
+      // A member that has not answered this leader yet must not count as present. Otherwise a new
+      // leader would count its dead predecessor as present, could demote a live voter, and would be
+      // left without a majority.
       silentMs: nowMs - heardMs + (heard ? 0 : PRESENT_MS),
       healthyMs: healthySinceMs === undefined ? 0 : nowMs - healthySinceMs,
     };

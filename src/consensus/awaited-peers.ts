@@ -1,8 +1,10 @@
 /**
- * Tells the peers that somebody waits for from those whose entries can wait for a later packet. A
- * commit needs only the fastest majority, and a packet costs its receiver a write and a sync,
- * whether it has one entry or ten. If a peer of that majority stalls, the next commit is made with
- * another one, which then takes its place.
+ * Decides which peers need new entries at once ("awaited" peers), and which can get them with a
+ * later packet. A peer is awaited if it was in the quorum of the last commit, or serves clients.
+ *
+ * A commit needs only the fastest majority, and each packet costs its receiver a write and a sync,
+ * whether it carries one entry or ten. If a peer of that majority stalls, another peer completes
+ * the next commit and takes its place.
  */
 
 import { isWitness } from '../../raft/quorum.ts';
@@ -30,12 +32,13 @@ export class AwaitedPeers {
     } else if (commit > was.commit) {
       const holders = progress.filter(({ learner, match }) => !learner && match >= commit);
       const quorum = holders.map(({ node }) => node);
-      // A replica that survives the leader with a shorter log than a witness cannot be elected.
+      // If a witness was in the quorum, send to all peers at once. Otherwise a replica could stay
+      // behind the witness, and could not be elected if the leader died.
       this.#quorum = quorum.some((node) => isWitness(confState, node)) ? undefined : quorum;
     }
   }
 
-  /** A client of `peer` waits until it has applied the log. */
+  /** Notes that `peer` serves a client, which waits until `peer` has applied the log. */
   serves(peer: NodeId): void {
     this.#servingUntilMs.set(peer, this.#clock.monotonicMs() + SERVING_MS);
   }

@@ -15,15 +15,19 @@ export type TickerOptions = {
 const STALL_PERIODS = 3;
 
 /**
- * Smaller differences are the clocks' resolution. The core's own margin for a lease covers them.
+ * A change in the difference between the wall clock and the monotonic clock counts as a jump only
+ * above this size. Smaller changes come from the clocks' resolution, and the core's safety margin
+ * for leases covers them.
  */
 const LEAP_MS = 20;
 
 /**
- * Calls the core's `tick` from a clock that may stall: a process that was paused or busy has not
- * read its peers' messages yet, so it must not count them as silent. Missed ticks are never caught
- * up, and a late one of a member that does not lead is skipped, so that pending messages are read
- * first; but never two in a row, or a machine that is always late would never start an election.
+ * Calls the core's `tick` in a process that may stall. A process that was paused or busy has not
+ * read its peers' messages yet, so it must not count the peers as silent.
+ *
+ * For that reason missed ticks are never caught up, and a member that does not lead skips a late
+ * tick, so that pending messages are read first. It never skips two ticks in a row, or a machine
+ * that is always late would never start an election.
  *
  * An idle member defers ticks (`defer`), and takes them together when the last of them is due.
  */
@@ -73,7 +77,7 @@ export class Ticker {
 
   /**
    * Takes the deferred ticks whose time has passed. Must precede an input that restarts a timeout
-   * of the core: they would shorten it, and a lease promise with it.
+   * of the core: ticks taken afterwards would shorten that timeout, and a lease promise too.
    */
   catchUp(): void {
     if (this.#timer === undefined) return;
@@ -98,7 +102,10 @@ export class Ticker {
     return this.#lastMs + this.#planned * this.#tickMs;
   }
 
-  /** An earlier timer is kept: a follower defers at every heartbeat, and Node wakes for a cancelled one. */
+  /**
+   * Plans the next `count` ticks. A timer that fires too early is kept and not replaced, because a
+   * follower defers at every heartbeat, and Node.js wakes up even for a cancelled timer.
+   */
   #plan(count: number): void {
     this.#planned = count;
     if (this.#timer === undefined || this.#dueMs < this.#timerDueMs) this.#setTimer();

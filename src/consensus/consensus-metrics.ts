@@ -57,7 +57,7 @@ export function observeGroupCommits({
   };
 }
 
-/** The metrics of one member; without a registry they are on no page. */
+/** The metrics of one member; without a registry they are not exported. */
 export class ConsensusMetrics {
   readonly #proposals: Series;
   readonly #gauges: readonly (readonly [Series, Read])[];

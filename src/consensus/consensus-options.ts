@@ -30,7 +30,10 @@ export type ConsensusComponents = {
   readonly onRoles?: (roles: Roles) => void;
   /** Called at each change of the peers whose committed logs differ from this one; see lineage/. */
   readonly onDiverged?: (peers: readonly string[]) => void;
-  /** Default: none, so that a witness is sent nothing. */
+  /**
+   * The keys that encrypt what is sent to witnesses. Default: none, so that a witness is sent no
+   * entries or snapshots.
+   */
   readonly witnessKeys?: WitnessKeys;
   /** Creates the core. Default: raft's own; the simulator wraps it with an observer. */
   readonly createCore?: typeof createRaftNode;
@@ -64,7 +67,7 @@ export type ConsensusOptions = {
    * from campaigning. Default 5 s.
    */
   readonly diskStallMs?: number;
-  /** The same for a state machine that does not apply committed entries. Default 5 s. */
+  /** Like `diskStallMs`, for a state machine that does not apply committed entries. Default 5 s. */
   readonly applyStallMs?: number;
   /**
    * Called when stored data or an invariant is broken: must end the process. Default: throw the

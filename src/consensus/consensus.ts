@@ -22,7 +22,7 @@ export function createConsensus(
   return startMember(components, options, undefined);
 }
 
-/** The same for a replica or, with `witness`, for a witness. */
+/** Like `createConsensus`, but starts a witness if `witness` is given, and otherwise a replica. */
 export async function startMember(
   components: ConsensusComponents,
   options: ConsensusOptions,
@@ -63,7 +63,11 @@ export async function startMember(
   return member;
 }
 
-/** Not random: a virtual machine that is restored with its memory would draw the same again. */
+/**
+ * Returns the nonce that a new leader puts into the first entry of its term; see lineage/. It is
+ * derived from the node id and the time, because a virtual machine that is restored with its memory
+ * would draw the same random value again.
+ */
 function newNonce({ mesh, clock }: ConsensusComponents): Uint8Array {
   const nonce = Buffer.alloc(NONCE_BYTES);
   nonce.writeUInt32LE(crc32c(Buffer.from(`${mesh.self} ${clock.nowMs()}`)));

@@ -101,13 +101,19 @@ export class Control {
     return this.#carryOut({ order, node: named ? node : undefined });
   }
 
-  /** A member that does not acknowledge entries is not present, whatever else it answers. */
+  /**
+   * Answers the leader's quorum probe. A member whose disk hangs cannot acknowledge entries, so it
+   * must not count as reachable, although it can still answer.
+   */
   #answerPing(): ControlAnswer {
     const silence = diskSilence(this.#components.engine.writeAgeMs);
     return silence === undefined ? { kind: 'done' } : { kind: 'again', reason: silence.message };
   }
 
-  /** A configuration entry, or another in its place, is applied at `index`. */
+  /**
+   * Called when the log is applied up to `index`. Settles the membership changes that were waiting
+   * for that index or an earlier one.
+   */
   applied(index: LogIndex, term: Term): void {
     this.#waiters = this.#waiters.filter((waiter) => {
       if (waiter.index > index) return true;

@@ -4,7 +4,7 @@ import type { Message, NodeId, RaftStatus, Term } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Election, LeadershipEvent, StepDown } from './types.ts';
 
-/** It only observes: nothing in consensus depends on it. */
+/** This class only observes: no decision of consensus depends on it. */
 export class ElectionCauses {
   readonly #clock: Clock;
   /** The last leader that this member knew. */
@@ -31,7 +31,10 @@ export class ElectionCauses {
     this.#isDisconnected = true;
   }
 
-  /** Must be called for every status, before leadership events. `stall`: this member's own. */
+  /**
+   * Must be called for every status, before leadership events. `stall`: the part of this member
+   * that is stalled, if any.
+   */
   observe(was: RaftStatus, status: RaftStatus, stall: StepDown | undefined): void {
     if (was.leader === status.leader && was.term === status.term) return;
     const nowMs = this.#clock.monotonicMs();

@@ -2,11 +2,12 @@
  * The election timeout, adapted to measured delays: too short a timeout causes needless elections,
  * too long a one prolongs an outage. On idle machines the minimum is right; where messages are
  * late, the event loop stalls, or the disk is slow, it has to be longer, or a loaded cluster would
- * elect for ever.
+ * hold elections endlessly.
  *
- * The third worst second of the last minute counts: a single stall is an accident, whose cost is a
- * needless election at most; after three of them delays are normal here, until a minute without
- * them. A delay longer than the maximum timeout is an outage, not lateness, and does not count.
+ * The worst delay of each second is recorded, and the third highest of the last minute sets the
+ * timeout. A single stall is thus ignored, and costs one needless election at most. After three
+ * stalls within a minute, such delays count as normal until they are a minute old. A delay longer
+ * than the maximum timeout is an outage, not lateness, and does not count.
  */
 
 import type { Message, NodeId } from '../../raft/types.ts';
@@ -29,7 +30,7 @@ const LONGEST = 5;
 const LONGEST_OF_DISKS = 10;
 /** Seconds of measurements that are kept. */
 const MEMORY = 60;
-/** Rank of the second that counts, from the worst one on. */
+/** Of the kept seconds, sorted from the worst, the one at this rank sets the timeout. */
 const RANK = 3;
 /**
  * Timeout after a start, in multiples of the minimum, and its duration: there are no measurements
@@ -108,8 +109,8 @@ export class ElectionTimeout {
   }
 
   /**
-   * Records a write that took this long, or has been pending for as long. Slow disks stay slow:
-   * they count in full.
+   * Records a write that took this long, or has been pending for as long. A slow disk tends to stay
+   * slow, so a very long write is capped at the maximum, not ignored as an outage.
    */
   wrote(ms: number): void {
     this.#note(Math.min(ms * WRITES, this.#shortestMs * LONGEST_OF_DISKS));

@@ -30,7 +30,7 @@ export type EngineComponents = {
   readonly clock: Clock;
   /** The clock for leases. Default: none, so that there are no leases. */
   readonly leaseNowMs?: () => number;
-  /** Returns what is applied of a committed entry. Default: the entry. */
+  /** Returns the part of a committed entry that this member applies. Default: the whole entry. */
   readonly readable?: ((entry: Entry) => Entry) | undefined;
 };
 
@@ -250,7 +250,10 @@ export class Engine {
     this.wake();
   }
 
-  /** The snapshot's file is durable already; the log must record it before any later entry. */
+  /**
+   * Installs a leader's snapshot. Its file is durable already; the log must record the snapshot
+   * before any later entry.
+   */
   async #install(ready: Ready, meta: SnapshotMeta): Promise<void> {
     await this.#applier.hold();
     const reader = await this.#storage.readSnapshot();

@@ -206,7 +206,10 @@ function findingOf(path: string, error: unknown): Finding {
   return { kind: 'damaged', file: path, what: firstSentence(error) };
 }
 
-/** Errors of a start end with a remedy; here it is printed once, at the end. */
+/**
+ * Cuts off the remedy with which the errors of a start end. A report prints the remedy only once,
+ * at its end.
+ */
 function firstSentence(error: unknown): string {
   return messageOf(error).split('. ')[0] ?? '';
 }

@@ -104,7 +104,7 @@ export class LeaderDuties {
     this.#handOvers = 0;
   }
 
-  /** Must be called once per tick, before the core's. */
+  /** Must be called once per tick, before the core's `tick`. */
   tick(): void {
     this.#components.use((core) => {
       const nowMs = this.#components.clock.monotonicMs();

@@ -31,7 +31,10 @@ export type LevelOptions = {
   readonly raiseAfterMs?: number;
   /** Whether the applied state forbids a higher level for now. Default: it never does. */
   readonly isHeld?: () => Promise<boolean>;
-  /** Whether this member may yet return to another version. Default: it never may. */
+  /**
+   * Whether this member's version is on trial, so that the member may still be rolled back to
+   * another version. Default: never.
+   */
   readonly isOnTrial?: (() => Promise<boolean>) | undefined;
 };
 
@@ -97,7 +100,7 @@ export class LevelKeeper {
   start(): void {
     const { mesh, level, isOnTrial } = this.#components;
     mesh.serve(LEVELS_METHOD, async () => {
-      // The others take that as NOT_SERVED: they raise no level, and ask again.
+      // Peers treat this error as NOT_SERVED: they do not raise the level, and ask again.
       if (isOnTrial && (await isOnTrial()))
         throw new SkeinError('remote-failed', 'this version is on trial');
       return { ...this.#own, level: level() };
@@ -143,7 +146,10 @@ export class LevelKeeper {
     else void this.#raiseUnlessHeld(common, hold);
   }
 
-  /** A new leader may not have applied the hold yet, so its absence counts only after a barrier. */
+  /**
+   * Raises the level unless the applied state forbids it (`isHeld`). A new leader may not have
+   * applied the entry that forbids it yet, so a "no" is checked again after a read barrier.
+   */
   async #raiseUnlessHeld(common: number, { isHeld, readBarrier }: Hold): Promise<void> {
     const { logger } = this.#components;
     const possible = this.#possible;
@@ -197,8 +203,8 @@ export class LevelKeeper {
   }
 
   /**
-   * The peer has applied a level that we have not; but it may lag as well, and still be below the
-   * levels that we support.
+   * Ends this member if `peer` has applied a level above those that we support. A level below our
+   * range is no error, because the peer may just be lagging.
    */
   #mustUnderstand(level: number, peer: NodeId): void {
     const { fault, onFatal } = this.#components;

@@ -1,6 +1,7 @@
 /**
- * Tells the leader what stands between this replica and the other members, for placement.ts. A report is
- * sent when it has changed, and to each new leader. Without NAT there is none, and no timer.
+ * Tells the leader which of this replica's links to other members are relayed or cross NAT (an
+ * "obstacle"), for placement.ts. A report is sent when it has changed, and to each new leader.
+ * Without NAT there is no report, and no timer runs.
  */
 
 import type { NodeId } from '../../raft/types.ts';
@@ -25,13 +26,19 @@ const NO_OBSTACLES: LinkReport = { relayed: [], hiddenFrom: [] };
 
 export class LinkReports {
   readonly #components: LinkReportsComponents;
-  /** A peer keeps its obstacle while it has no link, so that an outage moves no vote. */
+  /**
+   * The obstacle on the link to each peer. It is kept while the peer is disconnected, so that an
+   * outage does not change which members vote.
+   */
   readonly #obstacles = new Map<NodeId, Obstacle>();
   readonly #settling = new Map<NodeId, { readonly obstacle: Obstacle; readonly timer: Timer }>();
   readonly #received = new Map<NodeId, LinkReport>();
   /** Undefined until this node has met an obstacle. */
   #own: LinkReport | undefined;
-  /** A new object at each change, so that a leader that returns is told again. */
+  /**
+   * The current leader. The object is replaced at each change and compared by identity, so that a
+   * former leader that is elected again gets the report again.
+   */
   #reign: { readonly leader?: NodeId | undefined } = {};
   #isSending = false;
 
@@ -51,7 +58,8 @@ export class LinkReports {
   follow(leader: NodeId | undefined): void {
     if (leader === this.#reign.leader) return;
     this.#reign = { leader };
-    // A member that has moved meanwhile says nothing if it has no obstacle now.
+    // Drop the received reports when another member leads. A member that restarts on a network
+    // without NAT sends no report, so its old report would never be replaced.
     if (leader !== undefined && leader !== this.#components.mesh.self) this.#received.clear();
     void this.#send();
   }

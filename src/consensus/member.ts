@@ -62,7 +62,7 @@ const RAISE_AFTER_MS = 30_000;
 
 /** What a witness does differently; see witness/witness.ts. */
 export type WitnessRole = {
-  /** Returns what is applied of a committed entry. */
+  /** Returns the part of a committed entry that the witness applies. */
   readonly readable: (entry: Entry) => Entry;
   readonly createKeeper: CreateKeeper;
 };
@@ -179,7 +179,8 @@ export class Member implements ConsensusMember {
       random: components.random,
       vacant: () => {
         const { role, leader, confState } = raft.status();
-        // A new campaign would discard a witness' vote, which takes longer than the pauses here.
+        // A witness's vote takes longer to arrive than the pause between fast campaigns, and a new
+        // campaign would discard that vote.
         if (role === 'candidate' && this.#boundary.votersBeyond().length > 0) return false;
         return !witness && leader === undefined && confState.voters.includes(this.nodeId);
       },
@@ -305,7 +306,8 @@ export class Member implements ConsensusMember {
         isOnTrial,
         hold: isHeld && { isHeld, readBarrier: () => this.readBarrier() },
         propose: (data) => void this.#append([data]),
-        // A witness' word must not end a replica, which meets the true level in the log.
+        // A witness is not trusted, so the level that it reports must not make a replica stop. The
+        // replica learns the true level from the log.
         fault: (level, peer) =>
           this.#boundary.isWitness(peer) ? undefined : stateMachine.fault(level),
         onFatal: (error) => this.#onFatal(error),
@@ -429,7 +431,10 @@ export class Member implements ConsensusMember {
     this.#leadership.stop();
   }
 
-  /** A witness that leads takes no proposals and runs nothing: for a replica nobody leads then. */
+  /**
+   * Returns the status as the rest of the node sees it. A leading witness takes no proposals and
+   * runs nothing, so a replica reports that there is no leader.
+   */
   #shownStatus(status: RaftStatus): RaftStatus {
     const { leader, confState } = status;
     const isHidden =
@@ -517,7 +522,8 @@ export class Member implements ConsensusMember {
     this.#proposals.sweep();
     this.#barrier.sweep();
     for (const peer of this.#boundary.votersBeyond()) this.#transport.prepare(peer);
-    // A witness learns of a new key from an entry, and an idle cluster has none.
+    // A witness learns of a new key only from an entry that uses it, and an idle cluster appends no
+    // entries. So append one that changes nothing: the current feature level.
     if (this.#boundary.takeKeyChange()) {
       this.#append([
         encodeGroupCommand({ kind: 'level', level: this.#components.stateMachine.level }),

@@ -2,8 +2,8 @@
  * Decides which members vote: a pure function of the leader's observations, one small step at a
  * time. Members join as learners; the leader promotes those that keep up, in pairs where one alone
  * would leave an even number of voters; it replaces voters that are gone, and spreads the voters
- * over zones; where zones leave a choice, it prefers voters that reach each other directly. A witness
- * is no replica: it votes only where it makes an even number of them odd.
+ * over zones; where zones leave a choice, it prefers voters that reach each other directly. A
+ * witness votes only where it turns an even number of voting replicas into an odd number of voters.
  *
  * Three rules hold in every round. A promotion is never combined with a demotion: only one machine
  * of uncertain state changes at a time. The reachable voters must be a majority after every step.
@@ -38,7 +38,10 @@ export type MemberFacts = {
    * own.
    */
   readonly zone?: string | undefined;
-  /** True if the member pays for its traffic: it votes only where there are no three others. */
+  /**
+   * True if the member pays for its traffic: it votes only where there are fewer than three other
+   * members.
+   */
   readonly metered?: boolean;
   /** True for a witness: it is not trusted even before the configuration names it. */
   readonly witness?: boolean;
@@ -81,7 +84,10 @@ export type MembershipDecision = {
   readonly steps: readonly ConfChangeStep[];
 };
 
-/** Shorter silence is the resolution of the observations, not absence. */
+/**
+ * A member counts as present while it has been silent for less than this. The leader's observations
+ * are too coarse to take a shorter silence for absence.
+ */
 export const PRESENT_MS = 2_000;
 /** The fewest voters that survive the loss of one. */
 const VOTERS_FOR_FAILOVER = 3;
@@ -141,7 +147,10 @@ class MembershipRules {
   readonly #learners: readonly MemberView[];
   /** Replicas among the learners that may be promoted. */
   readonly #ready: readonly MemberView[];
-  /** The same for a witness, unless one votes and is not gone. */
+  /**
+   * A witness among the learners that may be promoted. Undefined while another witness votes and is
+   * not gone.
+   */
   readonly #readyWitness: MemberView | undefined;
   readonly #target: number;
   /** True if a witness should be one of the `#target` voters. */
@@ -233,7 +242,8 @@ class MembershipRules {
       );
       chosen.push(best);
     }
-    // An even number of voters does not wait for a replica that is not ready.
+    // With an even number of voters, promote a witness rather than wait for a replica that is not
+    // ready.
     const mayWitness =
       replicas.length === this.#voters.length && (this.#needsWitness || wanted === 1);
     if (chosen.length < wanted && mayWitness && this.#readyWitness) chosen.push(this.#readyWitness);
@@ -325,7 +335,10 @@ class MembershipRules {
   }
 }
 
-/** Counts the `members` that may vote: metered ones only up to the fewest for fail-over. */
+/**
+ * Counts the `members` that may vote. Metered members count only as far as they are needed to reach
+ * `VOTERS_FOR_FAILOVER`.
+ */
 function eligibleOf(members: readonly MemberView[]): number {
   const unmetered = members.filter(({ metered }) => !metered).length;
   return Math.max(unmetered, Math.min(members.length, VOTERS_FOR_FAILOVER));

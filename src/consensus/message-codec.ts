@@ -170,7 +170,8 @@ function decodeMessage(raw: readonly unknown[], peer: NodeId, self: NodeId): Mes
         // Members of an earlier version do not send their commit index.
         ...(body.length > 1 ? { commit: index(1), commitTerm: term(2) } : {}),
       };
-    // The next four are nearly all that a member decodes, and a spread would double their cost.
+    // The next four types are nearly all the messages that a member decodes. They avoid spreading
+    // `envelope`, which would double their cost.
     case 'append': {
       const prevIndex = index(0);
       const prevTerm = term(1);

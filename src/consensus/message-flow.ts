@@ -1,6 +1,6 @@
 /**
- * The way of a Raft message between the network and the core: which parts of a member may refuse
- * it, and which learn from it, in their order.
+ * The path of a Raft message between the network and the core: which parts of a member may refuse
+ * it, and which observe it, and in what order.
  */
 
 import { isVoter } from '../../raft/quorum.ts';
@@ -45,7 +45,10 @@ export class MessageFlow {
     if (accepted !== undefined) this.step(accepted);
   }
 
-  /** Takes a message that has passed the witness boundary, as a snapshot has in its transfer. */
+  /**
+   * Takes a message that the witness boundary has already verified. A snapshot message enters here,
+   * because the snapshot was verified during its transfer.
+   */
   step(message: Message): void {
     const { boundary, forkGuard, pace, duties, causes, awaited } = this.#parts;
     if (!forkGuard.admits(message)) return;
@@ -54,17 +57,19 @@ export class MessageFlow {
     if (role !== 'leader' || message.term > term) pace.catchUp();
     if ((message.type === 'heartbeat' || message.type === 'append') && message.term >= term) {
       pace.heardLeader();
-      // The pauses between a learner's heartbeats are no lateness.
+      // A learner gets heartbeats rarely. The pauses must not be measured as network delay.
       if (!isVoter(confState, id)) duties.electionTimeout.forget(message.from);
     }
     if (message.type === 'read-index') awaited.serves(message.from);
     this.#parts.use((core) => {
       if (message.type === 'heartbeat') {
-        // The core would fail an invariant as well, but without a remedy.
+        // The core would also detect lost entries, as a violated invariant, but its error would not
+        // tell the operator what to do.
         const lost = lostDataError(message.from, message.commit, core.status().lastIndex);
         if (lost !== undefined) throw lost;
       }
-      // A witness' link sets no timeout, and its hand-over is not the cause of an election.
+      // The delays of a link to a witness must not lengthen the election timeout, and a witness's
+      // hand-over of leadership must not be reported as the cause of an election.
       if (!boundary.separates(message.from)) {
         duties.received(message);
         causes.received(message);

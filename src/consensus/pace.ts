@@ -1,4 +1,7 @@
-/** How often a member works: its ticks, which it defers while idle, and the rest of learners. */
+/**
+ * Reduces the work of an idle member: defers its ticks, and slows down its heartbeats to idle
+ * learners (see raft/resting.ts).
+ */
 
 import type { RaftNode } from '../../raft/raw-node.ts';
 import type { RaftStatus } from '../../raft/types.ts';
@@ -30,7 +33,9 @@ export class Pace {
   readonly #ticker: Ticker;
   /** The applied index at the last tick, and whether a leader was heard since. */
   #lastTick = { applied: 0, heardLeader: false };
-  /** The status whose roles were passed on; undefined below QUIET_LEVEL. */
+  /**
+   * The status whose leader and voters were last given to `onRoles`; undefined below QUIET_LEVEL.
+   */
   #rolesOf: RaftStatus | undefined;
 
   constructor(components: Components, timing: Timing) {
@@ -44,7 +49,7 @@ export class Pace {
     this.#ticker = new Ticker(clock, tick, () => status().role !== 'leader', {
       tickMs: timing.tickMs,
       onLate,
-      // loop-watch.ts warns of it, with its cause and at a limited rate.
+      // Only debug level: loop-watch.ts warns of stalls, with their cause and at a limited rate.
       onStall: (lateMs) => logger.debug({ lateMs: Math.round(lateMs) }, 'a tick came late'),
     });
   }

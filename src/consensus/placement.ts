@@ -3,7 +3,7 @@
 import { majorityOf } from '../../raft/quorum.ts';
 import type { NodeId } from '../../raft/types.ts';
 
-/** What stands between one member and the others; both lists are empty without NAT. */
+/** The links of one member that are relayed or cross NAT; both lists are empty without NAT. */
 export type LinkReport = {
   /** The members with which its link is relayed. */
   readonly relayed: readonly NodeId[];
@@ -13,7 +13,10 @@ export type LinkReport = {
 
 export type Placed = { readonly node: NodeId; readonly links?: LinkReport | undefined };
 
-/** A member that has been up this long has reported its links. Before, it only seems to be free of NAT. */
+/**
+ * A member that has been up this long has reported its links. Until then, a missing report does not
+ * mean that the member is free of NAT.
+ */
 export const REPORTED_MS = 30_000;
 /** A relayed link depends on a third machine, and on the routers of both ends. */
 const RELAYED_COST = 3;
@@ -28,9 +31,9 @@ export function linkCost(member: Placed, others: readonly Placed[]): number {
 }
 
 /**
- * Returns the first of `candidates` that is best placed to lead `voters`; undefined if none is better
- * than `leader`. A leader that has a majority without a relay or its own router stays: another one might
- * be far from that majority.
+ * Returns the first of `candidates` that is best placed to lead `voters`; undefined if none is
+ * better than `leader`. A leader stays if its links to a majority are neither relayed nor cross its
+ * own NAT, because another leader might be far from that majority.
  */
 export function betterLeader<P extends Placed>(
   leader: Placed,

@@ -86,7 +86,7 @@ function refused(refusal: string | undefined): ProposeResult {
   return { kind: 'dropped', reason: 'no leader was found in time', code: 'no-leader' };
 }
 
-/** Rejects when the caller aborts; the outcome of its proposal is then unknown to it. */
+/** Resolves with `unknown` when the caller aborts, since the proposal may still take effect. */
 function abortable(
   outcome: Promise<LocalOutcome>,
   signal: AbortSignal | undefined,

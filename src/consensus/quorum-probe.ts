@@ -1,8 +1,8 @@
 /**
  * Checks that the remaining voters are a reachable quorum before a voter is demoted or removed. The
  * last heartbeats may be seconds old, and a group that removes a live voter while another is dead
- * cannot undo it: 1. of three voters one dies; 2. the leader demotes or removes the other; 3. of
- * the two that are left one is dead, and no entry is ever committed again.
+ * cannot undo it. For example, one of three voters dies, and the leader then demotes or removes the
+ * other follower. Of the two voters that are left one is dead, so no entry is ever committed again.
  */
 
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
@@ -43,7 +43,7 @@ export class QuorumProbe {
     return why === undefined ? { kind: 'spared' } : { kind: 'needed', why };
   }
 
-  /** The first of `nodes` that, with its disk, answers now. */
+  /** Returns the first of `nodes` that answers now and whose disk is not stalled. */
   async firstAnswering(nodes: readonly NodeId[]): Promise<NodeId | undefined> {
     const [first] = await this.#answering(nodes);
     return first;

@@ -12,7 +12,7 @@ import type { Random } from '../lib/random.ts';
 
 type Waiter = {
   readonly endMs: number;
-  /** Only needs the index, and waits for it elsewhere. */
+  /** True if the reader only needs the read index, and waits elsewhere for it to be applied. */
   readonly positionOnly: boolean;
   readonly resolve: (position: LogIndex) => void;
   readonly reject: (error: SkeinError) => void;
@@ -37,12 +37,12 @@ export type ReadBarrierComponents = {
 
 /** A round without an answer is retried after this long: the request or its answer was lost. */
 const RETRY_MS = 300;
-/** Highest initial request id of a process: leaves as many again for its requests. */
+/** Highest initial request id of a process. As many safe integers remain above it. */
 const FIRST_REQUEST_MAX = 2 ** 52;
 /** Most concurrent readers. */
 const WAITERS_MAX = 100_000;
 
-/** Age of a pending write from which on readers no longer wait. */
+/** Once a disk write has been pending this long, readers get an error and no longer wait. */
 const SILENT_MS = 2_000;
 
 /** The read barriers of one node. */
@@ -86,7 +86,7 @@ export class ReadBarrier {
 
   /**
    * Handles the core's ReadState. The answer to any request of the round counts: on a link whose
-   * round trip exceeds RETRY_MS, each one arrives after the next request has left.
+   * round trip exceeds RETRY_MS, each answer arrives after the next request has left.
    */
   confirmed(state: ReadState): void {
     const round = this.#round;
@@ -180,8 +180,8 @@ function expire(waiters: readonly Waiter[], nowMs: number): Waiter[] {
 /**
  * Detects a disk that does not answer. Such a member can apply nothing, since only durable entries
  * are applied, while the cluster continues. Readers of its state get an error, long before the
- * member gives up leadership for it. Returns why the local state does not advance, or undefined.
- * `writeAgeMs`: how long the oldest write has been pending.
+ * stall makes the member give up leadership. Returns why the local state does not advance, or
+ * undefined. `writeAgeMs`: how long the oldest write has been pending.
  */
 export function diskSilence(writeAgeMs: number): SkeinError | undefined {
   if (writeAgeMs < SILENT_MS) return undefined;

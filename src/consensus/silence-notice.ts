@@ -1,6 +1,7 @@
 /**
- * Tells the leader that this member's state machine does not answer. On a node that is the main
- * thread: its links stay up while it is frozen, so the leader would take the node for alive.
+ * Tells the leader that this member's state machine does not answer. On a node the state machine
+ * runs in the main thread. The node's connections stay up while that thread is frozen, so without a
+ * notice the leader would consider the node alive.
  */
 
 import type { NodeId } from '../../raft/types.ts';
@@ -8,7 +9,7 @@ import { hasCode } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { DOUBT_METHOD, type Doubt } from './types.ts';
 
-/** A shorter silence is a busy thread. */
+/** A shorter silence only means that the thread is busy. */
 const NOTICE_AFTER_MS = 1_000;
 /** The last answer came this long before the unanswered probe; see relay/machine-relay.ts. */
 const PROBE_INTERVAL_MS = 500;
@@ -34,7 +35,8 @@ export class SilenceNotice {
     this.#told = leader;
     const doubt: Doubt = { silentMs: silentMs + PROBE_INTERVAL_MS };
     this.#mesh.request(leader, DOUBT_METHOD, doubt, { deadlineMs: DEADLINE_MS }).catch((error) => {
-      // A leader that does not watch the members yet asks each of them when it begins to.
+      // Do not resend to a leader that does not watch the members' liveness yet: it asks each
+      // member when it starts watching.
       if (!hasCode(error, 'remote-failed', 'not-leader')) this.#told = undefined;
     });
   }

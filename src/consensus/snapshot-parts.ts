@@ -14,7 +14,10 @@ import { malformed, type SnapshotProtection } from './snapshot/wire.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
 import { FIRST_LEVELS, INTEGRITY_LEVEL } from './versions.ts';
 
-/** The RPC method by which a witness has the leader send it a snapshot; the body is the least index. */
+/**
+ * The RPC method by which a witness asks the leader for a snapshot. The body is the lowest index
+ * that the snapshot must cover.
+ */
 export const SNAPSHOT_METHOD = 'witness.snapshot';
 
 /** Keeps a member's log short: with snapshots of its own or, on a witness, with the leader's. */
@@ -69,7 +72,8 @@ export function createSnapshotParts(
       verdict: (meta, peer) => checkSnapshot(components, { meta, peer }, keeper),
       progressOf: (node) => raft.status().progress.find((one) => one.node === node),
       lastIndex: () => raft.status().lastIndex,
-      // A witness' link may be slower than the writes for ever, and the log must not grow with them.
+      // A witness's link may be permanently slower than the writes. Keep entries for a witness only
+      // back to our previous snapshot, or the log would grow without bound.
       mayRetain: (node, index) => index >= (keeper.previous ?? 0) || !protection.isWitness(node),
     },
     options.snapshotTransfer,
@@ -135,7 +139,8 @@ function checkSnapshot(
   if (!engine.running || engine.installing) return 'busy';
   const fault = stateMachine.fault(meta.level ?? FIRST_LEVELS.min);
   if (fault !== undefined) {
-    // Nothing of a witness' snapshot is verified yet: only its transfer fails.
+    // The level in a witness's snapshot is not verified yet, so it must not stop this member. Only
+    // the transfer fails.
     if (protection.isWitness(peer)) throw fault;
     onFatal(fault);
     return 'busy';

@@ -86,8 +86,8 @@ export interface IncomingWriter {
 /** Resumable snapshots from other members. */
 export interface IncomingSnapshots {
   /**
-   * Returns how many of its bytes are durable and intact here. Deletes the remains of any other
-   * snapshot.
+   * Returns how many of this snapshot's bytes are durable and intact here. Deletes the remains of
+   * any other snapshot.
    */
   have(identity: SnapshotIdentity): Promise<number>;
   /** Starts, or resumes after the first `from` bytes, the result of `have`. */
@@ -102,7 +102,10 @@ export type OldestStored = {
   readonly snapshot: LogIndex | undefined;
 };
 
-/** Describes what a disk holds of the log up to `index`, or of the state before it; else undefined. */
+/**
+ * Returns a description of what the disk still holds of the log up to `index`, or of a snapshot
+ * before `index`. Undefined if it holds neither.
+ */
 export function storedUpTo({ entry, snapshot }: OldestStored, index: number): string | undefined {
   if (entry !== undefined && entry <= index) {
     return `log entries from position ${entry} on, and ${index} is the last to go`;

@@ -47,7 +47,10 @@ export type TransportOptions = {
   readonly reconnectMaxMs?: number;
   /** How long a commit index alone waits for other messages. Default 5 ms. */
   readonly lingerMs?: number;
-  /** How long entries that nobody waits for do so, if others came within that time. Default 12 ms. */
+  /**
+   * How long entries that nobody waits for may wait for other messages. They only wait if earlier
+   * entries were queued within this time. Default 12 ms.
+   */
   readonly entriesLingerMs?: number;
 };
 
@@ -109,7 +112,9 @@ export class Transport {
     if (peers.some((one) => one.peer === peer && one.connected)) channel.open();
   }
 
-  /** Sends our lineage to a peer that gets no messages, unless it is up to date there. */
+  /**
+   * Sends our lineage even if no message is due for `peer`, unless the peer has the current one.
+   */
   tellLineage(peer: NodeId): void {
     if (!this.#stopped) this.#channelTo(peer).retell();
   }
@@ -253,7 +258,10 @@ class Channel {
     if (!this.#sending && this.#pause === undefined) void this.#drain(true);
   }
 
-  /** The log may have passed the fork within the epoch that was last told. */
+  /**
+   * Sends the lineage again if our committed log has grown. The log may have passed the point of
+   * the fork without a new epoch, and the report last sent would not show that fork.
+   */
   retell(): void {
     if (this.#told?.through !== this.#components.lineage?.()?.report().through)
       this.#told = undefined;
@@ -318,7 +326,8 @@ class Channel {
         const batch = this.#takeBatch();
         if (batch.length === 0) break;
         const frame = encodeMessages(batch, this.#components.anonymous?.());
-        // The lineage changes with each election, whose first writes must not wait for it.
+        // Send the lineage and the messages together. The lineage changes with each election, and
+        // the first writes after an election must not wait for it.
         const telling = this.#maybeTellLineage(stream);
         await (telling ? Promise.all([telling, stream.send(frame)]) : stream.send(frame));
         this.#failures = 0;
@@ -349,7 +358,8 @@ class Channel {
       reopens: true,
     });
     if (this.#shutdown.signal.aborted) this.#stream.abort();
-    // A resting learner is sent nothing that could fail, and may have lost its leader with the stream.
+    // Report a closed stream at once. An idle learner is sent almost nothing (raft/resting.ts), so
+    // no failed send would reveal the loss, and the learner may have forgotten its leader.
     this.#stream.closed.addEventListener('abort', () => {
       if (!this.#shutdown.signal.aborted) this.#events.onUnreachable(this.#peer);
     });
@@ -369,8 +379,9 @@ class Channel {
     }
     this.#queuedBytes -= bytes;
     for (const [type, message] of this.#lingering) {
-      // A commit index follows the entries, or it would be rejected. It precedes a TimeoutNow,
-      // whose receiver may learn from it that it votes.
+      // A lingering commit index (an append without entries) must come after the queued entries, or
+      // the peer would reject it. It must come before a TimeoutNow, because the receiver may learn
+      // from the commit index that it is a voter.
       if (type === 'append' && this.#queue.length > 0) continue;
       const at = type === 'append' ? batch.findLastIndex((one) => one.type === type) + 1 : 0;
       batch.splice(at, 0, message);

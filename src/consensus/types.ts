@@ -35,7 +35,8 @@ export type OnLean = (entry: Pick<CommittedEntry, 'index' | 'term'>, data: LeanD
 export interface StateMachine {
   /**
    * Applies entries in order and returns one result per entry, or a promise if the state is in
-   * another thread; it is not called again before. Never throws for bad input: that is a result.
+   * another thread; `apply` is not called again before that promise settles. Never throws for bad
+   * input: that is a result.
    */
   apply(
     entries: readonly CommittedEntry[],
@@ -143,7 +144,7 @@ export interface Consensus {
   }): Promise<void>;
   /**
    * Returns why the local state does not advance although the group may: the local disk does not
-   * answer. Undefined: it does.
+   * answer. Undefined if the disk answers.
    */
   diskSilence(): SkeinError | undefined;
   status(): ConsensusStatus;

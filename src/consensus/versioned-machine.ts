@@ -50,7 +50,8 @@ export class VersionedMachine implements StateMachine {
     onLean?: OnLean,
   ): readonly unknown[] | Promise<readonly unknown[]> {
     if (first === undefined) return [];
-    // An entry of a former leader may follow that of its successor.
+    // Never lower the level: an entry with a lower level may follow one with a higher level when
+    // the leader has changed.
     this.#setLevel(Math.max(this.#level, decodeGroupCommand(first.data).level));
     return joined([null], others.length === 0 ? [] : this.apply(others, onLean));
   }

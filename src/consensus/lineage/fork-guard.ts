@@ -1,4 +1,7 @@
-/** Keeps the messages of another history from the core, and decides which side gives up. */
+/**
+ * Detects peers whose committed log differs from ours (a fork), keeps their messages from the Raft
+ * core, and decides which side gives up. See README.md.
+ */
 
 import { isSoleVoter } from '../../../raft/quorum.ts';
 import type {
@@ -35,7 +38,10 @@ type Rival = {
   heartbeats: number;
 };
 
-/** A leader without a quorum steps down long before both are reached. */
+/**
+ * This member gives up once the leader of another history has lasted for this time and this many
+ * heartbeats. That proves a quorum: a leader without one steps down long before.
+ */
 const YIELD_AFTER = { ms: 5000, heartbeats: 20 };
 
 export class ForkGuard {
@@ -52,7 +58,7 @@ export class ForkGuard {
     this.#lineage = committed.reduce(extend, lineageOf(snapshot));
   }
 
-  /** The same array until a term is added. */
+  /** Returns the same array object until a term is added, so callers can compare by identity. */
   get epochs(): readonly Epoch[] {
     return this.#lineage.epochs;
   }
@@ -108,14 +114,19 @@ export class ForkGuard {
     logger.error({ peer, index: fork }, 'a member has committed other log entries than this one');
     onFork(peer);
     const { id, confState } = status();
-    // Nobody else has committed anything on either side, so it is this disk that went back.
+    // This member is the only voter in both histories, so it committed both of them itself. Its own
+    // disk must have been rolled back.
     if (report.soleVoter === id && isSoleVoter(confState, id) && !isWitness(peer)) {
       const text = `its data is an older copy: ${peer} has log entries from ${fork} on that this member committed, and lacks now`;
       onFatal(new SkeinError('rolled-back', text));
     }
   }
 
-  /** A leader has all that was committed up to its term (5.4), also before it commits anything. */
+  /**
+   * Returns the index at which the log of the leader that sent `message` differs from our committed
+   * log, if it does. A legitimate leader has every entry that was committed up to its term (Raft
+   * 5.4), so its appends reveal a fork even before it commits anything.
+   */
   #forkOfLeader(message: Message): number | undefined {
     if (message.type !== 'append' && message.type !== 'heartbeat') return undefined;
     const rival = this.#rivals.get(message.from);
@@ -127,7 +138,10 @@ export class ForkGuard {
     return findFork(this.#lineage, entries.reduce(extend, lineageOf({ index, term })));
   }
 
-  /** Only voters that have forgotten entries could elect a member that lacks committed ones. */
+  /**
+   * True for a granted vote that must be ignored, because a replica has reported committed entries
+   * beyond the end of our log. Only voters that have lost entries could elect this member then.
+   */
   #isFalseVote(message: Message): boolean {
     if (message.type !== 'vote-response' && message.type !== 'pre-vote-response') return false;
     if (message.reject) return false;
@@ -147,7 +161,7 @@ export class ForkGuard {
       this.#rivals.set(from, { term, fork, sinceMs: nowMs, heartbeats: 0 });
       return;
     }
-    // A witness' word must not end a replica.
+    // A witness is not trusted, so its heartbeats must not make a replica stop.
     if (type !== 'heartbeat' || isWitness(from)) return;
     rival.heartbeats++;
     if (rival.heartbeats < YIELD_AFTER.heartbeats || nowMs - rival.sinceMs < YIELD_AFTER.ms) return;

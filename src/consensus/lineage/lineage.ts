@@ -8,7 +8,7 @@ export type Lineage = { readonly epochs: readonly Epoch[]; readonly through: num
 /** What a member tells its peers. `soleVoter`: the only voter of its configuration, if it has one. */
 export type LineageReport = Lineage & { readonly soleVoter?: NodeId | undefined };
 
-/** About ten bytes each, in every report and snapshot. */
+/** Most epochs in a lineage. Each takes about ten bytes, in every report and snapshot. */
 export const EPOCHS_MAX = 128;
 export const NONCE_BYTES = 4;
 
@@ -29,7 +29,10 @@ export function extend(lineage: Lineage, entry: Entry): Lineage {
   return { epochs: [...epochs, epoch].slice(-EPOCHS_MAX), through: index };
 }
 
-/** Returns the first index at which two logs are known to differ; undefined if they may be one. */
+/**
+ * Returns the first index at which two logs are known to differ; undefined if they may belong to
+ * the same history.
+ */
 export function findFork(one: Lineage, other: Lineage): number | undefined {
   const forks = [...contradictions(one, other), ...contradictions(other, one)];
   return forks.length === 0 ? undefined : Math.min(...forks);
@@ -42,7 +45,8 @@ function contradictions(one: Lineage, other: Lineage): number[] {
     if (there === undefined) return false;
     const [, otherTerm, otherNonce] = there;
     if (term === otherTerm) return nonce !== otherNonce && nonce !== 0 && otherNonce !== 0;
-    // After its end a log may go on in any later term.
+    // The terms differ. That is a contradiction if `other` reaches this index. Beyond its known
+    // end, `other` may continue in any later term, but not in an earlier one.
     return index <= other.through || term < otherTerm;
   };
   return one.epochs.filter(contradicts).map(([index]) => index);

@@ -24,7 +24,10 @@ function statusOf(consensus: ConsensusMember): StatusMessage {
   };
 }
 
-/** Runs at every tick. A configuration and a member's levels are replaced when they change. */
+/**
+ * Compares two statuses cheaply, since this runs at every tick. The configuration and each member's
+ * levels are new objects when they change, so they are compared by identity.
+ */
 function isSame(one: StatusMessage, other: StatusMessage): boolean {
   const { progress } = one.status;
   const { members } = one.levels;

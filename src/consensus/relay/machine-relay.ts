@@ -21,7 +21,7 @@ export class MachineRelay implements StateMachine {
   readonly #stored: Pick<StoredEntries, 'take'> | undefined;
   /**
    * Applied entries whose data is still in the log, oldest first: lagging members are likely to
-   * need them. Only their positions, so that a compaction of the log frees the data.
+   * need them. This list holds no copy of the data, so that a compaction of the log frees it.
    */
   #recent: { readonly entry: Pick<CommittedEntry, 'index' | 'term'>; readonly data: LeanData }[] =
     [];

@@ -27,7 +27,7 @@ export function serveMachine(
   calls.serve('machine.probe', () => null);
   calls.listen('machine.snapshot', ([id, level]) => {
     const source = machine.snapshot(level as number | undefined);
-    // A chunk has been copied to the other thread before that asks for the next.
+    // A chunk's memory may be reused: the other thread has its copy before it asks for the next.
     const chunks = source.chunks({ overwrite: true })[Symbol.asyncIterator]();
     views.set(id as number, { source, chunks });
   });

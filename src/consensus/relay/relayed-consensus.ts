@@ -35,7 +35,8 @@ export type RelayedConsensusComponents = {
 export type StartedConsensus = Consensus & {
   /**
    * Resolves when the state has every entry that the log on disk holds as committed, which needs no
-   * quorum. Until then the state passes through its own past. Stays pending if consensus fails.
+   * quorum. Until then the log is being replayed, and readers would see outdated states. Stays
+   * pending if consensus fails.
    */
   readonly replayed: Promise<void>;
   /** Calls `listener` when `status().leader` has changed. Returns the function that stops it. */
@@ -105,7 +106,8 @@ class RelayedConsensus implements StartedConsensus {
       const args = [data, deadlineMs, leaderWaitMs];
       return (await this.#calls.call('consensus.propose', args, signal)) as ProposeResult;
     } catch (error) {
-      // It may have been appended to the log before the caller aborted, or this node began to stop.
+      // The proposal may have been appended to the log before the caller aborted, or this node
+      // began to stop.
       if (!hasCode(error, 'aborted')) throw error;
       return { kind: 'unknown', reason: 'withdrawn while in flight' };
     }

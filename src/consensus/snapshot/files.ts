@@ -160,9 +160,10 @@ export class SnapshotFiles {
   async #deleteOlder(): Promise<void> {
     for (const name of await readdir(this.#directory)) {
       const path = join(this.#directory, name);
-      // Only delete files older than `#newest`. A newer file exists a moment before `#newest` is
-      // set: 1. it is renamed; 2. a reader of the previous one releases it, which deletes unneeded
-      // files; 3. the log is compacted up to a snapshot that is gone.
+      // Only delete files older than `#newest`. A new snapshot is renamed into place a moment
+      // before `#newest` is set, and a reader that releases the previous snapshot may run this
+      // method in that moment. Deleting the new file would lose the snapshot up to which the log is
+      // then compacted.
       const old = SNAPSHOT_NAME.test(name) && path < (this.#newest?.path ?? '');
       if (old && !this.#readers.has(path)) await unlink(path).catch(ignoreMissing);
     }

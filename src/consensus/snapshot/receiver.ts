@@ -88,9 +88,9 @@ export class SnapshotReceiver {
     const verdict = this.#events.verdict(meta, stream.peer);
     if (verdict === 'busy') throw malformed('another snapshot is being installed');
     if (verdict === 'known') {
-      // If refused, it would be sent for ever: 1. a snapshot is installed; 2. the acknowledgement
-      // and the response are lost; 3. the leader probes at an index that its log no longer
-      // contains.
+      // Acknowledge a snapshot that is already applied. If the acknowledgement and the response to
+      // an earlier transfer were both lost, the leader probes at an index that its log no longer
+      // contains. It would send the snapshot for ever if we refused it.
       this.#events.onReceived({ type: 'snapshot', ...envelope, snapshot: meta });
       return { kind: 'done' };
     }
@@ -151,7 +151,7 @@ export class SnapshotReceiver {
       const frame = decodeFrame(await next());
       if (frame.kind === 'end') {
         if (received !== size) throw malformed(`${received} of ${size} bytes arrived`);
-        // Without the beginning of the payload the storage verifies the checksum of the whole.
+        // A resumed transfer has not seen the first bytes, so the storage verifies its checksum.
         if (from === 0 && frame.checksum !== checksum) {
           throw malformed('the checksum does not match');
         }
@@ -165,7 +165,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Returns the snapshot that an install would read: it may be newer, if its message was dropped.
+   * Returns the newest stored snapshot, which is the one that an install reads. It may be newer
+   * than the snapshot just received, if the message of an earlier transfer was dropped.
    */
   async #newestStored(): Promise<SnapshotMeta | undefined> {
     const reader = await this.#components.storage.readSnapshot();

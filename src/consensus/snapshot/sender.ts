@@ -113,7 +113,8 @@ export class SnapshotSender {
       else if (answer.kind === 'refused') {
         throw new SkeinError('stream-closed', `refused: ${answer.reason}`);
       } else {
-        // A `resume` without a question: the receiver lost its part, or unexpectedly had one.
+        // If we did not ask for the offset, `resume` counts as a failure: the receiver lost its
+        // partial file, or unexpectedly had one.
         if (from !== undefined && ++failures >= attemptsMax) {
           throw new SkeinError('stream-closed', 'too many attempts');
         }

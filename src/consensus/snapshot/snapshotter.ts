@@ -111,7 +111,9 @@ export class Snapshotter {
     );
   }
 
-  /** Resolves with true when the stored snapshot covers `index`; takes one if that needs it. */
+  /**
+   * Resolves with true when the stored snapshot covers `index`; takes a new snapshot if necessary.
+   */
   async reach(index: number): Promise<boolean> {
     while (this.#running !== undefined) await this.#running;
     if (this.#last < index && index <= (this.#components.applied() ?? 0)) {

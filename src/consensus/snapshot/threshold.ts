@@ -17,12 +17,12 @@ const THRESHOLDS = {
 } as const satisfies Record<string, Threshold>;
 
 /**
- * Beyond this size the thresholds grow in proportion, so a replica's log reaches half the state.
- * A longer one would save little more, and take the disk and the time of a restart.
+ * Beyond this size the thresholds grow in proportion, so a replica's log reaches half the size of
+ * the state. A longer log would save little more work, take more disk space and slow down restarts.
  */
 const SMALL_STATE_BYTES = 128 * MIB;
 
-/** The threshold after a snapshot of `stateBytes`. What `given` sets does not grow. */
+/** The threshold after a snapshot of `stateBytes`. Values set in `given` are used unscaled. */
 export function thresholdOf(
   role: keyof typeof THRESHOLDS,
   stateBytes: number,

@@ -148,8 +148,9 @@ export class SnapshotTransfer {
 }
 
 /**
- * Notes whether the member is silent, and returns whether entries are still kept for it. One look
- * cannot tell: each quorum check clears `recentlyActive` for a round trip, which may be long.
+ * Notes whether the member is silent, and returns whether entries are still kept for it. A single
+ * check cannot show silence, because each quorum check clears `recentlyActive` for a round trip,
+ * which may be long.
  */
 function isAwaited(catchUp: CatchUp, progress: ProgressStatus, nowMs: number): boolean {
   const { recentlyActive, match } = progress;

@@ -38,8 +38,8 @@ export interface SnapshotProtection {
   /** Returns the encrypted bytes to send to `peer`; undefined if it gets them unencrypted. */
   protect(peer: NodeId, stored: SnapshotReader): Promise<SnapshotReader | undefined>;
   /**
-   * Returns what must precede the storage's writer; undefined if the bytes are stored as they
-   * arrive. Throws if they must not be taken.
+   * Returns a function that wraps the storage's writer with decryption; undefined if the bytes are
+   * stored as they arrive. Throws if the snapshot must be refused.
    */
   decrypter(
     peer: NodeId,

@@ -41,9 +41,14 @@ export class SegmentFile {
   readonly #handle: FileHandle;
   /** Offset of the next record. */
   position: number;
-  /** Smallest index of any entry in it, live or not; undefined while there is none. */
+  /**
+   * Smallest index of any entry in this segment, even a replaced one; undefined without entries.
+   */
   firstIndex: number | undefined;
-  /** Where the log ends after its records; entries in it beyond that are void. */
+  /**
+   * The last index of the log after this segment's records. Entries in the segment with a higher
+   * index have been truncated.
+   */
   lastIndex = 0;
 
   private constructor(handle: FileHandle, header: SegmentHeader, position: number) {
@@ -54,8 +59,8 @@ export class SegmentFile {
 
   /**
    * Prepares a zeroed file under the spare name. Written and synced in small pieces with pauses
-   * between, because the log's own syncs queue behind them at the disk. Once `hurry` fires, the log
-   * waits for this file, and the rest has one sync.
+   * between, because the log's own syncs queue behind them at the disk. `hurry` fires when the log
+   * is waiting for this file; the rest is then written without pauses and synced once.
    */
   static async prepare(
     directory: string,
@@ -108,9 +113,9 @@ export class SegmentFile {
     const repaired = await open(path, 'r+');
     try {
       if (torn) await writeZeros(repaired, position, size - position);
-      // 1. A process is killed before its sync; 2. the next one reads its writes from the page
-      //    cache, and acknowledges them; 3. the power fails. So sync everything that was read
-      //    before acknowledging it.
+      // The previous process may have been killed before its sync. We would read its writes from
+      // the page cache and acknowledge them, and a power failure would then lose them. So sync
+      // everything that was read before acknowledging it.
       await repaired.sync();
     } finally {
       await repaired.close();

@@ -23,7 +23,7 @@ export type RecordLocation = {
   readonly bytes: number;
 };
 
-/** Smaller data takes less memory than its location. */
+/** Smaller data stays in memory, where it takes less room than a reference to the disk. */
 const DATA_BYTES_MIN = 256;
 /**
  * How long a deleted segment can still be read: entries in it may be in the middle of being sent.

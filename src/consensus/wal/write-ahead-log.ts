@@ -50,7 +50,7 @@ type Waiting = {
 type ClosedSegment = {
   readonly segment: number;
   readonly firstIndex: number | undefined;
-  /** No live entry in it is later. */
+  /** No entry of this segment that is still part of the log has a higher index. */
   lastIndex: number;
 };
 
@@ -132,8 +132,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * Deletes segments without live entries after `upTo`, oldest first; never the current one, nor the
-   * one with the hard state, which a crash before the first write to its successor leaves behind.
+   * Deletes segments without live entries after `upTo`, oldest first; never the current segment,
+   * nor the one with the newest hard state. These two differ after a crash before the first write
+   * to a new segment.
    */
   async compact(upTo: LogIndex): Promise<void> {
     let deleted = 0;
@@ -193,7 +194,7 @@ export class WriteAheadLog {
       this.#sequence = scanned.nextSequence;
       former = { path, scanned };
     }
-    // As in SegmentFile.resume: a killed process may not have synced the name it gave.
+    // As in SegmentFile.resume: a killed process may not have synced its rename of a segment.
     await syncDirectory(directory);
     this.#prepareSpare();
   }
@@ -258,8 +259,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * Earlier entries after `index` are void. Otherwise a former leader's long tail would keep its
-   * segments until the log has grown past it, which may be never in an idle cluster.
+   * Records that the log was truncated after `index`, so that higher entries in closed segments no
+   * longer count. Otherwise a former leader's long uncommitted tail would keep its segments on disk
+   * until the log has grown past it, which may never happen in an idle cluster.
    */
   #cutClosed(index = Number.POSITIVE_INFINITY): void {
     for (const closed of this.#closed) closed.lastIndex = Math.min(closed.lastIndex, index);

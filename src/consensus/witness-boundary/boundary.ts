@@ -1,6 +1,7 @@
 /**
  * The boundary between replicas and witnesses: every entry and snapshot that crosses it is
- * encrypted or signed by a replica. A witness passes them on as they are, and takes no others.
+ * encrypted or signed by a replica. A witness passes them on as they are, and accepts no plaintext
+ * ones.
  */
 
 import { isVoter, isWitness } from '../../../raft/quorum.ts';
@@ -38,7 +39,7 @@ export class WitnessBoundary implements SnapshotProtection {
     this.#confState = confState;
   }
 
-  /** Must be called with a new configuration before a message of it is sent. */
+  /** Must be called with a new configuration before any message is sent under it. */
   follow(confState: ConfState): void {
     this.#confState = confState;
   }
@@ -55,7 +56,10 @@ export class WitnessBoundary implements SnapshotProtection {
     return this.#components.witnessing || isWitness(this.#confState, peer);
   }
 
-  /** The voters on the other side, if this member votes: an election may need them at any moment. */
+  /**
+   * For a voting replica, the voting witnesses; for a voting witness, the voting replicas. An
+   * election may need them at any moment. Empty if this member does not vote.
+   */
   votersBeyond(): readonly NodeId[] {
     const { self, witnessing } = this.#components;
     const { voters, witnesses } = this.#confState;
@@ -63,7 +67,7 @@ export class WitnessBoundary implements SnapshotProtection {
     return voters.filter((voter) => witnesses.includes(voter) !== witnessing);
   }
 
-  /** True once after another key has replaced the one of the last entry sent. */
+  /** Returns true, once, when the current key differs from the key of the last entry sent. */
   takeKeyChange(): boolean {
     if (this.#usedKey === undefined || this.#usedKey === this.#keyring.current?.id) return false;
     this.#usedKey = undefined;
@@ -84,7 +88,8 @@ export class WitnessBoundary implements SnapshotProtection {
   incoming(message: Message): Message | undefined {
     if (message.type !== 'append' || message.entries.length === 0) return message;
     const mustBeWrapped = this.#components.witnessing || this.isWitness(message.from);
-    // A survivor may be too far behind to know the sender as a witness.
+    // A lagging replica may not know yet that the sender is a witness, so wrapped entries are
+    // unwrapped whoever sends them.
     if (!mustBeWrapped && !message.entries.some(({ data }) => decodeWrapped(data))) return message;
     const entries: Entry[] = [];
     for (const entry of message.entries) {
@@ -96,12 +101,14 @@ export class WitnessBoundary implements SnapshotProtection {
   }
 
   /**
-   * True if `message` comes from a witness and contradicts this member's state. From a replica that
-   * means a bug or lost data, and ends the process; a witness must not be able to end a replica.
+   * True if `message` comes from a witness and contradicts this member's state. From a replica,
+   * such a message means a bug or lost data, and ends the process. From a witness it is dropped,
+   * because a witness must not be able to stop a replica.
    */
   refuses(message: Message, status: () => RaftStatus): boolean {
     const { type, from } = message;
-    // Asking the directory about every answer of a learner would cost too much.
+    // Only heartbeats are also checked against the cluster's records (`isWitness`). Doing that for
+    // every response of a learner would cost too much.
     if (!(type === 'heartbeat' ? this.isWitness(from) : isWitness(this.#confState, from))) {
       return false;
     }

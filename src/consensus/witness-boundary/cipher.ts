@@ -6,8 +6,8 @@ import { isGroupCommand } from '../group-command.ts';
 import { encodeWrapped, KEY_ID_BYTES, type Wrapped } from './entry-format.ts';
 
 /**
- * Returns the keys for witnesses, 32 bytes each, as the same array until they change. The first one
- * encrypts, so every replica must have it; all of them decrypt.
+ * Returns the keys for witnesses, 32 bytes each, as the same array until they change. The first key
+ * is used to encrypt, so every replica must have it. Any of the keys may be used to decrypt.
  */
 export type WitnessKeys = () => readonly Uint8Array[];
 

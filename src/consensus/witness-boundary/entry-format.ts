@@ -1,8 +1,8 @@
 /**
  * An entry's data as a witness gets and stores it: `c1 c1 | form | key id (8) | body`. No other
  * entry begins with these two bytes. The body of an encrypted entry is the ciphertext; that of a
- * signed one is a proof, then the plaintext, since a witness must apply what concerns the group.
- * Nothing here needs a key.
+ * signed one is a proof, then the plaintext, since a witness must apply membership changes and
+ * feature levels. Nothing here needs a key.
  */
 
 import type { Entry } from '../../../raft/types.ts';

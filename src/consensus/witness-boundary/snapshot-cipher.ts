@@ -18,7 +18,7 @@ const SIZE_BYTES = 6;
 const FACTS_BYTES = SIZE_BYTES + 4;
 const HEAD_BYTES = KEY_ID_BYTES + FACTS_BYTES + OVERHEAD_BYTES;
 
-/** What the head says. */
+/** The decrypted head of a snapshot: its key's cipher, its raw bytes and the plaintext's size. */
 type Opened = { readonly cipher: ValueCipher; readonly head: Buffer; readonly size: number };
 
 /** Returns `plain` encrypted. It is read once here, for the checksum by which a transfer resumes. */

@@ -1,7 +1,8 @@
 /**
- * Compacts a witness' log. It has no state to take a snapshot of, so it asks the leader for one:
- * after a number of entries or bytes, and to be rid of what a former key opens: when the key of the
- * entries changes, or a replica says that the data key has.
+ * Compacts a witness's log. A witness has no state to take a snapshot of, so it asks the leader for
+ * one. It asks after a number of entries or bytes. It also asks in order to delete everything that
+ * a former key can decrypt: when the key of the entries changes, or when a replica reports that the
+ * data key has changed.
  */
 
 import type { Entry, LogIndex, SnapshotMeta } from '../../../raft/types.ts';
@@ -16,8 +17,9 @@ import { DISCARD_METHOD } from '../types.ts';
 import { decodeWrapped } from '../witness-boundary/entry-format.ts';
 
 /**
- * A leader that is still sending the last one ignores the request. Any other costs it a snapshot and
- * the link its transfer, which a full disk would have repeated without end.
+ * Backoff between requests for a snapshot. A leader that is still sending the previous snapshot
+ * ignores a request. Any other request costs the leader a snapshot and the link a transfer, and a
+ * witness with a full disk would repeat that without end.
  */
 const ASK_AGAIN = { initialMs: 2_000, maxMs: 300_000 };
 const ASK_DEADLINE_MS = 2_000;
@@ -48,7 +50,7 @@ export class WitnessCompaction implements SnapshotKeeper {
   readonly #options: Omit<SnapshotterOptions, 'trailingBytes'>;
   /** The index of the snapshot that the log was compacted with. */
   #last: LogIndex;
-  /** A newer one on disk, whose entries are not applied yet. */
+  /** A snapshot on disk that is newer than `#last`, and whose entries are not applied yet. */
   #received: SnapshotMeta | undefined;
   #bytes = 0;
   /** No entry up to this index may stay on disk. */
@@ -109,7 +111,7 @@ export class WitnessCompaction implements SnapshotKeeper {
     if (keyChanges.take() || isOrdered) this.#then(() => this.discard(raft.status().lastIndex));
     const received = this.#received;
     if (received !== undefined && received.index <= applied) this.#compact(received);
-    // A leader may have replaced the entries at the end by fewer.
+    // A leader may have truncated the log since, so that it now ends before `#purgeUpTo`.
     const purgeUpTo = this.#purgeUpTo && Math.min(this.#purgeUpTo, raft.status().lastIndex);
     if (purgeUpTo !== undefined && purgeUpTo <= this.#last) this.#purge();
     else if (this.#received !== undefined) return;
@@ -167,7 +169,10 @@ export class WitnessCompaction implements SnapshotKeeper {
     });
   }
 
-  /** Keeps the newest entries before the snapshot, so that a survivor rarely needs the snapshot. */
+  /**
+   * Keeps the newest entries before the snapshot, so that a lagging replica that outlives the
+   * leader rarely needs the snapshot.
+   */
   #compact(meta: SnapshotMeta): void {
     const { use, logger } = this.#components;
     const { trailingEntries = 2_000 } = this.#options;
@@ -191,7 +196,10 @@ export class WitnessCompaction implements SnapshotKeeper {
     this.#then(() => this.#components.storage.compact(index));
   }
 
-  /** Old segments only cost disk space, and a failed disk fails the next append. */
+  /**
+   * Queues `work`. A failure is only logged: old segments only cost disk space, and a failed disk
+   * is detected by the next append.
+   */
   #then(work: () => Promise<void>): void {
     this.#work = this.#work
       .then(() => (this.#stopped ? undefined : work()))

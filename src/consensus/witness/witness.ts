@@ -10,7 +10,10 @@ import { decodeWrapped, KEY_ID_BYTES, readablePart } from '../witness-boundary/e
 import { KeyChanges, WitnessCompaction } from './compaction.ts';
 
 export type WitnessComponents = Omit<ConsensusComponents, 'stateMachine' | 'witnessKeys'> & {
-  /** That of the storage: applied entries then stay on disk only. Default: they stay in memory. */
+  /**
+   * The storage's `StoredEntries`, with which the data of applied entries stays on disk only.
+   * Default: the data stays in memory.
+   */
   readonly stored?: Pick<StoredEntries, 'take'>;
 };
 
@@ -55,7 +58,8 @@ function statelessMachine(
     snapshot: () => {
       invariant(false, 'a witness takes no snapshot');
     },
-    // Read to its end, which verifies its checksum: a survivor may depend on it.
+    // Read the snapshot to its end, which verifies its checksum: a surviving replica may need this
+    // copy. Only the key id at its start is used here.
     restore: async (chunks) => {
       let id = Buffer.alloc(0);
       for await (const chunk of chunks) {
