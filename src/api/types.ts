@@ -30,8 +30,8 @@ export type RequestContext = {
   /** Collects texts for Warning headers; the verbs append. */
   readonly warnings: string[];
   /**
-   * Adds an annotation to the request's audit event; the first of a name wins. Absent: the request
-   * is not audited.
+   * Adds an annotation to the request's audit event. If a name is set twice, the first value is
+   * kept. Absent: the request is not audited.
    */
   readonly annotate?: ((name: string, text: string) => void) | undefined;
   /** Does everything but the write. Default false. */
@@ -99,7 +99,7 @@ export type WatchOptions = SelectorOptions & {
   readonly resourceVersionMatch?: string;
   readonly allowWatchBookmarks?: boolean;
   readonly sendInitialEvents?: boolean;
-  /** The watch ends regularly after that. Default: random between 30 and 60 minutes. */
+  /** The watch ends normally after this time. Default: random between 30 and 60 minutes. */
   readonly timeoutSeconds?: number;
 };
 
@@ -113,8 +113,9 @@ export type DeleteOptions = {
   readonly orphanDependents?: boolean;
   readonly preconditions?: Preconditions;
   /**
-   * For a pod: the condition DisruptionTarget, set by the write that begins the deletion, so that no
-   * pod that stays has it. Not in the options of an HTTP request.
+   * For a pod: the DisruptionTarget condition to add. The write that begins the deletion also sets
+   * the condition, so a pod whose deletion fails never has it. An HTTP request cannot set this
+   * option.
    */
   readonly disruption?: PodDisruption;
 };
@@ -132,7 +133,11 @@ export type Configuration = {
   readonly type: 'apply';
   readonly body: unknown;
   readonly force?: boolean;
-  /** Skein keeps it applied, so it loses more of what it drops (`apply/claims.ts`). Default: false. */
+  /**
+   * True for a manifest that Skein keeps applied. When such a configuration drops a field, the
+   * field is removed in more cases than in an ordinary apply (see `apply/claims.ts`). Default:
+   * false.
+   */
   readonly isManifest?: boolean;
 };
 export type Patch = PatchDocument | Configuration;

@@ -141,7 +141,10 @@ export function addressPool(cidr: string): AddressPool {
   return { ...poolOf(cidr, range), staticOnly: WELL_KNOWN_OFFSETS };
 }
 
-/** The pool of a valid block of a further ServiceCIDR. Of a huge one, only the start is drawn from. */
+/**
+ * The pool for one CIDR of an additional ServiceCIDR; undefined if the CIDR is malformed. Of a huge
+ * range, only the first 2^24 addresses are used.
+ */
 export function furtherPool(cidr: string): AddressPool | undefined {
   const range = parseRange(cidr);
   return range && poolOf(cidr, range);

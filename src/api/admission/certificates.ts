@@ -69,7 +69,10 @@ export const certificateSubjectRestriction: AdmissionPlugin = {
   },
 };
 
-/** Pods trust every ClusterTrustBundle of a signer that has the labels they select. */
+/**
+ * Requires the verb `attest` on the signer. Pods trust every ClusterTrustBundle of a signer that
+ * has the labels they select, so writing such a bundle changes what they trust.
+ */
 export const trustBundleAttest: AdmissionPlugin = {
   name: 'ClusterTrustBundleAttest',
   handles: writing(GROUP, 'ClusterTrustBundle', 'create', 'update'),
@@ -84,7 +87,10 @@ export const trustBundleAttest: AdmissionPlugin = {
   },
 };
 
-/** Upstream checks this while it validates, so the refusals are 422 and no flag turns them off. */
+/**
+ * Checks a signer's answer to a PodCertificateRequest. Upstream does this during validation, not in
+ * an admission plugin, so the refusals are 422 and no flag disables the check.
+ */
 export const podCertificateSigning: AdmissionPlugin = {
   name: 'PodCertificateSigning',
   handles: ({ kind, subresource }) =>

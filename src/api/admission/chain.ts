@@ -96,7 +96,10 @@ const newObjects: AdmissionPlugin = {
   },
 };
 
-/** Always run, whatever plugins are disabled: a Service needs its cluster IP, roles must not be escalated, and a node's own ports are its own. */
+/**
+ * These plugins run whatever plugins are disabled. For example, a Service needs its cluster IP,
+ * roles must not be escalated, and pods must not take the ports on which nodes listen.
+ */
 const ALWAYS: readonly AdmissionPlugin[] = [
   newObjects,
   serviceAllocation,
@@ -112,7 +115,7 @@ const ALWAYS: readonly AdmissionPlugin[] = [
   podCertificateSigning,
 ];
 
-/** They follow the plugins of features, and always run too. */
+/** These plugins run after those of features, and cannot be disabled either. */
 const LAST: readonly AdmissionPlugin[] = [
   definitionsAhead,
   definitionNames,
@@ -150,7 +153,10 @@ export function choosePlugins(
   return indexByWrite([...chosen.map(([plugin]) => plugin), ...ALWAYS, ...ofFeatures, ...LAST]);
 }
 
-/** Of some fifty plugins, most writes pass a handful. */
+/**
+ * Caches which plugins handle each kind, subresource and operation. There are about fifty plugins,
+ * and most writes need only a handful.
+ */
 function indexByWrite(all: readonly AdmissionPlugin[]): EnabledPlugins {
   const byKind = new WeakMap<ResourceKind, Map<string, readonly AdmissionPlugin[]>>();
   return {
@@ -210,7 +216,10 @@ export type OwnWrite = Pick<AdmissionRequest, 'operation' | 'object' | 'old'> & 
   readonly own: OwnKind;
 };
 
-/** Calls webhooks and policies for it, under the subresource's name. May modify `object`. */
+/**
+ * Calls webhooks and policies for such a write, under the subresource's name. May modify
+ * `write.object`.
+ */
 export async function admitOwn(
   { verbs, context, target }: VerbRequest,
   write: OwnWrite,

@@ -29,9 +29,15 @@ type Block = {
   readonly check: Check;
 };
 
-/** A range in which so many neighbours are taken is searched in full only after the others. */
+/**
+ * Number of consecutive addresses tried in each range on the first pass. If all are taken, the
+ * range is searched in full only after the other ranges have had their first pass.
+ */
 const QUICK_TRIES = 64;
-/** The controller evaluates a new ServiceCIDR within milliseconds. */
+/**
+ * How `awaitRanges` polls for a new ServiceCIDR's Ready condition, which the controller sets within
+ * milliseconds.
+ */
 const VERDICT_WAIT = { stepMs: 20, steps: 100 };
 
 /** Allocates a free address of the family of `fixed`, the cluster's range; undefined if there is none. */
@@ -82,7 +88,8 @@ export function takeAddress(
 
 /**
  * Resolves when the ServiceCIDRs that hold `addresses` have their Ready condition, or after two
- * seconds: one file may have a range and its first Service.
+ * seconds. One manifest may create a ServiceCIDR and, right after it, the first Service that uses
+ * it.
  */
 export async function awaitRanges(
   request: AdmissionRequest,
@@ -99,7 +106,10 @@ export async function awaitRanges(
   }
 }
 
-/** `sparing` leaves out the addresses that machines of the site may have, and those that users choose. */
+/**
+ * `sparing` skips addresses that machines on the local network may be using, and the low band that
+ * is kept for addresses that users choose. `all` uses these too once nothing else is free.
+ */
 type Mode = 'sparing' | 'all';
 
 function drawFrom(request: AdmissionRequest, pool: AddressPool, mode: Mode): string | undefined {
@@ -112,7 +122,7 @@ function drawFrom(request: AdmissionRequest, pool: AddressPool, mode: Mode): str
   return offset === undefined ? undefined : pool.format(offset);
 }
 
-/** The blocks of ServiceCIDRs that have the family of `other`, except that block itself. */
+/** The CIDRs of all ServiceCIDRs that have the same IP family as `other`, except `other` itself. */
 function furtherBlocks({ verbs }: AdmissionRequest, other: string): Block[] {
   return objectsOf(verbs, SERVICE_CIDRS).flatMap(({ key, revision, object }) => {
     const range = object as ServiceCIDR;

@@ -23,7 +23,10 @@ type Check = (request: AdmissionRequest) => void;
 type Metadata = Pick<KubeObject['metadata'], 'annotations' | 'labels'>;
 
 const CLASSES = { group: 'storage.k8s.io', plural: 'storageclasses' };
-/** Values that ask for what happens anyway. Podman's generator writes many. */
+/**
+ * Values that only ask for the default behavior, and so need no warning. Podman's manifest
+ * generator writes many of them.
+ */
 const IDLE_VALUE = /^(false|local)?$/i;
 
 /** By the name of a built-in kind. */

@@ -127,7 +127,8 @@ function missingRules(request: AdmissionRequest, wanted: readonly PolicyRule[]) 
     const held = rulesHeld(roles, user, namespace).rules;
     const missing = uncoveredRules(held, wanted);
     if (missing.length > 0) return missing;
-    // `get` on `*` covers `get` on `pods/exec`, but allows less.
+    // By the ordinary comparison, `get` on `*` covers `get` on `pods/exec`. But only the rule that
+    // names `pods/exec` opens a session, so check sessions separately.
     const sessions = uncoveredSessions(held, wanted);
     if (sessions.length > 0) return sessions;
   }

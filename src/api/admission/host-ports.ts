@@ -82,7 +82,8 @@ function isNodePortElsewhere(
   protocol = 'TCP',
 ): boolean {
   const key = nodePortKey(port);
-  // A Service keeps its port when the range is narrowed.
+  // Look up the allocation even for a port outside the node port range: a Service keeps its port
+  // when the range is narrowed.
   const held = verbs.store.get(key);
   if (held === undefined) {
     const { first, last } = nodePortRangeOf(verbs);

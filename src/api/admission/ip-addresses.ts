@@ -1,6 +1,7 @@
 /**
- * The IPAddress of each cluster IP, written and deleted in the Service's transaction. It shows an
- * allocation; the allocator's own key is what holds it.
+ * The IPAddress object of each cluster IP, written and deleted in the Service's transaction. The
+ * object only makes the allocation visible; the allocator's internal key is what reserves the
+ * address.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -18,8 +19,9 @@ import { encodeObject } from '../objects/encode.ts';
 import type { AdmissionRequest } from './types.ts';
 
 /**
- * Writes the IPAddress of an address that no Service holds. False if somebody has reserved it for
- * another object; one of the allocator's is a leftover, which the controller replaces.
+ * Writes the IPAddress for an address that no Service holds. Returns false if somebody has already
+ * reserved the address with an IPAddress for another object. An existing IPAddress that the
+ * allocator made is a leftover: it does not block the address, and the controller replaces it.
  */
 export function claimIpAddress(request: AdmissionRequest, address: string): boolean {
   const { verbs, object: service, checks, operations } = request;

@@ -25,7 +25,10 @@ import { findCurrent } from './look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 import { refuse } from './types.ts';
 
-/** The leader's notes of disruptions. A forged one would hold up other nodes' upgrades and reboots. */
+/**
+ * Annotations in which the leader records a node's disruptions. A node that forged one could hold
+ * up the upgrades and reboots of other nodes.
+ */
 const LEADER_ANNOTATIONS = [
   'skein.io/upgrading',
   'skein.io/reboot',
@@ -93,7 +96,10 @@ function checkSlice(request: AdmissionRequest, node: string): void {
   );
 }
 
-/** An approver that trusts nodes would otherwise give one the identity of another. */
+/**
+ * A node may request a kubelet certificate only in its own name. An approver that trusts nodes
+ * would otherwise give one node the identity of another.
+ */
 async function checkSigningRequest(request: AdmissionRequest, node: string): Promise<void> {
   const { spec } = request.object as CertificateSigningRequest;
   if (!KUBELET_SIGNERS.includes(spec.signerName)) return;
@@ -103,7 +109,10 @@ async function checkSigningRequest(request: AdmissionRequest, node: string): Pro
   refuse(request, `can only create a node CSR with CN=system:node:${node}`);
 }
 
-/** A signer takes the pod, the account and the node in a request for true. */
+/**
+ * Verifies the pod, service account and node that a PodCertificateRequest names, because a signer
+ * trusts these fields without checking them.
+ */
 async function checkPodCertificate(request: AdmissionRequest, node: string): Promise<void> {
   if (request.operation !== 'create') {
     refuse(request, `unexpected operation ${request.operation.toUpperCase()}`);
@@ -115,7 +124,8 @@ async function checkPodCertificate(request: AdmissionRequest, node: string): Pro
     const named = `${subject}.Spec.NodeName="${spec.nodeName}"`;
     refuse(request, `${named}, which is not the requesting node "${node}"`);
   }
-  // Any of the three may have been replaced through another node a moment ago.
+  // The node, the pod or the service account may have been replaced a moment ago through another
+  // API server.
   await barrier(request);
   const find = (noun: string, uid: string, key: Omit<Parameters<typeof objectKey>[0], 'group'>) => {
     const found = request.verbs.store.get(objectKey({ group: '', ...key }))?.object as
@@ -156,7 +166,10 @@ async function checkPodCertificate(request: AdmissionRequest, node: string): Pro
   }
 }
 
-/** Labels decide which Services and policies select a pod. */
+/**
+ * A node may update the status of its own pods only. It must not change their labels, which decide
+ * which Services and policies select a pod, nor their resource claim statuses.
+ */
 function checkPodStatus(request: AdmissionRequest, node: string): void {
   const { metadata, status } = request.object as Pod;
   const old = request.old as Pod;

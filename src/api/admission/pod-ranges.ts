@@ -1,4 +1,6 @@
-/** Admission of PodRanges: a new one overlaps nothing, and one that nodes use stays. */
+/**
+ * Admission of PodRanges: a new range must overlap nothing, and a range in use cannot be deleted.
+ */
 
 import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import { parseSpan, spansOverlap } from '../../lib/address-span.ts';
@@ -27,7 +29,10 @@ type AddressPool = KubeObject & { readonly spec?: { readonly addresses?: readonl
 /** Each range adds rules to every node. */
 const RANGES_MAX = 32;
 const NODES_SHOWN_MAX = 5;
-/** Every creation writes it, so that two concurrent ones cannot overlap. */
+/**
+ * Every creation of a PodRange writes this key. Of two concurrent creations, one therefore loses
+ * the race and is checked again, so that they cannot overlap.
+ */
 const CREATION_KEY = internalKey('pod-ranges', 'creation');
 const REMEDY = 'choose an unused range';
 
@@ -49,7 +54,10 @@ export const podRanges: AdmissionPlugin = {
   },
 };
 
-/** A definition that waits for the deletion of its objects would admit no further range. */
+/**
+ * Refuses to delete the PodRange CustomResourceDefinition while nodes use a range. The definition
+ * would stay terminating until that range is gone, and no new range could be created meanwhile.
+ */
 export const podRangeDefinition: AdmissionPlugin = {
   name: 'PodRangeDefinition',
   handles: writing('apiextensions.k8s.io', 'CustomResourceDefinition', 'delete'),
@@ -103,7 +111,10 @@ function findPool(verbs: ApiContext, cidr: string): string | undefined {
   return pool && `AddressPool ${pool.metadata.name}`;
 }
 
-/** The finalizer covers a subnet that is allocated after this check. */
+/**
+ * Refuses the deletion if a node's pod subnet lies in one of the ranges. A subnet that is allocated
+ * after this check is protected by the range's finalizer.
+ */
 async function refuseInUse(request: AdmissionRequest, ranges: readonly PodRange[]): Promise<void> {
   await barrier(request);
   const nodes = all<Node>(request.verbs, { group: '', plural: 'nodes' });

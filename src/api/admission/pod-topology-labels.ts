@@ -23,7 +23,10 @@ export const podTopologyLabels: AdmissionPlugin = {
   },
 };
 
-/** Unlike upstream, a pod's own value stays: with another, its controller might disown and replace it. */
+/**
+ * Copies the node's topology labels to the request's object. Unlike upstream, a label that the pod
+ * already has is kept: with a different value, the pod's controller might disown and replace it.
+ */
 function copyLabels(
   { verbs, object }: AdmissionRequest,
   name: string | undefined,

@@ -54,7 +54,8 @@ function charge(request: AdmissionRequest, stored: StoredObject): void {
   const charged = chargeQuota(quota, { measured, object, old, nowMs: verbs.clock.nowMs() });
   if (charged.kind === 'free') return;
   if (charged.kind === 'refused') refuse(request, charged.why);
-  // Also if nothing is charged yet: a count that starts now must include this object.
+  // Require an unchanged quota even if nothing is charged yet: a recount of the usage that starts
+  // now must include this object.
   const { key, revision } = stored;
   checks.push({ key, is: 'at', revision });
   const kind = verbs.kindNamed('ResourceQuota');

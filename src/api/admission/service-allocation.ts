@@ -39,7 +39,9 @@ export const serviceAllocation: AdmissionPlugin = {
 
 /** Limits of the band of lower ports, which are allocated last, so that users can choose them (KEP-3668). */
 const STATIC_PORTS = { min: 16, max: 128, share: 32 };
-/** Programs of the hosts, Ingresses and load balancers use them, so they are drawn last. */
+/**
+ * Programs on the hosts, Ingresses and load balancers use these ports, so they are allocated last.
+ */
 const PRIVILEGED_PORTS = { first: 1, last: 1023 };
 
 /** The newly requested cluster IPs that lie outside the ranges of `--service-cidr`. */
@@ -216,7 +218,10 @@ function releasePorts(
 
 const addressesOf = (service: Service): Set<string> => new Set(clusterIpsOf(service));
 
-/** Without node ports, the field has no effect: the Service holds none. */
+/**
+ * The node ports that the Service holds. A Service of a type without node ports holds none,
+ * whatever its `nodePort` fields say.
+ */
 function nodePortsOf({ spec }: Service): Set<number> {
   if (!needsNodePorts(spec)) return new Set();
   const given = (spec.ports ?? []).map(({ nodePort = 0 }) => nodePort);

@@ -51,8 +51,10 @@ function isManual(spec: ServiceSpec): boolean {
 }
 
 /**
- * True for an update of other fields. It leaves a PreferDualStack Service at one family after the
- * cluster has gained a second, and passes on a node that does not serve the second one yet.
+ * True if an update leaves the IP family settings unchanged, so that they need not be assigned
+ * again. As a result, a PreferDualStack Service keeps its single family after the cluster has
+ * gained a second one, and the update of a dual-stack Service succeeds on a node that does not
+ * serve the second family yet.
  */
 function keepsFamilies(spec: ServiceSpec, old: ServiceSpec): boolean {
   return (
@@ -64,7 +66,10 @@ function keepsFamilies(spec: ServiceSpec, old: ServiceSpec): boolean {
   );
 }
 
-/** SingleStack shortens the lists that the client has left as they were. */
+/**
+ * For a Service that is SingleStack, drops the secondary entry of `clusterIPs` and `ipFamilies`,
+ * unless the client has changed that list.
+ */
 function dropSecondary(spec: ServiceSpec, old: ServiceSpec): void {
   for (const { field } of LISTS) {
     const list = spec[field] ?? [];

@@ -1,6 +1,7 @@
 /**
- * Keeps a Service's `externalIPs` from taking what another namespace serves. Nodes give an address
- * and port to the older object, which protects against new Services but not against edited ones.
+ * Keeps a Service's `externalIPs` from taking an address and port that another namespace serves.
+ * When two objects claim the same address and port, nodes prefer the older object. That protects
+ * against a new Service, but not against an older Service that is edited.
  */
 
 import { isOfTrustedNode } from '../../contracts/cluster-addresses.ts';
@@ -22,7 +23,10 @@ type Objection = (address: string, why: string) => void;
 
 const NOT_SHARED = `belongs to a load balancer of another namespace; choose another address, or have that Service name this namespace in its annotation ${SHARE_ANNOTATION}`;
 
-/** Errors for the `externalIPs` that the write adds, or gives new ports. Messages name no tenant. */
+/**
+ * Errors for the `externalIPs` that the write adds, or to which it adds ports. The messages do not
+ * reveal the other namespace.
+ */
 export async function takenAddressErrors(request: AdmissionRequest): Promise<FieldError[]> {
   const [service, old] = [request.object as Service, request.old as Service | undefined];
   const { externalIPs = [] } = service.spec;

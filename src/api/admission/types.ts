@@ -70,7 +70,7 @@ export type AdmissionRequest = VerbRequest & {
 /** A connect request (exec, attach, port-forward, proxy), which writes nothing. */
 export type ConnectRequest = VerbRequest & { readonly connection: Connection };
 
-/** What a write is to, as far as it decides which plugins run. */
+/** The part of a write's target that decides which plugins run. */
 export type Written = Pick<Target, 'kind' | 'subresource'>;
 
 export type AdmissionPlugin = {
@@ -86,7 +86,7 @@ export type AdmissionPlugin = {
    * not get.
    */
   mutateSubresource?(request: AdmissionRequest): void | Promise<void>;
-  /** As `validate`, for the same. */
+  /** As `validate`, for writes to a subresource. */
   validateSubresource?(request: AdmissionRequest): void | Promise<void>;
   /** For every connect request, whatever `handles` says. Throws ApiError to refuse. */
   connect?(request: ConnectRequest): void | Promise<void>;

@@ -1,9 +1,10 @@
 /**
- * Which entries decide what an apply removes. Pure.
+ * Decides which managedFields entries count when an apply removes fields. Pure.
  *
- * A manifest that Skein keeps applied must lose what it drops, which upstream's rules prevent in two
- * cases: a key of `stringData` is owned under a name that is never stored, and the kubectl that has
- * made an adopted object shares every field for ever.
+ * When a manifest that Skein keeps applied drops a field, the field must be removed from the
+ * object. Upstream's rules prevent that in two cases. A key of a Secret's `stringData` is owned
+ * under `stringData` but stored under `data`. And if Skein adopted an object that kubectl created,
+ * kubectl remains a co-owner of every field for ever.
  */
 
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
@@ -14,7 +15,10 @@ import type { Entry } from './managers.ts';
 /** The fields of `last` are removed, unless one of the `holders` has them. */
 export type Claims = { readonly last: Entry; readonly holders: readonly Entry[] };
 
-/** The claims as pruning takes them; the stored entries stay. `isManifest` is that of `Configuration`. */
+/**
+ * The claims to use for pruning. The stored managedFields entries are not changed. For
+ * `isManifest`, see `Configuration` in ../types.ts.
+ */
 export function* effectiveClaims(
   claims: Claims,
   { isSecret, isManifest }: { readonly isSecret: boolean; readonly isManifest: boolean },
@@ -22,7 +26,8 @@ export function* effectiveClaims(
   const last = isSecret && isManifest ? yield* withStoredKeys(claims.last) : claims.last;
   const holders: Entry[] = [];
   for (const entry of claims.holders) {
-    // Otherwise a key that moves from `data` to `stringData` would be removed as soon as it is set.
+    // Count a holder's `stringData` keys as held under `data` too. Otherwise a key that moves from
+    // `data` to `stringData` would be removed as soon as it is set.
     const holder = isSecret ? yield* withStoredKeys(entry) : entry;
     if (isManifest && isKubectlManifest(holder) && holder.apiVersion === last.apiVersion)
       holders.push({ ...holder, fieldsV1: yield* difference(holder.fieldsV1, last.fieldsV1) });

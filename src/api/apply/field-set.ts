@@ -4,8 +4,8 @@
  * tree as a whole is the empty set.
  *
  * Trees are immutable: they belong to stored objects. Operations share unchanged parts, so `result
- * === set` means that nothing changed. V8 lists all keys of a large node even for `isBare`, so
- * each such test is a step of its own.
+ * === set` means that nothing changed. Even `isBare` is slow on a large node, because V8 lists all
+ * keys before a `for...in` loop starts. The generators therefore yield between such tests.
  */
 
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';

@@ -118,7 +118,8 @@ function* withinLimit(entries: readonly Entry[]): Steps<Entry[]> {
   const isOld = ({ manager }: Entry) => Number(manager === OLD_UPDATERS);
   updaters.sort((a, b) => isOld(b) - isOld(a) || compareEntries(a, b));
   const kept = new Set(entries);
-  // The oldest entry of each version absorbs the next ones; alone, it keeps its name.
+  // The oldest entry of each apiVersion absorbs the next ones, and is renamed `ancient-changes`. If
+  // it absorbs none, it keeps its manager's name.
   const oldest = new Map<string, Entry>();
   for (const entry of updaters) {
     if (excess <= 0) break;

@@ -21,11 +21,14 @@ export interface Authenticator {
   /** Rejects with 403 if a page of another site makes a browser show its certificate. */
   authenticate(request: IncomingMessage): Promise<UserInfo | undefined>;
   /**
-   * The same for public paths: a request without credentials is anonymous there, unless
-   * `isAnonymousAt` says otherwise of health or version.
+   * Like `authenticate`, for public paths. A request without credentials is anonymous there, unless
+   * the path is for health or version and `isAnonymousAt` returns false for it.
    */
   authenticateAtOpenPath(request: IncomingMessage): Promise<UserInfo | undefined>;
-  /** What the sender of a refused request may know of the cause: that its certificate has expired. */
+  /**
+   * The cause of a refusal, if the sender may know it: the client certificate has expired or is not
+   * yet valid.
+   */
   explainRefusal(request: IncomingMessage): string | undefined;
   /**
    * The user of a bearer token, and the audiences of `wanted` for which it is valid (TokenReview).
@@ -60,7 +63,10 @@ export type AuthenticatorComponents = {
   readonly serviceAccounts: ServiceAccountTokens;
   /** Tried in this order, before service account tokens. Default none. */
   readonly lookups?: readonly TokenLookup[];
-  /** Tried in this order, after them: a webhook that is down delays no other token. Default none. */
+  /**
+   * Tried in this order, after service account tokens, so that a webhook that is down delays no
+   * other kind of token. Default none.
+   */
   readonly verifiers?: readonly TokenVerifier[];
   readonly proxy?: AuthenticatingProxy | undefined;
 };
@@ -80,7 +86,9 @@ export const TOKEN_SUBPROTOCOL = 'base64url.bearer.authorization.k8s.io.';
 export const TOKEN_LENGTH_MAX = 16 * 1024;
 const FOREIGN_PAGE =
   "a page of another origin cannot use the browser's client certificate; send a token";
-/** The other public paths are those of the console's login. */
+/**
+ * The public paths for health and version. All other public paths belong to the console's login.
+ */
 const OF_SERVER = /^\/(healthz|livez|readyz|version)(\/|$)/;
 const ANONYMOUS: UserInfo = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
 
@@ -130,7 +138,7 @@ export function createAuthenticator(
     const verdict = certificates.userOf(request.socket as TLSSocket);
     const site = browserSite(request.headers);
     if (typeof verdict !== 'string' && site === undefined) return verdict;
-    // A browser shows its certificate unasked, so there the token says who is meant.
+    // A browser presents its certificate without being asked, so a token takes precedence over it.
     const token = bearerToken(request);
     if (token !== undefined) return (await authenticateToken(token))?.user;
     if (typeof verdict !== 'string') {
@@ -178,7 +186,10 @@ export function bearerToken(request: IncomingMessage): string | undefined {
   return Buffer.from(encoded.slice(TOKEN_SUBPROTOCOL.length), 'base64url').toString();
 }
 
-/** A proxy or webhook may say that it does not know the user. */
+/**
+ * Adds the group `system:authenticated`, unless a proxy or webhook has reported the user as
+ * anonymous or unauthenticated.
+ */
 function withAuthenticated(user: UserInfo): UserInfo {
   if (user.groups.includes('system:unauthenticated')) return user;
   if (user.name === ANONYMOUS.name)

@@ -64,7 +64,10 @@ export function createPermissions(
   };
 }
 
-/** Admission checks the rights of the cluster's own actors too; `members` answers for the webhook. */
+/**
+ * Wraps a webhook so that it is not asked about the cluster's own components, whose permissions
+ * admission also checks. `members` decides for those components instead.
+ */
 function forOthers(webhook: Authorizer, members: Authorizer): Authorizer {
   return {
     mayWait: true,

@@ -25,7 +25,7 @@ export type Attributes = {
       readonly name: string;
       /** Field selector of a list, watch or deletecollection. Default: none. */
       readonly selector?: FieldSelector;
-      /** Their label selector, as in a URL. Only webhooks look at it. Default: none. */
+      /** Label selector of such a request, as in a URL. Only webhooks use it. Default: none. */
       readonly labelSelector?: string;
       readonly path?: never;
     }
@@ -36,19 +36,22 @@ export type Decision = {
   readonly allowed: boolean;
   /** The reason, for reviews and 403 messages; may be empty. */
   readonly reason: string;
-  /** For the client of a request that is allowed. */
+  /** A warning to send to the client of an allowed request. */
   readonly warning?: string;
   /** A refusal that no later authorizer may overturn. */
   readonly denied?: boolean;
   /** Why an authorizer could not decide. */
   readonly error?: string;
-  /** Present in a refusal that stands only until a webhook is asked. It asks; it never rejects. */
+  /**
+   * Present in a provisional refusal, which holds only until a webhook is asked. Calling this
+   * function asks the webhook and resolves with the final decision; it never rejects.
+   */
   readonly ask?: (failures?: Failures) => Promise<Decision>;
 };
 
 /**
- * Shared by a series of questions. Each webhook counts its failures in a row here, so that one that
- * hangs does not cost its timeout for every question.
+ * The number of consecutive failures of each webhook, shared by a series of authorization checks.
+ * It keeps a hanging webhook from costing its full timeout for every check.
  */
 export type Failures = Map<object, number>;
 
@@ -77,7 +80,10 @@ export const EVERYTHING: Rules = {
 export interface Authorizer {
   /** True if its decisions may have `ask`. Default false. */
   readonly mayWait?: boolean;
-  /** Never waits and calls nobody, so a webhook's opinion needs `decide` or an Inquiry. */
+  /**
+   * Never waits and never calls a webhook. To include a webhook's opinion, use `decide` or an
+   * Inquiry.
+   */
   authorize(attributes: Attributes): Decision;
   rulesOf(user: UserInfo, namespace: string): Rules;
 }
@@ -101,14 +107,20 @@ export function decide(
   return decision.ask?.() ?? decision;
 }
 
-/** The same as a boolean. A webhook's failure is no refusal: that rejects with 503. */
+/**
+ * Like `decide`, as a boolean. A webhook's failure does not count as a refusal: the promise rejects
+ * with 503.
+ */
 export async function isAllowed(authorizer: Authorizer, attributes: Attributes): Promise<boolean> {
   const decision = await decide(authorizer, attributes);
   if (decision.error !== undefined) throw refusal(attributes, decision);
   return decision.allowed;
 }
 
-/** What `next` makes of the final decision, which it may have to wait for. */
+/**
+ * Applies `next` to the final decision. If `decision` is provisional, so is the result, and `next`
+ * runs after the webhook has answered.
+ */
 export function andThen(decision: Decision, next: (final: Decision) => Decision): Decision {
   const { ask } = decision;
   if (ask === undefined) return next(decision);
@@ -122,8 +134,8 @@ export function andThen(decision: Decision, next: (final: Decision) => Decision)
 }
 
 /**
- * True if one of the permissions is held. No webhook is asked if one is held without it. Rejects with
- * 503 if none is held and an authorizer has failed.
+ * True if any of the permissions is held. No webhook is asked if the other authorizers already
+ * allow one of them. Rejects with 503 if none is held and an authorizer has failed.
  */
 export async function holdsAny(
   authorizer: Authorizer,

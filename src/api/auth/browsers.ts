@@ -1,6 +1,7 @@
 /**
- * Tells what a browser's request comes from. A browser shows its client certificate whichever page
- * makes the request, so another site could otherwise act as its user (cross-site request forgery).
+ * Determines which page a browser's request comes from. A browser presents its client certificate
+ * whichever page makes the request, so another site could otherwise act as the certificate's user
+ * (cross-site request forgery).
  */
 
 import type { IncomingHttpHeaders } from 'node:http';
@@ -20,7 +21,8 @@ export function browserSite(headers: IncomingHttpHeaders): 'own' | 'foreign' | u
   const { origin, host, 'sec-fetch-site': site } = headers;
   if ((site === undefined && origin === undefined) || isRelayed(headers)) return undefined;
   if (site !== undefined) return site === 'same-origin' || site === 'none' ? 'own' : 'foreign';
-  // A WebSocket may have only an Origin. Libraries make one up; a page cannot change the agent.
+  // A WebSocket request may have an Origin header but no Sec-Fetch-Site. Client libraries also send
+  // an invented Origin, so recognize browsers by the User-Agent, which a page cannot change.
   if (!headers['user-agent']?.startsWith('Mozilla/')) return undefined;
   return origin === `https://${host}` ? 'own' : 'foreign';
 }

@@ -1,6 +1,7 @@
 /**
- * A user can be limited to what a service account may do as well. The limit is an extra of the user,
- * so that it returns in the SubjectAccessReviews of aggregated APIs. It never grants anything.
+ * A user can have a ceiling: a service account that must also hold every permission that the user
+ * exercises. The ceiling is stored in the user's `extra`, so that aggregated API servers send it
+ * back in their SubjectAccessReviews. It never grants anything.
  */
 
 import type { UserInfo } from '../types.ts';

@@ -26,7 +26,7 @@ const EXPIRATION: Metric = {
   ),
 };
 
-/** Valid certificates that are remembered: checking one takes as long as several requests. */
+/** Maximum of valid certificates in the cache. Verifying one takes as long as several requests. */
 const KNOWN_MAX = 256;
 const ADMIN_REMEDY =
   'on a node, `sudo skein kubeconfig --merge` renews it in ~/.kube/config, and `sudo skein kubeconfig` prints a new kubeconfig';
@@ -66,7 +66,10 @@ export class ClientCertificates {
     return isInPeriod(verdict, nowMs) ? verdict.user : 'rejected';
   }
 
-  /** Cause and remedy if only its period is wrong with the connection's certificate. */
+  /**
+   * The cause and a remedy, if the connection's certificate is valid except that it has expired or
+   * is not yet valid. Otherwise undefined.
+   */
   periodFault(socket: TLSSocket): string | undefined {
     const verdict = this.#verdictOf(socket);
     const nowMs = this.#clock.nowMs();
@@ -122,7 +125,10 @@ export class ClientCertificates {
   }
 }
 
-/** By a clock that is not set, every certificate would begin in the future. */
+/**
+ * True if the certificate is within its validity period. `notBefore` is ignored while this node's
+ * clock is not set, because every certificate would then seem to begin in the future.
+ */
 function isInPeriod({ notBeforeMs, notAfterMs }: Valid, nowMs: number): boolean {
   return nowMs < notAfterMs && (notBeforeMs <= nowMs || !isClockSet(nowMs));
 }

@@ -17,8 +17,8 @@ const NO_OPINION: Decision = { allowed: false, reason: '' };
 
 /**
  * Allows what the privileged groups or any of `authorizers` allow, asked in order, unless an
- * earlier one denies it. A refusal contains all their reasons.
- * A user with a ceiling needs each permission for that as well.
+ * earlier one denies it. A refusal contains all their reasons. If the user has a ceiling (see
+ * ceiling.ts), the ceiling's service account must be allowed too.
  */
 export function combineAuthorizers(authorizers: readonly Authorizer[]): Authorizer {
   const any = guardPodSessions(anyOf(authorizers));
@@ -65,7 +65,10 @@ function anyOf(authorizers: readonly Authorizer[]): Authorizer {
   };
 }
 
-/** `before` is what earlier authorizers have said. */
+/**
+ * The first decision that allows or denies; otherwise a refusal with all reasons. `before` is the
+ * combined refusal of the authorizers that were already asked.
+ */
 function firstOpinion(
   authorizers: readonly Authorizer[],
   attributes: Attributes,

@@ -1,9 +1,10 @@
 /**
- * Until release 0.3.0 a cluster's CA ended ten years after the founder's clock, so in 1980 if that
- * was not set. Such a CA gets a certificate without an end for the same name and key, under which
- * everything that it has signed stays valid: at each member's start if it was made in 1970, else
- * by the leader before it ends. Join tokens name the CA by its hash, so all members must compute
- * the same bytes: the signature is deterministic.
+ * Until release 0.3.0, a cluster's CA expired ten years after its creation by the founding node's
+ * clock, which means 1980 if that clock was not set. Such a CA gets a new certificate that never
+ * expires. It has the same name and key, so everything that the CA has signed stays valid. If the
+ * CA was made in 1970, each member extends it at startup; otherwise the leader does so before it
+ * expires. Join tokens identify the CA by its hash, so all members must compute the same bytes, and
+ * the signature is therefore deterministic.
  */
 
 import 'reflect-metadata';
@@ -17,12 +18,12 @@ const FORMER_LIFETIME_MS = 3650 * 86_400_000;
 /** The CA's certificate (PEM): extended if an unset clock has made it, otherwise the same. */
 export async function maybeExtendAuthority(authority: KeyPair): Promise<string> {
   const present = new X509Certificate(authority.certificatePem);
-  // Not by the present time, on which members may disagree.
+  // Decide by the certificate's dates, not by the current time, on which members may disagree.
   if (isClockSet(present.notAfter.getTime() - FORMER_LIFETIME_MS)) return authority.certificatePem;
   return extendAuthority(authority);
 }
 
-/** A certificate (PEM) without an end for the CA's name and key. */
+/** A certificate (PEM) that never expires, for the CA's name and key. */
 export async function extendAuthority(authority: KeyPair): Promise<string> {
   const present = new X509Certificate(authority.certificatePem);
   // Node's ECDSA has random nonces; this library's follow from key and message (RFC 6979).

@@ -1,6 +1,7 @@
 /**
- * Authorization for work that cannot wait for a webhook, such as CEL and the filters of diagnostics.
- * An open question counts as refused and is asked in the background; the work is then repeated.
+ * Authorization for work that cannot wait for a webhook, such as CEL and the filters of
+ * diagnostics. A question that needs the webhook is refused for now and sent to the webhook in the
+ * background. The work is repeated once the answers have arrived.
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -8,12 +9,18 @@ import type { Attributes, Authorizer, Decision, Failures } from './authorizer.ts
 
 type Answer = { readonly decision: Decision; readonly atMs: number };
 
-/** Further questions stay refused. */
+/** Maximum of questions that one Inquiry remembers. Further questions stay refused. */
 const QUESTIONS_MAX = 2_000;
 const CONCURRENT_MAX = 8;
-/** Each answer may lead to the next question, as in `a.allowed() && b.allowed()`. */
+/**
+ * Maximum of runs of the work. One answer may lead to a new question, as in `a.allowed() &&
+ * b.allowed()`.
+ */
 const ROUNDS_MAX = 16;
-/** An older answer is asked for again, and is used meanwhile, so that a stream does not flicker. */
+/**
+ * After this age the webhook is asked again. The old answer is still used meanwhile, up to
+ * `USABLE_MS`, so that a stream's permissions do not lapse during the refresh.
+ */
 const FRESH_MS = 10_000;
 const USABLE_MS = 45_000;
 const OPEN: Decision = {
@@ -29,7 +36,7 @@ export class Inquiry {
   readonly #answers = new Map<string, Answer>();
   readonly #open = new Map<string, NonNullable<Decision['ask']>>();
   #asking: Promise<void> | undefined;
-  /** Counts the refusals that an answer may overturn. */
+  /** Counts the provisional refusals, which the webhook's answer may overturn. */
   #guesses = 0;
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
@@ -45,7 +52,8 @@ export class Inquiry {
     const key = JSON.stringify(attributes);
     const known = this.#answers.get(key);
     if (decision.ask === undefined) {
-      // Half of the room stays for answers that have to be waited for.
+      // These decisions came without waiting. Let them fill only half of the cache, and keep the
+      // rest for answers that have to be waited for.
       if (known || this.#answers.size < QUESTIONS_MAX / 2) this.#remember(key, decision);
       return decision;
     }
@@ -74,7 +82,10 @@ export class Inquiry {
     }
   }
 
-  /** A stream asks about ever new objects, so old answers make room. */
+  /**
+   * True if another question fits. A stream keeps asking about new objects, so a full cache drops
+   * its expired answers first.
+   */
   #hasRoom(): boolean {
     const isFull = () => this.#answers.size + this.#open.size >= QUESTIONS_MAX;
     const nowMs = this.#clock.monotonicMs();
@@ -93,7 +104,7 @@ export class Inquiry {
   }
 
   async #askAll(): Promise<void> {
-    // The work that is running adds its other questions first.
+    // Let the running work add its other questions before the first batch is sent.
     await undefined;
     const failures: Failures = new Map();
     while (this.#open.size > 0) {

@@ -1,6 +1,7 @@
 /**
- * Tells the cluster's own actors from whoever has the same name over HTTPS. No webhook is asked
- * about them, so that none can stop the cluster.
+ * Distinguishes the cluster's own in-process components from an HTTPS user with the same name.
+ * Authorization webhooks are not asked about these components, so that no webhook can stop the
+ * cluster.
  */
 
 import type { UserInfo } from '../types.ts';

@@ -68,7 +68,7 @@ export async function issueClient(
   ]);
 }
 
-/** The wall time at which a CA ends; infinite if it does not. */
+/** The wall time at which a CA's certificate expires; infinite if it never does. */
 export function authorityEndMs(certificatePem: string): number {
   const { notAfter } = new X509Certificate(certificatePem);
   return notAfter < NO_END ? notAfter.getTime() : Number.POSITIVE_INFINITY;

@@ -36,7 +36,10 @@ export function guardPodSessions(inner: Authorizer): Authorizer {
   };
 }
 
-/** The sessions that `wanted` opens by `get` and `held` does not open, as rules with `create`. */
+/**
+ * For the escalation check: the pod sessions (exec, attach, port-forward) that `wanted` allows with
+ * `get` and that `held` does not allow. Returns them as rules with the verb `create`.
+ */
 export function uncoveredSessions(
   held: readonly PolicyRule[],
   wanted: readonly PolicyRule[],
@@ -57,7 +60,10 @@ function opensSession(asked: Attributes): asked is Session {
   return asked.group === '' && SESSIONS.includes(asked.subresource);
 }
 
-/** The part of the rules that allows `get` on a session by its name, with `verb` in its place. */
+/**
+ * The rules that allow `get` on an explicitly named session subresource, reduced to those
+ * subresources and with `verb` as their only verb.
+ */
 function namedSessions(rules: readonly PolicyRule[], verb: string): PolicyRule[] {
   return rules
     .filter((rule) => hasCoreVerb(rule, 'get'))

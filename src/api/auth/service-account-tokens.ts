@@ -75,7 +75,7 @@ export type TokenVerification = {
 /** Signs and verifies tokens of service accounts. */
 export interface ServiceAccountTokens extends TokenIssuer {
   readonly issuer: TokenVerification;
-  /** Those of this API. */
+  /** The audiences that this API accepts. */
   readonly audiences: readonly string[];
   /** The user of a valid token; undefined if it is not from this issuer or no longer valid. */
   verify(token: string, audiences?: readonly string[]): Promise<VerifiedToken | undefined>;
@@ -126,7 +126,9 @@ export function createServiceAccountTokens(
     }
     const known = verified.get(token);
     if (known !== undefined) return known;
-    // A clock that was ahead when the token was issued must not keep its pod out until then. That it has expired is looked at below.
+    // If the issuing node's clock was ahead, `nbf` lies in the future, and the pod would be locked
+    // out until then. So verify as of `nbf` if that is later than now. `verify` checks the expiry
+    // against the real time.
     const fromMs = (notBeforeOf(token) ?? 0) * 1000;
     const currentDate = new Date(Math.max(clock.nowMs(), fromMs));
     for (const { publicKey } of present) {
@@ -197,7 +199,8 @@ async function issue(
     ...(request.node === undefined ? {} : { node: request.node }),
     ...(isExtended ? { warnafter: expires } : {}),
   };
-  // Other nodes, and this one later, verify it by the real time.
+  // If this node's clock is not set, a year from now is long past by the real time, which other
+  // nodes use to verify the token, as this node will later. Use a lifetime that covers the gap.
   const extendedSeconds = isClockSet(clock.nowMs()) ? EXTENDED_SECONDS : OUTLASTING_MS / 1000;
   const [key] = keys();
   invariant(key !== undefined, 'there is a key to sign with', {});
@@ -279,7 +282,9 @@ export function createLiveObjects(store: Pick<StoreReader, 'get'>, clock: Clock)
       const isTokenSecret = type === 'kubernetes.io/service-account-token';
       if (isTokenSecret && metadata.labels?.[INVALID_SINCE_LABEL]) return undefined;
       if (metadata.deletionTimestamp === undefined) return metadata.uid;
-      // A terminating pod cleans up with its token. A finalizer or a lost node must not prolong that.
+      // A terminating pod needs its token to clean up, so the token stays valid for the grace
+      // period plus a leeway. A finalizer or a lost node that keeps the pod longer must not extend
+      // this.
       const endMs = Date.parse(metadata.deletionTimestamp) + DELETED_POD_LEEWAY_MS;
       return kind === 'Pod' && clock.nowMs() <= endMs ? metadata.uid : undefined;
     },

@@ -19,10 +19,10 @@ const EXTRA_GROUP = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
 const TYPE = 'bootstrap.kubernetes.io/token';
 
 /**
- * Static bearer tokens from a file (--token-auth-file), one user a line: token, name, uid, and the
- * groups as one quoted field with commas. Only hashes stay in memory, and a lookup takes the same
- * time for every invalid token. Authenticates the tokens of a file. Throws config-invalid, naming
- * the line, never its content; `warn` is told of fields that do not count, in the same way.
+ * Authenticates the static bearer tokens of --token-auth-file. Each line has one user: token, name,
+ * uid, and the groups as one quoted field with commas. Only hashes stay in memory, and a lookup
+ * takes the same time for every invalid token. Throws config-invalid for a malformed line, and
+ * calls `warn` for a line with ignored fields. Both give the line's number, never its content.
  */
 export function readTokenFile(text: string, warn?: (problem: string) => void): TokenLookup {
   const users = new Map<string, UserInfo>();

@@ -1,4 +1,7 @@
-/** Connections whose user is known before their first byte: those that a fleet's hub has opened. */
+/**
+ * Marks the connections that a fleet's hub has opened. The hub vouches for their user, who is
+ * therefore known before the first request arrives.
+ */
 
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -12,7 +15,7 @@ export function vouchFor(connection: Marked, vouched: Vouched): void {
   connection[VOUCHED] = vouched;
 }
 
-/** Undefined for a request that came by the API's port. */
+/** The user that the hub vouches for; undefined for a request that arrived on the API's port. */
 export function vouchedOf({ socket }: IncomingMessage): Vouched | undefined {
   return (socket as Marked)[VOUCHED];
 }

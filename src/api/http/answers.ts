@@ -47,7 +47,10 @@ import { YAML_STYLE } from './yaml.ts';
  * parsed.
  */
 const SHAPED_ITEMS_MAX = 1_000;
-/** The same above this many bytes: definitions have up to a megabyte each. */
+/**
+ * Tables and metadata are also built while they are sent if the items have more bytes than this: a
+ * CustomResourceDefinition can have a megabyte.
+ */
 const SHAPED_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Above this many items, protobuf is encoded while it is sent. */
@@ -235,9 +238,9 @@ export class Answers {
   }
 
   /**
-   * The items of a list, built at most once per change if the list is whole. If the state has moved
-   * on in the meantime, the newest change is behind the list's revision, and the cache is bypassed.
-   * So it is for computed objects, whose changes have no revision.
+   * The encoded items of a list. A complete list is cached until its resource changes. The cache is
+   * bypassed if the resource has changed since the list's revision, and for computed objects, whose
+   * changes have no revision.
    */
   #bodyOf(target: Target, answer: ListAnswer, listing: Listing, complete: boolean): Buffer {
     const { group, plural, computed } = target.kind;

@@ -19,7 +19,10 @@ export type DocumentOptions = {
 
 /** kubectl's cache ignores `immutable` and goes by max-age. A year, as upstream. */
 const FOR_EVER = 'public, immutable, max-age=31536000';
-/** TLS encrypts a write in one go, into new memory, and OpenAPI documents have megabytes. */
+/**
+ * Bytes written per turn of the event loop. TLS encrypts each write in one go into new memory, and
+ * OpenAPI documents have megabytes.
+ */
 const TURN_BYTES = 256 * 1024;
 
 /** True if the client has the document with that ETag. */

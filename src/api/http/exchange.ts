@@ -23,7 +23,10 @@ export type Exchange = {
    * already read from it.
    */
   readonly upgrade?: { readonly socket: Duplex; readonly head: Buffer } | undefined;
-  /** Set if the request came by a port link: what its URL had before `path`. A secret. */
+  /**
+   * Set if the request came through a console port link: the part of the URL before `path`. This is
+   * a secret.
+   */
   readonly link?: string | undefined;
   /** Removes the deadline: for watches and streams. */
   readonly withoutDeadline: () => void;
@@ -32,7 +35,7 @@ export type Exchange = {
    * limit.
    */
   readonly underFlowControl: () => void;
-  /** Watches only: reports that the watch has started, which ends the work of starting it. */
+  /** Reports that a watch has finished starting, which releases its flow control seats. */
   readonly begun?: () => void;
 };
 

@@ -47,7 +47,7 @@ export class FrameCache {
     const frame = inOwnMemory(encode());
     let frames = this.#frames.get(item);
     if (frames === undefined) {
-      // The store may no longer hold the object.
+      // Count the object's bytes too: the store may have dropped it, so this cache keeps it alive.
       frames = { byId: new Map(), bytes: item.bytes.length };
       this.#frames.set(item, frames);
       this.#bytes += frames.bytes;
@@ -80,7 +80,10 @@ export class FrameCache {
   }
 }
 
-/** A small buffer is part of a 64 KiB slab, all of which stays in memory as long as the buffer. */
+/**
+ * Copies a frame out of a shared slab. A small buffer is a slice of a 64 KiB slab, and caching the
+ * slice would keep the whole slab in memory.
+ */
 function inOwnMemory(frame: Buffer): Buffer {
   if (frame.buffer.byteLength === frame.length) return frame;
   const own = Buffer.allocUnsafeSlow(frame.length);

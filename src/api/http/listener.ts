@@ -60,7 +60,9 @@ export interface Listener {
    * all connections.
    */
   close(graceMs?: number): Promise<void>;
-  /** Serves a connection that has arrived by another way than the port, from its TLS handshake on. */
+  /**
+   * Serves a connection that did not arrive on the listening port, starting with its TLS handshake.
+   */
   accept(connection: Duplex): void;
   /** Serves HTTP/1.1 without TLS on a connection that is secured otherwise. */
   acceptPlain(connection: Duplex): void;
@@ -82,7 +84,8 @@ export const REQUEST_TIMEOUT_MS = 60_000;
 const HEADERS_TIMEOUT_MS = 20_000;
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /**
- * Interval of the check for slow connections; Node's own 30 s would more than double their time.
+ * Interval of the check for slow connections. Node's default of 30 s would more than double the
+ * time that a slow connection can stay open.
  */
 const CONNECTIONS_CHECK_MS = 5_000;
 /**

@@ -33,7 +33,10 @@ export function messageOf({ kind, served }: Pick<Target, 'kind' | 'served'>): st
   return message.name;
 }
 
-/** Items of lists; `messageOfItem` has the object alone. */
+/**
+ * Encodes and caches objects as items of a protobuf list. `messageOfItem` extracts the bare object
+ * from such an item.
+ */
 export class ProtobufObjects {
   readonly #verbs: Pick<ApiVerbs, 'bytesOf'>;
   readonly #items = new FrameCache(CACHE_BYTES_MAX);
@@ -42,7 +45,7 @@ export class ProtobufObjects {
     this.#verbs = verbs;
   }
 
-  /** An object as `message`, which is that of its target. */
+  /** The object as a list item. `message` is the name of the target's protobuf message. */
   object(target: Target, item: StoredObject, message: string): Buffer {
     return this.#items.frame(item, message, () => {
       const json = () => parseJson(this.#verbs.bytesOf(target, item).toString());

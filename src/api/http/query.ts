@@ -91,7 +91,8 @@ const DELETE_OPTIONS = 'io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions';
  */
 export function deleteOptions(query: Query, body: unknown, warnings: string[] = []): DeleteOptions {
   if (isRecord(body)) {
-    // It drops unknown fields, so a client cannot set the options that are for controllers.
+    // `checkStructure` drops unknown fields, so a client cannot set the options that are reserved
+    // for controllers.
     const fault = decodeFailure(
       checkStructure(body, DELETE_OPTIONS, { warn: (text) => warnings.push(text) }),
     );

@@ -94,8 +94,9 @@ function write(
 }
 
 /**
- * Node's compatibility class for HTTP/2 always waits for trailers, which costs each response another
- * frame and another turn of the event loop. It is needed only to merge headers set earlier.
+ * Sends the response head, directly on the HTTP/2 stream where possible. Node's compatibility class
+ * for HTTP/2 always waits for trailers, which costs each response another frame and another turn of
+ * the event loop. The class is needed only to merge headers that were set earlier.
  */
 function writeHead(
   response: ServerResponse | Http2ServerResponse,

@@ -135,7 +135,10 @@ export class FrameEncoder {
     yield rest;
   }
 
-  /** Names the watches that get the same bytes for the same events; undefined if there are none. */
+  /**
+   * The cache key under which watches share the bytes of a batch. Undefined for a table whose
+   * columns are not sent yet, because its next batch cannot be shared.
+   */
   #batchId(): string | undefined {
     const { representation, include, clock } = this.#view;
     if (representation.shape !== 'Table') return this.#form;
@@ -160,7 +163,7 @@ export class FrameEncoder {
     const { representation, frames } = this.#view;
     const { format, shape } = representation;
     if (shape === 'Table') {
-      // Not kept for a later watch, whose rows show other ages.
+      // Table frames are not cached: a later watch would show different ages in its rows.
       const withColumns = !this.#columnsSent;
       this.#columnsSent = true;
       return frameOf(format, type, this.#table(item, withColumns));

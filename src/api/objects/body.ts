@@ -70,7 +70,8 @@ function dropRepeatedOwners(context: RequestContext, metadata: ObjectMeta): void
   const owners = metadata.ownerReferences ?? [];
   const kept: OwnerReference[] = [];
   const repeated: OwnerReference[] = [];
-  // Comparing thousands would hold the event loop, and duplicates do no harm.
+  // Skip very long lists: comparing thousands of references would block the event loop, and
+  // duplicates do no harm.
   if (owners.length < 2 || isBulky(owners)) return;
   const isRepeated = repeats(owners.map(meaningOf));
   owners.forEach((owner, index) => void (isRepeated[index] ? repeated : kept).push(owner));
@@ -118,9 +119,10 @@ export function decodeTyped(
 }
 
 /**
- * The messages about unknown and duplicate fields, in upstream's order. It decodes a built-in kind
- * straight from JSON, and so keeps the body's order. All else passes through a map, after the
- * duplicates were found; of a custom resource, metadata is decoded first.
+ * The messages about unknown and duplicate fields, in upstream's order. Upstream decodes a built-in
+ * kind straight from JSON, so its messages follow the order of the body. It decodes every other
+ * body through a map after finding the duplicates, so duplicates come first, then unknown fields in
+ * sorted order. For a custom resource, the unknown fields of metadata precede the others.
  */
 function badFieldMessages(
   { duplicates = [], inBodyOrder }: RequestContext,

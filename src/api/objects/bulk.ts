@@ -9,12 +9,18 @@ import { failure, objectTooLarge } from '../status.ts';
 
 /** Maximum size of a stored object: etcd's limit for one request. */
 export const OBJECT_BYTES_MAX = 1.5 * 1024 * 1024;
-/** More than fit into a stored object, if each has a short field. */
+/**
+ * Maximum of objects in all lists of a body together. This many would not fit into a stored object
+ * even if each had only one short field.
+ */
 const LISTED_OBJECTS_MAX = 100_000;
-/** Validating so many takes up to 20 ms. */
+/** An object with more values than this is bulky. Validating this many takes up to 20 ms. */
 const BULKY_VALUES = 20_000;
 
-/** True if work for each of its values may hold the event loop. Reads no more than it must. */
+/**
+ * True if `value` contains so many values that processing each may block the event loop. Stops
+ * counting at the threshold.
+ */
 export function isBulky(value: unknown): boolean {
   let left = BULKY_VALUES;
   const exceeds = (inner: unknown): boolean => {

@@ -57,7 +57,10 @@ export type VerbsOptions = {
   readonly whyNoPodRanges?: () => string | undefined;
   /** The cluster's feature level. Default: every level is reached. */
   readonly featureLevel?: () => number;
-  /** A ReplicatedVolume with another id is in doubt. Default: none is. */
+  /**
+   * This cluster's id. A ReplicatedVolume that carries a different id is in doubt. Default: no
+   * volume is in doubt.
+   */
   readonly clusterId?: string;
   /** True for the name of an untrusted worker. Default: there are none. */
   readonly isUntrusted?: (node: string) => boolean;
@@ -145,7 +148,7 @@ export type ApiRequest<Context extends ApiContext = ApiContext> = {
   readonly target: Target;
 };
 
-/** The last formatted second: thousands of objects may be created in one. */
+/** Caches the most recently formatted second: thousands of objects may be created within it. */
 let lastSecond = { seconds: Number.NaN, text: '' };
 
 /** The current time in the format of object metadata. */
@@ -158,8 +161,8 @@ export function nowIso(clock: Clock): string {
 }
 
 /**
- * Warnings without duplicates: a write that is retried after a race would repeat them. Adds a
- * warning unless it is in the list already.
+ * Adds a warning unless it is in the list already. A write that is retried after a race would
+ * otherwise repeat its warnings.
  */
 export function warnOnce({ warnings }: Pick<RequestContext, 'warnings'>, text: string): void {
   if (warnings.length < WARNINGS_MAX && !warnings.includes(text)) warnings.push(text);

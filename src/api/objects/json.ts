@@ -8,7 +8,10 @@ import { badRequest } from '../status.ts';
  * recursive.
  */
 export const NESTING_MAX = 1000;
-/** Up to so many scalars, reading a container again costs less than remembering it. */
+/**
+ * A container with no nested containers and at most this many members is not remembered as visited:
+ * scanning it again is cheaper.
+ */
 const LEAF_MEMBERS_MAX = 8;
 
 /** A deep copy of a parsed JSON value. */

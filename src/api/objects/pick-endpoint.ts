@@ -17,7 +17,10 @@ export type ServiceComponents = EndpointComponents & {
 
 type ServicePort = { readonly namespace: string; readonly name: string; readonly port: number };
 
-/** Where to connect for a Service's port, by the local replica. Throws the reason if nowhere. */
+/**
+ * The address to connect to for a Service's port, according to the local replica. Throws an error
+ * with the reason if there is no such address.
+ */
 export function resolveService(
   components: ServiceComponents,
   { namespace, name, port }: ServicePort,

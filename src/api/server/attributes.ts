@@ -18,7 +18,10 @@ type RequestInfo = {
 
 const OF_COLLECTIONS: ReadonlySet<string> = new Set(['list', 'watch', 'deletecollection']);
 
-/** A feature serves it. An audit policy for `pods/log` must hold for it too. */
+/**
+ * The path of the log search, which a feature module serves. The search reads pod logs, so it gets
+ * the attributes of `pods/log` and an audit policy for that subresource covers it.
+ */
 const LOG_SEARCH = '/skein/v1/logs';
 
 /** The attributes of reading a pod's log; without a name, that of any pod in the namespace. */
@@ -82,7 +85,7 @@ export function attributesOf(asked: RequestInfo): {
   return { attributes, apiVersion: path.version };
 }
 
-/** Unknown methods are refused later. */
+/** The request's verb. An unknown HTTP method does not throw here; the router refuses it later. */
 function verbFor(asked: RequestInfo, path: ResourcePath): string {
   try {
     return verbOf(asked, path);
@@ -92,8 +95,9 @@ function verbFor(asked: RequestInfo, path: ResourcePath): string {
 }
 
 /**
- * A Namespace object is in its own namespace for authorization: who may see all of it may get it.
- * Other groups may have a kind with that name.
+ * For authorization, a Namespace object counts as being in its own namespace, so a role in that
+ * namespace can allow reading the object. Only the core group counts: other groups may also have a
+ * resource named `namespaces`.
  */
 function namespaceItself({ group, plural, name = '' }: ResourcePath): string {
   return group === '' && plural === 'namespaces' ? name : '';

@@ -1,13 +1,16 @@
 /**
- * Lets the writes of one turn of the event loop take their steps together. A write runs through
- * more machine code than the processor's caches hold, so one write after another finds none of it
- * there. Writes that resume from one promise alternate at each `await`, and all but the first find
- * the code of a step cached.
+ * Groups the writes of one turn of the event loop into a cohort that goes through the steps of a
+ * write together. A write runs more machine code than the processor's caches hold, so writes that
+ * run one after another never find their code cached. Writes that resume from the same promise
+ * alternate at each `await`, so all but the first find the code of a step in the cache.
  */
 
 import { atTurnEnd } from '../../lib/event-loop/turn-end.ts';
 
-/** A larger cohort gains little, and its steps would use up each other's time budgets. */
+/**
+ * Maximum of writes in a cohort. A larger cohort gains little, and each write's time budget would
+ * be used up by the steps of the other writes.
+ */
 const MEMBERS_MAX = 16;
 
 /** One per server. */
@@ -16,8 +19,8 @@ export class Cohorts {
   #members = 0;
 
   /**
-   * Resolves when the cohort is full or the turn ends. Nobody waits for a later turn: that would be
-   * a queue in front of flow control.
+   * Resolves when the cohort is full or the current turn of the event loop ends. A write never
+   * waits for a later turn, because that would form a queue in front of flow control.
    */
   join(): Promise<void> {
     if (this.#forming === undefined) {

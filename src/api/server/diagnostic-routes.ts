@@ -1,4 +1,4 @@
-/** The port at which a node mounts the subresource `why` and the paths below /skein/v1. */
+/** The interface through which a node adds the subresource `why` and the paths below /skein/v1. */
 
 import type { Clock } from '../../lib/clock.ts';
 import type { Authorizer } from '../auth/authorizer.ts';

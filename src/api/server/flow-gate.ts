@@ -22,7 +22,10 @@ const LONG_RUNNING: ReadonlySet<string> = new Set([
   'proxy',
 ]);
 
-/** Sessions have no time limit, so they take no seats. A watch takes them only while it starts. */
+/**
+ * True for requests such as exec, log and proxy. They have no time limit, so they take no flow
+ * control seats. A watch is not included: it holds seats, but only while it starts.
+ */
 export function isLongRunning({ subresource }: ResourceRequest): boolean {
   return subresource !== '' && LONG_RUNNING.has(subresource);
 }
@@ -61,7 +64,10 @@ export class FlowGate {
     });
   }
 
-  /** Counts a watch for the duration of `run`: writes to its objects cost more. */
+  /**
+   * Registers a watch with the work estimator while `run` is pending. Writes to watched objects are
+   * estimated to cost more seats.
+   */
   async watching(
     kind: StoredAs | undefined,
     namespace: string,

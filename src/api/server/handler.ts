@@ -92,7 +92,8 @@ export class RequestHandler implements Handler {
     upgrade?: { readonly socket: Duplex; readonly head: Buffer },
   ): Promise<void> {
     confineToSite(request);
-    // A user of the hub has a session there, and must get no credential here.
+    // A request that a fleet's hub vouches for bypasses the console. Its user has a session at the
+    // hub, and must not obtain a credential of this site.
     const gate = vouchedOf(request) ? undefined : this.#components.console;
     const link = gate?.takeLink(request);
     const { path, query } = splitUrl(request.url ?? '/');
@@ -124,7 +125,8 @@ export class RequestHandler implements Handler {
       if (sender === undefined) throw this.#refusal(request, warnings);
       requireAccess(request, warnings);
       const servedAs = this.#servedAs(sender, request);
-      // While a webhook is asked, its own limit applies.
+      // While an authorization webhook decides on the impersonation, the webhook's own concurrency
+      // limit applies, so the request stops counting toward `requestsMax`.
       if (servedAs instanceof Promise) slot.control();
       const user = servedAs instanceof Promise ? await servedAs : servedAs;
       if (user !== sender) trail?.impersonates(user);
@@ -163,7 +165,7 @@ export class RequestHandler implements Handler {
     const { authenticator, console: gate } = this.#components;
     if (gate !== undefined && link !== undefined) {
       authenticator.proxy?.removeHeaders(request);
-      // A link stands for its own user only.
+      // A port link authenticates only the user it was made for, so impersonation is refused.
       return asksToImpersonate(request) ? undefined : gate.userOfLink(link, path);
     }
     return gate?.isOfSessions(path)
@@ -183,13 +185,16 @@ export class RequestHandler implements Handler {
       requireAccess(request, warnings);
       await open(asked);
     } catch (error) {
-      // Also if a provider of identities does not answer.
+      // This also catches the error when an identity provider does not answer.
       sendStatus(response, toApiError(error).status, warnings);
     }
     void trail?.end();
   }
 
-  /** The cause is also a warning: kubectl drops the message of a 401 during discovery. */
+  /**
+   * Builds the 401 error. Its cause is also sent as a warning, because kubectl drops the message of
+   * a 401 during discovery.
+   */
   #refusal(request: IncomingRequest['request'], warnings: string[]) {
     const cause = this.#components.authenticator.explainRefusal(request);
     if (cause !== undefined) warnings.push(cause);
@@ -296,7 +301,10 @@ export class RequestHandler implements Handler {
   }
 }
 
-/** Throws 403 for a user of the hub whom this site refuses; with a warning, as for a 401. */
+/**
+ * Throws 403 for a user of the hub whom this site refuses. The reason is also sent as a warning, as
+ * it is for a 401.
+ */
 function requireAccess(request: IncomingMessage, warnings: string[]): void {
   const refusal = vouchedOf(request)?.refusal;
   if (refusal === undefined) return;

@@ -36,7 +36,10 @@ export type Route = {
   readonly path: ResourcePath;
   readonly serving: Serving;
   readonly verb: string;
-  /** Rejects with 403 unless the user may create the object, as a patch or an update may. */
+  /**
+   * Rejects with 403 unless the user may create the object. A patch or an update can create a
+   * missing object, and calls this first.
+   */
   readonly requireCreate: () => Promise<void>;
 };
 
@@ -228,7 +231,10 @@ type Writing = Required<Pick<RequestContext, 'duplicates' | 'inBodyOrder' | 'req
   readonly program: string | undefined;
 };
 
-/** One literal: V8 defines each field after a spread by a call into its runtime. */
+/**
+ * Builds the context as one object literal without spreads, for speed: V8 defines each field that
+ * follows a spread by a call into its runtime.
+ */
 function writeContext(
   { user, signal, warnings, waits, annotate }: Exchange,
   { dryRun, fieldManager, fieldValidation }: WriteOptions,

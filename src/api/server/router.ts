@@ -122,7 +122,10 @@ export class Router {
     }
   }
 
-  /** Takes no seat: the site's flow control applies, and the hub's limit of requests a site. */
+  /**
+   * Proxies a request to a site of the fleet. It takes no flow control seat here: the site applies
+   * its own flow control, and the hub limits the number of requests per site.
+   */
   async #toSite(exchange: Exchange, path: ResourcePath): Promise<void> {
     const { openSite, clock } = this.#components;
     const verb = siteVerb(verbOf(exchange, path), path, exchange);
@@ -133,7 +136,10 @@ export class Router {
     return proxyToSite({ openSite, clock }, exchange, attributes.name);
   }
 
-  /** A request waits for its turn like any other, but holds no seat while the backend works. */
+  /**
+   * Forwards a request to an aggregated API server. The request queues in flow control like any
+   * other, but holds no seat while the backend works.
+   */
   async #aggregated(exchange: Exchange, path: ResourcePath, backend: Backend): Promise<void> {
     const verb = verbOf(exchange, path);
     const attributes = { user: exchange.user, ...resourceAttributes(path, verb, exchange.query) };
@@ -142,7 +148,7 @@ export class Router {
     return forward(backend, exchange, verb === 'watch' || isLongRunning(attributes));
   }
 
-  /** The backend, if the request is for the resource list or the OpenAPI v3 document of one. */
+  /** The aggregated API server whose resource list or OpenAPI v3 document is requested, if any. */
   #backendOfDocument(exchange: Exchange): Backend | undefined {
     const path = parsePath(exchange.path.replace(/^\/openapi\/v3/, ''));
     if (path.kind !== 'resources') return undefined;
@@ -161,7 +167,8 @@ export class Router {
     };
     if (isLongRunning(attributes)) return this.#resource(exchange, path, { attributes });
     const { flows, catalog, bodies, authorizer } = this.#components;
-    // Before seats are taken, so that a slow webhook does not block those whom RBAC allows.
+    // If a webhook may be asked, authorize before taking seats, so that requests waiting for a slow
+    // webhook do not block requests that RBAC allows.
     const decision = authorizer.mayWait
       ? await this.#decide(permissionFor(attributes), exchange)
       : undefined;
@@ -186,7 +193,8 @@ export class Router {
   }
 
   /**
-   * A name from the catalog, never the client's own text: the number of metrics must stay bounded.
+   * The `resource` label of the request's metrics. It is a known name or `unknown`, never the
+   * client's own text, because the number of time series must stay bounded.
    */
   #labelOf(path: ResourcePath): string {
     const { group, version, plural, subresource } = path;
@@ -209,7 +217,8 @@ export class Router {
   ): Promise<void> {
     const { catalog, streams, proxy, resources, builtInMetrics, diagnostics } = this.#components;
     const { verb } = attributes;
-    // Before the authorization, whose refusal would send the user to ask for a role.
+    // Report an unsupported resource before authorizing. Otherwise a 403 would make the user ask
+    // for a role that cannot help.
     const unsupported = whyUnsupported(path.group, path.plural);
     if (unsupported !== undefined && !catalog.find(path.group, path.version, path.plural)) {
       await catalog.refresh(exchange.signal);
@@ -228,7 +237,8 @@ export class Router {
         return this.#review(exchange, path, verb);
       }
       if (builtInMetrics.serves(path)) {
-        // Here `why` would name a metric, which was not what has been authorized.
+        // In the metrics APIs, `why` in this position is the name of a metric. The check above
+        // authorized only the object itself, so authorize the full path too.
         if (isWhy) await this.#authorize(attributes, exchange);
         return builtInMetrics.serve(exchange, path);
       }
@@ -336,13 +346,17 @@ export class Router {
   #decide(attributes: Attributes, exchange: Exchange): Decision | Promise<Decision> {
     const decision = this.#components.authorizer.authorize(attributes);
     if (decision.ask === undefined) return decision;
-    // The webhook's own limit applies instead of the one that all other requests need.
+    // While the webhook is asked, its own concurrency limit applies. Stop counting the request
+    // toward the server's general limit, which all other requests need.
     exchange.underFlowControl();
     return decision.ask();
   }
 }
 
-/** An explanation needs the permission for the object itself, so that existing roles work. */
+/**
+ * The attributes to authorize. The subresource `why` needs only the permission for the object
+ * itself, so that existing roles cover it.
+ */
 function permissionFor(attributes: ResourceAttributes): ResourceAttributes {
   return attributes.subresource === 'why' ? { ...attributes, subresource: '' } : attributes;
 }

@@ -55,7 +55,7 @@ export type ApiServerComponents = Omit<MetricsPagesComponents, 'catalog' | 'stor
   readonly usage?: ClusterUsage;
   /** Default: no further details of nodes. */
   readonly internals?: NodeInternals;
-  /** Default: one of its own. */
+  /** Default: the server creates its own instance. */
   readonly builtInMetrics?: BuiltInMetrics;
   /** Checks behind /livez and /readyz. Default none. */
   readonly health?: readonly HealthCheck[];
@@ -88,8 +88,9 @@ export type ApiServerOptions = ListenerOptions & {
 export type ApiServer = Listener;
 
 /**
- * Upstream's 600 are for many cores. Here one thread does all the work: requests with seats that
- * wait for the disk or for other members may all resume in one turn, which must not take long.
+ * Default number of flow control seats. Upstream's 600 assume many cores, but here one thread does
+ * all the work. All seated requests that wait for the disk or for other members may resume in the
+ * same turn of the event loop, and that turn must stay short.
  */
 const SEATS = 128;
 

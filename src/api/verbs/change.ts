@@ -1,9 +1,9 @@
 /**
  * The optimistic loop of every change to a stored object: computes the new state from the current
  * one, writes it on condition that the object is unchanged, and retries with the winner's state
- * after a race. The losers on one replica retry in turn, or all but one would lose again. Callers
- * compute the new state; changes without effect are detected here and write nothing, except those
- * of a storage migration.
+ * after a race. Changes that lose a race on the same replica retry one at a time; if they retried
+ * together, all but one would lose again. Callers compute the new state. A change without effect is
+ * detected here and writes nothing, unless it belongs to a storage migration.
  */
 
 import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
@@ -23,7 +23,10 @@ import { tooManyRaces } from './create.ts';
 
 /** Maximum of lost races for a change without a precondition of its own. */
 const RACES_MAX = 64;
-/** A larger object is answered in a later turn than that in which the store applies it. */
+/**
+ * After writing an object larger than this, yield to the event loop, so that the response is not
+ * sent in the same turn in which the store applies the write.
+ */
 const LARGE_BYTES = 16 * 1024;
 
 /** The result of a planner. */
@@ -71,7 +74,8 @@ export async function changeOrAbsent(
         if (timeBudget.isSpent) await timeBudget.yieldNow();
         plan = await planner(present, stored);
       } catch (error) {
-        // Refusals need no turn, and would wait for each other's reads.
+        // Release the retry lock now. A refused change writes nothing, and holding the lock during
+        // the read barrier below would make refused changes wait for each other.
         endTurn?.();
         // This replica may be behind the state that the client has seen: an error that depends on
         // the state only counts against the newest one.
@@ -95,8 +99,9 @@ export async function changeOrAbsent(
 }
 
 /**
- * Resolves with the function that ends the turn. Turns only save work, so a change goes on without
- * one rather than wait longer than a write may take: those before it may hang in a webhook.
+ * Waits for the object's retry lock, and resolves with the function that releases it. The holders
+ * ahead may hang in a webhook, and the lock only saves work. So if the wait lasts longer than a
+ * write may take, this resolves with undefined and the change goes on without the lock.
  */
 async function awaitTurn(
   { verbs, context }: VerbRequest,
@@ -177,7 +182,8 @@ async function write(request: VerbRequest, { key, stored, plan }: Attempt): Prom
   if (result.kind === 'conflict') return { kind: 'lost', found: result.found };
   const put = { key, encoded, revision: result.revision };
   const item = committedVersion(verbs, put, stored.createRevision);
-  // The budget cannot tell: it has counted the wait for the log.
+  // Decide by size instead of `timeBudget.isSpent`: the budget has also counted the wait for the
+  // commit, so it does not show how much work was done in this turn.
   if (encoded.value.length > LARGE_BYTES) await timeBudget.yieldNow();
   return { kind: 'changed', item, removed: removes };
 }

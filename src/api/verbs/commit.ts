@@ -44,8 +44,8 @@ export async function commit({ verbs, context }: VerbRequest, write: Write): Pro
 }
 
 /**
- * The stored version that a put of `encoded` created at `revision`; the store's own if it still
- * holds that.
+ * The stored version that a put of `encoded` created at `revision`. Returns the store's own
+ * instance if that version is still the current one.
  */
 export function committedVersion(
   verbs: ApiContext,

@@ -86,7 +86,10 @@ function optionsOf({ deleteOptions }: Eviction): DeleteOptions {
   return options;
 }
 
-/** `kubectl drain --dry-run=server` says so in the body alone. */
+/**
+ * True if the Eviction's `deleteOptions` ask for a dry run. `kubectl drain --dry-run=server` sets
+ * the option only there, not in the query.
+ */
 function asksForDryRun({ deleteOptions }: Eviction): boolean {
   const asked = isRecord(deleteOptions) ? deleteOptions['dryRun'] : undefined;
   return Array.isArray(asked) && asked.length > 0;
@@ -149,8 +152,8 @@ function spend(budget: PodDisruptionBudget, pod: Pod, now: string): void {
 }
 
 /**
- * Clients retry silently after Retry-After, even past their own deadline: it is only sent for a
- * short wait.
+ * The 429 for an eviction that a budget forbids. Clients retry silently after Retry-After, even
+ * past their own deadline, so that header is sent only when the wait is expected to be short.
  */
 function budgetError(message: string, more: { readonly retryAfterSeconds?: number } = {}): Error {
   const causes = [{ reason: 'DisruptionBudget', message }];

@@ -7,7 +7,7 @@ import { apiVersionOf } from '../objects/encode.ts';
 
 type KindLookups = Pick<ApiContext, 'kindNamed' | 'servingOf' | 'customVersions'>;
 
-/** Definitions are not read before a lookup needs them. */
+/** Creates the lookups. CustomResourceDefinitions are not read until a lookup needs them. */
 export function kindLookups({ store, kinds, logger }: VerbsComponents): KindLookups {
   const builtIn = Map.groupBy(kinds, ({ kind }) => kind);
   const live = new LiveKinds({ store, builtIn: kinds, logger });

@@ -11,7 +11,10 @@ import type { ApiContext } from '../objects/context.ts';
 import type { Selection } from './selection.ts';
 import type { FeedComponents } from './watch-feed.ts';
 
-/** A reader that is further behind searches all events of pods. */
+/**
+ * Maximum of unread revisions remembered for one watch. A reader that falls further behind searches
+ * the events of all pods instead.
+ */
 const UNREAD_MAX = 500;
 
 /** Resolves with the node whose pods are selected, once they are indexed; else with undefined. */
@@ -32,9 +35,15 @@ export function podsOfNode({ store }: ApiContext, node: string, prefix: string):
   return keys.sort().flatMap((key) => store.get(key) ?? []);
 }
 
-/** The store for one feed, which it wakes and serves only for revisions that concern the node. */
+/**
+ * A view of the store for one watch feed. It wakes the feed, and returns events, only for revisions
+ * that concern the node's pods.
+ */
 export function eventsOfNode({ store }: ApiContext, node: string): FeedComponents['store'] {
-  /** `unread` has each such revision after this one that the feed has not passed. */
+  /**
+   * `unread` lists every revision after `since` that concerns the node and that the feed has not
+   * read yet.
+   */
   let since = store.revision();
   let unread: Revision[] = [];
   return {
@@ -54,7 +63,8 @@ export function eventsOfNode({ store }: ApiContext, node: string): FeedComponent
       const events: StoreEvent[] = [];
       for (const revision of unread) {
         const page = store.eventsSince(prefix, (revision - 1) as Revision, 1);
-        // Also within the changes that a snapshot has brought, which are read only as a whole.
+        // The result is also `too-old` for a revision among the changes that a snapshot brought,
+        // because those changes can only be read as a whole. Fall back to the full search.
         if (page.kind === 'too-old') return store.eventsSince(prefix, from, eventsMax);
         events.push(...page.events.filter(({ object }) => object.revision === revision));
       }

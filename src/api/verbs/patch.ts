@@ -57,8 +57,8 @@ function mayUseEntries({ body }: PatchDocument): boolean {
 }
 
 /**
- * Refuses an invalid result of a patch with 422. Upstream quotes the whole result; the patch is
- * enough, which the client knows, unlike an object that it may not read.
+ * Refuses an invalid result of a patch with 422. Upstream quotes the whole patched object. This
+ * quotes only the patch, because the client may not be allowed to read the object.
  */
 export const invalidPatchResult =
   ({ body }: PatchDocument) =>

@@ -1,6 +1,7 @@
 /**
- * The instructions of CSI drivers install the definitions of snapshots with `kubectl create`. Such a
- * create replaces Skein's own definition, and keeps its objects, where it would fail otherwise.
+ * The installation instructions of CSI drivers create the CustomResourceDefinitions for snapshots
+ * with `kubectl create`, which would fail because Skein preinstalls them. Such a create therefore
+ * replaces Skein's own definition, and the existing objects are kept.
  */
 
 import { PREINSTALLED_LABEL } from '../../resources/apiextensions/preinstalled.ts';
@@ -12,7 +13,10 @@ import { keyFor } from '../objects/keys.ts';
 import type { ObjectAnswer } from '../types.ts';
 import { updateObject } from './update.ts';
 
-/** Answers a create as an update if it is of such a definition; undefined for any other. */
+/**
+ * Handles a create as an update if it names a preinstalled snapshot definition. Returns undefined
+ * for any other create.
+ */
 export function maybeReplacePreinstalled(
   request: VerbRequest,
   body: unknown,
@@ -23,7 +27,8 @@ export function maybeReplacePreinstalled(
   const wanted = (body ?? {}) as Partial<CustomResourceDefinition>;
   const name = Object.values(SNAPSHOT_KINDS).find((one) => one === wanted.metadata?.name);
   const versions = wanted.spec?.versions;
-  // The schema of a release without v1 could prune the snapshots that exist.
+  // Require version v1: the schema of an older release of the definition could prune fields of
+  // existing snapshots.
   const hasV1 = Array.isArray(versions) && versions.some((version) => version?.name === 'v1');
   if (name === undefined || !hasV1 || wanted.metadata?.labels?.[PREINSTALLED_LABEL])
     return undefined;

@@ -180,7 +180,7 @@ function scaleOf(declaration: ScaleDeclaration, object: KubeObject): Scale {
   };
 }
 
-/** The Scale of the path's group version, if it had one. */
+/** The form of Scale that the path's group version uses. Older group versions have their own. */
 function formOf({ kind, served }: Target): ScaleForm {
   const { group, version } = served ?? kind;
   return scaleFormOf(group, version);

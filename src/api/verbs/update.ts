@@ -211,7 +211,10 @@ async function planStatus(
   };
 }
 
-/** The stored object with the status of another; the rest is shared with it, and read only. */
+/**
+ * The stored object with the status of `given`. The other fields are shared with the stored object
+ * and must not be modified.
+ */
 function withStatusOf(kind: ResourceKind, old: KubeObject, given: KubeObject): KubeObject {
   const object = { ...old, metadata: { ...old.metadata } };
   carryField(object, given, 'status');

@@ -13,7 +13,10 @@ import { TokenBucket } from '../../lib/token-bucket.ts';
 const WAKES_PER_TURN = 64;
 /** Share of the event loop's time, in the long run. */
 const SHARE = 2 / 3;
-/** Maximum of saved time, so that an occasional change reaches all watches at once. */
+/**
+ * Maximum of unused time that can be saved up, so that an occasional change reaches all watches
+ * without a pause.
+ */
 const SAVED_MS_MAX = 40;
 
 /** One per process. The number of watches bounds the queue: each waits at most once. */

@@ -65,7 +65,8 @@ type Pending =
   /** The regular end at this revision, after a last bookmark if bookmarks are requested. */
   | { readonly kind: 'finish'; readonly revision: Revision };
 
-// Shared, since every event moves every feed under its prefix through both.
+// Shared constants, to avoid allocations: every event moves every feed under its prefix through
+// both states.
 const FOLLOWING: FeedState = { kind: 'following' };
 const CAUGHT_UP: FeedState = { kind: 'caught-up' };
 

@@ -78,7 +78,10 @@ function selected(
   return found === undefined ? [] : [found];
 }
 
-/** Most are stored as they are wanted, and are parsed already. */
+/**
+ * The parameter object in the target's version. Most are stored in that version, and then the
+ * already parsed object is reused.
+ */
 function objectOf(target: Target, item: StoredObject): KubeObject {
   const bytes = bytesOf(target, item);
   return (bytes === item.bytes ? item.object : parseJson(bytes.toString())) as KubeObject;

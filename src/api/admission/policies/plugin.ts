@@ -48,7 +48,7 @@ const FAILURES = 'validation.policy.admission.k8s.io/validation_failure';
 
 /** What the bindings have found about one request. */
 type Findings = {
-  /** The first one. The other bindings still add their warnings and audit annotations. */
+  /** The first denial. The remaining bindings still add their warnings and audit annotations. */
   denial: Error | undefined;
   readonly failures: Failure[];
   /** The distinct values of each audit annotation. */

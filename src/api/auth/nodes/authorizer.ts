@@ -41,7 +41,8 @@ const FOR_ALL: Readonly<Record<string, readonly string[]>> = {
   'node.k8s.io/runtimeclasses': READ,
   'resource.k8s.io/resourceslices': ['create'],
   'skein.io/replicatedvolumes': READ,
-  // Admission, which sees the status, allows only the transitions of the node's own copy.
+  // Admission can see the new status, and allows only changes to the state of this node's own copy
+  // of the volume.
   'skein.io/replicatedvolumes/status': ['update'],
 };
 
@@ -193,7 +194,10 @@ function isAttachedTo(node: NodeView, { name }: ResourceAttributes): boolean {
   return (node.store.get(key)?.object as VolumeAttachment | undefined)?.spec.nodeName === node.name;
 }
 
-/** A missing one counts: a node must learn that its object was deleted. */
+/**
+ * True if the object's `spec.nodeName` is the node. Also true if the object is missing, so that the
+ * node gets a 404 and learns that its object was deleted.
+ */
 function namesNode(node: NodeView, attributes: ResourceAttributes): boolean {
   const { group, resource: plural, namespace, name } = attributes;
   const found = node.store.get(objectKey({ group, plural, namespace, name }))?.object;

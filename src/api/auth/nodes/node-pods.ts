@@ -1,6 +1,7 @@
 /**
- * Index of pods by node, which follows the local replica from its first use. The authorizer's use
- * cannot pause, so the index is built from the pods' text, in a tenth of the time that parsing takes.
+ * Index of pods by node, which follows the local replica from its first use. The authorizer cannot
+ * wait for the index to be built in steps, so it is built from the pods' JSON text, in a tenth of
+ * the time that parsing takes.
  */
 
 import type { Pod } from '../../../resources/generated/kinds.ts';
@@ -8,7 +9,10 @@ import { type IndexedStore, KeyIndex, nodesNamedIn } from '../../../store/key-in
 import { resourcePrefix } from '../../../store/keys.ts';
 import type { Key } from '../../../store/types.ts';
 
-/** `keysOf` and `watch` also have pods that name the node elsewhere, in a label for instance. */
+/**
+ * The index searches text, so `keysOf` and `watch` may also include pods that name the node outside
+ * `spec.nodeName`, for example in a label. `of` and `has` are exact.
+ */
 export class NodePods extends KeyIndex {
   static readonly #shared = new WeakMap<IndexedStore, NodePods>();
   readonly #store: IndexedStore;
