@@ -13,7 +13,7 @@ import type { Store, StoreReader } from '../store/types.ts';
 export type ApiNames = {
   readonly clusterName: string;
   readonly tlsSan: readonly string[];
-  /** The address that moves between the nodes. */
+  /** The API's floating address (`--api-address`), which moves between the nodes. */
   readonly endpoint: { readonly address: string; readonly port: number } | null;
   /** Default: upstream's range. Release 0.4.0 ignores it, and keeps it when it writes the record. */
   readonly nodePorts?: PortRange;
@@ -65,7 +65,10 @@ export async function writeApiNames(store: Store, given: Partial<ApiNames>): Pro
   return result.kind === 'committed';
 }
 
-/** The further names of this node's certificate; its own stay when another node sets others. */
+/**
+ * The additional names for this node's API certificate: those of the cluster's record and those of
+ * this node's flags. So a node keeps its own names when another node overwrites the record.
+ */
 export function certificateNames(store: StoreReader, settings: NameSettings): string[] {
   const names = [readApiNames(store), givenNames(settings)].flatMap(({ tlsSan = [], endpoint }) =>
     endpoint ? [...tlsSan, endpoint.address] : tlsSan,

@@ -28,11 +28,14 @@ type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
   readonly nodeAddresses: readonly string[];
   /** Taken to be the same on all nodes. Default 0: none. */
   readonly kubeletPort?: number;
-  /** Likewise. Reserved only at a hub: elsewhere, pods of earlier releases keep it. */
+  /**
+   * Also taken to be the same on all nodes. The port is reserved only in a hub cluster, so that in
+   * other clusters pods created under earlier releases can keep using it.
+   */
   readonly fleetPort?: number;
   /** Default: no network of the site lies in the cluster's ranges. */
   readonly site?: { readonly cidrs: readonly string[] };
-  /** Holds until the cluster's record has a range. Default none. */
+  /** Used until the cluster's record (api-names.ts) has a range. Default none. */
   readonly serviceNodePortRange?: NodeConfig['serviceNodePortRange'];
   /** Default off. */
   readonly podNetworkEncryption?: NodeConfig['podNetworkEncryption'];
@@ -50,11 +53,14 @@ const SHARED_PORTS: readonly OwnPort[] = [
   { protocol: 'UDP', port: VXLAN_PORT, use: 'the tunnel between the pods of different nodes' },
   { protocol: 'UDP', port: BEACON_PORT, use: 'the search for nodes on the local network' },
 ];
-/** Reserved only with encryption: without it, pods of earlier releases keep them. */
+/**
+ * Reserved only while encryption is on, so that otherwise pods created under earlier releases can
+ * keep using these ports.
+ */
 const ENCRYPTION_PORTS = WIREGUARD_PORTS.map(
   (port): OwnPort => ({ protocol: 'UDP', port, use: 'the WireGuard tunnel between nodes' }),
 );
-/** None of them lies in the default range of node ports. */
+/** Port ranges that Skein's features use. None of them overlaps the default range of node ports. */
 const FEATURE_PORTS = [
   IMPORT_GATEWAY_PORTS,
   RECEIVER_PORTS,
@@ -148,7 +154,9 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
     .filter(({ node }) => node !== config.nodeName)
     .map(addressesOfMember);
   const further = [...optionalPorts(config), ...ofHub];
-  // An untrusted worker that named port 443 would take it from all hostPorts and load balancers.
+  // Ignore the ports that an untrusted worker reports, and assume this node's ports. By reporting
+  // port 443, for example, the worker could otherwise block that port for all hostPorts and load
+  // balancers.
   const describe = (node: NodeAddresses): NodeAddresses =>
     workerOfNode(store, node.name)?.trusted === false
       ? { ...node, ports: self.ports, isUntrusted: true }
@@ -165,7 +173,7 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
   };
 }
 
-/** By record: each join reads those of all nodes. */
+/** Caches the parsed addresses per record, because each join reads the addresses of all nodes. */
 const knownAddresses = new WeakMap<MemberRecord, NodeAddresses>();
 
 /** The addresses and ports in a member's record. */

@@ -62,7 +62,8 @@ export function startHeartbeats(components: HeartbeatComponents, nodeName: strin
     const { leader } = consensus.status();
     if (leader === undefined) return;
     const ready = readiness();
-    // Ready=False, however briefly, would take the running pods out of their Services.
+    // Send no heartbeat while starting. It would set Ready=False, which, however briefly, would
+    // take the node's running pods out of their Services.
     if (ready === 'starting') return;
     const heartbeat: NodeHeartbeat = {
       kind: 'heartbeat',
@@ -88,7 +89,8 @@ export function probeHost(store: StoreReader, nodeName: string): Promise<boolean
   const node = store.get(objectKey({ group: '', plural: 'nodes', name: nodeName }))?.object as
     | Node
     | undefined;
-  // Here the private address of a node behind NAT may be another machine's, or our own.
+  // A node behind NAT is probed at its address in the pod network. On this node's network its
+  // private address may belong to another machine, or to this one.
   const [address] = node && isUndialable(node) ? addressesInPodNetwork(node) : [host];
   return address === undefined ? Promise.resolve(false) : kernelAnswers(address, port);
 }

@@ -1,4 +1,7 @@
-/** A node leaves the cluster by asking another member to remove it: it stops during its removal. */
+/**
+ * A node leaves the cluster by asking another member to remove it. It cannot run the removal
+ * itself, because it stops partway through.
+ */
 
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';

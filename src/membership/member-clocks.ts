@@ -7,10 +7,13 @@ import type { StoreReader } from '../store/types.ts';
 import { readMembers } from './members.ts';
 
 const CLOCK_METHOD = 'node.clock';
-/** Also bounds the error of a measurement, to half of it. */
+/** The request's deadline. The error of a measurement is at most half of this time. */
 const DEADLINE_MS = 1500;
 
-/** Tells others the time. Returns the function that asks them; silent members are left out. */
+/**
+ * Serves this node's time to other members. Returns a function that measures how far each member's
+ * clock is ahead; members that do not answer are left out.
+ */
 export function serveClocks(
   { mesh, store }: { readonly mesh: Mesh; readonly store: StoreReader },
   clock: Clock,

@@ -1,8 +1,8 @@
 /**
- * Authorization of the cluster's own components, whatever --authorization-mode is for others: node
- * agents have the rights of system:nodes, controllers those of their roles. The first leader
- * creates these roles while the controllers start; until all of them have existed once, missing
- * ones count as they will be created.
+ * Authorizes the cluster's own components, regardless of --authorization-mode. Node agents have the
+ * rights of system:nodes, and controllers the rights of their roles. The first leader creates these
+ * roles while the controllers start. Until all the roles have existed once, a request that the
+ * stored roles deny is also checked against the default policy.
  */
 
 import {
@@ -40,8 +40,8 @@ export function memberAuthorizer(
 }
 
 /**
- * The permissions for admission, which checks further verbs such as `attest`. There too the
- * cluster's own actors have what `member`, a `memberAuthorizer`, allows.
+ * Returns the permissions for admission, which checks further verbs such as `attest`. In these
+ * checks too, the cluster's own actors may do whatever `member` (a `memberAuthorizer`) allows.
  */
 export function admissionPermissions(permissions: Permissions, member: Authorizer): Permissions {
   const { authorizer } = permissions;

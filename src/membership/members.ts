@@ -34,7 +34,7 @@ export function readMembers(store: StoreReader): readonly MemberRecord[] {
 /** All members and witnesses, with the revision of the newest change among them. */
 export type MemberList = {
   readonly members: readonly MemberRecord[];
-  /** Omitted without any. */
+  /** Omitted if the cluster has no witnesses. */
   readonly witnesses?: readonly WitnessRecord[];
   readonly membersRevision: number;
 };
@@ -190,7 +190,7 @@ export async function deleteMember(store: Store, peer: string): Promise<void> {
     if (!existing) return;
     const name = memberNameKey(toRecord(existing).node);
     const holder = store.get(name);
-    // The name may belong to a successor already.
+    // Another peer may have taken the name already. Its entry must stay.
     const ours = (holder?.object as { peer: string } | undefined)?.peer === peer;
     const result = await store.transact({
       checks: [checkUnchanged(key, existing), checkUnchanged(name, holder)],
@@ -224,7 +224,7 @@ export function admissionOf(
   return new Map(others.map(({ peer, addresses }) => [peer, [...addresses, ...further]]));
 }
 
-/** Has the mesh admit exactly these members and witnesses; see `admissionOf`. */
+/** Makes the mesh admit exactly these members and witnesses; see `admissionOf`. */
 export function admitMembers(
   mesh: Pick<Mesh, 'self' | 'admit'>,
   { members, witnesses = [] }: Omit<MemberList, 'membersRevision'>,

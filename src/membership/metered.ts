@@ -1,4 +1,7 @@
-/** Which nodes pay for their traffic. A worker's record says so, and a replica's hello message. */
+/**
+ * Finds out which nodes pay for their traffic: from a worker's record, or from a replica's hello
+ * message.
+ */
 
 import type { Mesh } from '../mesh/types.ts';
 import type { NodeConfig } from '../settings/settings.ts';

@@ -36,7 +36,8 @@ export function followOutOfReach(
   let known: ReadonlySet<string> = new Set();
   const look = (): void => {
     const silent = placesOf(lost, readMembers(store), clusterAddresses());
-    // The Service `kubernetes` lists a node behind NAT by another address.
+    // The Service `kubernetes` lists a node behind NAT by its address in the pod network, so add
+    // that address too.
     const behindNat = [...silent]
       .flatMap((name) => nodes.get({ name }) ?? [])
       .filter(isUndialable)
@@ -61,7 +62,10 @@ export function followOutOfReach(
   };
 }
 
-/** Between two nodes that can be dialled, as with 1:1 NAT, pods have the direct tunnel only. */
+/**
+ * Pod traffic can take a relay only if one of the two nodes cannot be dialled. Between two nodes
+ * that can be dialled, including through 1:1 NAT, pods have only the direct tunnel.
+ */
 function podRelaysOf({ client, store }: OutOfReachComponents, self: string): PodRelays {
   const nodes = client.informer('Node');
   const isHidden = (name: string | undefined): boolean => {
@@ -78,7 +82,10 @@ function podRelaysOf({ client, store }: OutOfReachComponents, self: string): Pod
   };
 }
 
-/** The nodes that lack their pod network; all others if `self` does. */
+/**
+ * Returns the names of the other nodes that lack their pod network. If `self` lacks its own,
+ * returns all other nodes.
+ */
 function withoutTunnel(nodes: readonly Node[], self: string): string[] {
   const isCutOff = nodes.some((node) => node.metadata.name === self && lacksPodNetwork(node));
   return nodes

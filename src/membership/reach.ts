@@ -1,7 +1,8 @@
 /**
- * The members that the mesh cannot reach, with hysteresis, for use in firewall rules: a link that
- * breaks for a moment changes nothing, and an unstable one counts as lost until it holds. The
- * decision takes the time as an input; followReach connects it to the mesh.
+ * Tracks the members that the mesh cannot reach, for use in firewall rules. There is hysteresis: a
+ * link that breaks for a moment changes nothing, and an unstable link counts as lost until it has
+ * stayed up for a while. ReachTracker takes the time as an input; followReach connects it to the
+ * mesh.
  */
 
 import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
@@ -13,8 +14,8 @@ import type { Mesh, PeerId } from '../mesh/types.ts';
 
 export type ReachLimits = {
   /**
-   * A member without a link for this long is unreachable: as long as the leader waits for a silent
-   * node. Default 2500 ms.
+   * A member without a link for this long is unreachable. The default, 2500 ms, equals the time
+   * that the leader waits for a silent node.
    */
   readonly lostMs?: number;
   /**
@@ -22,14 +23,14 @@ export type ReachLimits = {
    * again. Default 2000 ms.
    */
   readonly trialMs?: number;
-  /** The longest of these times. Default 60 s. */
+  /** The upper limit for the doubled `trialMs`. Default 60 s. */
   readonly trialMsMax?: number;
 };
 
 /** Without `onPath` a change of the relay is noticed at the next peer event. */
 type ReachMesh = Pick<Mesh, 'peers' | 'onPeer'> & Partial<Pick<PathMesh, 'onPath'>>;
 
-/** Tells with which members pod traffic takes a relay when the direct way fails. */
+/** Says for which members pod traffic takes a relay when the direct path fails. */
 export type PodRelays = {
   readonly includes: (peer: PeerId) => boolean;
   /** Calls `listener` when an answer may have changed. Returns the function that stops it. */
@@ -39,16 +40,20 @@ export type PodRelays = {
 export type ReachComponents = {
   readonly mesh: ReachMesh;
   readonly clock: Clock;
-  /** Default: with all. */
+  /** Default: pod traffic can be relayed to every member. */
   readonly podRelays?: PodRelays;
 };
 
 const DEFAULTS = { lostMs: 2500, trialMs: 2000, trialMsMax: 60_000 } as const;
-/** A link that has held this many times as long starts again with `trialMs`. */
+/**
+ * Once a link has stayed up for this multiple of its current trial time, the trial time is reset to
+ * the initial `trialMs`.
+ */
 const TRIALS_TO_FORGET = 5;
 /**
- * A closely watched link closes after this much silence. A rarely probed one takes longer, which
- * counts towards `lostMs`, except for the time that a new dial needs.
+ * A frequently probed link closes after LINK_SILENCE_MS of silence. A rarely probed link takes
+ * longer, and the extra silence counts towards `lostMs`. At least REDIAL_MS of `lostMs` always
+ * remain, so that a new dial has time to succeed.
  */
 const LINK_SILENCE_MS = 1750;
 const REDIAL_MS = 1000;

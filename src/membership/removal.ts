@@ -36,7 +36,9 @@ type GroupComponents = Omit<RemovalComponents, 'client'>;
 export type Removed = {
   readonly node: string;
   readonly peer: string | undefined;
-  /** True if it was a worker to the end, and so never had the cluster's keys. */
+  /**
+   * True if the node was still a worker when it was removed, and so never had the cluster's keys.
+   */
   readonly wasWorker: boolean;
   readonly wasWitness?: true;
   /**
@@ -70,7 +72,8 @@ export async function removeNode(components: RemovalComponents, name: string): P
   await store.readBarrier();
   const witness = witnessOfName(store, name);
   if (witness !== undefined) return removeWitness(components, witness);
-  // First: a machine that returns after a recovery is a member by now, or will be refused.
+  // Withdraw the node's return offer (return-offer.ts) first. After that, a machine that returns
+  // after a recovery either is a member already, and is removed below, or will be refused.
   const mayReturn = store.get(returnTokenKey(name)) !== undefined;
   if (mayReturn) await store.transact({ checks: [], operations: [withdrawOffer(name)] });
   const member = memberOfNode(store, name);
@@ -117,7 +120,8 @@ async function removeMember(
   if (workerOfNode(store, node) !== undefined) {
     const untold = await tell(components, peer);
     const wasWorker = await deleteWorker(store, member);
-    // Otherwise it was promoted meanwhile.
+    // If the worker's record was gone and the peer is a member, it was promoted meanwhile. Then go
+    // on and remove it as a replica.
     if (wasWorker || !memberOfPeer(store, peer)) return { untold, wasWorker };
   }
   const untold = await removeFromGroup(components, member);
@@ -138,7 +142,8 @@ async function removeFromGroup(
     const text = messageOf(error).replaceAll(peer, node);
     throw new SkeinError('config-invalid', text, { cause: error });
   }
-  // Before its connections are closed: afterwards it cannot be informed.
+  // Inform the member now. Deleting its record closes its connections, and then it can no longer be
+  // informed.
   return tell(components, peer);
 }
 
@@ -156,7 +161,7 @@ async function tell(
 /** True if the process of `peer` answers now. */
 export async function answers(mesh: Pick<Mesh, 'request'>, peer: string): Promise<boolean> {
   const options = { deadlineMs: TELL_DEADLINE_MS };
-  // A worker serves only the second, and release 0.3.0 only the first.
+  // A worker serves only REPORT_METHOD, and release 0.3.0 only STATUS_METHOD.
   const asked = [STATUS_METHOD, REPORT_METHOD].map((one) => mesh.request(peer, one, {}, options));
   return Promise.any(asked).then(
     () => true,
@@ -174,7 +179,7 @@ async function hasNodeObject({ client }: RemovalComponents, name: string): Promi
   }
 }
 
-/** After the member: until then the node would register itself again. */
+/** Call after the member's record is deleted. Until then the node would register its Node again. */
 async function deleteNodeObject({ client }: RemovalComponents, name: string): Promise<void> {
   try {
     await client.delete('Node', { name });
@@ -184,8 +189,8 @@ async function deleteNodeObject({ client }: RemovalComponents, name: string): Pr
 }
 
 /**
- * After the Node object: their replacements must not be scheduled to the same node. Without a grace
- * period, as no kubelet is left to end them.
+ * Call after the Node is deleted, so that the pods' replacements are not scheduled to the same
+ * node. There is no grace period, as no kubelet is left to end the pods.
  */
 async function deletePods({ client, log }: RemovalComponents, name: string): Promise<void> {
   const { items } = await client.list('Pod', { fieldSelector: `spec.nodeName=${name}` });

@@ -1,8 +1,9 @@
 /**
- * The offer by which the other of two machines returns after `skein recover`. It is a join token for
- * one node name, so whatever revokes all tokens withdraws it: a rotation, `skein remove --compromised`,
- * a restore. The survivor sends it with its refusal of the former member's hello message, on a
- * connection that proves the former member's identity.
+ * In a cluster of two machines, the offer that lets the second machine return after `skein recover`
+ * was run on the survivor. The offer is a join token for one node name, so anything that revokes
+ * all tokens withdraws it: a key rotation, `skein remove --compromised`, a restore. The survivor
+ * sends the offer when it refuses the former member's hello message, on a connection that proves
+ * the former member's identity.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -38,11 +39,13 @@ export type ReturnToken = {
 /** What the former member is sent. */
 export type ReturnOffer = { readonly token: string; readonly fork: Fork };
 
-/** That of all join tokens (joining/join-tokens.ts). */
+/** The store area of all join tokens; must match joining/join-tokens.ts. */
 const AREA = 'join-tokens';
 const ID_PREFIX = 'return-';
 const SECRET_BYTES = 32;
-/** A member that was merely offline could return at any time as well. */
+/**
+ * A return token never expires, just as a member that was merely offline may return at any time.
+ */
 const NEVER_MS = Date.UTC(9999, 11, 31);
 
 export const returnTokenId = (node: string): string => `${ID_PREFIX}${node}`;
@@ -79,7 +82,7 @@ export function awaitedReturns(store: StoreReader): ReturnToken[] {
   return readReturnTokens(store).filter(({ former }) => !memberOfNode(store, former.node));
 }
 
-/** Parses an offer from JSON; undefined if it is none. */
+/** Parses an offer from JSON; undefined if the text is missing or malformed. */
 export function parseOffer(text: string | undefined): ReturnOffer | undefined {
   try {
     const { token, fork } = JSON.parse(text ?? '') as ReturnOffer;

@@ -44,7 +44,9 @@ export const NETWORK_PREFIX = '/skein/network/';
 const RECORD_KEY = internalKey('network', 'cidrs');
 const CIDR_KEYS = ['clusterCidr', 'serviceCidr'] as const;
 
-/** Returns the cluster's ranges, which may have a family more than the `known` ones. */
+/**
+ * Returns the cluster's ranges. They may include one more address family than the `known` ranges.
+ */
 export function currentCidrs(store: Pick<StoreReader, 'get'>, known: CidrSettings): CidrSettings {
   const { clusterCidr, serviceCidr } = (store.get(RECORD_KEY)?.object ?? known) as CidrSettings;
   return { clusterCidr, serviceCidr };
@@ -153,7 +155,10 @@ function refuseOlderMembers({ store, consensus }: SecondFamilyComponents): void 
   );
 }
 
-/** Routes to pods or Services would hide such a node from the others. */
+/**
+ * Refuses a new range that contains a node's address. The routes to pods or Services would make
+ * that node unreachable for the others.
+ */
 function refuseNodeAddresses(wanted: CidrSettings, nodes: readonly NodeAddresses[]): void {
   for (const key of CIDR_KEYS) {
     const [, added = ''] = wanted[key].split(',');
@@ -166,8 +171,9 @@ function refuseNodeAddresses(wanted: CidrSettings, nodes: readonly NodeAddresses
 }
 
 /**
- * A ServiceCIDR became ready with no check of its block of the new family, and stays ready when that
- * block comes into use.
+ * Refuses the new family if an existing ServiceCIDR has a block of that family which overlaps
+ * addresses in use. The ServiceCIDR became ready without a check of that block, and would stay
+ * ready when the block comes into use.
  */
 async function refuseUsedBlocks(
   { store, clock, nodes }: SecondFamilyComponents,

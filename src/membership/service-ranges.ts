@@ -8,7 +8,10 @@ import type { StoreReader } from '../store/types.ts';
 
 export const SERVICE_CIDRS_PREFIX = resourcePrefix(SERVICE_CIDRS.group, SERVICE_CIDRS.plural);
 
-/** Those of `--service-cidr`, then those of the further ServiceCIDRs that nodes route. */
+/**
+ * Returns the ranges of `--service-cidr`, followed by the ranges of the further ServiceCIDRs that
+ * nodes route.
+ */
 export function readServiceCidrs(
   store: Pick<StoreReader, 'list'>,
   cluster: CidrSettings,

@@ -1,4 +1,7 @@
-/** The site's networks against the cluster's ranges: a new cluster avoids them, a running one follows those that overlap. */
+/**
+ * Compares the site's networks with the cluster's ranges. A new cluster chooses ranges that avoid
+ * those networks; a running cluster keeps track of the networks that overlap its ranges.
+ */
 
 import { hasOwnCni } from '../../agents/node/network/cni.ts';
 import {
@@ -21,8 +24,10 @@ export type SiteOverlapsComponents = {
 };
 
 /**
- * The ranges that a cluster made on this host gets. Another CNI plugin's configuration may name the
- * default range of pods, so that stays. Without `ip` the defaults stay; the start reports its absence.
+ * Returns the ranges for a cluster created on this host. If another CNI plugin is configured, the
+ * pod range is left as it is, because the plugin's configuration may name the default range. If the
+ * `ip` program is missing, the host's networks are not considered; the node's start reports the
+ * missing program.
  */
 export async function rangesOfNewCluster(
   config: CidrSettings & Pick<NodeConfig, 'advertiseAddress' | 'cniConfDir'>,
@@ -34,7 +39,10 @@ export async function rangesOfNewCluster(
   return freeCidrs(config, kept, used);
 }
 
-/** The ranges that no network of the host should overlap. Another CNI plugin routes pods its own way. */
+/**
+ * Returns the ranges that no network of the host should overlap. The pod ranges are left out if
+ * another CNI plugin is configured, since that plugin routes pods its own way.
+ */
 export async function guardedRanges(cluster: CidrSettings, cniConfDir: string): Promise<string[]> {
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
   return [...((await hasOwnCni(cniConfDir)) ? [] : clusterCidrs), ...serviceCidrs];
@@ -58,7 +66,7 @@ export class SiteOverlaps {
     return this.#cidrs;
   }
 
-  /** `cause; remedy` for each range that is overlapped. */
+  /** One message of the form `cause; remedy` for each cluster range that a network overlaps. */
   get problems(): readonly string[] {
     return this.#problems;
   }

@@ -18,12 +18,18 @@ export type VolumeReader = {
 
 const NAMES_MAX = 3;
 
-/** The context for the states of copies. It reads the Nodes at each use. */
+/**
+ * Returns the context needed to summarize the states of a volume's copies. `isNodeUp` reads the
+ * Node from the store at each call.
+ */
 export function volumeContext({ store, cluster }: Omit<VolumeReader, 'clock'>): SummaryContext {
   return { cluster: cluster.clusterId, isNodeUp: (name) => isHostAlive(nodeOf(store, name)) };
 }
 
-/** Names the volumes that would lose writes with `node`, and the remedy. Undefined without any. */
+/**
+ * Returns a message that names the volumes which would lose writes if `node` were removed, and the
+ * remedy. Undefined if there are none.
+ */
 export async function volumesAtRisk(
   reader: VolumeReader,
   node: string,

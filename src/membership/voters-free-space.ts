@@ -29,7 +29,7 @@ export type VoterFreeSpace = {
 
 /** First byte of a heartbeat; earlier releases ignore the rest. */
 const BEAT = 1;
-/** The RPC method that carries the same payload. */
+/** The RPC method that carries the heartbeat's payload when heartbeats are no longer sent. */
 const FREE_SPACE_METHOD = 'members.free-space';
 const DEADLINE_MS = 5_000;
 
@@ -88,7 +88,8 @@ export class VotersFreeSpace implements WriteGate {
   /** Returns why new objects are refused, or undefined while the voters have enough room. */
   problem(): string | undefined {
     const { mesh, consensus, store, freeSpace } = this.#components;
-    // Called for every write: free of cost without a shortage. FreeSpace reports our own.
+    // This runs for every write, so return early when no other member is short of space. FreeSpace
+    // reports a shortage on this node's own disk.
     if (this.#shortages.size === 0) return undefined;
     const peers = mesh.peers();
     const short = neededForQuorum(
@@ -115,8 +116,8 @@ export class VotersFreeSpace implements WriteGate {
 }
 
 /**
- * Returns the voters without free space that the present ones need for a majority; empty if there
- * is no majority anyway. Pure.
+ * Returns the present voters that are short of space, if the other present voters are no majority
+ * without them. Empty if the present voters are no majority anyway. Pure.
  */
 export function neededForQuorum(
   voters: readonly VoterFreeSpace[],

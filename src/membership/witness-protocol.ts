@@ -1,6 +1,6 @@
 /**
- * The messages between a witness and the replicas, besides Raft's. A witness cannot read the store, so
- * it is told who the members are; their names are not part of that.
+ * The messages between a witness and the replicas, besides Raft's. A witness cannot read the store,
+ * so the replicas send it the list of members, without the node names.
  */
 
 import type { LevelRange } from '../consensus/versions.ts';

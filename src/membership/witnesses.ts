@@ -44,7 +44,8 @@ export function serveWitnesses(components: WitnessesComponents): () => void {
   mesh.serve(ANNOUNCE_METHOD, async (body, from) => {
     const announced = parseAnnouncement(body);
     await store.readBarrier();
-    // A request of an earlier start may arrive late.
+    // Keep the record unless the announced start is newer: the announcement of an earlier start may
+    // arrive late.
     await changeWitness(store, from, (record) =>
       (announced.start ?? 0) > (record.start ?? 0) ? { ...record, ...announced } : record,
     );
@@ -93,7 +94,11 @@ export function peerListOf({ members, witnesses = [], membersRevision }: MemberL
   return { peers: [...members.map(listed), ...others], revision: membersRevision };
 }
 
-/** Every replica tells: a witness must admit a new one even if the leader dies right then. */
+/**
+ * Sends the list of members to each witness when it connects and when the list changes. Every
+ * replica does this, so that a witness admits a new replica even if the leader dies right after the
+ * join.
+ */
 function keepInformed({ mesh, store, clock, log }: WitnessesComponents): () => void {
   const stopping = new AbortController();
   let again: Timer | undefined;

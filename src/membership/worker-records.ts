@@ -12,7 +12,7 @@ export const WORKERS_PREFIX = '/skein/workers/';
 export type WorkerRecord = Omit<MemberRecord, 'start' | 'incarnation'> & {
   /** False for a machine that joined with a token of `--role worker`: it is never promoted. */
   readonly trusted: boolean;
-  /** It runs with `--link metered`: it is probed rarely, and not promoted. */
+  /** The worker runs with `--link metered`, so it is probed rarely and not promoted. */
   readonly metered?: true;
 };
 

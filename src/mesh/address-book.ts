@@ -1,7 +1,7 @@
 /**
- * The newest signed address record of each member, kept on disk: when all members have changed
- * their addresses, one that reaches any other learns all of them. Records from the file are
- * verified like those from the network.
+ * The newest signed address record of each member, kept on disk. If all members have changed their
+ * addresses, a member that reaches any one other member learns the addresses of all. Records from
+ * the file are verified like those from the network.
  */
 
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -75,8 +75,8 @@ export class AddressBook {
   }
 
   /**
-   * Verifies envelopes from any source; returns the records that are new: of members, newer than
-   * ours, with a valid signature.
+   * Verifies envelopes from any source, and keeps and returns the new records. A record is new if
+   * it belongs to a member, is newer than the record that we hold, and has a valid signature.
    */
   async learn(envelopes: readonly Uint8Array[]): Promise<readonly AddressRecord[]> {
     const news: AddressRecord[] = [];
@@ -93,8 +93,8 @@ export class AddressBook {
   }
 
   /**
-   * Updates the set of members: drops records of former members and adopts those from the file of
-   * new ones. Returns the latter.
+   * Updates the set of members: drops the records of former members, and adopts the records that
+   * the file had for new members. Returns the adopted records.
    */
   async follow(members: ReadonlySet<PeerId>): Promise<readonly AddressRecord[]> {
     for (const peer of this.#records.keys()) if (!members.has(peer)) this.#records.delete(peer);

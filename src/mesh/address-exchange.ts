@@ -71,8 +71,8 @@ export class AddressExchange {
     for (let at = 0; at < records.length; at += RECORDS_PER_REQUEST) {
       const page = records.slice(at, at + RECORDS_PER_REQUEST).map(({ envelope }) => envelope);
       this.#options.request(peer, { records: page }, DEADLINE_MS).catch((error: unknown) => {
-        // Its next connection gets them again; members of the first release do not serve this
-        // method.
+        // The peer is sent all records again when it next connects. Members of the first release do
+        // not serve this method.
         this.#options.log.debug(
           { peer, reason: messageOf(error) },
           'a peer did not accept address records',

@@ -1,6 +1,6 @@
 /**
- * A member's addresses, signed by itself: libp2p's signed peer record. Members that forward a
- * record cannot change it, and of two records of a member the one with the higher sequence number
+ * A member's addresses, signed by that member: libp2p's signed peer record. Members that forward a
+ * record cannot change it. Of two records of one member, the record with the higher sequence number
  * is newer, whichever arrives first.
  */
 

@@ -16,7 +16,10 @@ export class Admission {
   readonly #limits: MeshLimits;
   readonly #clock: Clock;
   #members: ReadonlyMap<PeerId, readonly string[]> = new Map();
-  /** The peers on demand; see on-demand.ts. */
+  /**
+   * Admitted peers that are connected only while in use: a replica's workers, or a worker's
+   * replicas. See on-demand.ts.
+   */
   readonly onDemand = new Set<PeerId>();
   /** The members that are witnesses; see witness-access.ts. */
   witnesses: ReadonlySet<PeerId> = new Set();

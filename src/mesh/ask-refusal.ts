@@ -7,7 +7,10 @@ import { CONTROL_PROTOCOL } from './link.ts';
 import type { JoinableMesh } from './mesh.ts';
 import type { PeerId, RequestOptions } from './types.ts';
 
-/** Not a hello message, so that a peer which still admits this node makes no link of it. */
+/**
+ * Sent in place of a hello message, so that a peer which still admits this node does not turn the
+ * connection into a link.
+ */
 const QUESTION = encode('refusal?');
 
 /** Resolves with undefined if the peer cannot be reached, or gives no reason. Never rejects. */

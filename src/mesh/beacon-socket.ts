@@ -15,7 +15,10 @@ export type BeaconOptions = {
   readonly port?: number;
 };
 
-/** Scoped so that no router forwards them; no standard protocol uses them. */
+/**
+ * The multicast groups. Their scope keeps routers from forwarding them, and no standard protocol
+ * uses them.
+ */
 const GROUPS = { IPv4: '239.255.79.46', IPv6: 'ff12::7946' } as const;
 /** UDP port of the beacons. */
 export const BEACON_PORT = 7946;
@@ -34,7 +37,8 @@ export function multicastBeacon({
   const family = familyOf(interfaceAddress);
   const isIpv6 = family === 'IPv6';
   const group = GROUPS[family];
-  // IPv6 names an interface by a zone, and binds to a link-local group only with one.
+  // IPv6 identifies an interface by a zone (`%eth0`). A socket can be bound to a link-local group
+  // only if the address has a zone.
   const via = device && (isIpv6 ? `::%${device}` : interfaceAddress);
   const zoned = device ? `${group}%${device}` : '::';
   const bound = isIpv6 ? zoned : group;

@@ -12,7 +12,10 @@ import { decodeFailure, encodeFailure } from './container-wire.ts';
 import { type TaggedFrame, Tunnel } from './tunnel.ts';
 import type { Mesh, PeerId } from './types.ts';
 
-/** For images, by the role of the reader. Replicas and workers read packages alike. */
+/**
+ * Image blobs have one protocol for each role of the reader. For upgrade packages, replicas and
+ * workers share one protocol, and witnesses have their own.
+ */
 const PROTOCOLS = {
   replica: '/skein/blobs/1',
   worker: '/skein/worker/blobs/1',
@@ -32,7 +35,10 @@ const TAG = {
   data: 3,
   /** Server: an error, which ends the transfer. */
   failed: 4,
-  /** As `data`, with zstd. Each frame stands alone, so offsets stay those of the plain blob. */
+  /**
+   * Like `data`, but compressed with zstd. Each frame is compressed by itself, so offsets still
+   * refer to the uncompressed blob.
+   */
   compressed: 5,
 } as const;
 
@@ -41,7 +47,9 @@ const OPEN_DEADLINE_MS = 10_000;
 const WAIT_MS = 5_000;
 /** Longest time without progress, on either side. */
 const STALL_MS = 30_000;
-/** A frame of 256 KiB takes so long at 12 kbit/s. */
+/**
+ * Replaces STALL_MS for transfers to a site. A frame of 256 KiB takes about this long at 12 kbit/s.
+ */
 const SITE_STALL_MS = 180_000;
 const DECOMPRESSED_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -53,7 +61,9 @@ export function serveBlobs(mesh: Mesh, source: BlobSource, clock: Clock): void {
   mesh.handle(PROTOCOLS.replica, (stream) => serve(stream, source, clock));
 }
 
-/** Lets each worker read the blobs of its own source. Call once per mesh. */
+/**
+ * Lets each worker read blobs from the source that `sourceFor` returns for it. Call once per mesh.
+ */
 export function serveWorkerBlobs(
   mesh: Mesh,
   sourceFor: (worker: PeerId) => BlobSource,
@@ -68,7 +78,10 @@ export function servePackages(mesh: Mesh, source: BlobSource, clock: Clock): voi
     mesh.handle(protocol, (stream) => serve(stream, source, clock));
 }
 
-/** Lets each site of a hub read the blobs of its own source, compressed. */
+/**
+ * Lets each site of a hub read blobs from the source that `sourceFor` returns for it. The data is
+ * sent compressed.
+ */
 export function serveSiteBlobs(
   channels: Channels,
   sourceFor: (site: string) => BlobSource,
@@ -85,7 +98,8 @@ async function serve(stream: MeshStream, source: BlobSource, clock: Clock): Prom
       clock,
       what: 'sending a part of a blob',
     });
-  // A reader must not keep its place at the source while the end of the stream waits for it.
+  // Aborted before the stream is closed. Closing can wait for a slow reader, and the transfer must
+  // not keep its slot at the source during that wait.
   const served = new AbortController();
   try {
     const frames = tunnel.frames();
@@ -181,7 +195,7 @@ async function opened(tunnel: Tunnel, request: BlobRequest, clock: Clock): Promi
   }
 }
 
-/** Throws unless exactly the missing number of bytes arrives. */
+/** Yields the blob's chunks. Throws unless exactly `expected.left` bytes arrive. */
 async function* bytes(
   tunnel: Tunnel,
   frames: AsyncGenerator<TaggedFrame, void>,

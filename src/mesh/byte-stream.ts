@@ -24,7 +24,10 @@ export type ReadOptions = {
 
 const TAG = { open: 0, data: 1, end: 2, failed: 3 } as const;
 const OPEN_DEADLINE_MS = 10_000;
-/** The longest wait for the next bytes. The sender has none: a reader may be throttled. */
+/**
+ * The reader's longest wait for the next bytes. The sender has no such deadline, because the reader
+ * may be throttled.
+ */
 const STALL_MS = 600_000;
 
 /** Answers each `readBytes` of `protocol` with what `open` yields or throws. */

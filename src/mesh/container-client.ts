@@ -112,7 +112,8 @@ class RemoteSession {
       else if (tag === TAG.errorOutput) await output.put({ channel: 'stderr', data: payload });
     }).then((error) => {
       const message = error === undefined ? 'the node gave no exit status' : messageOf(error);
-      // Has no effect after the exit status, with which a session normally ends.
+      // A session normally ends with an exit status. In that case `exit` is already resolved, and
+      // this call has no effect.
       resolve({ kind: 'failed', message });
       output.end(error);
       this.#endInput();

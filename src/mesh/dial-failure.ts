@@ -1,4 +1,7 @@
-/** Dials a peer, and tells from a failure what stands in the way: for paths, and for a failed join. */
+/**
+ * Dials a peer and diagnoses why a dial failed. The diagnosis is shown in the peer's path (see
+ * paths.ts) and in the error of a failed join.
+ */
 
 import type { Connection, Libp2p } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
@@ -20,7 +23,7 @@ type Obstacle =
 
 type Diagnosis = {
   readonly finding: string;
-  /** For a machine that cannot join. */
+  /** Advice for the operator of a machine that cannot join. */
   readonly remedy: string;
   /** True if a member that is merely busy fails in this way too. */
   readonly mayPass?: true;
@@ -71,7 +74,7 @@ const DIAGNOSES: Readonly<Record<Obstacle, Diagnosis>> = {
   },
 };
 
-/** By the `code` of Node's errors. */
+/** Maps the `code` of a Node.js socket error to its obstacle. */
 const OBSTACLES: Readonly<Record<string, Obstacle>> = {
   ECONNREFUSED: 'refused',
   ETIMEDOUT: 'timeout',
@@ -83,7 +86,10 @@ const OBSTACLES: Readonly<Record<string, Obstacle>> = {
   EPIPE: 'closed',
 };
 
-/** Returns the diagnoses of the failed dials that a text reports: only the text passes between threads. */
+/**
+ * Returns the diagnoses whose findings appear in an error message. They are matched by text,
+ * because a diagnosis does not survive when an error is passed between threads.
+ */
 export function diagnosesIn(text: string): readonly Diagnosis[] {
   return Object.values(DIAGNOSES).filter(({ finding }) => text.includes(finding));
 }
@@ -113,7 +119,9 @@ export async function dialDirectly(
   }
 }
 
-/** Says in words why one dial failed; `isAccepted` if TCP had connected. */
+/**
+ * Describes why one dial failed. `isAccepted` is true if the TCP connection had been established.
+ */
 export function findingOf(error: unknown, isAccepted: boolean): string {
   const obstacle = obstacleOf(error, isAccepted);
   return obstacle === undefined ? messageOf(error) : DIAGNOSES[obstacle].finding;
@@ -122,7 +130,10 @@ export function findingOf(error: unknown, isAccepted: boolean): string {
 /** True if a handshake failed because the other side proved another key than the expected one. */
 export const isOtherKey = (error: unknown): boolean => obstacleOf(error, true) === 'other-node';
 
-/** libp2p wraps the errors of a handshake in one class and keeps only their text. */
+/**
+ * Classifies a dial error. Handshake errors are matched by their text, because libp2p wraps them
+ * all in one class and keeps only the message.
+ */
 function obstacleOf(error: unknown, isAccepted: boolean): Obstacle | undefined {
   const { code = '', name = '' } = (error ?? {}) as { code?: string; name?: string };
   const known = OBSTACLES[code];

@@ -32,13 +32,19 @@ type Table = {
   /** True while a connection with the peer has to be kept. */
   readonly isMember: (entry: Entry) => boolean;
   readonly linkOf: (connection: Connection) => Link | undefined;
-  /** Tries relays while `direct` is dialled; resolves when it has ended, with or without a link. */
+  /**
+   * Searches for a relay while the direct dial `direct` runs. Resolves when the search has ended,
+   * with or without a link.
+   */
   readonly tryRelays: (entry: Entry, direct: Promise<void>) => Promise<void>;
-  /** The obstacle of an entry has changed. */
+  /** Called when `entry.obstacle`, the reason why the last direct dial failed, has been set. */
   readonly onObstacle: (entry: Entry) => void;
 };
 
-/** How long the verdict of a dial back holds. */
+/**
+ * How long the result of a dial back is cached. A dial back tests whether we can dial a peer that
+ * has dialled us.
+ */
 const DIAL_BACK_AGE_MS_MAX = 60_000;
 
 export class Dialler {
@@ -66,7 +72,8 @@ export class Dialler {
 
   /** The link in use with the peer has changed from `previous`. */
   linkChanged(entry: Entry, previous: Link | undefined): void {
-    // What broke the link may also have failed the dial back.
+    // Forget the cached dial-back result: whatever broke the link may also have made the dial back
+    // fail.
     if (entry.active === undefined) entry.dialBack = undefined;
     else for (const wake of entry.waiting) wake();
     if (isDirect(entry) || previous !== undefined) {
@@ -76,15 +83,17 @@ export class Dialler {
     }
     if (isDirect(entry)) entry.obstacle = undefined;
     else if (previous !== undefined && entry.onDemand === undefined) {
-      // Behind NAT the peer is unlikely to dial first.
+      // If this node is behind NAT, the peer probably cannot dial it, so do not wait for the peer
+      // to dial first.
       const deferMs = previous.behindNat ? 0 : this.#deferMs(entry.peer);
       this.#scheduleDial(entry, deferMs + this.#backoffMs(entry));
     }
   }
 
   /**
-   * Dials a second connection beside an overdue one that passes through NAT: if the router has a new
-   * address or has forgotten the connection, nothing says so, and only a new one gets through.
+   * Dials a second ("spare") connection when a probe on a link through NAT is overdue. If the
+   * router has a new address or has forgotten the connection, neither end is notified, and only a
+   * new connection gets through.
    */
   dialSpare(entry: Entry): void {
     if (entry.extraDial !== undefined || entry.links.size > 1) return;
@@ -108,7 +117,7 @@ export class Dialler {
     }
   }
 
-  /** Returns the first link that comes up during a dial, be it a new dial or the one in progress. */
+  /** Dials the peer, or joins the dial in progress, and returns the first link that comes up. */
   async connect(entry: Entry, options: RequestOptions): Promise<Link> {
     const { peer } = entry;
     const { clock } = this.#options;
@@ -186,9 +195,11 @@ export class Dialler {
   }
 
   async #dialBack(entry: Entry): Promise<boolean> {
-    // libp2p would join a dial in progress, which may have begun while the peer was cut off.
+    // Wait for a dial in progress. libp2p would merge our dial with it, and it may have begun while
+    // the peer was still unreachable.
     await entry.dialling?.catch(() => {});
-    // The peer table closes the connection of a check as soon as it has been authenticated.
+    // The peer table closes a `check` connection as soon as it has been authenticated, so a
+    // ConnectionClosedError also means that the dial succeeded.
     return this.#dialExtra(entry, 'check').then(
       () => true,
       (cause: Error) => (cause.cause as Error | undefined)?.name === 'ConnectionClosedError',
@@ -241,8 +252,8 @@ function dialable(peer: PeerId, addresses: readonly string[]): Multiaddr[] {
 }
 
 /**
- * Rotates the addresses per attempt: one dial tries them in turn and has no time for many dead
- * ones. The first attempt begins with the best.
+ * Rotates the addresses with each attempt. A dial tries them in turn, and would time out before
+ * reaching a working address behind many dead ones. The first attempt begins with the best address.
  */
 function rotated<T>(items: readonly T[], attempt: number): T[] {
   const start = attempt % items.length;

@@ -18,13 +18,13 @@ import {
 /** Pending bytes that are sent at once, before the turn ends. */
 const MERGED_BYTES_MAX = 256 * 1024;
 /**
- * Most window delayed per stream: a quarter of the initial window, so that a sender always has
- * three quarters of it, and never waits for a delayed update.
+ * The most window credit that is withheld per stream. It is a quarter of the initial window, so a
+ * sender always has the other three quarters and never waits for a withheld update.
  */
 const WITHHELD_BYTES_MAX = 64 * 1024;
 /**
- * Most streams with a delayed window update; beyond it all updates are sent. That also drops those
- * of closed streams.
+ * The most streams that may have a withheld window update. Above this number all withheld updates
+ * are sent, which also clears the entries of closed streams.
  */
 const WITHHELD_STREAMS_MAX = 256;
 

@@ -23,7 +23,10 @@ import {
 /** The connection below the scheduler. */
 export type FrameSink = {
   send(frame: YamuxFrame): void;
-  /** Ends the encrypted message: the peer can read none of it before its last byte. */
+  /**
+   * Ends the current encrypted message. The peer can decrypt no part of a message until its last
+   * byte has arrived.
+   */
   flush(): void;
 };
 
@@ -44,7 +47,10 @@ export class FrameScheduler {
     this.#window = new SendWindow(clock.monotonicMs());
   }
 
-  /** Bytes of payload that wait. A peer that grants windows and answers no ping makes them grow. */
+  /**
+   * Payload bytes in the queues. The number grows if a peer extends yamux's stream windows but
+   * answers no ping.
+   */
   get queuedBytes(): number {
     return this.#queuedBytes;
   }
@@ -99,7 +105,8 @@ export class FrameScheduler {
   }
 
   #fillWindow(): void {
-    // A Map's iterator also visits the entries that are set again meanwhile.
+    // A stream that still has frames is deleted and set again, which moves it to the end of the
+    // Map. The iterator visits such entries again, so the streams take turns.
     for (const [stream, queue] of this.#queues) {
       if (!this.#window.hasRoom) {
         this.ping(this.#window.maybeUnblock(this.#clock.monotonicMs()));
@@ -148,7 +155,10 @@ function takeSlice(queue: YamuxFrame[], bytesMax: number): YamuxFrame[] {
   return slice;
 }
 
-/** Splits a data frame after `bytes` of its payload. Its flags open the stream, so they go first. */
+/**
+ * Splits a data frame after `bytes` of its payload. The frame's flags may open the stream, so they
+ * stay with the first part.
+ */
 function splitData(frame: YamuxFrame, bytes: number): [YamuxFrame, YamuxFrame] {
   const header = decodeHeader(frame);
   const whole = new Uint8ArrayList(frame);

@@ -91,8 +91,9 @@ export class FramedStream implements MeshStream {
     stream.addEventListener('drain', drained);
     stream.addEventListener('idle', drained);
     stream.addEventListener('message', (event) => this.#onBytes(event.data));
-    // Events before this constructor are visible in the status only; a reset and a lost connection
-    // also close the remote half, so that alone is no clean end.
+    // Events that fired before this constructor ran show only in the stream's status. A reset or a
+    // lost connection also closes the remote half, so a closed remote half counts as a clean end
+    // only while the stream is alive.
     const alive = stream.status === 'open' || stream.status === 'closing';
     if (alive && stream.remoteWriteStatus === 'closed') this.#onRemoteCloseWrite();
     if (stream.readableEnded) this.#endReading();
@@ -261,9 +262,10 @@ export class FramedStream implements MeshStream {
   #resumeIfLow(): void {
     if (this.#stream.readStatus !== 'paused') return;
     if (this.#receivedBytes > this.#options.limits.readHighWaterBytes / 4) return;
-    // libp2p delivers its buffered bytes, and then reopens the window even if `pause` was called
-    // meanwhile: such a pause would leave the window open while nobody reads, until the buffer
-    // overflows and the stream is reset.
+    // `resume` delivers libp2p's buffered bytes, and then reopens the window even if `pause` was
+    // called during that delivery. After such a pause the window would stay open while nobody
+    // reads, until the buffer overflows and the stream is reset. So pausing is put off until
+    // `resume` has returned.
     this.#resuming = true;
     try {
       this.#stream.resume();

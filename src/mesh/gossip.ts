@@ -2,9 +2,10 @@
  * Publish and subscribe by gossipsub. Messages may be lost, duplicated or late, so they carry hints
  * with a revision, never facts. The author signs them, so a member cannot forge another's.
  *
- * Gossipsub learns of peers from this class instead of identify: a peer is added when its handshake
- * is complete, on the one link in use, and removed when that link goes down. So gossipsub does not
- * see surplus connections, whose end would leave a peer without an outgoing gossip stream.
+ * Gossipsub learns of peers from this class instead of libp2p's identify protocol. A peer is added
+ * when its handshake is complete, on the one link in use, and removed when that link goes down. So
+ * gossipsub never sees a second connection to the same peer, whose closing would leave the peer
+ * without an outgoing gossip stream.
  */
 
 import { gossipsub } from '@libp2p/gossipsub';
@@ -48,7 +49,10 @@ const UPKEEP_MS = 30_000;
  * release 0.3.0; a frame over the limit ends all gossip from that peer.
  */
 const FRAME_BYTES_MAX = 1024 * 1024;
-/** A new peer's gossip stream is open after this long, unless gossipsub lost the peer. */
+/**
+ * Delay before checking that a new peer has an outgoing gossip stream. If it has none by then,
+ * gossipsub has dropped the peer.
+ */
 const REPAIR_MS = 2000;
 
 export class Gossip {
@@ -87,7 +91,8 @@ export class Gossip {
       tagMeshPeers: false,
       seenTTL: 60_000,
       heartbeatInterval: UPKEEP_MS,
-      // No IHAVE: its size grows with the cluster, and a hint is worthless when it comes that late.
+      // Send no IHAVE messages (gossipsub's lists of recent message ids). Their size grows with the
+      // cluster, and a hint that is recovered through them arrives too late to be useful.
       mcacheGossip: 0,
       mcacheLength: 1,
       maxInboundDataLength: FRAME_BYTES_MAX,
@@ -161,8 +166,9 @@ export class Gossip {
   }
 
   /**
-   * Adds a peer again that gossipsub lost. History: (1) a connection breaks, (2) its successor is
-   * added, (3) the read error of the old stream arrives late and makes gossipsub remove the peer.
+   * Adds a peer again that gossipsub has dropped. That happens when (1) a connection breaks, (2)
+   * the peer is added on a new connection, and (3) the read error of the old stream arrives late
+   * and makes gossipsub remove the peer.
    */
   #repair({ id, connection, isOpening }: Neighbour): void {
     const present = connection.streams.some(

@@ -32,7 +32,10 @@ type Components = {
     readonly table: Pick<PeerTable, 'linkOf' | 'onDemandRole'>;
   };
   readonly isWitness: (peer: PeerId) => boolean;
-  /** Returns true if it answers this hello message of a peer that is not admitted. */
+  /**
+   * Called for the control stream of a peer that is not admitted. Returns true if the callback
+   * takes over the stream to answer the peer's hello message.
+   */
   readonly answerHello: (stream: Stream, connection: Connection) => boolean;
 };
 
@@ -90,7 +93,10 @@ export class Handlers {
     return withDeadline(work, { ...options, clock: this.#components.clock, what: method });
   }
 
-  /** Registers a protocol for admitted peers; for workers and witnesses only if it is open to them. */
+  /**
+   * Registers a protocol for admitted peers. Workers and witnesses may use it only if the protocol
+   * is open to their role.
+   */
   async register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void> {
     this.#protocols.add(protocol);
     const { host, table } = this.#components.running();
@@ -164,7 +170,7 @@ export async function runHandler(
   }
 }
 
-/** The error of whatever is asked of a mesh that has stopped. */
+/** The error for any call to a mesh that has stopped. */
 export function stopped(): SkeinError {
   return new SkeinError('aborted', 'the mesh has stopped');
 }
@@ -179,8 +185,9 @@ const inboundStreams = ({ streams }: Connection): number =>
   streams.filter(({ direction }) => direction === 'inbound').length;
 
 /**
- * A link on demand must not be closed as unused while it serves a request. The limit is the link's,
- * since a peer chooses the number of its request streams, and the ids of its requests.
+ * Wraps `handler` so that its requests are counted in `link.served`, which keeps an on-demand link
+ * from being closed as unused while it serves a request. `servedMax` applies to the whole link,
+ * because a peer could evade a limit per stream by opening more streams or reusing request ids.
  */
 function countedOn(link: Link, handler: RequestHandler, servedMax: number): RequestHandler {
   return async (...request) => {

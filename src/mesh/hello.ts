@@ -1,11 +1,17 @@
-/** The first message of each side of a link, and what it says about the way between them. */
+/**
+ * The hello message, which each side of a link sends first, and what it reveals about the network
+ * path between the two sides.
+ */
 
 import { isIP } from 'node:net';
 import type { Connection } from '@libp2p/interface';
 import { socketOf } from './libp2p-internals.ts';
 import type { PeerId } from './types.ts';
 
-/** The IP addresses of a TCP connection as one side sees them; neither for a relayed connection. */
+/**
+ * The IP addresses of a TCP connection as one side sees them. Both are absent for a relayed
+ * connection.
+ */
 export type Ends = { readonly local?: string; readonly remote?: string };
 
 export type Hello = {
@@ -19,9 +25,14 @@ export type Hello = {
   readonly addresses: readonly string[];
   /** True if the sender pays for its traffic. */
   readonly metered: boolean;
-  /** Undefined from release 0.3.0, which neither answers pings nor takes part in circuits. */
+  /**
+   * Undefined if the sender runs release 0.3.0, which neither answers pings nor takes part in
+   * circuits.
+   */
   readonly ends: Ends | undefined;
-  /** True if the sender dialled because the link in use is overdue; see link-choice.ts. */
+  /**
+   * True if the sender dialled because a probe on the link in use is overdue; see link-choice.ts.
+   */
   readonly spare: boolean;
 };
 
@@ -59,7 +70,10 @@ export function relayOf(connection: Connection): PeerId | undefined {
   return /\/p2p\/([^/]+)\/p2p-circuit/.exec(connection.remoteAddr.toString())?.[1];
 }
 
-/** True if the side that has the ends `own` is seen by the `other` at an address that it does not have. */
+/**
+ * True if NAT translates one side's address: the `other` side sees a remote address that differs
+ * from the local address in `own`.
+ */
 export function isTranslated(own: Ends | undefined, other: Ends | undefined): boolean {
   return own?.local !== undefined && other?.remote !== undefined && own.local !== other.remote;
 }
@@ -69,7 +83,10 @@ function parseEnds(ends: { readonly local?: unknown; readonly remote?: unknown }
   return local === undefined || remote === undefined ? {} : { local, remote };
 }
 
-/** Without a zone, and without the prefix of IPv4 on a socket for both families. */
+/**
+ * Returns the IP address without its zone, and without the `::ffff:` prefix that IPv4 addresses
+ * have on a dual-stack socket. Undefined if `value` is no IP address.
+ */
 function plainAddress(value: unknown): string | undefined {
   if (typeof value !== 'string') return undefined;
   const address = value.replace(/^::ffff:(?=\d+\.)/, '').replace(/%.*/s, '');

@@ -1,9 +1,9 @@
 /**
- * Detects copies of a member's data directory. A key identifies a member for ever, but its data
- * directory can be copied, or restored from an old copy: then a process has the right key without
- * the promises that the member made, or two processes run with it at once. So each hello message
- * carries the member's number of starts and an id of this start (its incarnation), and the
- * receiving member checks them before the connection counts.
+ * Detects copies of a member's data directory. A key identifies a member for ever, but the data
+ * directory can be copied, or restored from an old copy. Then two processes run with one key, or a
+ * process has the right key but has forgotten the member's Raft votes and acknowledged writes. So
+ * each hello message carries the member's number of starts and an id of this start (its
+ * incarnation), and the receiving member checks them before it uses the connection.
  */
 
 import { encode } from '../lib/codec.ts';
@@ -19,8 +19,8 @@ export type Claim = {
 
 /**
  * `older-copy`: the member has started again since the claimed start. `in-use`: another process
- * runs with that key. `superseded`: the peer is no member any more, because a survivor recovered
- * the cluster without it, as the one that the detail names.
+ * runs with the same key. `superseded`: the peer is no longer a member, because a surviving node
+ * recovered the cluster without it; `detail` then holds the id of the recovered cluster.
  */
 export type RefusalKind = (typeof REFUSAL_KINDS)[number];
 const REFUSAL_KINDS = ['older-copy', 'in-use', 'superseded'] as const;
@@ -56,8 +56,9 @@ export const UNINTRODUCED: Introduction = {
 };
 
 /**
- * Returns the start that a process claims. It is saved only when a quorum has admitted the process,
- * right before the cluster records it: otherwise an older copy would catch up by restarting.
+ * Returns the start number that this process claims. The number is saved only when a quorum has
+ * admitted the process, right before the cluster records it. Otherwise an older copy could reach
+ * the current number just by restarting often enough.
  */
 export const nextStart = ({ starts = 0 }: { readonly starts?: number }): number => starts + 1;
 

@@ -39,7 +39,10 @@ export type JoinServerOptions = {
 };
 
 const NONCE_BYTES = 32;
-/** Before the members are asked again. Hundreds of machines may have been started together. */
+/**
+ * Backoff before the members are asked again. The jitter is large because hundreds of machines may
+ * have been started together.
+ */
 const AGAIN = { initialMs: 500, maxMs: 4000, jitter: 0.9 };
 
 /** Serves the join protocol until the returned function is called. */
@@ -79,7 +82,8 @@ export async function requestJoin(
       } catch (error) {
         // Another member may succeed after a retryable error; any other is the cluster's answer.
         if (!(error instanceof SkeinError) || !error.retryable) throw error;
-        // The deadline may have cut this attempt short; an earlier one says more.
+        // If the deadline has passed, it may have cut this attempt short. Then keep the error of an
+        // earlier attempt, which is more informative.
         if (leftMs() > 0 || !failures.has(peer)) failures.set(peer, error);
       }
     }
@@ -104,7 +108,8 @@ export async function inviteToJoin(
   const timer = clock.after(deadlineMs, () => stream.abort());
   try {
     await receive(mesh.self, stream, options);
-    // The connection ends with the stream, which the newcomer ends when it has read our answer.
+    // Closing the stream also closes the connection. So wait until the newcomer closes the stream,
+    // which it does after reading our answer.
     if (!stream.closed.aborted) await once(stream.closed, 'abort');
   } finally {
     timer.cancel();
@@ -135,7 +140,10 @@ export async function awaitInvitation(
   return abortableWait(promise, options.signal).finally(end);
 }
 
-/** A member that takes no more handshakes or non-members closes the connection, or leaves it waiting. */
+/**
+ * True if the failure may only mean that the member is busy. A member at its limit of handshakes or
+ * non-members closes a new connection, or leaves it waiting.
+ */
 const mayBeBusy = (error: SkeinError): boolean =>
   hasCode(error, 'peer-unreachable') && diagnosesIn(error.message).every(({ mayPass }) => mayPass);
 

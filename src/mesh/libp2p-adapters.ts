@@ -3,7 +3,10 @@
 import type { ComponentLogger, Logger as Libp2pLogger } from '@libp2p/interface';
 import type { Logger } from '../lib/logger.ts';
 
-/** Returns a view of `target` with other `members`. `target` is unchanged, and calls its own. */
+/**
+ * Returns a proxy of `target` in which `members` replace the properties of the same name. `target`
+ * is not modified, and its own methods still call the original members.
+ */
 export function decorate<T extends object>(target: T, members: Partial<NoInfer<T>>): T {
   return new Proxy(target, {
     get(_, key) {

@@ -18,7 +18,10 @@ import type { MeshLimits } from './limits.ts';
 import { Muxer } from './muxer.ts';
 import { NOISE_CRYPTO } from './noise-ciphers.ts';
 
-/** The service `parts` keeps what libp2p gives to every service, for circuit/, which loads later. */
+/**
+ * The `parts` service exposes the components that libp2p passes to every service. circuit/ needs
+ * them, but is loaded only after libp2p has started.
+ */
 export type Host = Libp2p<{ parts: { readonly components: Components } }>;
 
 export type HostOptions = {
@@ -56,8 +59,9 @@ export function createHost(options: HostOptions): Promise<Host> {
     connectionGater: admission.gater(),
     connectionManager: {
       maxConnections: limits.connectionsMax,
-      // The peer table has at most one dial per member. In libp2p's queue a live member would wait
-      // behind dead ones until its own deadline has passed, and from the 501st on be refused.
+      // The peer table already limits dials to one per member, so libp2p must not queue them. In
+      // libp2p's queue a dial to a live member would wait behind dials to dead members until its
+      // deadline has passed, and by default the queue refuses more than 500 dials.
       maxParallelDials: limits.connectionsMax,
       maxDialQueueLength: limits.connectionsMax,
       dialTimeout: limits.dialMs,
@@ -77,7 +81,10 @@ export function createHost(options: HostOptions): Promise<Host> {
   });
 }
 
-/** Noise sends a message's length and text as pieces, and TCP makes a packet of each piece. */
+/**
+ * Returns Noise, with each message joined into one buffer. Noise writes a message's length and
+ * ciphertext as separate pieces, and TCP would send a packet for each piece.
+ */
 function createEncrypter(components: NoiseComponents): ConnectionEncrypter {
   const encrypter = noise({ crypto: NOISE_CRYPTO })(components);
   const joining = (tcp: MessageStream) =>

@@ -19,8 +19,9 @@ export function socketOf(connection: Connection): Socket | undefined {
 }
 
 /**
- * Noise finds the end of its input by an exception with a stack trace, once per packet. A length
- * that has not arrived makes it wait as well.
+ * Keeps Noise from throwing an exception, with a costly stack trace, once per packet. Its length
+ * decoder throws when fewer than two bytes are buffered. The replacement returns the largest
+ * message length instead, which also makes Noise wait for more input.
  */
 export function spareExceptions(encrypted: MessageStream): void {
   const { decoder } = encrypted as { decoder?: { lengthDecoder?: unknown } };
@@ -29,13 +30,19 @@ export function spareExceptions(encrypted: MessageStream): void {
     received.byteLength < 2 ? NOISE_MESSAGE_BYTES_MAX : received.get(0) * 256 + received.get(1);
 }
 
-/** Makes yamux widen the windows of its streams by a round trip that it has not measured itself. */
+/**
+ * Supplies yamux with a round trip time measured outside it. Yamux needs that time to widen the
+ * windows of its streams.
+ */
 export function supplyRoundTrip(yamux: { getRTT(): number }, roundTripMs: () => number): void {
   invariant(yamux.getRTT() === -1, "yamux's getRTT returns -1 before the first ping");
   yamux.getRTT = roundTripMs;
 }
 
-/** Gossipsub's `stop` leaves the timer of its next upkeep running; that of the result clears it. */
+/**
+ * Wraps gossipsub so that `stop` also clears the timer of its next heartbeat, which gossipsub's own
+ * `stop` leaves running.
+ */
 export function withCleanStop(gossipsub: object): Startable {
   const service = gossipsub as Startable & { status?: { heartbeatTimeout?: NodeJS.Timeout } };
   return {

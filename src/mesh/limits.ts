@@ -36,7 +36,10 @@ export type MeshLimits = {
   readonly connectionsPerSecond: number;
   /** Silence after which a closely watched link is probed; see link-pace.ts. Default 500 ms. */
   readonly heartbeatMs: number;
-  /** Such a link is closed after this much silence, and up to a heartbeat more. Default 1500 ms. */
+  /**
+   * A closely watched link is closed after this much silence, or up to one `heartbeatMs` later.
+   * Default 1500 ms.
+   */
   readonly silenceMs: number;
   /** Deadline of the exchange of hello messages on a new connection. Default 3 s. */
   readonly helloMs: number;
@@ -50,19 +53,28 @@ export type MeshLimits = {
   readonly redialMaxMs: number;
   /** How long the peer with the higher id waits for the other to dial first. Default 250 ms. */
   readonly dialDeferMs: number;
-  /** How long a surplus connection may finish its streams. Default 5 s. */
+  /**
+   * How long a surplus connection (one that another connection to the same peer has replaced) may
+   * stay open to finish its streams. Default 5 s.
+   */
   readonly surplusStayMs: number;
-  /** The same for a relayed connection, which a direct one may replace at any time. Default 10 min. */
+  /**
+   * As `surplusStayMs`, for a relayed connection, which a direct connection may replace at any
+   * time. Default 10 min.
+   */
   readonly relayedStayMs: number;
   /** How long a direct dial runs alone before a relay is looked for. Default 500 ms. */
   readonly relayHeadStartMs: number;
-  /** The same for a new member while no link has shown NAT. Default 3 s. */
+  /** As `relayHeadStartMs`, for a new member while no link has shown NAT. Default 3 s. */
   readonly relayAfterMs: number;
   /** Longest backoff of the search for a relay, and of direct dials beside a relayed link. Default 30 s. */
   readonly relayRetryMaxMs: number;
   /** Circuits that this node relays at once. Default 1024. */
   readonly circuitsMax: number;
-  /** An unused link with a peer on demand is closed after once to twice this time. Default 20 s. */
+  /**
+   * An unused link with an on-demand peer is closed after one to two times this duration. Default
+   * 20 s.
+   */
   readonly unusedStayMs: number;
   /** Largest request or response body of a worker's requests. Default 4 MiB. */
   readonly workerFrameBytesMax: number;

@@ -2,7 +2,7 @@
 
 import type { PeerId } from './types.ts';
 
-/** The properties that decide. */
+/** The properties of a link on which the choice depends. */
 export type Choosable = {
   readonly peer: PeerId;
   readonly usable: boolean;
@@ -12,14 +12,18 @@ export type Choosable = {
   /** The relay; undefined for a direct link. */
   readonly via: PeerId | undefined;
   readonly isViaWitness: boolean;
-  /** A spare link takes over only if the older one ends: that one may merely have lost packets. */
+  /**
+   * True if the link was dialled because a probe on an older link was overdue. A spare link takes
+   * over only if the older link ends, since that link may merely have lost packets.
+   */
   readonly isSpare: boolean;
 };
 
 /**
- * Returns the link to use, or undefined if none is usable: a direct one before one that a node relays,
- * before one that a witness relays; then one that is not spare; then that dialled by the lower peer id;
- * then the latest, but of spare ones the earliest.
+ * Returns the link to use, or undefined if none is usable. The criteria, in order: (1) a direct
+ * link, then a link that a node relays, then a link that a witness relays; (2) a link that is not
+ * spare; (3) a link dialled by the lower peer id; (4) the latest dial, but among spare links the
+ * earliest.
  */
 export function chooseLink<L extends Choosable>(links: readonly L[], self: PeerId): L | undefined {
   const rankOf = (link: L): readonly number[] => [

@@ -1,6 +1,7 @@
 /**
- * How closely each link is watched. Only the links of the leader are probed at a fixed rate; the
- * others of a node share a budget, so that its idle traffic does not grow with the cluster. Pure.
+ * Decides how often each link is probed. Only the leader's links are probed at a fixed rate. A
+ * node's other links share a budget of probes, so that its idle traffic does not grow with the
+ * cluster. Pure.
  */
 
 import type { MeshLimits } from './limits.ts';
@@ -28,25 +29,32 @@ export type LinkFacts = {
   readonly metered: boolean;
   /** True for a link between a replica and a worker. Default false. */
   readonly onDemand?: boolean;
-  /** Default: that of a near link. */
+  /** Default 0, which treats the link as near (see NEAR_MS). */
   readonly roundTripMs?: number | undefined;
   /** True if the link passes through NAT. Default false. */
   readonly translated?: boolean;
 };
 
-/** Idle times in heartbeats: between the leader and a learner, and per link of the budget. */
+/**
+ * Idle times before a probe, as multiples of `heartbeatMs`. LEARNER_BEATS applies between the
+ * leader and a learner. BUDGET_BEATS is multiplied by the number of links that share the budget.
+ */
 const LEARNER_BEATS = 1.5;
 const BUDGET_BEATS = 10;
-/** Between a worker and a replica, which may have hundreds. */
+/** The idle time between a worker and a replica, which may have hundreds of workers. */
 const WORKER_BEATS = 4;
-/** The same for a metered link. */
+/** Replace LEARNER_BEATS and BUDGET_BEATS on a metered link. */
 const METERED_LEARNER_BEATS = 30;
 const METERED_BUDGET_BEATS = 120;
-/** A mobile radio that has gone to sleep needs this many times as long to answer. */
+/**
+ * Multiplies the time allowed for a probe's answer on a metered link, since a mobile radio may have
+ * to wake up first.
+ */
 const METERED_ANSWERS = 4;
 /**
- * A far link loses packets, and TCP doubles its delay with each loss of the same one: at a round trip of
- * 150 ms an answer takes 2.6 s after three. So a probe gets this many round trips more, up to a limit.
+ * A long-distance link loses packets, and TCP doubles its retransmission delay each time the same
+ * packet is lost. At a round trip of 150 ms an answer takes 2.6 s after three losses. So a probe
+ * gets this many extra round trips, up to FAR_EXTRA_MS_MAX.
  */
 const FAR_ROUND_TRIPS = 14;
 const FAR_EXTRA_MS_MAX = 5000;
@@ -61,8 +69,8 @@ export function decideLinkPace(
   const { self, peer, roles, roundTripMs = 0 } = facts;
   // A worker does not know the leader.
   const leads = facts.onDemand ? undefined : [self, peer].find((end) => end === roles?.leader);
-  // One end probes, and the other only if that probe is overdue: both at once would cost double.
-  // They give up at the same time.
+  // One end probes first, and the other only if that probe is overdue, because probing from both
+  // ends would double the traffic. Both ends declare the link dead at the same time.
   const probesFirst = leads === undefined ? self < peer : leads === self;
   const slackMs = probesFirst ? 0 : heartbeatMs / 2;
   const { beats, sleeps } = classify(facts, leads !== undefined);
@@ -84,12 +92,14 @@ function classify(
   if (roles === undefined) return { beats: 1, sleeps: false };
   const { voters, witnesses } = roles;
   if (voters.includes(self) && voters.includes(peer)) {
-    // An election does not wait for a witness to notice a loss: the survivor asks it. So its links to
-    // all replicas only have to be there.
+    // An election does not depend on a witness noticing the leader's loss: the surviving replica
+    // asks the witness for its vote. So a metered link to a witness only has to stay open, and can
+    // be probed rarely.
     if (metered && (witnesses?.includes(self) || witnesses?.includes(peer))) {
       return { beats: METERED_LEARNER_BEATS, sleeps: true };
     }
-    // A link between voting replicas is never spared: the quorum depends on it.
+    // A link between voting replicas is probed often even if it is metered, because the quorum
+    // depends on it.
     return { beats: ofLeader ? 1 : Math.max(1, voters.length - 2), sleeps: false };
   }
   if (ofLeader) return { beats: metered ? METERED_LEARNER_BEATS : LEARNER_BEATS, sleeps: metered };

@@ -1,4 +1,7 @@
-/** Closes links that are not needed: surplus ones when they are drained, and unused ones on demand. */
+/**
+ * Closes links that are not needed: a surplus link (one that another link to the same peer has
+ * replaced) once it is drained, and a link to an on-demand peer once it is unused.
+ */
 
 import type { Clock, Timer } from '../lib/clock.ts';
 import type { MeshLimits } from './limits.ts';
@@ -54,7 +57,8 @@ export class LinkUpkeep {
     const { surplusStayMs, relayedStayMs } = this.#limits;
     for (const link of [...links]) {
       if (link.surplusSinceMs === undefined) continue;
-      // The link in use may be dead, and this one its successor.
+      // While the link in use has an unanswered probe, it may be dead, and this surplus link may
+      // have to replace it. So keep the surplus link and restart its time limit.
       if (active?.isDoubted) link.surplusSinceMs = this.#clock.monotonicMs();
       else link.leave();
       const stayMs = link.via === undefined ? surplusStayMs : relayedStayMs;

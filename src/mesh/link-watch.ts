@@ -34,8 +34,9 @@ export type LinkWatchComponents = {
 };
 
 /**
- * The wait for an answer is counted in this many timers, not in time: after a stall of this process
- * the answer is still unread, and the stall counts as one of them.
+ * The wait for an answer is split into this many consecutive timers instead of one deadline. After
+ * a stall of this process the answer may have arrived but not yet been read. A stall of any length
+ * uses up only one timer, so it does not make the link look dead.
  */
 const ANSWER_STEPS = 5;
 
@@ -46,7 +47,7 @@ type Phase =
 
 const LISTENING: Phase = { kind: 'listening' };
 
-/** Watches one link. Traffic only notes times: the timer looks at them when it fires. */
+/** Watches one link. Traffic only updates timestamps, which the timer evaluates when it fires. */
 export class LinkWatch {
   readonly #components: LinkWatchComponents;
   #pace: LinkPace;
@@ -89,8 +90,9 @@ export class LinkWatch {
   }
 
   /**
-   * Bytes arrived on another stream. While they keep coming we answer unasked: on a slow link the
-   * sender's probe waits behind its data.
+   * Bytes arrived on a stream other than the control stream. While they keep coming, we send
+   * answers without being probed, because on a slow link the sender's probe is stuck behind its own
+   * data.
    */
   received(): void {
     this.heard();

@@ -34,8 +34,9 @@ export const CONTROL_PROTOCOL = '/skein/control/1';
 export const RPC_PROTOCOL = '/skein/rpc/1';
 
 /**
- * What one side tells the other on the control stream: a member that it has lost to silence, whether it
- * can dial the other, a ping or its answer. Release 0.3.0 ignores them.
+ * A message on the control stream. `suspect` names a member whose link the sender has closed for
+ * silence. `canDial` says whether the sender can dial the receiver. `ping` and `pong` measure the
+ * round trip. Release 0.3.0 ignores these messages.
  */
 export type Note = {
   readonly suspect?: PeerId;
@@ -105,7 +106,7 @@ export class Link {
   roundTrip: RoundTrip | undefined;
   /** Resolves when the handshake is complete; rejects with peer-unreachable. */
   readonly ready: Promise<void>;
-  /** Set when the link is closed because the peer fell silent: for how long it had been. */
+  /** Set when the link is closed because the peer fell silent: how long the silence had lasted. */
   silentMs: number | undefined;
   /** When this link became surplus: another one with the same peer is in use. */
   surplusSinceMs: number | undefined;
@@ -212,7 +213,10 @@ export class Link {
     });
   }
 
-  /** True if a request or a stream is in progress, or one had traffic since the last call. */
+  /**
+   * True if a request or a stream is in progress, or if one of them received data since the last
+   * call.
+   */
   takeUsed(): boolean {
     const used = this.#used;
     this.#used = false;
@@ -240,7 +244,10 @@ export class Link {
     }
   }
 
-  /** Ends `stream` as soon as this link is surplus, if it is relayed: it could stay for minutes. */
+  /**
+   * On a relayed link, ends `stream` as soon as another link replaces this one, so that the caller
+   * reopens it there. Otherwise the stream could stay on the relay for minutes.
+   */
   endWhenReplaced(stream: FramedStream): void {
     if (this.via === undefined) return;
     this.#reopening.add(stream);
@@ -252,7 +259,7 @@ export class Link {
     return this.#requests.request(method, body, options);
   }
 
-  /** Applies a change of the result of `pace`. */
+  /** Calls `options.pace` again and applies the result. Call when its inputs have changed. */
   adaptPace(): void {
     if (this.#phase.kind === 'up')
       this.#phase.watch.setPace(this.#options.pace(this.#phase.remote));
@@ -394,7 +401,7 @@ export class Link {
     if (refusal !== undefined) {
       const { detail } = refusal;
       await control.send(refusalFrame(refusal)).catch(() => {});
-      // Frames reach the other side only while the connection is open.
+      // Flush the refusal before the connection is aborted, or it would not reach the peer.
       await control.closeWrite().catch(() => {});
       this.#down(`refused: ${detail}`);
       this.#options.clock.after(this.#options.limits.contestMs, () =>
@@ -429,7 +436,9 @@ export class Link {
       phase.deadline.cancel();
       phase.ready.reject(error);
     } else {
-      // A relay that loses the peer to silence ends the circuit, perhaps just before our own probe fails.
+      // A relay that finds the peer silent ends the circuit, perhaps just before our own probe
+      // would have failed. So a relayed link that ends during a probe also counts as lost to
+      // silence.
       const { doubtedMs } = phase.watch;
       if (this.via !== undefined && doubtedMs !== undefined) {
         this.silentMs = Math.min(doubtedMs, this.#options.limits.silenceMs);

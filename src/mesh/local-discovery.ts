@@ -1,10 +1,15 @@
 /**
  * Finds members on the local network after all have changed their addresses at once. A member that
- * cannot reach a majority multicasts its signed address record to the link. Members that receive it
- * take the record and dial. They do not answer: a non-member learns only that the sender exists,
- * not which machines form a cluster; a forged beacon has no valid signature, and a replayed one is
- * not new. A worker without a home does the same, but ignores the beacons of others. A replay of
- * its beacon costs a dial, one at a time, and only while there is no link with it.
+ * cannot reach a majority multicasts its signed address record (a beacon). Members that receive the
+ * beacon store the record and dial the sender.
+ *
+ * They send no datagram in reply, so a non-member learns only that the sender exists, not which
+ * machines form a cluster. A forged beacon has no valid signature, and a replayed beacon has no
+ * newer record.
+ *
+ * A worker that has no session with any replica also sends beacons, but ignores those of others.
+ * Replaying a worker's beacon causes at most one dial at a time, and only while the receiver has no
+ * link with that worker.
  */
 
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -56,14 +61,18 @@ const SENDERS = ['member', 'worker'] as const;
 const TICK_MS = 1000;
 const PATIENCE_MS = 3000;
 /**
- * Intervals of beacons: short for the first ones, for members that have just started; then long.
+ * The first QUICK_CALLS beacons are sent one per tick, for members that have just started. Later
+ * beacons are sent every SELDOM_MS.
  */
 const QUICK_CALLS = 10;
 const SELDOM_MS = 10_000;
-/** Beacons processed within TICK_MS; more are dropped. Workers count apart: they may be hundreds. */
+/**
+ * The most beacons processed within TICK_MS; more are dropped. Workers have a separate count from
+ * members, because there may be hundreds of workers.
+ */
 const CALLS_PER_TICK_MAX = 64;
 
-/** True if a node and the `connected` ones of its `others` are no majority. */
+/** True if this node plus its `connected` peers are no majority of this node plus all `others`. */
 export function lacksMajority(others: number, connected: number): boolean {
   return (connected + 1) * 2 <= others + 1;
 }

@@ -55,9 +55,12 @@ export type MeshOptions = PeerAddressesOptions & {
   readonly identity: string | Uint8Array;
   /** Multiaddrs to listen on. Default: none, the node only dials. */
   readonly listen?: readonly string[];
-  /** Multiaddrs that others dial, if they differ from the listen addresses. Default: those. */
+  /**
+   * Multiaddrs that others dial, if they differ from the listen addresses. Default: the listen
+   * addresses.
+   */
   readonly announce?: readonly string[];
-  /** The source address of its connections. Default: the kernel chooses. */
+  /** The source address of outgoing connections. Default: the kernel chooses. */
   readonly dialFrom?: string;
   /** True if this node pays for its traffic: its links are probed less often. Default false. */
   readonly metered?: boolean;
@@ -89,7 +92,10 @@ export interface MeshNode extends JoinableMesh {
    * `admit`.
    */
   introduce(introduction: Introduction): void;
-  /** From now on links are watched by the roles of their ends; before, all are watched closely. */
+  /**
+   * Sets the Raft roles that decide how often each link is probed. Until the first call, all links
+   * are probed at the highest rate.
+   */
   followRoles(roles: Roles): void;
 }
 
@@ -356,7 +362,8 @@ class Libp2pMesh implements MeshNode {
   async stop(): Promise<void> {
     const started = this.#started;
     if (started === undefined) return;
-    // First: the listeners of the disconnections read peers() and addresses().
+    // Stop the table before clearing `#started`: it emits `disconnected` events, whose listeners
+    // call peers() and addresses().
     started.table.stop();
     this.#started = undefined;
     this.#admission.allowNonMembers(false);

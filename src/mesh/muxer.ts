@@ -39,11 +39,14 @@ export class Muxer {
   readonly scheduler: FrameScheduler;
   readonly #encrypted: MessageStream;
   readonly #options: MuxerOptions;
-  /** The start of an incomplete frame, its size, and the size at which to look at it again. */
+  /**
+   * The chunks of an incomplete frame, their total size, and the size at which parsing is tried
+   * again.
+   */
   #input: Uint8Array[] = [];
   #inputBytes = 0;
   #awaitedBytes = 0;
-  /** Buffers that Noise has got since its write buffer was empty. */
+  /** The number of buffers passed to Noise since its write buffer was last empty. */
   #outputBuffers = 0;
   #roundTripMs = -1;
 
@@ -55,7 +58,8 @@ export class Muxer {
     this.scheduler = new FrameScheduler(merger, clock);
     spareExceptions(encrypted);
     encrypted.addEventListener('message', (event) => {
-      // Yamux's listener is added later, and so gets nothing.
+      // Yamux adds its listener after this one, so it does not see the event. `#onFrame` passes it
+      // whole frames instead.
       event.stopImmediatePropagation();
       try {
         this.#receive(event.data.subarray());
@@ -66,7 +70,8 @@ export class Muxer {
     });
     const send = (frame: YamuxFrame): boolean => {
       this.scheduler.send(frame);
-      // False promises a drain event, so only the connection's own state may say it.
+      // Returning false makes yamux wait for a drain event, which only the connection emits. So the
+      // result must reflect the connection's state, not the scheduler's queues.
       return !encrypted.writableNeedsDrain;
     };
     this.yamux = yamux({
@@ -121,7 +126,8 @@ export class Muxer {
   #onFrame(frame: Uint8Array): void {
     const header = decodeHeader(frame);
     if (this.#options.accepts?.(header) === false) return;
-    // Yamux ends a connection that answers a ping which is not its own.
+    // Answers to pings go to the scheduler, which sent the pings. Yamux would close the connection
+    // on an answer to a ping that it did not send.
     if (!isPingAnswer(header)) this.yamux.onData(this.#maybeCopy(frame));
     else this.#roundTripMs = this.scheduler.answered(header.length) ?? this.#roundTripMs;
   }

@@ -1,6 +1,7 @@
 /**
- * What a node does about links that pass through NAT. A router that gets a new address drops its
- * connections without a word to either end, so the end behind it dials again before it gives a link up.
+ * Handles links that pass through NAT. A router that gets a new address drops its connections
+ * without notifying either end. So the end behind the router dials a second connection before it
+ * declares a link dead.
  */
 
 import type { Dialler } from './dialler.ts';
@@ -29,7 +30,10 @@ export class NatWatch {
     }
   }
 
-  /** `link` has come up. Returns the peer's other links that it shows to be dead. */
+  /**
+   * Called when `link` has come up. Returns the peer's older links that were dialled from a
+   * different public address: the router's address has changed, so those links are dead.
+   */
   linkUp(entry: Entry, link: Link): readonly Link[] {
     if (link.via !== undefined) return [];
     if (!link.dialledByUs) entry.canDialUs = true;
@@ -46,7 +50,10 @@ export class NatWatch {
     );
   }
 
-  /** After a change our other links are dead too, and some of them are rarely probed. */
+  /**
+   * Records our public address as the peer sees it. If that address has changed, our other links
+   * through NAT are dead too. Some of them are rarely probed, so probe them now.
+   */
   #noteOuterAddress(entry: Entry, link: Link): void {
     const before = entry.seenAs;
     entry.seenAs = outerAddressOf(link);
@@ -54,7 +61,10 @@ export class NatWatch {
     for (const { active } of this.#components.entries()) if (active?.behindNat) active.check();
   }
 
-  /** A translated address may be dialable all the same: one to one, or through a forwarded port. */
+  /**
+   * Tests whether we can dial a peer behind NAT, and sends it the result. Dialling works with 1:1
+   * NAT or a forwarded port.
+   */
   async #dialBack(entry: Entry, link: Link): Promise<void> {
     link.tell({ canDial: await this.#components.dialler.canDial(entry) });
   }

@@ -1,6 +1,6 @@
 /**
- * Noise's ciphers with cached KeyObjects. Given a key as bytes, Node first tries it as an object
- * and finds out by an exception that it is none, for every packet.
+ * Noise's ciphers with cached KeyObjects. If a key is passed as bytes, Node.js first tries to use
+ * it as a KeyObject and catches the exception, which would happen for every packet.
  */
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';

@@ -1,6 +1,6 @@
 /**
- * Connections with peers that are not admitted: those of joining, on either side, and the answer to
- * a former member. admission.ts decides which of them may exist.
+ * Connections with peers that are not admitted: both sides of a join, and former members that are
+ * told why they are refused. admission.ts decides which of these connections may exist.
  */
 
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
@@ -129,7 +129,7 @@ export class NonMembers {
   }
 }
 
-/** One dial per address, so that the error has the finding of each. */
+/** Dials each address separately, so that the error can say why each address failed. */
 async function dialInTurn(
   host: Libp2p,
   addresses: readonly string[],
@@ -147,7 +147,8 @@ async function dialInTurn(
 }
 
 /**
- * The connection closes after the non-member's time; an error of its stream meanwhile is expected.
+ * Sends `refusal` in answer to a hello message. The connection is closed after `nonMemberStayMs`,
+ * so stream errors are expected and ignored.
  */
 async function refuseHandshake(control: FramedStream, refusal: Refusal): Promise<void> {
   try {

@@ -8,7 +8,7 @@ import type { PeerId } from './types.ts';
 export type OnDemandPeer = {
   /** A worker may use only the methods and protocols for which `isOpenToWorkers` holds. */
   readonly role: 'replica' | 'worker';
-  /** Hints. */
+  /** Addresses to try; any of them may be wrong. */
   readonly addresses: readonly string[];
 };
 
@@ -18,7 +18,9 @@ export interface OnDemandMesh {
    * first request or stream. A peer that is also in the set of `admit` counts as a member.
    */
   admitOnDemand(peer: PeerId, admitted: OnDemandPeer | undefined): void;
-  /** Calls `listener` when such a peer has been silent for too long, before its streams break. */
+  /**
+   * Calls `listener` when an on-demand peer has been silent for too long, before its streams break.
+   */
   onSilence(listener: (peer: PeerId, silentMs: number) => void): () => void;
 }
 

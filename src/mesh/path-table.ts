@@ -1,4 +1,4 @@
-/** Keeps the path of each link in use, and tells listeners of changes. */
+/** Keeps the path of each link in use, and notifies listeners of changes. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '../lib/logger.ts';

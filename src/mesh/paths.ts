@@ -12,12 +12,15 @@ export type PeerPath = {
   readonly dialledBy: 'self' | 'peer';
   /** For a direct link: the peer's address as we see it. */
   readonly address?: string;
-  /** For a direct link: our address as the peer sees it. Release 0.3.0 does not say. */
+  /** For a direct link: our address as the peer sees it. Absent if the peer runs release 0.3.0. */
   readonly seenAs?: string;
-  /** True if our address is translated on the way, be it one to one. */
+  /** True if our address is translated on the way, including by 1:1 NAT. */
   readonly behindNat: boolean;
   readonly peerBehindNat: boolean;
-  /** Absent if the peer has not tried: it does when our address is translated. */
+  /**
+   * Whether the peer can dial us. Absent if the peer has not tried; it dials back when it sees that
+   * our address is translated.
+   */
   readonly canDialUs?: boolean;
   /** Absent until it has been measured, and with release 0.3.0. */
   readonly roundTripMs?: number;
@@ -29,7 +32,10 @@ export type PathListener = (peer: PeerId, path: PeerPath | undefined) => void;
 export interface PathMesh {
   /** The paths of all links in use. Sends nothing. */
   paths(): readonly PeerPath[];
-  /** The same with round trips that are measured now; a peer that does not answer in time has none. */
+  /**
+   * Like `paths`, but measures each round trip now. `roundTripMs` is absent for a peer that does
+   * not answer in time.
+   */
   measurePaths(): Promise<readonly PeerPath[]>;
   /** Calls `listener` with every change of `paths()`. Returns the function that stops it. */
   onPath(listener: PathListener): () => void;

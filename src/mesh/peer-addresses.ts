@@ -108,8 +108,8 @@ export class PeerAddresses {
 
   async #onBeacon({ peer, envelope }: AddressRecord): Promise<void> {
     await this.#exchange.take([envelope], undefined);
-    // The sender is up, and its record may be known already without our having reached it there:
-    // dial.
+    // The beacon shows that the sender is up. Dial it even if its record was not new: we may have
+    // known the address without having reached the sender there.
     const addresses = this.#book.addressesOf(peer);
     if (addresses.length > 0 && !this.#connected().includes(peer)) {
       this.#components.locate(peer, addresses);

@@ -46,7 +46,7 @@ type Search = {
   attempt: number;
   timer?: Timer;
   running?: Promise<void> | undefined;
-  /** The relay of the last link; undefined if that was direct. */
+  /** The relay of the last link; undefined if that link was direct. */
   lastRelay?: PeerId | undefined;
 };
 

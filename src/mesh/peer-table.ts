@@ -59,7 +59,8 @@ export class PeerTable {
     const entries = () => [...this.#entries.values(), ...this.#onDemand.values()];
     this.#relaySearch = new RelaySearch(options, {
       ...table,
-      // A worker has no members, and a replica may have hundreds of workers.
+      // A worker's table has no members, so a worker asks its on-demand replicas. A replica asks
+      // only members, and so need not scan its hundreds of workers.
       relays: () =>
         this.#entries.size > 0
           ? table.members()
@@ -98,7 +99,8 @@ export class PeerTable {
     const entry = this.#onDemand.get(peer);
     if (entry !== undefined && entry.onDemand === admitted?.role) {
       entry.hints = admitted?.addresses ?? [];
-      // Only beacons renew them, so they would outlast the peer's next address.
+      // Drop the signed addresses. For an on-demand peer only beacons update them, so they would
+      // still be tried first after the peer's address has changed.
       entry.signed = [];
       return;
     }
@@ -238,7 +240,8 @@ export class PeerTable {
       ...{ clock, limits, hello, isWitness },
       check: (_link, remote) => this.#checkHello(entry, remote),
       onRefused: (refusal) => {
-        // A refusal ends this process, which a worker or a witness must not be able to do.
+        // `onRefused` ends this process. A worker or a witness must not be able to cause that, so
+        // its refusal is only logged.
         if (entry.onDemand !== 'worker' && !isWitness(entry.peer))
           this.#options.introduction().onRefused(entry.peer, refusal);
         else this.#options.log.warn({ peer: entry.peer, ...refusal }, 'a peer refuses this node');
@@ -272,7 +275,10 @@ export class PeerTable {
     return { incarnation, start, sequence, addresses, metered };
   }
 
-  /** A process is a copy if another incarnation of the same peer still answers. */
+  /**
+   * Returns why a hello message is refused, or undefined. The sender is a copy if it claims an
+   * outdated start, or if another incarnation of the same peer still answers a probe.
+   */
   async #checkHello(entry: Entry, remote: Hello): Promise<Refusal | undefined> {
     const refusal = this.#options.introduction().check(entry.peer, remote);
     if (refusal !== undefined) {
@@ -302,7 +308,8 @@ export class PeerTable {
       if (other.up && other.remote?.incarnation !== link.remote?.incarnation) {
         other.close('the peer started anew');
       } else if (other !== link) {
-        // The peer may have dialled because it lost that link, which we have not noticed.
+        // The peer may have dialled because it lost this other link without our noticing, so probe
+        // the other link.
         other.check();
       }
     }
@@ -325,8 +332,9 @@ export class PeerTable {
   }
 
   /**
-   * Only the leader's links are all watched closely. It tells the others whom it has lost; a node
-   * that loses the leader may have lost more, and checks all its links.
+   * Called when the link to `silent` was closed for silence. Only the leader probes all its links
+   * often, so the leader asks the other members to probe that peer. A node that has lost the
+   * leader, or knows none, may have lost more peers, and probes all its links.
    */
   #spreadSuspicion(silent: PeerId): void {
     const leader = this.#roles?.leader;

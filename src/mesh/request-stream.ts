@@ -1,4 +1,7 @@
-/** The stream of our requests on one link. The first request opens it, and the next after it broke. */
+/**
+ * The stream that carries our requests on one link. The first request opens it. If it breaks, the
+ * next request opens a new stream.
+ */
 
 import type { Clock } from '../lib/clock.ts';
 import type { SkeinError } from '../lib/errors.ts';

@@ -1,7 +1,8 @@
 /**
- * The round trip of a link without queues and losses: the least of a short series of pings. A series
- * runs when the link comes up, and when a probe took much longer than the estimate. A near link is not
- * pinged otherwise; a far one once a minute, because a busy machine can make a near link look far.
+ * Estimates the round trip of a link without queueing and losses, as the minimum of a short series
+ * of pings. A series runs when the link comes up, and when a probe took much longer than the
+ * estimate. A near link (see NEAR_MS) is not pinged otherwise. A far link is measured again once a
+ * minute, unless it is metered, because a busy machine can make a near link look far.
  */
 
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -21,7 +22,10 @@ const SAMPLE_GAP_MS = 200;
 const TOLERANCE = 0.25;
 const SERIES_GAP_MS_MIN = 10_000;
 const FAR_SERIES_GAP_MS = 60_000;
-/** A ping without an answer by then has measured a stall. */
+/**
+ * A ping that is unanswered after this time is discarded: it would measure a stall, not the round
+ * trip.
+ */
 const PING_DEADLINE_MS = 2000;
 
 export class RoundTrip {

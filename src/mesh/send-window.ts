@@ -1,9 +1,9 @@
 /**
- * Decides how many bytes a connection may have in flight: enough to fill the link, and so few that
- * they wait about 100 ms in queues, wherever those are (the socket's send buffer, a modem, a proxy).
- * The signal is delay, as in LEDBAT (RFC 6817). A ping follows every half of the window, and every
- * eighth while data waits; its answer acknowledges the bytes before it, and shows how long they
- * waited. Pure: time is an input.
+ * Decides how many bytes a connection may have in flight: enough to fill the link, but few enough
+ * that they wait only about 100 ms in queues, wherever those are (the socket's send buffer, a
+ * modem, a proxy). The congestion signal is delay, as in LEDBAT (RFC 6817). A ping is sent after
+ * every half window of data, or every eighth while data is queued. The ping's answer acknowledges
+ * the bytes before it, and shows how long they waited. Pure: time is an input.
  */
 
 /** A ping that has not been answered. */
@@ -19,8 +19,9 @@ type Ping = {
 };
 
 /**
- * `base`: sent into an empty link, its round trip is the new base. `size`: data waits, and the answer
- * may widen the window. `room`: the window has held nothing back, so it has no reason to grow.
+ * Why a ping was sent. `base`: the link was empty, so the ping's round trip becomes the new base
+ * round trip. `size`: data is queued, and the answer may widen the window. `room`: the window has
+ * held no data back, so the answer does not widen it.
  */
 type Purpose = 'base' | 'size' | 'room';
 
@@ -46,7 +47,7 @@ export class SendWindow {
   /** The round trip without a queue of ours. */
   #baseRttMs = Number.POSITIVE_INFINITY;
   #baseSetMs: number;
-  /** The widest window since then. */
+  /** The widest window since the base round trip was last measured. */
   #peakBytes = WINDOW_BYTES_INITIAL;
   /** While `draining`, the window is closed, so that the base can be measured on an empty link. */
   #phase: 'open' | 'draining' = 'open';
@@ -78,8 +79,8 @@ export class SendWindow {
   }
 
   /**
-   * Returns to the initial window after a quiet time, and takes the little that was sent in it as
-   * delivered. So an idle connection sends no pings. Call before sending.
+   * Returns to the initial window after a quiet period, and counts the few bytes sent during that
+   * period as delivered, so that an idle connection needs no pings. Call before sending.
    */
   maybeRestart(nowMs: number): void {
     if (this.#pings.length > 0 || nowMs - this.#windowSetMs < MEASUREMENT_AGE_MS_MAX) return;
@@ -117,9 +118,10 @@ export class SendWindow {
   }
 
   /**
-   * Measures the base round trip again if the window has halved. The cause may be a longer route, or
-   * the queue of someone else's download, which would count as our queue and close the window for
-   * good. Call after an answer while data waits; returns the id of a ping to send before any data.
+   * Measures the base round trip again if the window has halved. The cause may be a longer route,
+   * or a queue built by someone else's download. With the old base, that delay would be taken for
+   * our own queue and keep the window small for good. Call after an answer while data is queued.
+   * Returns the id of a ping to send before any data.
    */
   maybeMeasureBase(nowMs: number): number | undefined {
     const hasHalved = this.#windowBytes <= Math.max(WINDOW_BYTES_MIN, this.#peakBytes / 2);
@@ -133,8 +135,9 @@ export class SendWindow {
   }
 
   /**
-   * Returns the id of a ping to send if the window has shrunk below the bytes that no ping follows:
-   * no answer would open it again. Call when data waits.
+   * Returns the id of a ping to send if the window is full and no ping is outstanding, since no
+   * answer would then arrive to reopen it. This happens when the window shrinks below the bytes
+   * sent since the last ping. Call when data is queued.
    */
   maybeUnblock(nowMs: number): number | undefined {
     return this.hasRoom || this.#pings.length > 0 ? undefined : this.#ping(nowMs, 'size');
@@ -164,9 +167,11 @@ export class SendWindow {
   #resize({ aheadBytes, bytes, purpose }: Ping, rttMs: number): void {
     const queuedMs = rttMs - this.#baseRttMs;
     let wanted = (aheadBytes / rttMs) * (this.#baseRttMs + QUEUE_DELAY_MS);
-    // On a long link that formula alone would take many round trips to fill it.
+    // While there is almost no queue, aim for twice the bytes in flight. With a long round trip,
+    // the formula above would take many round trips to fill the link.
     if (queuedMs < QUEUE_DELAY_MS / 4) wanted = Math.max(wanted, 2 * aheadBytes);
-    // A sender that had little to send has learned nothing against its window.
+    // Do not shrink the window while the delay is below the target. A low result then only means
+    // that the sender had little to send.
     if (queuedMs < QUEUE_DELAY_MS) wanted = Math.max(wanted, this.#windowBytes);
     const growth = purpose === 'size' ? bytes : 0;
     const next = clamp(wanted, this.#windowBytes - bytes, this.#windowBytes + growth);

@@ -6,13 +6,16 @@ import type { MeshStream } from './types.ts';
 /** A longer write is split, so that it fits any protocol and other streams get their turn. */
 const FRAME_BYTES_MAX = 64 * 1024;
 
-/** Writes become frames. Destroying it resets the stream, unless its half was ended in order. */
+/**
+ * Wraps `stream` in a Duplex whose writes become frames. Destroying the Duplex resets the stream,
+ * unless writing has finished and there is no error.
+ */
 export function duplexOf(stream: MeshStream): Duplex {
   const frames = stream.frames[Symbol.asyncIterator]();
   const readFrame = async (): Promise<Uint8Array | null> => {
     for (;;) {
       const { done, value } = await frames.next();
-      // After an empty chunk Node would not ask for another.
+      // Skip empty frames: after an empty chunk is pushed, Node.js does not call `read` again.
       if (done || value.length > 0) return done ? null : value;
     }
   };
@@ -34,7 +37,8 @@ export function duplexOf(stream: MeshStream): Duplex {
     write: (chunk: Buffer, _, done) => void send(chunk).then(() => done(), done),
     final: (done) => void stream.closeWrite().then(() => done(), done),
     destroy(error, done) {
-      // A reset would take from the other side what it has not read yet.
+      // After a clean end, drain instead of resetting. A reset would discard the data that the
+      // other side has not read yet.
       if (this.writableFinished && error === null) drain().catch(() => {});
       else stream.abort();
       done(error);

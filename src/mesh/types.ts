@@ -20,7 +20,7 @@ export type PeerId = NodeId;
 export type PeerEvent = {
   readonly kind: 'connected' | 'disconnected';
   readonly peer: PeerId;
-  /** For a link that was closed because the peer fell silent: for how long it had been. */
+  /** For a link that was closed because the peer fell silent: how long the silence had lasted. */
   readonly silentMs?: number;
 };
 

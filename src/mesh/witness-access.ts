@@ -1,6 +1,7 @@
 /**
- * What passes between a witness and the other members. Both directions have a list of what is open,
- * so that a new method neither serves a witness nor sends it the cluster's data by oversight.
+ * The methods and protocols allowed between a witness and the other members. Both directions have
+ * an allowlist, so that a newly added method cannot by oversight be called by a witness, or send
+ * the cluster's data to a witness.
  */
 
 import { SkeinError } from '../lib/errors.ts';
@@ -17,7 +18,10 @@ const OPEN_PREFIXES = [
   'mesh.',
 ];
 const OPEN_BOTH_WAYS = ['consensus.levels'];
-/** From a witness the first would change the voters. */
+/**
+ * Only replicas may call these methods. With `consensus.control` a witness could change the set of
+ * voters.
+ */
 const OPEN_TO_WITNESS = ['consensus.control', 'consensus.status', 'node.removed'];
 
 /** Returns the error for a method or protocol that is closed in `direction`; undefined if it is open. */

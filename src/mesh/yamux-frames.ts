@@ -31,7 +31,10 @@ export function decodeHeader(frame: YamuxFrame): YamuxHeader {
   };
 }
 
-/** Returns the size of the frame at the start of `bytes`; that of a header if this is incomplete. */
+/**
+ * Returns the size of the frame at the start of `bytes`, or HEADER_BYTES if the header is
+ * incomplete.
+ */
 export function frameBytesOf(bytes: Uint8Array): number {
   const hasPayload = bytes.byteLength >= HEADER_BYTES && bytes[1] === FRAME_TYPE.data;
   return HEADER_BYTES + (hasPayload ? readNumber(bytes, 8, 12) : 0);
@@ -57,7 +60,10 @@ export function isPingAnswer({ type, flags, stream }: YamuxHeader): boolean {
   return type === FRAME_TYPE.ping && flags === FLAG_ACK && stream === 0;
 }
 
-/** Big endian. A DataView would make V8 move yamux's small header out of its heap, for each frame. */
+/**
+ * Reads a big-endian number. Creating a DataView would make V8 move yamux's small header buffer out
+ * of its heap, for each frame.
+ */
 function readNumber(bytes: Uint8Array, start: number, end: number): number {
   let value = 0;
   for (let at = start; at < end; at++) value = value * 256 + (bytes[at] as number);

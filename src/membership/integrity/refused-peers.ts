@@ -1,4 +1,7 @@
-/** The peers that this replica refuses: it tells of them at once, and records them when it can. */
+/**
+ * The peers that this replica refuses. `problem` reports them at once, and a verdict on each is
+ * stored as soon as there is a quorum.
+ */
 
 import type { Consensus } from '../../consensus/types.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -34,7 +37,7 @@ const AGAIN_MS = 2000;
 const NO_QUORUM =
   'If no quorum returns, first stop the node whose writes you keep, and run skein recover there';
 
-/** Has no timer while nobody is refused. */
+/** Runs no timer while no peer is refused. */
 export class RefusedPeers {
   readonly #components: RefusedPeersComponents;
   #seen: readonly Verdict[] = [];
@@ -47,7 +50,8 @@ export class RefusedPeers {
 
   observe({ olderCopies, diverged }: Sightings): void {
     const { store } = this.#components;
-    // With the start of its first sighting, so that a later start ends it.
+    // Keep the start number from when the fork was first seen. The verdict then lapses once the
+    // member has a later recorded start.
     const ofFork = (peer: string): Verdict =>
       this.#seen.find((one) => one.peer === peer && one.reason === 'LogDiverged') ?? {
         peer,
@@ -78,7 +82,8 @@ export class RefusedPeers {
 
   #unrecorded(): Verdict[] {
     const { store, mesh } = this.#components;
-    // The copy may have run on another machine, while the member was cut off.
+    // Skip an `OlderCopy` verdict on a member that is connected now. The copy may have run on
+    // another machine while the real member was cut off.
     const isHere = (peer: string) => mesh.peers().some((one) => one.peer === peer && one.connected);
     const seen = this.#seen.filter(({ peer, reason }) => reason !== 'OlderCopy' || !isHere(peer));
     const recorded = readVerdicts(store).map(({ peer }) => peer);
@@ -93,7 +98,8 @@ export class RefusedPeers {
   async #record(): Promise<void> {
     const { store, log } = this.#components;
     try {
-      // Each side of a fork blames the other. Only one with a quorum gets past this.
+      // Each side of a fork sees the other as diverged. Only the side with a quorum passes the read
+      // barrier and records its verdict.
       await store.readBarrier();
       this.#timer = undefined;
       await saveVerdicts(store, this.#unrecorded());

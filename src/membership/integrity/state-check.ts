@@ -25,7 +25,7 @@ type Answer = { readonly peer: string; readonly node: string; readonly checksum:
 /** Takes a revision. Answers with the checksum, or with null if the history no longer has it. */
 const CHECKSUM_METHOD = 'store.checksum';
 const DEADLINE_MS = 60_000;
-/** A new leader has more urgent work. */
+/** The delay before a new leader's first check; right after an election it has more urgent work. */
 const FIRST_CHECK_MS = 300_000;
 const CHECK_MS = 3_600_000;
 
@@ -43,7 +43,8 @@ export function startStateCheck(components: StateCheckComponents): () => void {
     if (!Number.isSafeInteger(revision)) {
       throw new SkeinError('config-invalid', 'the revision must be a whole number');
     }
-    // After it, a replica that lacks the revision does not lag: it differs.
+    // The barrier rules out lag. If this replica still lacks the revision afterwards, its state
+    // differs from the leader's.
     await store.readBarrier();
     return ownChecksum(components, revision as Revision);
   });
@@ -61,7 +62,8 @@ export function startStateCheck(components: StateCheckComponents): () => void {
 export async function compareStates(components: StateCheckComponents): Promise<void> {
   const { store, mesh, log } = components;
   const members = readMembers(store);
-  // The operator may have kept the side that was named, and given up the others.
+  // A sole member has nobody to compare with, so clear any verdict on it. The operator may have
+  // kept the node that was found to differ, and removed the others.
   if (members.length < 2) return saveVerdicts(store, [], [mesh.self]);
   const revision = store.revision();
   const asked = members.map(async ({ peer, node }): Promise<Answer[]> => {

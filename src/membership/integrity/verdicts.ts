@@ -9,15 +9,18 @@ import { witnessOfPeer } from '../witness-records.ts';
 export type Verdict = { readonly peer: string } & (
   | {
       readonly reason: 'OlderCopy' | 'LogDiverged';
-      /** The member's recorded start. It has been admitted again once it has a later one. */
+      /**
+       * The member's recorded start number when the verdict was made. A later recorded start means
+       * that the member has been admitted again.
+       */
       readonly start: number;
     }
   | {
       readonly reason: 'StateDiffers';
       readonly revision: number;
-      /** The nodes that it differs from. */
+      /** The nodes from whose state this member's state differs. */
       readonly others: readonly string[];
-      /** False if those are no majority, so that either side may be wrong. */
+      /** True if `others` are a majority of the members. Otherwise either side may be wrong. */
       readonly isOutvoted: boolean;
     }
 );
@@ -41,8 +44,9 @@ export function isInForce(store: StoreReader, verdict: Verdict): boolean {
 }
 
 /**
- * Stores those of `found` that are news, and deletes the verdicts on the peers in `cleared` and all
- * that have lapsed. Writes nothing without a change. Rejects without a quorum.
+ * Stores the verdicts in `found` that are not yet known. Deletes the verdicts on the peers in
+ * `cleared`, and all that are no longer in force. Writes nothing without a change. Rejects without
+ * a quorum.
  */
 export async function saveVerdicts(
   store: Store,

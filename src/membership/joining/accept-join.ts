@@ -59,7 +59,7 @@ export type GrantComponents = {
 
 export type AcceptComponents = GrantComponents & {
   readonly log: Logger;
-  /** Further nodes join as workers. */
+  /** Once the cluster has this many replicas, further nodes join as workers. */
   readonly replicasMax: number;
   /** Returns true if the process of a node answers now. */
   readonly isAlive: (peer: string) => Promise<boolean>;
@@ -70,9 +70,10 @@ export type AcceptComponents = GrantComponents & {
 };
 
 /**
- * Admits a node that has proven its token, as a replica while the cluster has too few, otherwise as a
- * worker. With a token for replicas it replaces a dead node of its name on the same machine.
- * Otherwise throws not-admitted with the remedy when its name is taken. Also admits witnesses.
+ * Admits a node that has proven its token: as a replica while the cluster has too few, otherwise as
+ * a worker. If the name is taken, a node with a token for replicas replaces a dead node of that
+ * name on the same machine; in all other cases this throws not-admitted with the remedy. Also
+ * admits witnesses.
  */
 export async function acceptJoin(
   components: AcceptComponents,
@@ -115,14 +116,16 @@ export async function acceptJoin(
   return { role: 'worker', ...settings, caCertificatePem, members: readMembers(store) };
 }
 
-/** Adds a member that has its record as a learner, and returns its grant. */
+/**
+ * Adds a member whose record is already written to the Raft group, as a learner. Returns its grant.
+ */
 export async function grantReplica(
   { cluster, keyring, store, consensus }: GrantComponents,
   peer: string,
 ): Promise<JoinGrant> {
   await consensus.addMember(peer);
-  // The keys are those of a state in which it is a member: earlier ones were in no envelope for
-  // it, and those after its removal are not for it.
+  // Read the keys from a state in which the peer is a member. A rotation before its join did not
+  // encrypt the new keys for this peer, and keys made after its removal must not reach it.
   const isMember = () => memberOfPeer(store, peer) !== undefined;
   if (!isMember()) await store.readBarrier();
   if (!isMember()) throw removedMeanwhile();
@@ -157,7 +160,7 @@ async function putNode(
     const checks = [checkToken(tokenId), ...read.map((key) => checkUnchanged(key, store.get(key)))];
     let outcome: PutMemberOutcome;
     if (trusted && !isWorker && (hasRoom || memberOfPeer(store, record.peer))) {
-      // Two joins at once must not both take the last place.
+      // Two concurrent joins must not both take the last replica slot below `replicasMax`.
       checks.push(checkUnchanged(NEWEST_JOIN_KEY, store.get(NEWEST_JOIN_KEY)));
       const along = { checks, operations: [recordJoin(record.peer)] };
       outcome = await putMember(store, record, { along });
@@ -185,7 +188,7 @@ function refuseSecondName(store: Store, { peer, node }: MemberRecord, trusted: b
   throw new SkeinError('not-admitted', `this machine has joined as "${known.node}" already`);
 }
 
-/** A witness becomes no node, and no node takes its name. */
+/** Refuses a join with the identity or the name of a witness. */
 function refuseWitness(store: Store, { peer, node }: MemberRecord): void {
   const witness = readWitnesses(store).find((one) => one.peer === peer || one.node === node);
   if (witness === undefined) return;
@@ -194,8 +197,9 @@ function refuseWitness(store: Store, { peer, node }: MemberRecord): void {
 }
 
 /**
- * An untrusted machine must not get the pods of another node, and their Secrets, nor expel a worker
- * that is cut off. That it is that node's machine would be its own word only.
+ * Refuses an untrusted machine that asks for the name of another node. It would get that node's
+ * pods and their Secrets, or expel a worker that is only cut off. Its claim to be the same machine
+ * cannot be verified.
  */
 async function refuseUsedName(
   { store, hasPods }: AcceptComponents,
@@ -206,7 +210,7 @@ async function refuseUsedName(
   if (known?.peer === peer && !known.trusted) return;
   const key = objectKey({ group: '', plural: 'nodes', name: node });
   if (memberOfNode(store, node) === undefined && store.get(key) === undefined) {
-    // A removal deletes the Node before its pods.
+    // A removal deletes the Node before its pods, so pods may still be bound to the name.
     if (!(await hasPods(node))) return;
     const text = `pods are bound to a node "${node}" already, which a token of --role worker cannot take over; choose another --node-name, or delete these pods first`;
     throw new SkeinError('not-admitted', text);
@@ -222,9 +226,9 @@ function cannotReplace(node: string): SkeinError {
 }
 
 /**
- * Replaces the former identity of a machine that lost its data directory: it holds the name, and
- * can never return. It is removed like any dead member: refused when the others need it for a
- * quorum.
+ * Removes the former identity of a machine that lost its data directory. That identity still holds
+ * the node name, and can never return. It is removed like any dead member, so the removal is
+ * refused if the remaining voters would have no quorum.
  */
 async function replace(
   { isAlive, remove, log }: AcceptComponents,
@@ -245,8 +249,8 @@ async function replace(
 }
 
 /**
- * Checked before it is admitted: a member that does not support the cluster's level could not
- * follow, and the others would wait for it.
+ * Refuses a node that does not support the cluster's feature level. As a member it could not apply
+ * the log, and the others would wait for it.
  */
 function refuseOtherVersion(level: number, { version, levels }: Partial<JoinRequest>): void {
   const understood = parseLevels(levels) ?? FIRST_LEVELS;

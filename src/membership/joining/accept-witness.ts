@@ -1,4 +1,4 @@
-/** A member's side of the join of a witness, whichever of the two has dialled. */
+/** A member's side of the join of a witness, whether the member or the witness dialled. */
 
 import type { Consensus } from '../../consensus/types.ts';
 import { FIRST_LEVELS, levelFault, parseLevels } from '../../consensus/versions.ts';
@@ -36,11 +36,16 @@ export type AcceptWitnessComponents = {
 
 type Applicant = Pick<WitnessRecord, 'peer' | 'invitedAt'> & { readonly tokenId: string };
 
-/** One votes, and the others stand by. Each costs the leader a copy of every write. */
+/**
+ * One witness votes, and the others stand by. The leader sends each witness a copy of every write.
+ */
 const WITNESSES_MAX = 3;
 const INVITATION_DEADLINE_MS = 30_000;
 
-/** True if the request or the token is a witness'. Neither must ever be granted a key. */
+/**
+ * True if the request or the token is for a witness. In both cases the join must never be granted a
+ * key.
+ */
 export function isWitnessJoin(store: Store, tokenId: string, request: unknown): boolean {
   const { role } = (request ?? {}) as Partial<WitnessRequest>;
   return role === 'witness' || findToken(store, tokenId)?.role === 'witness';
@@ -73,8 +78,8 @@ export async function acceptWitness(
 }
 
 /**
- * `skein witness add`: dials a witness that waits at `address`, a multiaddr, and admits it. Of one that
- * is a member already only the address is changed. Resolves with its name.
+ * `skein witness add`: dials a witness that waits at `address`, a multiaddr, and admits it. If the
+ * witness is a member already, only its address is changed. Resolves with its name.
  */
 export async function inviteWitness(
   components: AcceptWitnessComponents & { readonly mesh: JoinableMesh; readonly clock: Clock },

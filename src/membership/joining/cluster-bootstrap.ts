@@ -114,7 +114,10 @@ async function createCluster(
   };
 }
 
-/** Asks for this node's membership with `token`. A worker's is written, and rejects with role-changed. */
+/**
+ * Joins the cluster with `token`. If the node is admitted as a worker, writes the worker's files
+ * and rejects with role-changed.
+ */
 export async function joinCluster(
   mesh: JoinableMesh,
   token: string,
@@ -148,7 +151,8 @@ async function writeWorkerFiles(
   paths: DataPaths,
   { caCertificatePem: _, ...file }: WorkerGrant & Pick<NodeFile, 'node' | 'peer'>,
 ): Promise<void> {
-  // First: with the record of a former identity the next start would be refused.
+  // Clear the machine record first. If it still named a former identity after `cluster.json` is
+  // written, the next start would be refused.
   await clearMachineRecord(paths.machine);
   await writeClusterFile(paths.cluster, { ...file, localKey: ClusterKey.generate().toText() });
 }

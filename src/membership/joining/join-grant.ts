@@ -28,7 +28,10 @@ export type JoinRequest = MemberRecord & {
 
 export type JoinGrant = ClusterSettings & ClusterKeys & MemberList;
 
-/** The certificate only shows that this is the token's cluster. */
+/**
+ * The grant of a worker, which has no keys. The CA certificate serves only to check that this is
+ * the token's cluster.
+ */
 export type WorkerGrant = ClusterSettings &
   Pick<ClusterKeys, 'caCertificatePem'> &
   Pick<MemberList, 'members'> & { readonly role: 'worker' };
@@ -65,8 +68,9 @@ export function parseMember(value: unknown): MemberRecord {
 }
 
 /**
- * As `parseMember`, and throws not-admitted unless all addresses and ports are valid: they become part
- * of every node's nftables rules, which the kernel takes or refuses as a whole.
+ * As `parseMember`, but also throws not-admitted unless all addresses and ports are valid. They
+ * become part of every node's nftables rules, and one invalid value would make the kernel refuse
+ * all the rules.
  */
 export function parseWorkerPlace(value: unknown): MemberRecord {
   const record = parseMember(value);
@@ -119,7 +123,10 @@ export function parseGrant(value: unknown): JoinGrant {
   };
 }
 
-/** Parses a worker's grant; undefined if `value` is another. Throws as `parseGrant`. */
+/**
+ * Parses a worker's grant; undefined if `value` is not a grant for a worker. Throws as
+ * `parseGrant`.
+ */
 export function parseWorkerGrant(value: unknown): WorkerGrant | undefined {
   if ((value as Partial<WorkerGrant> | null)?.role !== 'worker') return undefined;
   return { role: 'worker', ...settingsOf(value), members: parseMemberList(value).members };
@@ -145,7 +152,7 @@ function secretsKeyOf(value: unknown): { readonly secretsKey?: string } {
   return { secretsKey };
 }
 
-/** Absent until the keys are rotated. */
+/** Parses the grant's rotation fields, which are absent until the keys have been rotated. */
 function rotationOf(grant: ClusterKeys): Pick<ClusterKeys, 'rotation' | 'crossCertificatePems'> {
   const malformed = malformedRotationField(grant);
   if (malformed !== undefined) {

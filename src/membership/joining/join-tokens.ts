@@ -14,12 +14,13 @@ export const JOIN_TOKENS_PREFIX = `/skein/${AREA}/`;
 /** Written by every join, so that a transaction can check that no node has joined. */
 export const NEWEST_JOIN_KEY = internalKey('joins', 'newest');
 /**
- * Written by every join of this worker, and of the few whose ids end alike: one key for all would make
- * hundreds of joins take turns, and one for each would have to be deleted again.
+ * The key that every join of this worker writes, so that two concurrent joins of one identity
+ * conflict. Peers whose ids end in the same character share a key. A single key for all workers
+ * would serialize hundreds of joins, and a key per worker would have to be deleted again.
  */
 export const workerJoinKey = (peer: string): string => internalKey('joins', peer.slice(-1));
 const SECRET_BYTES = 32;
-/** Members without a time service drift apart, but by less than this. */
+/** The largest clock difference expected between members that have no time service. */
 const CLOCK_SKEW_MS_MAX = 30 * 86_400_000;
 /** Default lifetime of a token. */
 export const TOKEN_TTL_SECONDS = 24 * 3600;
@@ -65,7 +66,10 @@ export async function issueToken(
   return { id, secret };
 }
 
-/** The token of a clock that was years ahead must not stay valid for years. */
+/**
+ * True if the token has not expired. A token created far in the future is invalid too: if the
+ * issuer's clock was years ahead, the token would otherwise stay valid for years.
+ */
 function isValid({ createdAtMs, expiresAtMs }: TokenRecord, nowMs: number): boolean {
   const isFromFuture = isClockSet(nowMs) && createdAtMs > nowMs + CLOCK_SKEW_MS_MAX;
   return nowMs < expiresAtMs && !isFromFuture;
@@ -97,7 +101,7 @@ export function findToken(store: StoreReader, id: string): TokenInfo | undefined
 /** Returns the check that fails if a token has been revoked meanwhile. */
 export const checkToken = (id: string): Check => ({ key: internalKey(AREA, id), is: 'present' });
 
-/** Returns the operation of every transaction that adds a member. */
+/** Returns the write of NEWEST_JOIN_KEY, which every transaction that adds a member includes. */
 export function recordJoin(peer: string): Operation {
   const value = Buffer.from(JSON.stringify({ peer }));
   return { op: 'put', key: NEWEST_JOIN_KEY, value, revisionOffset: -1 };

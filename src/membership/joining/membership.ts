@@ -2,10 +2,11 @@
  * Follows the cluster's members: the mesh admits exactly them, a copy is stored for the next start,
  * and our own record is kept current. A node that was removed stops.
  *
- * The newest list counts, whatever its source, and a list is as new as the newest change in it. Our
- * own replica may lag far behind: 1. a node joins, or returns, while a member that it does not know
- * leads; 2. it reads the log from the beginning, or has only its former state; 3. if it used that
- * list, it would refuse the leader, and never catch up.
+ * The newest list of members is used, whatever its source; a list's age is the revision of the
+ * newest change in it. The list in our own replica is not enough, because it may lag far behind. A
+ * node that joins reads the log from the beginning, and a node that returns has only its former
+ * state. If the leader is missing from that old list, the node would refuse the leader and never
+ * catch up.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -90,7 +91,8 @@ class Membership {
   #removed = false;
   #supersededBy: string | undefined;
   /**
-   * The member whose message that we are superseded was ignored; it is repeated with every dial.
+   * The id of the recovered cluster whose `superseded` refusal was last ignored. The refusal is
+   * repeated with every dial, and is logged only once.
    */
   #disobeyed: string | undefined;
 
@@ -154,8 +156,9 @@ class Membership {
   }
 
   /**
-   * A list that is newer than an up-to-date replica came from a member whose log has diverged. It
-   * would hide every change until the revision has caught up, also the return of that member.
+   * Drops our saved list of members if it is newer than the list in our up-to-date replica. Such a
+   * list came from a member whose log has diverged. Until the store's revision caught up, the list
+   * would hide every membership change, including the return of that member.
    */
   async #maybeDropForeignList(): Promise<void> {
     const { store } = this.#components.core;
@@ -207,7 +210,10 @@ class Membership {
       });
   }
 
-  /** Rejects unless the number is durable: it must never be recorded twice. */
+  /**
+   * Saves the start number to disk. Rejects unless the number is durable, because the same number
+   * must never be recorded for two starts.
+   */
   #countStart(starts: number): Promise<void> {
     const { paths, log } = this.#components;
     const file = { ...this.#file, starts };
@@ -229,7 +235,8 @@ class Membership {
     try {
       await store.readBarrier({ signal });
       const start = nextStart(cluster);
-      // The members that admitted us may not have applied our last start by then.
+      // Check our start number again after the read barrier. The members that accepted our hello
+      // message may not yet have applied the record of our last start.
       const refusal = checkClaim(
         { start, incarnation: mesh.incarnation },
         memberOfPeer(store, mesh.self),

@@ -1,7 +1,7 @@
 /**
- * Checks that the data directory is the node's own, and its newest copy: a member that lost its
- * promises (a vote, an acknowledged write) must not use its former identity. Every error names the
- * remedy, which is always the same: a new identity that replaces the old one.
+ * Checks that the data directory is the node's own, and its newest copy. A member that has
+ * forgotten a Raft vote or an acknowledged write must not use its former identity. Every error
+ * names the remedy, which is always the same: a new identity that replaces the old one.
  */
 
 import type { ClusterFile } from '../../data-directory/data-dir.ts';

@@ -1,6 +1,7 @@
 /**
- * This node's record, and its comparison with `cluster.json` at a restart. Apart from the bootstrap, so
- * that a worker does not load the libraries that make certificates and tokens.
+ * This node's record, and its comparison with `cluster.json` at a restart. This is separate from
+ * cluster-bootstrap.ts, so that a worker does not load the libraries that make certificates and
+ * tokens.
  */
 
 import type {

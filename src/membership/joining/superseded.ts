@@ -1,7 +1,7 @@
 /**
- * Former members after a recovery. A survivor that continued alone as a new cluster keeps their
- * ids, so that a returning one gets the reason of its refusal: it is not a member there, and must
- * not continue the old cluster with other former members.
+ * Former members after a recovery. A survivor that continued alone as a new cluster keeps the ids
+ * of the former members. When one of them returns, the survivor can tell it why it is refused: it
+ * is no member of the new cluster, and must not continue the old cluster with other former members.
  */
 
 import { SkeinError } from '../../lib/errors.ts';
@@ -29,18 +29,23 @@ const RETURNING_AFTER_START_MS = 15_000;
 export type Succession = { readonly clusterId: string; readonly offer?: string | undefined };
 
 /**
- * Decides what a member does when a recovered cluster reports it as superseded. A returning one stops,
- * before it can form a majority with other former members. One that has been working under a leader
- * does not: then the majority was never lost, only the recovered node, which must not stop a working
- * cluster. But the sole voter of two machines is always its own leader: the operator has chosen the
- * other one, and with an offer it follows that choice.
+ * Decides what a member does when a recovered cluster reports it as superseded.
+ *
+ * A member that has just started or has no leader stops, before it can form a majority with other
+ * former members. If it has an offer to return, it joins the recovered cluster instead.
+ *
+ * A member that has been working under a leader ignores the report. Its cluster never lost the
+ * majority, only the recovered node, which must not be able to stop a working cluster.
+ *
+ * The exception is a cluster of two machines, whose sole voter is always its own leader. The
+ * operator has chosen the other machine, so a member with an offer follows that choice and returns.
  */
 export function decideSuperseded(facts: {
   readonly hasLeader: boolean;
   readonly upMs: number;
-  /** The number of members that this one knows, with itself and with witnesses. */
+  /** The number of members that this node knows, including itself and witnesses. */
   readonly members: number;
-  /** True if it is offered to return from the cluster that it is in. */
+  /** True if the report includes a return offer for the cluster that this node is in. */
   readonly isOffered: boolean;
 }): 'return' | 'stop' | 'ignore' {
   const isWorking = facts.hasLeader && facts.upMs >= RETURNING_AFTER_START_MS;
@@ -49,7 +54,8 @@ export function decideSuperseded(facts: {
 }
 
 /**
- * Distributes the reports of recovered survivors to listeners; earlier ones are kept for the first.
+ * Passes the reports of recovered survivors to one listener. The latest report is kept for a
+ * listener that subscribes later.
  */
 export class Supersession {
   #succession: Succession | undefined;

@@ -21,13 +21,19 @@ export type Step = {
   readonly nextMs: number;
 };
 
-/** Time without a sign of life after which a suspect is lost, and after which intermediaries are asked. */
+/**
+ * After LOST_MS without a sign of life a suspect is lost. After LATE_MS, other members
+ * (intermediaries) are asked to reach it.
+ */
 const LOST_MS = 2_500;
 const LATE_MS = 1_000;
 /** Interval of questions about one member. */
 const ROUND_MS = 500;
 const INTERMEDIARIES = 3;
-/** The time from the first round to the verdict: at least, and while no intermediary has replied. */
+/**
+ * The least time from the first question to intermediaries until a suspect is declared lost.
+ * INQUIRY_MAX_MS applies while no intermediary has replied, since the leader itself may be slow.
+ */
 const INQUIRY_MIN_MS = 500;
 const INQUIRY_MAX_MS = 1_500;
 
@@ -43,7 +49,7 @@ type Absence = {
   /** Its last sign of life; undefined once it is lost. */
   heardMs: number | undefined;
   inquiry: Inquiry | undefined;
-  /** The question to itself that is under way. */
+  /** The pending question to the member itself. */
   asking: Question | undefined;
   nextAskMs: number;
   /** The intermediary that reached it last. */
@@ -57,7 +63,7 @@ const LOST: Presence = { kind: 'lost' };
 export class FailureDetector {
   readonly #self: PeerId;
   readonly #connected: Set<PeerId>;
-  /** Every member is in exactly one of these two. */
+  /** Every member is in exactly one of `#present` and `#absent`. */
   readonly #present = new Map<PeerId, Presence>();
   readonly #absent = new Map<PeerId, Absence>();
   #intermediaryTurn = 0;
@@ -85,7 +91,7 @@ export class FailureDetector {
     this.#changed = true;
   }
 
-  /** A new link may lead to a new process. */
+  /** A new link may lead to a restarted process, so the member's last report is doubted. */
   connected(peer: PeerId, nowMs: number): void {
     this.#connected.add(peer);
     this.doubt(peer, 0, nowMs);
@@ -100,7 +106,7 @@ export class FailureDetector {
   doubt(peer: PeerId, silentMs: number, nowMs: number): void {
     const absence = this.#absent.get(peer);
     if (absence !== undefined) {
-      // The answer that is under way may be older than the reason for this doubt.
+      // Ask again: the answer to the pending question may be older than the reason for this doubt.
       absence.asking = undefined;
       absence.nextAskMs = nowMs;
     } else if (this.#present.delete(peer)) this.#suspect(peer, nowMs - silentMs);
@@ -112,7 +118,8 @@ export class FailureDetector {
     const absence = this.#absent.get(peer);
     if (absence === undefined) return;
     if (report !== undefined) {
-      // A joining node is lost before it can answer, and must not be Unknown while it is starting.
+      // Any report, even `starting`, turns a lost member back into a suspect. A joining node is
+      // declared lost before it can answer, and must not stay Unknown while it is starting.
       this.#changed ||= absence.heardMs === undefined;
       noteSignOfLife(absence, nowMs);
     }
@@ -193,7 +200,10 @@ export class FailureDetector {
     return Math.min(inquiry.nextRoundMs, verdictMs(heardMs, inquiry));
   }
 
-  /** The intermediary that succeeded last, and the present members in turn. */
+  /**
+   * Chooses the intermediary that last reached the suspect (`proven`), and fills up with other
+   * present members in rotation.
+   */
   #chooseIntermediaries(proven: PeerId | undefined): Set<PeerId> {
     const able = [...this.#present.keys()].filter((peer) => peer !== this.#self);
     const chosen = new Set(able.filter((peer) => peer === proven));

@@ -1,4 +1,7 @@
-/** Composes liveness on one node: its report, the watch while it leads, heartbeats below level 4. */
+/**
+ * Wires up liveness on one node: its own report, the watch over all members while it leads, and the
+ * heartbeats that are sent below feature level 4.
+ */
 
 import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
 import { DOUBT_METHOD, type Doubt } from '../../consensus/types.ts';
@@ -18,7 +21,10 @@ export type LivenessComponents = HeartbeatComponents & {
   readonly isWithheld?: () => boolean;
 };
 
-/** Interval of the look at this node's own state, which sends nothing unless that has changed. */
+/**
+ * Interval at which this node checks its own state. The check sends nothing unless the state has
+ * changed.
+ */
 const CHECK_MS = 1_000;
 const DOUBT_DEADLINE_MS = 2_000;
 
@@ -31,7 +37,10 @@ export class Liveness implements NodeLiveness {
   #stopHeartbeats: (() => void) | undefined;
   #leading = false;
   #watch: MemberWatch | undefined;
-  /** Outlives its term: to a controller that is still ending, every node would otherwise be lost. */
+  /**
+   * The last watch is kept after leadership ends. Without it, a controller that is still shutting
+   * down would see every node as lost.
+   */
   #lastWatch: Pick<MemberWatch, 'presenceOf'> | undefined;
   #timer: Timer;
 
@@ -59,7 +68,8 @@ export class Liveness implements NodeLiveness {
       this.#maybeWatch();
     });
     this.#timer = clock.after(0, () => this.#check());
-    // The leader may have asked before this node could answer; this spares the wait for its retry.
+    // The leader may have asked for a report before this node could answer. A doubt makes the
+    // leader ask again at once, instead of at its next retry.
     if (this.#isQuiet()) this.#sendDoubt().catch(() => {});
   }
 
@@ -113,7 +123,10 @@ export class Liveness implements NodeLiveness {
     this.#stopHeartbeats = undefined;
   }
 
-  /** A former leader must refuse: its successor may hold the outdated report. */
+  /**
+   * Handles a node's notice that its last report is outdated. A former leader must refuse the
+   * notice, so that the node repeats it to the new leader, which may hold the outdated report.
+   */
   #takeDoubt(peer: PeerId, silentMs: number): void {
     if (this.#watch === undefined) {
       throw new SkeinError('not-leader', 'this node watches no members', { retryable: true });

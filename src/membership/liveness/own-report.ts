@@ -1,4 +1,7 @@
-/** A node's side of liveness: its report, its doubts about the last one, and its part as an intermediary. */
+/**
+ * A node's side of liveness. It gives its report when asked, sends the leader a "doubt" when a
+ * report that it gave is outdated, and checks suspects for the leader as an intermediary.
+ */
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -18,9 +21,15 @@ export type OwnReportComponents = {
   readonly readiness: () => ReportedReadiness | 'starting' | undefined;
   /** True while the leader is to count this node as lost. Default: never. */
   readonly isWithheld?: (() => boolean) | undefined;
-  /** Has the leader ask again. Rejects if it may not have got the request. */
+  /**
+   * Makes the leader ask for a report again. Rejects if the leader may not have received the
+   * request.
+   */
   readonly sendDoubt: () => Promise<unknown>;
-  /** Called at each question, which shows that the cluster needs no heartbeats. */
+  /**
+   * Called whenever this node is asked for its report, which shows that the leader no longer needs
+   * heartbeats.
+   */
   readonly onAsked: () => void;
 };
 
@@ -30,7 +39,10 @@ const INTERMEDIARY_MS = 500;
 /** Serves the report from its creation until `stop`. */
 export class OwnReport {
   readonly #components: OwnReportComponents;
-  /** The reports that were given since the last doubt that arrived: the leader may hold any. */
+  /**
+   * The reports given since the last doubt that reached the leader. The leader may hold any of
+   * them.
+   */
   readonly #given = new Set<string>();
   #doubting = false;
   #stopped = false;

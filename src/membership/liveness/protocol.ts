@@ -9,14 +9,20 @@ export const REPORT_METHOD = 'liveness.report';
 export const CONFIRM_METHOD = 'liveness.confirm';
 
 export type Report =
-  /** Ready=False, however briefly, would take the running pods out of their Services. */
+  /**
+   * `starting` leaves the Ready condition unchanged. Ready=False, however briefly, would take the
+   * running pods out of their Services.
+   */
   | { readonly kind: 'starting' }
   /** `ready` becomes the Node's Ready condition. Default: ready. */
   | { readonly kind: 'running'; readonly ready?: ReportedReadiness };
 
 export type ConfirmRequest = { readonly peer: PeerId };
 
-/** The reports of all workers of a replica must fit into one frame. */
+/**
+ * Limits `reason` and `message`, because the reports of all workers of a replica must fit into one
+ * frame.
+ */
 const TEXT_LENGTH_MAX = 512;
 
 /** Returns the report of a node with this readiness problem, or with none. */

@@ -1,4 +1,7 @@
-/** The question of a follower to the leader that it cannot reach, and the witness' part in it. */
+/**
+ * The question that a follower sends through a witness to a leader that it cannot reach directly,
+ * and the witness's forwarding of that question.
+ */
 
 import { SkeinError } from '../../lib/errors.ts';
 import type { PathMesh } from '../../mesh/paths.ts';
@@ -15,14 +18,17 @@ export type Question = {
   /** The other replica, which answers only if it leads. */
   readonly peer: PeerId;
   readonly nonce: string;
-  /** True if the follower has given way after an earlier answer. */
+  /** True if the follower has given up the leader's addresses after an earlier answer. */
   readonly isCutOff: boolean;
 };
 
 export type Answer = {
-  /** A JSON array, encrypted for the question's nonce. */
+  /**
+   * The addresses that the leader can announce: a JSON array, encrypted and bound to the question's
+   * nonce.
+   */
   readonly addresses: Uint8Array;
-  /** The IP addresses at which the witness sees the two. */
+  /** The IP addresses at which the witness sees the follower and the leader. */
   readonly followerAt?: string | undefined;
   readonly leaderAt?: string | undefined;
 };

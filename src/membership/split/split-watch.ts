@@ -1,4 +1,7 @@
-/** A replica's side of a cut between two machines with a witness: it asks, or as the leader answers. */
+/**
+ * A replica's handling of a network cut between two machines that both reach a witness. The
+ * follower asks the leader through the witness, and the leader answers. See README.md.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
@@ -24,7 +27,7 @@ export type SplitWatchComponents = {
   readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'serve' | 'request'> & Pick<PathMesh, 'onPath'>;
   /** True while this node leads with a quorum. */
   readonly leads: () => boolean;
-  /** One that all replicas share. */
+  /** A cipher whose key all replicas share. */
   readonly cipher: Pick<ValueCipher, 'encrypt' | 'decrypt'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -35,7 +38,10 @@ export type SplitWatchComponents = {
 type Follower = Parameters<Split['follow']>[0];
 
 const ASK_MS = 1000;
-/** How long a state lasts that no answer, or no question, has confirmed. */
+/**
+ * The state returns to `whole` if no answer (on the follower) or question (on the leader) has
+ * confirmed it for this long.
+ */
 const STATE_MS = 5000;
 const WHOLE: SplitState = { kind: 'whole' };
 const CUT_OFF =
@@ -88,7 +94,10 @@ export class SplitWatch implements Split {
     for (const unfollow of this.#unfollow) unfollow();
   }
 
-  /** The other of two replicas if there is no direct link to it, and the witnesses to ask. */
+  /**
+   * In a cluster of two replicas with a witness: if there is no direct link to the other replica,
+   * returns that replica and the connected witnesses. Otherwise undefined.
+   */
   #apart(): { readonly other: PeerInfo; readonly witnesses: readonly PeerId[] } | undefined {
     const peers = this.#components.mesh.peers();
     const [other, third] = peers.filter(({ witness }) => !witness);
@@ -107,7 +116,8 @@ export class SplitWatch implements Split {
     const { clock, leads } = this.#components;
     this.#timer = undefined;
     const isOld = clock.monotonicMs() - this.#confirmedMs >= STATE_MS;
-    // `leading` outlasts the cut: the follower may have announced an address at the last moment.
+    // `cut-off` ends as soon as the cut does, but `leading` ends only by age. The follower may have
+    // announced an address at the last moment, so the leader keeps repeating its own announcements.
     if (isOld || (this.#state.kind === 'cut-off' && !this.#mustAsk())) this.#become(WHOLE);
     if (!this.#isAsking && !leads()) void this.#ask();
     this.#schedule();
@@ -143,7 +153,8 @@ export class SplitWatch implements Split {
     const { isOnLink = isOnHostLink } = this.#components;
     if (typeof leaderAt !== 'string' || typeof followerAt !== 'string') return false;
     if (leaderAt === followerAt) return true;
-    // A witness at the leader's site sees its private IPv4 address, whose range our site may use too.
+    // For IPv4, the follower's address must be local as well. A witness at the leader's site sees
+    // the leader's private address, whose range our own site may use too.
     return isOnLink(leaderAt) && (familyOf(leaderAt) === 'IPv6' || isOnLink(followerAt));
   }
 

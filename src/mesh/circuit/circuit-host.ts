@@ -1,7 +1,8 @@
 /**
- * Adapts libp2p's circuit relay, and is loaded with the first circuit. The library gets the mesh's links
- * instead of libp2p's connections. A direct link is the reservation: none is made or renewed on the
- * wire, so none can expire or be missing after a reconnect, and a circuit has no limit of time or bytes.
+ * Adapts libp2p's circuit relay, and is loaded with the first circuit. The library gets the mesh's
+ * links instead of libp2p's connections. A direct link takes the place of the library's relay
+ * reservation. No reservation is made or renewed on the wire, so none can expire or be missing
+ * after a reconnect, and a circuit has no limit of time or bytes.
  */
 
 import { circuitRelayServer, circuitRelayTransport } from '@libp2p/circuit-relay-v2';
@@ -63,7 +64,10 @@ export async function createCircuitHost(components: CircuitHostComponents): Prom
   };
 }
 
-/** Starts a part of the library. The mesh calls its handler, behind its own check of roles. */
+/**
+ * Starts the library's transport or server, and returns its stream handler instead of registering
+ * it with libp2p. The mesh calls that handler after its own check of the peer's role.
+ */
 async function startPart<Part>(
   libp2p: Components,
   create: (components: Components) => Part,
@@ -88,7 +92,10 @@ function checked(link: Link | undefined): Connection | undefined {
   return link?.connection;
 }
 
-/** Each circuit has a server of its own, so the stream that it opens is known to belong to `hop`. */
+/**
+ * Relays one circuit. Each circuit gets its own instance of the library's server, so the `stop`
+ * stream that this server opens is known to belong to `hop`.
+ */
 async function relayCircuit(components: CircuitHostComponents, hop: Stream, source: Link) {
   const { host, limits, carrierTo } = components;
   const libp2p = host.services.parts.components;
@@ -115,7 +122,8 @@ async function relayCircuit(components: CircuitHostComponents, hop: Stream, sour
     connectionManager: decorate(libp2p.connectionManager, { getConnections }),
     connectionGater: { denyInboundRelayReservation: () => true },
   });
-  // The target is not known yet, so every peer gets a reservation. Only its signal would end one.
+  // The library relays only to a peer with a reservation. The target is not known yet, so every
+  // connected peer gets one. A reservation would end only by its signal, which never fires.
   const signal = Object.assign(new AbortController().signal, { reset() {}, clear() {} });
   const reservation = { addr: source.connection.remoteAddr, expiry: new Date(0), signal };
   for (const { remotePeer } of host.getConnections())
@@ -145,7 +153,8 @@ function throttle(from: Stream): (bytes: number) => void {
     if (isFull && from.readStatus === 'readable') from.pause();
     else if (!isFull && from.readStatus === 'paused') from.resume();
   };
-  // In a microtask: `resume` delivers bytes before it opens yamux's window, and would undo a pause.
+  // Pause and resume in a microtask. `resume` first delivers buffered bytes and then opens yamux's
+  // window, which would undo a pause made during that delivery.
   from.addEventListener('message', ({ data }) => {
     queuedBytes += data.byteLength;
     if (queuedBytes >= QUEUED_BYTES_MAX) queueMicrotask(adjust);

@@ -1,6 +1,7 @@
 /**
- * A node's part in circuits, as their relay and as either end: whom it offers to relay, and how many.
- * Until the first circuit it is two protocol names and a request handler.
+ * A node's part in circuits, as the relay or as either end: to whom it offers to relay, and how
+ * many circuits. The library is loaded with the first circuit; until then only two protocols and
+ * one request handler are registered.
  */
 
 import type { Connection, Stream } from '@libp2p/interface';
@@ -76,7 +77,10 @@ export class Circuits {
     return isWorker(from) && !isReplica(to) ? undefined : this.carrierTo(to);
   }
 
-  /** Workers get half of the circuits at most, so that they cannot crowd out those of Raft. */
+  /**
+   * True if no further circuit is relayed for `from`. Workers may use only the first half of
+   * `circuitsMax`, so that they cannot crowd out the circuits that carry Raft.
+   */
   #isFull(from: PeerId): boolean {
     const { limits, isWorker } = this.#components;
     return this.relayed >= limits.circuitsMax / (isWorker(from) ? 2 : 1);
@@ -91,8 +95,10 @@ export class Circuits {
   }
 
   /**
-   * Two nodes of one network that do not reach each other are cut off, and so are their pods. A relay
-   * would hide that from Services and from the failover of addresses.
+   * True if both peers are on this node's own network: no NAT on either link, and this node can
+   * dial both. If two such peers cannot reach each other, the network is partitioned, and their
+   * pods cannot reach each other either. A relayed link would hide that from Service routing and
+   * from address failover.
    */
   async #isOneNetwork(source: Link, target: Link): Promise<boolean> {
     const legs = [source, target];

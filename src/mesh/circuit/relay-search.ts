@@ -44,7 +44,10 @@ const WITNESS_COST_MS = 100_000;
 export class RelaySearch {
   readonly #options: RelaySearchOptions;
   readonly #table: Table;
-  /** True once a link with a member has been translated or relayed: a missing link may be NAT's doing. */
+  /**
+   * True once a link with a member has passed through NAT or a relay. From then on, a missing link
+   * may be caused by NAT.
+   */
   #hasSeenNat = false;
 
   constructor(options: RelaySearchOptions, table: Table) {
@@ -67,7 +70,8 @@ export class RelaySearch {
     if (entry.onDemand !== undefined) return;
     if (active === undefined) {
       const deferMs = self < entry.peer ? 0 : limits.dialDeferMs;
-      // On a LAN the peer is down, and most are back before anybody is asked.
+      // If no link has shown NAT, the peer is probably down. Wait long, because most peers are back
+      // before the search would start.
       const firstMs = this.#hasSeenNat ? limits.relayHeadStartMs : limits.relayRetryMaxMs;
       this.#schedule(entry, deferMs + (search.lastRelay === undefined ? firstMs : 0));
       return;
@@ -78,8 +82,8 @@ export class RelaySearch {
   }
 
   /**
-   * A caller waits for a link while `direct` is dialled. Resolves when no relay is tried any more, with
-   * or without success.
+   * Searches for a relay on behalf of a caller that waits for a link while the dial `direct` runs.
+   * Resolves when the search has ended, with or without success.
    */
   async assist(entry: Entry, direct: Promise<void>): Promise<void> {
     if (entry.onDemand === undefined) return entry.search.running;
@@ -133,11 +137,12 @@ export class RelaySearch {
       .relays()
       .flatMap(({ peer }) => circuits.carrierTo(peer) ?? [])
       .filter(({ peer }) => !isWitness(peer) || (!entry.active && entry.onDemand === undefined))
-      // A member that we could dial is likely to be dialled by the peer too.
+      // Prefer members that we dialled: the peer can probably dial them too.
       .sort((left, right) => Number(right.dialledByUs) - Number(left.dialledByUs));
     const groups = Math.ceil(carriers.length / ASKED_MAX);
     for (let group = 0; group < groups && lacksRelay(entry); group++) {
-      // Only one member has a link with a worker. For a member each attempt asks another group.
+      // Only one member has a link with a given worker, so all groups are asked for an on-demand
+      // peer. For a member, each attempt asks a single group, in rotation.
       if (entry.onDemand === undefined && group !== attempt % groups) continue;
       const asked = carriers.slice(group * ASKED_MAX, (group + 1) * ASKED_MAX);
       for (const carrier of await this.#collectOffers(entry.peer, asked)) {
@@ -178,5 +183,8 @@ export class RelaySearch {
   }
 }
 
-/** A witness forwards no pod traffic and may be far away, so a node is looked for to replace it. */
+/**
+ * True if the search must go on: the peer has no link, or a witness relays its link. A witness
+ * forwards no pod traffic and may be far away, so a node should replace it as the relay.
+ */
 const lacksRelay = ({ active }: Entry): boolean => active === undefined || active.isViaWitness;

@@ -56,15 +56,24 @@ type Phase =
 
 type FrameLimits = Pick<FramedStreamOptions, 'frameBytesMax' | 'receiveBytesMax'>;
 
-/** A stream's header is its protocol, or this and the reason why the connection ends. */
+/**
+ * A stream's first message is its protocol name, or this prefix followed by the reason why the
+ * connection ends.
+ */
 const CLOSE_HEADER = 'close ';
 const HEADER_BYTES_MAX = 1024;
-/** The answers to a protocol. */
+/** The byte that answers a stream's protocol name. */
 const SERVED = 1;
 const NOT_SERVED = 0;
-/** One for its requests, and one to close. */
+/**
+ * A peer that is not admitted yet needs one stream for its requests, and one to send the reason for
+ * closing.
+ */
 const STRANGER_STREAMS_MAX = 2;
-/** The scheduler counts its own pings from zero, and ignores the answers to others. */
+/**
+ * The id of liveness pings. The scheduler numbers its own pings from zero, and ignores answers with
+ * other ids.
+ */
 const PROBE_ID = 0xffff_ffff;
 
 export class Connection implements FleetConnection {
@@ -158,7 +167,10 @@ export class Connection implements FleetConnection {
     this.#tellReason(reason).catch(() => socket.destroy());
   }
 
-  /** The reason goes first: a peer that sees its streams reset may close without reading on. */
+  /**
+   * Sends the reason before the streams are reset, because a peer that sees its streams reset may
+   * close the connection without reading further.
+   */
   async #tellReason(reason: string): Promise<void> {
     const stream = await this.#muxer.yamux.createStream();
     stream.send(Buffer.from(CLOSE_HEADER + reason).subarray(0, HEADER_BYTES_MAX));
@@ -194,7 +206,8 @@ export class Connection implements FleetConnection {
     const probe = () => this.#muxer.scheduler.ping(PROBE_ID);
     const onDead = (silentMs: number) =>
       this.#drop({ by: 'network', reason: `nothing arrived for ${Math.round(silentMs / 1000)} s` });
-    // Yamux answers by itself, also to the scheduler's pings in the midst of bulk data.
+    // `answer` has nothing to do: yamux answers pings by itself. That includes the pings that the
+    // peer's scheduler sends between bulk data.
     return new LinkWatch(
       { clock, probe, answer() {}, onDead },
       { idleMs: this.#isHub ? hubIdleMs : siteIdleMs, reactionMs, answerMs },
@@ -206,7 +219,8 @@ export class Connection implements FleetConnection {
     const { yamux } = this.#muxer;
     const lose = (reason = 'the connection broke') => this.#drop({ by: 'network', reason });
     yamux.addEventListener('stream', ({ detail }) => this.#onStream(detail));
-    // Any bytes count: on a slow link one encrypted message may take longer than a probe's time.
+    // Any bytes on the socket are a sign of life. On a slow link one encrypted message may take
+    // longer to arrive than a probe may wait.
     socket.prependListener('data', () => this.#watch.heard());
     socket.on('data', () => (yamux.status === 'open' ? this.#checkMemory() : lose()));
     tcp.addEventListener('close', ({ error }) => lose(error?.message));
@@ -215,7 +229,8 @@ export class Connection implements FleetConnection {
 
   #checkMemory(): void {
     this.#memory.maybeShed();
-    // Only closing the connection frees what is held below the streams, such as a frame of 4 GiB.
+    // Memory held below the streams, such as an incomplete yamux frame that announces 4 GiB, can be
+    // freed only by closing the connection.
     const heldBytes = this.#muxer.heldBytes + this.#wire.tcp.writeBufferLength;
     if (heldBytes > this.#components.limits.wireHeldBytesMax)
       this.#drop({ by: 'us', reason: 'too much data waits' });
@@ -281,7 +296,8 @@ export class Connection implements FleetConnection {
     const served = this.#phase.kind === 'admitted' ? this.#handlers.stream(protocol) : undefined;
     const frameBytesMax = served?.frameBytesMax ?? STREAM_LIMITS.frameBytesMax;
     const framed = this.#frame(stream, protocol, { frameBytesMax });
-    // If the stream has broken, its handler finds out. A refused one is reset by its opener.
+    // A failed send can be ignored, since the handler notices a broken stream itself. A stream that
+    // is not served is reset by the peer that opened it.
     framed.send(Uint8Array.of(served ? SERVED : NOT_SERVED)).catch(() => {});
     if (served) void runHandler(framed, served.handler, this.#components.log);
   }
@@ -296,7 +312,10 @@ export class Connection implements FleetConnection {
     });
   }
 
-  /** Counts by connection, since a peer chooses its request streams and the ids of its requests. */
+  /**
+   * Returns the handler of `method`, with limits counted over the whole connection. A peer could
+   * evade a limit per stream by opening more request streams or reusing request ids.
+   */
   #handlerOf(method: string): RequestHandler | undefined {
     const { strangerRequestsMax, requestsServedMax } = this.#components.limits;
     const phase = this.#phase;

@@ -74,7 +74,8 @@ function connectTo(address: string, limits: FleetLimits): Socket {
   const [, ipv6, name, digits = ''] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(address) ?? [];
   const [host, port] = [ipv6 ?? name, parsePort(digits)];
   if (host === undefined || port === undefined) throw new Error('it is not of the form host:port');
-  // By default Node gives up an address of a name sooner than a satellite link answers.
+  // When a name has several addresses, Node.js by default moves on to the next address before a
+  // satellite link has had time to answer.
   const autoSelectFamilyAttemptTimeout = limits.dialHeadStartMs;
   return connect({ host, port, noDelay: true, autoSelectFamilyAttemptTimeout });
 }

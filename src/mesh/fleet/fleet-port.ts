@@ -13,7 +13,7 @@ export type PortAddress = {
   readonly port: number;
 };
 
-/** The hub gets the connections if there is one. */
+/** Who uses the port. If both roles do, the hub gets the connections. */
 type Role = 'hub' | 'forwarder';
 /** Takes a paused socket. */
 type Take = (socket: Socket) => void;

@@ -60,7 +60,10 @@ export function createHandshaker(
   };
 }
 
-/** A socket as a stream of libp2p, whose TCP transport takes no socket that another has accepted. */
+/**
+ * Adapts a socket to a libp2p stream. libp2p's TCP transport cannot take over a socket that other
+ * code has accepted.
+ */
 class SocketStream extends AbstractMessageStream {
   readonly #socket: Socket;
 

@@ -9,7 +9,10 @@ import { BUFFER_OVERHEAD_BYTES } from '../frame-decoder.ts';
 import type { FramedStream } from '../framed-stream.ts';
 import { FRAME_TYPE, type YamuxHeader } from '../yamux-frames.ts';
 
-/** `buffers` counts the frames in libp2p's read buffer, of which it tells only the bytes. */
+/**
+ * `buffers` counts the frames in libp2p's read buffer, because libp2p reports only that buffer's
+ * size in bytes.
+ */
 type Held = { readonly framed: FramedStream; readonly stream: Stream; buffers: number };
 
 export class HeldMemory {

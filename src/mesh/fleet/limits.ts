@@ -38,9 +38,15 @@ export const FLEET_LIMITS = {
   streamsMax: 256,
   /** Bytes in flight on one stream: 2.5 MB/s at a round trip of 100 ms. */
   windowBytesMax: 256 * KIB,
-  /** Memory in the streams of one connection, beyond which the fullest is reset. */
+  /**
+   * The most memory that the streams of one connection may hold. Above it the fullest stream is
+   * reset.
+   */
   streamsHeldBytesMax: 16 * MIB,
-  /** Memory below the streams, beyond which the connection is closed. */
+  /**
+   * The most memory that one connection may hold in the muxer, Noise and TCP. Above it the
+   * connection is closed.
+   */
   wireHeldBytesMax: 32 * MIB,
 };
 

@@ -14,12 +14,15 @@ type Components = { readonly clock: Clock; readonly turnstile: Turnstile };
 /** The rate of each kind of input if the peer sends nothing else. */
 const PER_SECOND = { stream: 500, request: 1000, frame: 20_000 } as const;
 const BURST_MS = 1000;
-/** More than the most streams cost that a peer may open at once. */
+/**
+ * The token debt at which the peer counts as flooding. It is more than the cost of opening the
+ * maximum number of streams at once.
+ */
 const DEBT_MS_MAX = 3000;
 
 export class ReadThrottle {
   readonly #components: Components;
-  /** A token is a millisecond at those rates. */
+  /** One token stands for one millisecond of input at the rates of PER_SECOND. */
   readonly #bucket = new TokenBucket({ burst: BURST_MS, everyMs: 1 });
   #isReading = false;
 
@@ -29,7 +32,10 @@ export class ReadThrottle {
     socket.on('readable', () => void this.#read(socket));
   }
 
-  /** True if the packet that is being read has cost several seconds' worth. */
+  /**
+   * True if the input read so far has overdrawn the bucket by more than DEBT_MS_MAX. Reading pauses
+   * while the bucket is empty, so a single read must have caused this debt.
+   */
   get isFlooded(): boolean {
     return this.#debtMs() > DEBT_MS_MAX;
   }

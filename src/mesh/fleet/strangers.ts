@@ -1,7 +1,8 @@
 /**
- * The hub's connections before their admission. Their number, time and bytes are limited, and their
- * handshakes are paced. Source addresses share places and turns fairly instead of having a quota,
- * since a carrier's NAT or a forwarding replica puts thousands of sites behind one address.
+ * The hub's connections that are not admitted yet ("strangers"). Their number, time and bytes are
+ * limited, and their handshakes are paced. Source addresses share the connection slots and the
+ * handshake turns fairly. There is no fixed quota per address, because a carrier's NAT or a
+ * forwarding replica puts thousands of sites behind one address.
  */
 
 import type { Socket } from 'node:net';
@@ -38,7 +39,10 @@ export class Strangers {
   readonly #components: Components;
   readonly #all = new Map<Socket, Stranger>();
   readonly #bySource: BySource = new Map();
-  /** Those that have sent something and wait for a handshake, in the order of the sources' turns. */
+  /**
+   * The strangers that have sent something and wait for a handshake. The sources are in the order
+   * of their turns.
+   */
   readonly #waiting: BySource = new Map();
   readonly #pacer: Pacer;
 
@@ -78,7 +82,7 @@ export class Strangers {
     socket.on('data', stranger.onData).on('close', stranger.onClose).resume();
   }
 
-  /** Frees a connection's place, and lifts its limits. */
+  /** Stops tracking a connection, which frees its slot and lifts its limits. */
   release(socket: Socket): void {
     const stranger = this.#all.get(socket);
     if (stranger === undefined) return;
@@ -95,7 +99,11 @@ export class Strangers {
     for (const socket of this.#all.keys()) this.release(socket.destroy());
   }
 
-  /** The newest connection of the source with most places: its older ones are about to be admitted. */
+  /**
+   * Returns the connection to drop in favour of a new one from `source`: the newest connection of
+   * the source with the most slots, whose older connections are closer to admission. Undefined
+   * unless that source has at least two more slots than `source`.
+   */
   #displacedBy(source: string): Socket | undefined {
     let most = new Set<Stranger>();
     for (const group of this.#bySource.values()) if (group.size > most.size) most = group;
@@ -131,13 +139,18 @@ export class Strangers {
     if (group.size > 0) this.#waiting.set(stranger.source, group);
     const received = Buffer.concat(stranger.received ?? []);
     stranger.received = undefined;
-    // Before the handshake: if that outlasted the gap, the next would start in this same turn.
+    // Request the next turn before starting this handshake. If it were requested afterwards and the
+    // handshake took longer than the gap, the next handshake would start in this same turn of the
+    // event loop.
     if (this.#waiting.size > 0) this.#pacer.request();
     this.#components.onTurn(stranger.socket, received);
   }
 }
 
-/** One subscriber has a whole /64 of IPv6. */
+/**
+ * Returns the source under which an address is counted. For IPv6 that is the /64 prefix, because
+ * one subscriber has a whole /64.
+ */
 function sourceOf(remoteAddress: string): string {
   const address = unmappedIp(remoteAddress);
   return familyOf(address) === 'IPv4' ? address : String(parseRange(`${address}/64`)?.first);

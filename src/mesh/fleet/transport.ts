@@ -33,7 +33,10 @@ type HubComponents = ConnectionComponents & {
   readonly meter: SocketMeter;
 };
 
-/** Opens nothing until `listen` or `dial`. `at` is a port of its own, or one that a forwarder shares. */
+/**
+ * Creates the transport, which opens nothing until `listen` or `dial`. `at` is either the address
+ * of a port for this transport alone, or a FleetPort that is shared with a forwarder.
+ */
 export function createFleetTransport(
   { clock, logger: log, metrics }: Components,
   at: PortAddress | FleetPort,

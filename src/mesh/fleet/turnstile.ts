@@ -1,14 +1,15 @@
 /**
- * Spreads over turns of the event loop what happens at all sites at once: a new revision, their
- * requests for it, the loss of their connections. It counts instead of measuring time, since most of
- * the cost (encryption, system calls) comes at the end of the turn.
+ * Spreads work that arises for all sites at once over several turns of the event loop: a new
+ * revision, the sites' requests for it, the loss of their connections. The turnstile counts passes
+ * instead of measuring time, since most of the cost (encryption, system calls) comes at the end of
+ * the turn.
  */
 
 import type { Clock } from '../../lib/clock.ts';
 
 const PASSES_PER_TURN = 32;
 
-/** Its queue is bounded by the limits of each connection. */
+/** The queue needs no limit of its own, because the limits of each connection bound it. */
 export class Turnstile {
   readonly #clock: Pick<Clock, 'soon'>;
   readonly #waiting: (() => void)[] = [];

@@ -31,8 +31,8 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
   const relayed = new Set<PeerId>();
   let lastOpened = 0;
   const hand = (protocol: string) => (stream: MeshStream) => {
-    // The other thread numbers the streams it opens from 1 up, so that it knows the number before
-    // the first frame.
+    // Inbound streams get negative ids. The other thread assigns positive ids to the streams that
+    // it opens, so that it knows a stream's id before the first frame arrives.
     const id = --lastOpened;
     calls.tell('mesh.stream', id, protocol, stream.peer);
     relayStream(stream, id, calls, table);
@@ -48,7 +48,8 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     tellPeers();
     calls.tell('mesh.peer', event);
   });
-  // A link that is replaced causes no peer event, and may have another relay.
+  // Replacing a link causes no peer event, but may change the peer's `via`. So send the list of
+  // peers again.
   mesh.onPath((peer, path) => {
     const wasRelayed = relayed.delete(peer);
     if (path?.via !== undefined) relayed.add(peer);
@@ -69,7 +70,8 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
       start,
       check: (peer, claim) => {
         const refusal = checkClaim(claim, recorded.get(peer));
-        // A copy on another machine says nothing about a member that is here.
+        // Do not report an older copy while the real member is connected. The copy then runs on
+        // another machine, and the member's own data is fine.
         const isHere = () => mesh.peers().some((one) => one.peer === peer && one.connected);
         if (refusal !== undefined && !isHere())
           calls.tell('mesh.older-copy', peer, recorded.get(peer)?.start);

@@ -218,8 +218,8 @@ export class RelayedMesh implements JoinableMesh {
   }
 
   /**
-   * Returns `stream` once the other thread has opened it. It is registered before, since its frames
-   * may arrive with the answer.
+   * Returns `stream` once the other thread has opened it. The stream is already in the table,
+   * because its first frames may arrive together with the answer.
    */
   async #opened(
     stream: RelayedStream,

@@ -107,8 +107,9 @@ export function relayStream(
     table.delete(id);
     calls.tell('stream.closed', id);
   };
-  // 1. The other thread does not read. 2. The stream breaks. That thread has to learn of it, as it
-  //    may be waiting for it to stop reading: the few frames received are sent at once.
+  // The stream may break while the window is full because the other thread is not reading. That
+  // thread must still learn of the break, and may be waiting for it. So the window is opened, and
+  // the few frames already received are sent at once.
   const { closed } = stream;
   closed.addEventListener('abort', () => window.open(), { once: true });
   const pass = async (): Promise<void> => {
@@ -260,7 +261,10 @@ export class RelayedStream implements MeshStream, StreamEnd {
     else reject(this.#error());
   }
 
-  /** Returns window to the other side. */
+  /**
+   * Counts a frame as read, and acknowledges the read bytes to the other thread once they reach
+   * GRANT_BYTES.
+   */
   #take(frame: Uint8Array): Uint8Array {
     this.#untold += frame.length + FRAME_WEIGHT;
     if (this.#untold >= GRANT_BYTES) {
