@@ -118,7 +118,7 @@ export type ControllersOptions = {
   readonly kinds: readonly ResourceKind[];
   /** Absent: aggregated APIs are left alone. */
   readonly aggregator?: Aggregator | undefined;
-  /** Published in every namespace. */
+  /** The cluster's CA certificates, which are published in every namespace. */
   readonly authority: ClusterAuthority;
   /** Signs with the cluster's CA. Absent: certificate signing requests are left alone. */
   readonly certificateSigner?: CertificateSigner;

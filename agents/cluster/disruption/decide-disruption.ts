@@ -17,9 +17,9 @@ const EVICTION_MS_MAX = 120_000;
 export type Scaled = { readonly uid: string; readonly replicas: number };
 
 export type BudgetInputs = {
-  /** Those that the budget selects. */
+  /** The pods that the budget selects. */
   readonly pods: Iterable<Pod>;
-  /** For a pod's controller; undefined if its size is unknown. */
+  /** Returns the size of a pod's controller; undefined if the size is unknown. */
   readonly scaledAbove: (owner: OwnerReference) => Scaled | undefined;
   readonly nowMs: number;
 };
@@ -27,9 +27,9 @@ export type BudgetInputs = {
 type PodCounts = {
   selected: number;
   healthy: number;
-  /** Those without a controller. */
+  /** The number of selected pods without a controller. */
   unmanaged: number;
-  /** The sum of their controllers' sizes; undefined if one of them has no size. */
+  /** The sum of the sizes of the pods' controllers; undefined if any size is unknown. */
   expected: number | undefined;
   /** Entries of disruptedPods whose deletion is not visible yet. */
   readonly disrupted: Record<string, string>;

@@ -20,7 +20,10 @@ import { decideBudget, needsSizes } from './decide-disruption.ts';
 import { customSizes, workloadSize } from './owner-sizes.ts';
 
 const NAME = 'disruption';
-/** The resize of an owner with this many pods queues all budgets of its namespace. */
+/**
+ * The most pods of a resized owner that are read to find their budgets. For an owner with this many
+ * pods or more, all budgets of the namespace are queued instead.
+ */
 const READ_MAX = 200;
 /** Custom resources are not watched, so their scale is read again after this time. */
 const CUSTOM_SCALE_PERIOD_MS = 15_000;
@@ -43,7 +46,7 @@ export function createDisruptionController(deps: ControllerDeps) {
       const keysOfOwner = (owner: Sized): string[] => {
         const { namespace } = owner.metadata;
         if (budgets.keys(namespace).next().done) return [];
-        // A listener cannot pause, so it reads few pods.
+        // An informer listener cannot yield to the event loop, so limit how many pods it reads.
         const pods = ownedBy(client.informer('Pod'), owner).take(READ_MAX).toArray();
         if (pods.length < READ_MAX) return pods.flatMap(keysOfPod);
         return budgets.keys(namespace).map(formatKey).toArray();
@@ -54,7 +57,7 @@ export function createDisruptionController(deps: ControllerDeps) {
         watches: [
           { kind: 'PodDisruptionBudget', keys: OWN_KEY },
           { kind: 'Pod', keys: keysOfPod, since: 'now' },
-          // Percentages refer to the sizes of these.
+          // Percentages and maxUnavailable refer to the sizes of these four kinds.
           {
             kind: 'Deployment',
             keys: (deployment) =>
@@ -107,8 +110,8 @@ async function syncBudget(
 }
 
 /**
- * A new one has no pods yet: its pods trigger their budgets themselves, as they do when their
- * controller changes.
+ * True if the event may change the size that a budget expects. A new owner is ignored: it has no
+ * pods yet, and pods queue their budgets themselves when they appear or change controller.
  */
 function resizes(event: InformerEvent<Sized>): boolean {
   if (event.type !== 'modified') return event.type === 'deleted';

@@ -53,7 +53,8 @@ async function reconcile(client: Client, clusterIps: readonly string[]): Promise
   try {
     await client.create('Service', dnsService(clusterIps));
   } catch (error) {
-    // Another Service has the address. Any other will do: resolv.conf does not contain it.
+    // Another Service has the customary address. Any free address will do, because pods'
+    // resolv.conf does not contain this Service's address.
     if (!(error instanceof ApiError && error.status.reason === 'Invalid')) throw error;
     await client.create('Service', dnsService([]));
   }

@@ -57,8 +57,8 @@ function sliceOf(
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',
     metadata: {
-      // The name is derived from the subset's position, so that a repeated write finds its
-      // predecessor.
+      // The name is derived from the subset's position, so that the next reconcile finds and
+      // updates the same slice.
       name: `${name}-mirror-${suffix}`,
       ...(namespace === undefined ? {} : { namespace }),
       labels: { ...labels, [SERVICE_LABEL]: name, [MANAGED_BY_LABEL]: CONTROLLER },
@@ -89,7 +89,7 @@ function endpointOf(
   ready: boolean,
 ): Endpoint {
   return {
-    // Endpoints take any spelling, EndpointSlices only the canonical one.
+    // Endpoints accept any spelling of an IP address, EndpointSlices only the canonical form.
     addresses: [unmappedIp(ip)],
     conditions: { ready },
     ...(hostname === undefined ? {} : { hostname }),

@@ -45,9 +45,9 @@ type Draft = {
 
 export type SliceInputs = {
   readonly service: Service;
-  /** Those that it does not select are ignored. */
+  /** Candidate pods. Pods that the Service does not select are ignored. */
   readonly pods: Iterable<Pod>;
-  /** The existing slices of this controller for it. */
+  /** The Service's existing slices that this controller manages. */
   readonly present: readonly EndpointSlice[];
   readonly zoneOf: (node: string) => string | undefined;
   /** Called only for `topology-mode: Auto`. */
@@ -200,7 +200,10 @@ function* fill(
   };
 }
 
-/** A slice with its remaining endpoints, updated; removes them from `waiting`. */
+/**
+ * Drafts the slice's next content: its endpoints that are still wanted, in their new state. Removes
+ * those endpoints from `waiting`.
+ */
 function draftOf(slice: EndpointSlice, waiting: Map<string, Endpoint>): Draft {
   const kept: Endpoint[] = [];
   for (const endpoint of slice.endpoints ?? []) {

@@ -59,7 +59,10 @@ export function createEndpointSlicesController(deps: ControllerDeps) {
   );
 }
 
-/** A node's zone is in the endpoints of its pods; its capacity in all proportional hints. */
+/**
+ * Watches Nodes. A node's zone appears in the endpoints of its pods, and its CPU capacity affects
+ * the hints of every Service with `topology-mode: Auto`.
+ */
 function nodeWatches(client: Client): WatchOf<'Node'>[] {
   const [pods, services] = [client.informer('Pod'), client.informer('Service')];
   addNodeIndex(pods);

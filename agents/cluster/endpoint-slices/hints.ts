@@ -21,7 +21,7 @@ const MODE_ANNOTATIONS = [
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 /** Nodes of these roles are assumed to run no clients. */
 const EXCLUDED_ROLES = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master'];
-/** The expected load of an endpoint, relative to an even distribution. */
+/** The highest expected load of an endpoint that is allowed, relative to an even distribution. */
 const LOAD_MAX = 1.2;
 
 /** True if the Service asks for hints in proportion to the zones' CPU. */
@@ -92,7 +92,8 @@ function addProportionalHints(
   const local = Map.groupBy(ready, ({ zone }) => zone);
   const surplus = ({ zone, count }: Quota) => (local.get(zone)?.length ?? 0) - count;
   const need = ({ share, count }: Quota) => share - count;
-  // Spare endpoints go to the zone furthest below its share; in a tie they stay in their own.
+  // Spare endpoints go to the zone furthest below its share. In a tie, prefer the zone with the
+  // most unassigned endpoints of its own, so that endpoints stay local.
   for (let left = spare; left > 0; left--) {
     const [next] = quotas.toSorted((a, b) => need(b) - need(a) || surplus(b) - surplus(a));
     if (next !== undefined) next.count++;
@@ -109,7 +110,7 @@ function addProportionalHints(
   return undefined;
 }
 
-/** The fewest endpoints that each zone needs, by the zones' names. */
+/** The fewest endpoints that each zone needs, sorted by zone name. */
 function minimumQuotas(nodes: readonly Capacity[], endpoints: number): Quota[] {
   const cpuOf = (some: readonly Capacity[]) => sum(some.map(({ milliCpu }) => milliCpu));
   const total = cpuOf(nodes);

@@ -31,7 +31,7 @@ export function createEndpointsController(deps: ControllerDeps) {
         watches: [
           serviceWatch,
           podWatch(context.client),
-          // Only reconciles those of Services with a selector.
+          // Repairs edits of Endpoints. `reconcile` skips Services without a selector.
           { kind: 'Endpoints', keys: OWN_KEY },
         ],
         reconcile: paced(

@@ -31,7 +31,8 @@ export function createEphemeralVolumesController(deps: ControllerDeps) {
             filter: ({ type }) => type === 'added',
             prefilter: ['ephemeral'],
           },
-          // Deletion of a conflicting claim, or of one that was deleted too early.
+          // Create a pod's claim again if it is deleted too early. Also sees the deletion of a
+          // conflicting claim that a pod of the same name owned.
           {
             kind: 'PersistentVolumeClaim',
             keys: ownersOf,
@@ -82,8 +83,8 @@ async function reconcile(
 }
 
 /**
- * One claim per ephemeral volume, named after pod and volume and owned by the pod, so that it is
- * deleted with it.
+ * One claim per ephemeral volume, named after pod and volume. The pod owns the claim, so the claim
+ * is deleted with the pod.
  */
 function ephemeralClaims(pod: Pod): readonly EphemeralVolume[] {
   const { namespace, name } = pod.metadata;

@@ -22,8 +22,8 @@ export type EventBookOptions = {
 };
 
 /**
- * Share of a limit that is deleted once it is reached, so that further Events do not each cost a
- * deletion.
+ * The share of a limit that is deleted at once when the limit is exceeded, so that further Events
+ * do not each cost a deletion.
  */
 const CLEARED_SHARE = 0.1;
 
@@ -53,7 +53,10 @@ export class EventBook {
     return this.#crowded.size > 0 || this.size > this.#options.clusterMax;
   }
 
-  /** Adds or replaces an Event that expires at `dueMs`. Returns when it will be taken. */
+  /**
+   * Adds or replaces an Event that expires at `dueMs`. Returns the end of its slot, which is when
+   * `take` will return it.
+   */
   put(entry: BookEntry, dueMs: number): number {
     const key = keyOf(entry);
     this.#take(key);
@@ -66,7 +69,7 @@ export class EventBook {
     return this.#endOf(slot);
   }
 
-  /** As put, unless a newer state of the Event is known. */
+  /** Like `put`, but does nothing if the Event has been added again since it was taken. */
   putBack(entry: BookEntry, dueMs: number): void {
     if (!this.#byKey.has(keyOf(entry))) this.put(entry, dueMs);
   }

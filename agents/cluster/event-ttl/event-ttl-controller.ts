@@ -84,7 +84,8 @@ async function removeAll(
       try {
         if (!signal.aborted) await remove(context, one);
       } catch (error) {
-        // The Event occurred again in the meantime: its new expiry is known, or about to be.
+        // A conflict is not a failure: the Event occurred again in the meantime, and the informer
+        // has reported its new expiry or soon will.
         if (!isConflict(error)) failure = error;
         book.putBack(one, clock.nowMs() + RETRY_MS);
       }

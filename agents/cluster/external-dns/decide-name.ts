@@ -1,4 +1,7 @@
-/** Decides the update that gives one name the records of its claim, or removes ours. Pure. */
+/**
+ * Decides the DNS update for one name: writes the records that an object claims for the name, or
+ * removes the records that this cluster owns there. Pure.
+ */
 
 import type { ResourceRecord } from '../common/rfc2136/message.ts';
 import type { Update } from '../common/rfc2136/name-server.ts';
@@ -20,7 +23,10 @@ export type NameInput = {
 /** DNSSEC's records may stand beside a CNAME. */
 const SIGNING_TYPES = ['RRSIG', 'NSEC'];
 
-/** The update, without `updates` if nothing is to do, and why claimed records cannot be written. */
+/**
+ * Returns the update, whose `updates` are empty if there is nothing to do. `obstacles` explains why
+ * any claimed records cannot be written.
+ */
 export function decideName(input: NameInput): Update & { readonly obstacles: readonly string[] } {
   const { zone, name, state, claim, settings } = input;
   const obstacles = new Set<string>();
@@ -60,7 +66,8 @@ export function decideName(input: NameInput): Update & { readonly obstacles: rea
     removals.push({ name, type: 'TXT', class: 'NONE', data });
   }
   for (const name of newOwners) {
-    // All records of a set have one TTL: ours must not change that of an SPF record.
+    // All records of a record set share one TTL. Reuse the existing TTL, so that the owner record
+    // does not change the TTL of another TXT record, such as an SPF record.
     additions.push({ name, type: 'TXT', ttl: zone.get(name, 'TXT')?.ttl ?? ttl, data: ownership });
   }
   const updates = [...removals, ...additions];
@@ -71,7 +78,8 @@ export function decideName(input: NameInput): Update & { readonly obstacles: rea
 /** True if the policy forbids the change of records that we own. */
 function isFrozen(one: TypeState, values: unknown, { claim, settings }: NameInput): boolean {
   if (settings.policy !== 'upsert-only') return settings.policy === 'create-only';
-  // A change between addresses and an alias is an update.
+  // Under upsert-only, a switch between address records and a CNAME counts as an update, so the old
+  // records may be removed.
   const isReplaced = one.type === 'CNAME' || claim?.records.CNAME !== undefined;
   return values === undefined && !isReplaced;
 }

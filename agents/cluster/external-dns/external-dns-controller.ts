@@ -1,4 +1,7 @@
-/** Publishes hostnames in a DNS server outside the cluster. The reconciler is loaded with its Secret. */
+/**
+ * Publishes hostnames in a DNS server outside the cluster. The reconciler's code is loaded only
+ * once the Secret that configures it exists.
+ */
 
 import { formatKey } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';

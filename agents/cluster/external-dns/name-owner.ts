@@ -13,7 +13,10 @@ type Input = {
   readonly settings: Pick<Settings, 'naming' | 'owner'>;
 };
 
-/** Of the `candidates` for a name, in their order, those of its owner or with its consent. */
+/**
+ * Admits those `candidates` for a name that come from the namespace that owns the name, or that
+ * have the owner's consent. Keeps their order. Refused claims become `problems`.
+ */
 export function* admitClaims(
   input: Input,
   { name, state }: { readonly name: string; readonly state: NameState },
@@ -33,7 +36,8 @@ export function* admitClaims(
     const objectors = isCovered ? wider : (owners ?? []);
     const [owner] = objectors;
     if (owner === undefined || isAdmitted(claim, objectors)) admitted.push(claim);
-    // With the same records the name resolves as this object wants it to.
+    // Report a refused claim only if its records differ from the owner's. With the same records,
+    // the name resolves as the object wants anyway.
     else if (!objectors.some((one) => sameRecords(one, claim)))
       problems.push(refusalOf(claim, owner));
     if (admitted.at(-1) !== claim || endsStep()) yield;
@@ -52,13 +56,16 @@ function refusalOf(claim: Claim, owner: Claim): Problem {
   return { object, message: `Cannot publish ${name}: ${whose}. ${remedy}` };
 }
 
-/** The claims of the namespace that the name's owner records show. */
+/** The claims from the namespace that the name's TXT owner records refer to. */
 function holdersOf({ ours }: NameState, claims: readonly Claim[]): readonly Claim[] {
   const namespaces = ours.map(({ resource }) => resource.split('/')[1]);
   return claims.filter((one) => namespaces.includes(namespaceOf(one)));
 }
 
-/** Those of the wildcard that answers for a name while it does not exist (RFC 4592, 3.3.1). */
+/**
+ * The claims that hold the wildcard which would answer for `name` if `name` did not exist (RFC
+ * 4592, 3.3.1).
+ */
 function wildcardHolders(name: string, { zone, claims, settings }: Input): readonly Claim[] {
   for (let parent = name; parent !== zone.apex; ) {
     parent = parent.slice(parent.indexOf('.') + 1);

@@ -18,7 +18,10 @@ export type OwnerRecord = Ownership & { readonly name: string; readonly data: st
 export type TypeState = {
   readonly type: RecordType;
   readonly records: RecordSet | undefined;
-  /** The owner record that decides; one of another owner if there are several. */
+  /**
+   * The owner record that decides who owns this type. If there are several, a record of another
+   * owner takes precedence over ours.
+   */
   readonly ownership: OwnerRecord | undefined;
   readonly isOurs: boolean;
   /** The name for a new owner record; undefined if the zone cannot hold one. */
@@ -33,7 +36,10 @@ export type NameState = {
   readonly ours: readonly OwnerRecord[];
 };
 
-/** Reads the state of `name`. As in external-dns, an old owner record never covers AAAA records. */
+/**
+ * Reads the state of `name`. As in external-dns, an owner record in the old format, whose name
+ * contains no record type, never covers AAAA records.
+ */
 export function observeName(
   zone: Zone,
   name: string,
@@ -59,7 +65,8 @@ export function observeName(
     const records = zone.get(name, type);
     const candidates = typed.length > 0 || type === 'AAAA' ? typed : old;
     const ownership = candidates.find((one) => one.owner !== owner) ?? candidates[0];
-    // `a-example.com` lies outside example.com; the old name of an apex may lie inside.
+    // The typed owner name of the apex, `a-example.com`, lies outside example.com. The old, untyped
+    // name may lie inside the zone, so use that for the apex's A records.
     const fallback = name === zone.apex && type === 'A' ? oldName : undefined;
     const isOurs = ownership?.owner === owner;
     return { type, records, ownership, isOurs, ownerName: typedName ?? fallback };

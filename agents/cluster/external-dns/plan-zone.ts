@@ -23,23 +23,26 @@ export type ZoneInput = {
   readonly zone: Zone;
   readonly claims: ReadonlyMap<string, readonly Claim[]>;
   readonly settings: Pick<Settings, 'naming' | 'owner' | 'policy' | 'ttl'>;
-  /** `targetless` of the plan before. */
+  /** `targetless` of the previous plan. */
   readonly targetless: ReadonlyMap<string, number>;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly nowMs: number;
 };
 
 export type ZonePlan = {
   readonly changes: readonly Change[];
   readonly problems: readonly Problem[];
-  /** The names whose object has lost its targets, with the time since when. */
+  /** The names whose object has lost its targets, each with the time of that loss. */
   readonly targetless: ReadonlyMap<string, number>;
 };
 
-/** How long records outlive their object's address: resolvers cache the absence of a name too. */
+/**
+ * How long records are kept after their object has lost its address. They are not removed at once,
+ * because resolvers would cache the absence of the name.
+ */
 export const TARGETLESS_MS_MAX = 300_000;
 const BATCH_NAMES_MAX = 50;
-/** A message has 65,535 bytes, with its header, zone and signature. */
+/** A DNS message holds 65,535 bytes; the rest is left for its header, zone and signature. */
 const BATCH_BYTES_MAX = 64_000;
 
 /** Compares the claims with the zone. */
@@ -119,7 +122,10 @@ function* namesToDecide({ zone, claims, settings }: ZoneInput): Steps<Set<string
   return names;
 }
 
-/** An external-dns with our owner id may have left records of sources that are not read here. */
+/**
+ * True if the policy allows removing an unclaimed name, and all its owner records refer to kinds
+ * that are read here. An external-dns with the same owner id may have left records for other kinds.
+ */
 function mayRemove({ ours }: NameState, { policy }: ZoneInput['settings']): boolean {
   const isRead = (resource: string) => SOURCES.has(resource.split('/')[0] ?? '');
   return policy === 'sync' && ours.every(({ resource }) => isRead(resource));
@@ -142,7 +148,7 @@ const hasTargets = ({ records }: Claim) => Object.keys(records).length > 0;
 
 const isGateway = ({ resource }: Claim) => /^(gateway|listenerset)\//.test(resource);
 
-/** The oldest first. A Gateway comes last, so that the annotations of its routes apply. */
+/** Sorts the oldest object first. Gateways come last, so that the annotations of routes apply. */
 function byPrecedence(a: Claim, b: Claim): number {
   const rank = (one: Claim) =>
     `${Number(isGateway(one))} ${one.object.metadata.creationTimestamp} ${one.resource}`;

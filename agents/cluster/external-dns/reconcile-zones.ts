@@ -86,8 +86,8 @@ class Publisher {
 
   async pass(signal: AbortSignal): Promise<ReconcileResult> {
     const { client } = this.#context;
-    // No fence guards the DNS server. This linearizable read fails on a leader that is cut off,
-    // and brings the informers of any other node up to date.
+    // The leader's fence does not guard the DNS server, so begin with a linearizable read. It fails
+    // on a leader that is cut off, and otherwise brings this node's informers up to date.
     const secret = await getIfPresent(client, 'Secret', this.#options.secretKey);
     if (!secret) {
       this.#configured = undefined;
@@ -124,7 +124,8 @@ class Publisher {
       collectClaims(this.#sources, settings.zones),
       this.#context.clock,
     );
-    // A name that moved to another object between two slices may have been seen in neither.
+    // Collecting yields to the event loop. A name that moved to another object meanwhile may have
+    // been seen on neither object, so remove names only if no source has changed.
     const mayRemove = this.#sources.changes === before;
     const addProblems = (problems: readonly Problem[]) => {
       for (const { object, message } of problems)

@@ -27,7 +27,10 @@ export const TYPE_TEMPLATE = '%{record_type}';
 /** The types that external-dns recognizes in the name of an owner record. */
 const REGISTRY_TYPES = [...RECORD_TYPES, 'NS', 'MX', 'SRV', 'NAPTR', 'PTR', 'TXT'];
 
-/** The name of the owner record for records of `type`; the old, untyped name without one. */
+/**
+ * The name of the TXT owner record for records of `type`. Without `type`, returns the old, untyped
+ * name.
+ */
 export function ownerName(naming: Naming, name: string, type = ''): string {
   const [first = '', ...rest] = name.split('.');
   const { prefix, suffix } = affixesOf(naming, type);
@@ -35,7 +38,10 @@ export function ownerName(naming: Naming, name: string, type = ''): string {
   return [prefix + label + suffix, ...rest].join('.');
 }
 
-/** The reverse of `ownerName`. `a-b.example.com` is about b.example.com, never an old name. */
+/**
+ * The reverse of `ownerName`. `a-b.example.com` is always read as the typed owner name for
+ * b.example.com, never as the old, untyped name for a-b.example.com.
+ */
 export function ownedBy(
   naming: Naming,
   txtName: string,

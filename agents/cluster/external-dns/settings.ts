@@ -11,7 +11,7 @@ import { parseTtl } from './sources/annotations.ts';
 
 export type Settings = {
   readonly server: ServerSettings;
-  /** The longest first. */
+  /** The zone names, longest first. */
   readonly zones: readonly string[];
   readonly owner: string;
   readonly naming: Naming;
@@ -66,7 +66,8 @@ export function parseSettings(
     ...keys
       .filter((one) => !isValid[one])
       .map((one) => `The key ${one} is ${text(one) ? 'invalid' : 'missing'}: ${REMEDIES[one]}`),
-    // With a misspelt owner-id or policy, the default would delete or disown records.
+    // Reject unknown keys. If owner-id or policy were misspelt, its default would apply and could
+    // delete or disown records.
     ...Object.keys(data)
       .filter((one) => !Object.hasOwn(REMEDIES, one))
       .map(

@@ -25,20 +25,23 @@ export type ZoneKeeperOptions = {
 
 export type ZoneResult = {
   readonly problems: readonly Problem[];
-  /** The updates that the server refuses, as a sentence. */
+  /** A message about the first update that the server refused, if any. */
   readonly refusal: string | undefined;
-  /** Another writer came between transfer and update. */
+  /** Whether another writer changed the zone between the transfer and the update. */
   readonly isStale: boolean;
 };
 
 export class ZoneKeeper {
   readonly #deps: ZoneKeeperDeps;
   readonly #options: ZoneKeeperOptions;
-  /** Dropped with each update, so that the next plan sees what the server made of it. */
+  /** The cached zone. Dropped with each update, so that the next plan sees the actual result. */
   #zone: Zone | undefined;
   #repairAtMs = 0;
   #targetless: ReadonlyMap<string, number> = new Map();
-  /** By name. They are not sent again before the next repair, unless they change. */
+  /**
+   * The updates that the server refused, by name. They are not sent again before the next repair,
+   * unless they change.
+   */
   readonly #refused = new Map<string, { readonly updates: string; readonly rcode: string }>();
 
   constructor(deps: ZoneKeeperDeps, options: ZoneKeeperOptions) {
@@ -78,7 +81,10 @@ export class ZoneKeeper {
     return { problems, refusal, isStale };
   }
 
-  /** False if a prerequisite failed. A failed batch is sent name by name: one may be the cause. */
+  /**
+   * Returns false if a prerequisite failed. A failed batch is sent again name by name, because a
+   * single name may be the cause.
+   */
   async #send(batch: readonly Change[], signal: AbortSignal): Promise<boolean> {
     this.#zone = undefined;
     const prerequisites = batch.flatMap((change) => change.prerequisites);

@@ -23,9 +23,9 @@ import type { ControllerContext } from '../common/controller.ts';
 type Context = ControllerContext & AggregatedClientComponents;
 type Listener = (event: InformerEvent<KubeObject>) => void;
 
-/** Discovery cannot be watched. */
+/** The polling interval for discovery, which cannot be watched. */
 const DISCOVERY_MS = 10_000;
-/** As long as upstream's collector waits for its informers. */
+/** How long to wait for caches to sync: as long as upstream's collector waits for its informers. */
 const SYNC_PATIENCE_MS = 30_000;
 const WATCH_BACKOFF = { initialMs: 500, maxMs: 10_000 };
 
@@ -48,7 +48,10 @@ export class AggregatedKinds {
     return this.#caches.get(kind);
   }
 
-  /** True while dependents may be unknown, but not for long: a broken backend must block nothing. */
+  /**
+   * True while discovery or a cache has not synced, so that dependents may be unknown. The wait is
+   * limited by SYNC_PATIENCE_MS, because a broken backend must not block the collector.
+   */
   get isSyncing(): boolean {
     const { clock, aggregator } = this.#context;
     if (aggregator.backends().some((backend) => this.#hasReturned(backend))) return true;
@@ -109,7 +112,10 @@ export class AggregatedKinds {
   }
 }
 
-/** The metadata of one resource's objects, by list and watch. It stays while the backend is down. */
+/**
+ * Caches the metadata of one resource's objects by list and watch. The cached objects are kept
+ * while the backend is down.
+ */
 class AggregatedCache {
   readonly client: AggregatedClient;
   isSynced = false;

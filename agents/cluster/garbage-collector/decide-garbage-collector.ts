@@ -23,7 +23,8 @@ export type OwnedDecision =
   | { readonly kind: 'forget-owners'; readonly uids: readonly string[] }
   | { readonly kind: 'delete'; readonly policy: 'Background' | 'Foreground' | 'Orphan' }
   /**
-   * Deleted in the foreground as well, without blocking a dependent that waits for it in a cycle.
+   * A possible ownership cycle: a dependent is already in foreground deletion. Clear the object's
+   * blockOwnerDeletion to break the cycle, then delete the object in the foreground.
    */
   | { readonly kind: 'delete-in-ring' };
 
@@ -37,7 +38,7 @@ export type OwnedInputs = {
 export function decideOwned({ object, owners, dependents }: OwnedInputs): OwnedDecision {
   if (owners.length === 0) return { kind: 'keep' };
   const dying = object.metadata.deletionTimestamp !== undefined;
-  // Its own finalizer completes a foreground deletion in progress.
+  // The object is already being deleted; `decideOwner` handles its finalizers.
   if (dying) return { kind: 'keep' };
   const gone = owners.filter(({ state }) => state !== 'solid');
   if (gone.length < owners.length) {
@@ -118,7 +119,7 @@ export class Dependents {
     return typeof keys === 'string' ? [keys] : [...keys];
   }
 
-  /** Adds the object with `key` to the owners of `object`. */
+  /** Records the object with `key` as a dependent of each owner of `object`. */
   add(key: string, { metadata }: KubeObject): void {
     for (const { uid } of metadata.ownerReferences ?? []) {
       const keys = this.#byOwner.get(uid);
@@ -128,7 +129,7 @@ export class Dependents {
     }
   }
 
-  /** Removes the object with `key` from the owners of `object`. */
+  /** Removes the object with `key` from the dependents of each owner of `object`. */
   remove(key: string, { metadata }: KubeObject): void {
     for (const { uid } of metadata.ownerReferences ?? []) {
       const keys = this.#byOwner.get(uid);

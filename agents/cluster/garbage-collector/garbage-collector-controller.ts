@@ -40,7 +40,10 @@ export type GarbageCollectorOptions = {
 };
 
 const NAME = 'garbage-collector';
-/** Most objects have neither: they only matter to the collector once they are deleted. */
+/**
+ * The informer prefilter. Most objects have neither field, and only matter to the collector once
+ * they are deleted.
+ */
 const OWNED_OR_ENDING = ['ownerReferences', 'deletionTimestamp'];
 
 /** Interval at which a deleted owner asks whether the caches of aggregated APIs have synced. */
@@ -106,7 +109,7 @@ class GarbageCollector {
         .whenSynced(signal)
         .then(() => this.#unseen--);
       this.#seen = Promise.all([this.#seen, synced]);
-      // Nobody may be waiting: avoids an unhandled rejection.
+      // Nothing may be awaiting `#seen` when it rejects, so avoid an unhandled rejection.
       this.#seen.catch(() => {});
       return leave;
     });
@@ -118,7 +121,10 @@ class GarbageCollector {
     }
   }
 
-  /** An incomplete graph would remove owners whose dependents have not been read yet. */
+  /**
+   * Waits until all informers have synced. With an incomplete graph, owners would be removed whose
+   * dependents have not been read yet.
+   */
   async #whenSeen(): Promise<void> {
     for (let seen: unknown; seen !== this.#seen; ) {
       seen = this.#seen;
@@ -169,8 +175,8 @@ class GarbageCollector {
   }
 
   /**
-   * True if the object's owners need no action: all exist, and their deletion will trigger their
-   * dependents. That is not the case for an owner whose informer has not synced.
+   * True if the object need not be queued: all its owners exist, and deleting an owner will queue
+   * its dependents. That cannot be relied on while any informer has not synced.
    */
   #isKept(object: KubeObject): boolean {
     const references = object.metadata.ownerReferences ?? [];
@@ -193,7 +199,7 @@ class GarbageCollector {
     }
   }
 
-  /** Owners that the object no longer refers to, or no longer blocks. */
+  /** Queues the owners that the object no longer refers to, or no longer blocks. */
   #addLeftOwners(reconciler: Reconciler, before: KubeObject, after: KubeObject): void {
     const now = new Map((after.metadata.ownerReferences ?? []).map((owner) => [owner.uid, owner]));
     for (const reference of before.metadata.ownerReferences ?? []) {
@@ -216,7 +222,8 @@ class GarbageCollector {
     const item = this.#itemOf(key);
     if (!item) return { kind: 'done' };
     const duty = decideOwner(item.object, []).kind;
-    // A dependent that kept its reference would be deleted when its backend returns.
+    // Do not orphan while a backend is down. A dependent there would keep its ownerReference, and
+    // be deleted when the backend returns.
     if (duty === 'orphan-dependents' && this.#aggregated?.isIncomplete) {
       return { kind: 'again', afterMs: BACKEND_DOWN_MS };
     }
@@ -272,7 +279,8 @@ class GarbageCollector {
       return this.#setOwners(item, withoutOwners(item.object, decision.uids));
     }
     if (decision.kind === 'delete-in-ring') {
-      // This write changes its version; the resulting event queues it again.
+      // Clearing blockOwnerDeletion changes the object's resourceVersion, so stop there. The
+      // resulting event queues the object again, and it is deleted then.
       const blocking = references.some(({ blockOwnerDeletion }) => blockOwnerDeletion === true);
       if (blocking) return this.#setOwners(item, unblocked(item.object));
     }
@@ -341,7 +349,7 @@ class GarbageCollector {
     const dependents: Item[] = [];
     for (const key of this.#dependents.of(uid)) {
       const item = this.#itemOf(key);
-      // The cache may be ahead of these keys.
+      // The cache may be ahead of the index, so check that the object still refers to this owner.
       const owners = item?.object.metadata.ownerReferences ?? [];
       if (item && owners.some((owner) => owner.uid === uid)) dependents.push(item);
       yield;

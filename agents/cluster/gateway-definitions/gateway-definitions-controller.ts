@@ -13,7 +13,10 @@ import { createUnlessPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { type PreinstallOptions, preinstall, storedApiVersion } from '../common/preinstall.ts';
 
-/** Counts the changes of `definitions/`: a leader replaces only those of a lower revision. */
+/**
+ * Increase with each change of `definitions/`. A leader replaces only installed definitions that
+ * have a lower revision.
+ */
 export const REVISION = 1;
 
 const NAME = 'gateway-definitions';
@@ -49,7 +52,7 @@ export function createGatewayDefinitionsController(
   });
 }
 
-/** Takes one step; its write brings the next call. */
+/** Makes at most one write. The event of that write triggers the next call. */
 async function ensureClass({ client, clock }: ControllerContext): Promise<void> {
   const kind = GATEWAY_KINDS.GatewayClass;
   const outline = client.definitionOutlines().get({ name: kind });

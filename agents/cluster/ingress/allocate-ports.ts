@@ -7,7 +7,10 @@ import { proxyPortOf, recordKeyOf } from '../../common/routing/proxy-ports.ts';
 
 type PortsRecord = Readonly<Record<string, string>>;
 
-/** However many ports Gateways take, Ingresses have theirs. */
+/**
+ * Fixed proxy ports for ports 80 and 443 of the shared ingress Service, so that Ingresses work
+ * however many ports Gateways take.
+ */
 const RESERVED = new Map(
   [80, 443].map((port, index) => [
     recordKeyOf({ ingressService: formatKey(SHARED_INGRESS_SERVICE), port }),
@@ -16,9 +19,9 @@ const RESERVED = new Map(
 );
 
 /**
- * The next data of PORTS_RECORD. Sockets keep their ports; those for which none is left are absent.
- * A port on which some proxy is still `listening` is not given to another socket: that proxy would
- * answer with the routes of the former one.
+ * Returns the next data of the ConfigMap PORTS_RECORD. Sockets keep their ports; a socket for which
+ * no port is left gets no entry. A port on which some proxy is still `listening` is not given to
+ * another socket, because that proxy would answer with the routes of the former socket.
  */
 export function allocatePorts(
   sockets: readonly Pick<Socket, 'ingressService' | 'port' | 'protocol'>[],
@@ -40,7 +43,8 @@ export function allocatePorts(
     taken.add(port);
     record[key] = String(port);
   }
-  // A proxy may have opened a port that is released now, and not have reported it yet.
+  // Do not reuse a port that is only now being released: a proxy may have opened it and not
+  // reported that yet.
   const released = new Set(Object.values(before).map(Number));
   let port: number = PROXY_PORTS.first;
   for (const key of waiting) {

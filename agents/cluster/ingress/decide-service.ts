@@ -1,4 +1,4 @@
-/** Decides an ingress Service. Additions of administrators stay. Pure. */
+/** Computes the desired state of an ingress Service. What administrators added is kept. Pure. */
 
 import { formatKey, keyOf } from '../../../src/client/keys.ts';
 import type { Service } from '../../common/kinds.ts';
@@ -13,17 +13,24 @@ type Texts = Readonly<Record<string, string>>;
  * say "entrance" because clusters have stored them and users select by them.
  */
 export const INGRESS_SERVICE_LABEL = 'skein.io/entrance';
-/** The keys that this controller wrote, separated by commas: only these are ever removed. */
+/**
+ * Annotations that list the label and annotation keys that this controller wrote, separated by
+ * commas. Only the listed keys are ever removed.
+ */
 const OWN_LABELS = 'skein.io/entrance-labels';
 const OWN_ANNOTATIONS = 'skein.io/entrance-annotations';
 
-/** True for a Service of this controller. An administrator may have prepared the shared one. */
+/**
+ * True for a Service of this controller. The shared ingress Service counts even without the label,
+ * because an administrator may have created it in advance.
+ */
 export const isIngressService = (service: Service): boolean =>
   service.metadata.labels?.[INGRESS_SERVICE_LABEL] === 'true' || keyOf(service) === SHARED_KEY;
 
 /**
- * True for the shared ingress Service with settings of an administrator. It outlives the last
- * Ingress: created anew, it would admit the clients that its `loadBalancerSourceRanges` kept out.
+ * True for the shared ingress Service if an administrator has added settings. Such a Service is
+ * kept after the last Ingress is deleted: if it were created again, it would admit the clients that
+ * its `loadBalancerSourceRanges` kept out.
  */
 export function isCustomized(service: Service): boolean {
   const { annotations = {} } = service.metadata;

@@ -20,7 +20,7 @@ type Group = {
 };
 
 export type SlicesView = BackendView & {
-  /** Those of `selectNodes`. */
+  /** The nodes that `selectNodes` returned. */
   readonly nodes: readonly ProxyNode[];
 };
 
@@ -61,7 +61,10 @@ function groupsOf(port: PlannedPort, family: IpFamily, view: SlicesView): Group[
   return [{ name, ports: portsAt(port.proxyPort), endpoints }];
 }
 
-/** Without a TCP port no proxy is an endpoint. This group names the nodes that get the address. */
+/**
+ * A Service with only UDP ports has no proxies as endpoints. This group, without ports, lists the
+ * nodes instead, so that they can get the Service's load balancer address.
+ */
 function routers(family: IpFamily, { nodes }: SlicesView): Group {
   const endpoints = nodes.flatMap(({ name: nodeName, podCidrs }) => {
     const cidr = ofFamily(podCidrs, family);

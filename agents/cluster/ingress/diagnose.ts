@@ -15,7 +15,10 @@ const NO_PROXY_PORT: Problem = {
   message: `All Gateways together can have ${PROXY_PORTS.last - PROXY_PORTS.first - 1} TCP ports, and none is free. Remove listeners or Gateways.`,
 };
 
-/** A warning for each user and each cause that concerns one of its ports. `nodes`: the selected. */
+/**
+ * One warning for each Ingress or Gateway and each problem of one of its ports. `nodes` are the
+ * nodes selected for the ingress Service.
+ */
 export function diagnose(
   plan: Plan,
   service: Service | undefined,
@@ -58,7 +61,7 @@ function whyNoNode(
   return { reason: 'NoProxy', message };
 }
 
-/** One node is enough to serve, so the one that has come furthest decides. */
+/** One working node is enough, so describe the node that is closest to serving. */
 function whyNoProxy(nodes: readonly ProxyNode[]): string {
   if (nodes.some(({ ports }) => ports.length > 0))
     return 'HAProxy runs but does not listen on its port yet. If this lasts, `kubectl get events -A` shows why (NotServed or IngressProxyFailed).';

@@ -44,7 +44,10 @@ function keepClass(context: ControllerContext): Promise<void> {
   return reconciler.stopped;
 }
 
-/** Beside another class it is not the default: an upgrade must not change who serves Ingresses. */
+/**
+ * Creates the IngressClass. It becomes the default only if no other class exists, because an
+ * upgrade must not change who serves Ingresses.
+ */
 async function createClass(client: Client): Promise<void> {
   const classes = client.informer('IngressClass').keys().toArray();
   if (classes.some(({ name }) => name === CLASS_NAME)) return;

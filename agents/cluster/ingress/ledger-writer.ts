@@ -1,4 +1,7 @@
-/** Writes the record of what each namespace has at the shared ingress Service. */
+/**
+ * Writes the ledger: the ConfigMap that records facts about each namespace's use of the shared
+ * ingress Service, such as the hosts that it holds.
+ */
 
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import {
@@ -10,16 +13,18 @@ import {
 import { sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 
-/** How long a namespace may return to a host that it has left. A new leader counts anew. */
+/**
+ * How long a namespace may reclaim a host that it stopped using. A new leader restarts this time.
+ */
 const RETURN_MS = 10 * 60_000;
 
 export class LedgerWriter {
   readonly #context: ControllerContext;
   readonly #callAgain: (afterMs: number) => void;
-  /** By namespace and fact. */
+  /** When each host was given up, keyed by namespace and fact. */
   #leftAtMs = new Map<string, number>();
 
-  /** `callAgain` asks for another `write`, at which a fact expires. */
+  /** `callAgain` schedules another `write` for the time when a fact expires. */
   constructor(context: ControllerContext, callAgain: (afterMs: number) => void) {
     this.#context = context;
     this.#callAgain = callAgain;

@@ -70,7 +70,10 @@ export function udpBackendsOf({ ports }: Plan): string[] {
     .flatMap(({ backend }) => (backend ? [`${backend.namespace}/${backend.service}`] : []));
 }
 
-/** Nodes do not route the last ports of a Service that is too large: Ingresses lead, UDP is last. */
+/**
+ * The sort order of ports. Nodes do not route the last ports of a Service that is too large, so the
+ * Ingress ports come first and UDP ports last.
+ */
 function rankOf({ protocol, port }: Socket): number {
   const tier = protocol === 'UDP' ? 2 : Number(!INGRESS_PORTS.includes(port));
   return tier * 2 ** 16 + port;

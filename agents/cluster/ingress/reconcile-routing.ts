@@ -27,12 +27,18 @@ import { reconcileIngressService } from './reconcile-service.ts';
 import { StatusWriter } from './status-writer.ts';
 import { WarningReporter } from './warning-reporter.ts';
 
-/** Keys that name no ingress Service. */
+/** Queue keys for the two global steps. All other keys name an ingress Service. */
 const TRANSLATE = 'translate';
 const PLAN = 'plan';
-/** Each status that is written outdates the translation. While many wait, it is repeated rarely. */
+/**
+ * The delay of a translation while many statuses wait to be written. Each written status makes the
+ * translation outdated, so it would otherwise run after every write.
+ */
 const TRANSLATE_WHILE_BUSY_MS = 1000;
-/** Translated before they have synced, these would make ingress Services look unused. */
+/**
+ * The kinds whose informers must sync before the first translation. Without them, ingress Services
+ * would look unused.
+ */
 const DECISIVE_KINDS: readonly KindName[] = [
   'Ingress',
   'IngressClass',
@@ -133,7 +139,10 @@ class Routing {
     await this.#statuses.set(translation.statuses);
   }
 
-  /** Owners are recorded before ports, and ports before any Service shows them. */
+  /**
+   * Writes in order: first the ledger of owners, then the record of proxy ports, and only then the
+   * Services that show those ports.
+   */
   async #plan(): Promise<void> {
     const translation = this.#translation;
     if (translation === undefined) return;
@@ -142,7 +151,8 @@ class Routing {
       await this.#ledger.write(translation.ledger);
       await this.#recordPorts(translation);
     } catch (error) {
-      // The ports that are recorded already must go on following the nodes.
+      // Plan despite the failure, so that the endpoints of already recorded ports keep following
+      // changes of the nodes.
       const plans = this.#adoptPlans(translation);
       if (error instanceof ApiError && !isConflict(error)) {
         const waiting = plans.filter(({ unallocated }) => unallocated.length > 0);

@@ -20,7 +20,7 @@ export type IngressServiceDeps = {
   readonly nodes: readonly ProxyNode[];
 };
 
-/** A new ingress Service has neither proxies nor addresses for a moment. */
+/** The delay before warning. A new ingress Service briefly has neither proxies nor addresses. */
 const STARTUP_MS = 10_000;
 
 /** Brings the ingress Service with this key in line with its plan; without one, removes it. */
@@ -31,13 +31,15 @@ export async function reconcileIngressService(
 ): Promise<void> {
   const { client, warnings } = deps;
   const present = client.informer('Service').get(parseKey(key));
-  // The garbage collector would delete the Service of a terminating Gateway again and again.
+  // A terminating Gateway gets no Service: the garbage collector would delete it each time it was
+  // created again.
   if (plan === undefined || plan.ingressService.owner?.metadata.deletionTimestamp !== undefined) {
     warnings.set(key, []);
     if (present !== undefined && isIngressService(present)) await retire(client, present);
     return;
   }
-  // A user's Service has taken the name since the translation; the next one tells the Gateway.
+  // A user's Service has taken the name since the translation. Leave it alone; the next translation
+  // reports the conflict on the Gateway.
   const { owner } = plan.ingressService;
   const owners = present?.metadata.ownerReferences ?? [];
   if (present && owner && !owners.some(({ uid }) => uid === owner.metadata.uid)) return;
@@ -47,7 +49,8 @@ export async function reconcileIngressService(
     warnings.set(key, diagnose(plan, service, nodes), STARTUP_MS);
   } catch (error) {
     const isRefused = error instanceof ApiError && !isConflict(error);
-    // A webhook that is down fails with 500, as does a lost quorum.
+    // Delay the warning for a transient error. Status 500 may mean that a webhook is down, but also
+    // that the quorum was lost.
     const delayMs = isTransient(error) ? STARTUP_MS : 0;
     if (isRefused) warnings.set(key, refusal(plan, error.message), delayMs);
     throw error;

@@ -1,4 +1,7 @@
-/** Writes the statuses of the latest translation, beside the translations and ingress Services. */
+/**
+ * Writes the statuses of the latest translation. It has its own queue, so it runs concurrently with
+ * translations and with the writes of ingress Services.
+ */
 
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
@@ -17,7 +20,7 @@ const WRITES_AT_ONCE_MAX = 8;
 export class StatusWriter {
   readonly #context: ControllerContext;
   readonly #reconciler: Reconciler;
-  /** The statuses that differ from their objects', complete, by kind and key. */
+  /** The statuses that differ from the stored ones, with transition times, by kind and key. */
   #pending = new Map<string, StatusUpdate>();
 
   constructor(context: ControllerContext) {

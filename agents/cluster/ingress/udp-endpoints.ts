@@ -11,19 +11,28 @@ export type BackendView = {
 
 type Address = { readonly ip: string; readonly port: number; readonly nodeName?: string };
 
-/** Endpoints with one port and weight. The share of a target without endpoints has neither. */
+/**
+ * Endpoints that share a port and a weight. A target without endpoints gets a share with a weight
+ * but no port and no endpoints.
+ */
 export type Share = {
-  /** Stays while the endpoints change. */
+  /** An identifier that stays the same while the endpoints change. */
   readonly id: string;
   readonly port?: number;
   readonly endpoints: readonly Address[];
-  /** Of each endpoint. */
+  /** The weight of each endpoint. */
   readonly weight: number;
 };
 
-/** Each unit of weight is an element in every node's kernel. Beyond this sum, weights are rounded. */
+/**
+ * The largest sum of weights that is kept exact; beyond it, weights are rounded. Each unit of
+ * weight costs an entry in every node's kernel.
+ */
 const EXACT_WEIGHTS_MAX = 1000;
-/** Of one socket: nodes do not route a Service with too many ports x addresses x endpoints. */
+/**
+ * The most endpoints of one socket. Nodes do not route a Service whose product of ports, addresses
+ * and endpoints is too large.
+ */
 const ENDPOINTS_MAX = 1000;
 
 /** The shares of a socket in one IP family; none if no target has an endpoint. */
@@ -54,7 +63,10 @@ export function weighEndpoints(
   });
 }
 
-/** The factor that makes each `weight / count` the smallest whole number, if their sum allows it. */
+/**
+ * The smallest factor that makes every `weight / count` a whole number, capped so that the scaled
+ * weights add up to at most EXACT_WEIGHTS_MAX.
+ */
 function scaleOf(parts: readonly { readonly weight: number; readonly count: number }[]): number {
   const divisor = parts.reduce((result, { weight }) => gcd(result, weight), 0);
   const sum = parts.reduce((result, { weight }) => result + weight, 0);

@@ -33,7 +33,7 @@ export class WarningReporter {
     return this.#reconciler.stopped;
   }
 
-  /** Replaces a group's warnings. A new one is recorded if it lasts for `delayMs`. */
+  /** Replaces a group's warnings. A new warning becomes an event if it lasts for `delayMs`. */
   set(group: string, warnings: readonly Warning[], delayMs = 0): void {
     const before = this.#groups.get(group);
     const dueMs = this.#context.clock.monotonicMs() + delayMs;

@@ -20,7 +20,7 @@ export type JobDecision = {
   readonly create: readonly Pod[];
   /** Pods that are deleted with their finalizer, and so are counted. */
   readonly delete: readonly Pod[];
-  /** Pods that are deleted after their finalizer is removed, and so count as nothing. */
+  /** Pods that are deleted after their finalizer is removed, and so are never counted. */
   readonly discard: readonly Pod[];
   /** Pods whose finalizer is removed after the status is written. */
   readonly release: readonly Pod[];
@@ -222,7 +222,7 @@ function jobDelay(job: Job, pods: readonly Pod[], nowMs: number): number {
   return latest === undefined ? 0 : delayAfter(latest, failures.length - 1, nowMs);
 }
 
-/** What is left of the backoff after a failed pod, which followed `earlier` ones in a row. */
+/** The remaining backoff after the pod `failed`, which followed `earlier` failures in a row. */
 function delayAfter(failed: Pod, earlier: number, nowMs: number): number {
   return pastMs(failed, endedMs(failed), nowMs) + backoffMs(earlier, BACKOFF) - nowMs;
 }

@@ -37,7 +37,7 @@ export function podsToReplace(
   return latest;
 }
 
-/** The failures of the index of a failed pod, with its own. */
+/** The failure counts of a failed pod's index, including this pod's own failure. */
 export function failuresAfter(job: Job, failed: Pod): Failures {
   const { counted, ignored } = earlierFailures(failed);
   return evaluateFailurePolicy(job, failed).kind === 'Ignore'
@@ -45,7 +45,7 @@ export function failuresAfter(job: Job, failed: Pod): Failures {
     : { counted: counted + 1, ignored };
 }
 
-/** The failed pods of its index before this one. */
+/** How many pods of the same index failed before this pod. */
 export function triesBefore(pod: Pod): number {
   const { counted, ignored } = earlierFailures(pod);
   return counted + ignored;

@@ -17,7 +17,10 @@ const SUPPORTED = [
   'target',
   'ttl',
 ] as const;
-/** Above the limits for names and targets, which are reported. */
+/**
+ * The most entries read from a list. This is above the limits for names and targets, so that
+ * exceeding those limits is still noticed and reported.
+ */
 const ENTRIES_MAX = 1_024;
 const TTL_SECONDS_MAX = 2 ** 31 - 1;
 

@@ -36,12 +36,15 @@ export type Claim = {
   readonly object: KubeObject;
   /** `ingress/<namespace>/<name>`, as in owner records. */
   readonly resource: string;
-  /** Sorted values. Without any type, the object has no usable target at present. */
+  /** The sorted values of each record type. Empty if the object currently has no usable target. */
   readonly records: Readonly<Partial<Record<RecordType, readonly string[]>>>;
   readonly ttl: number | undefined;
-  /** Its namespace owns the name as a host of Ingresses and Gateways. */
+  /** Whether the object's namespace owns the name as a host of Ingresses and Gateways. */
   readonly holdsHost: boolean;
-  /** Objects that meet at a Gateway consent to each other. */
+  /**
+   * The Gateways and ListenerSets that the object is or is attached to. Objects that have one in
+   * common may share a name without further consent.
+   */
   readonly gateways: readonly string[];
   readonly consentsTo: (user: KubeObject) => boolean;
 };
@@ -71,7 +74,10 @@ export const SOURCES: ReadonlyMap<string, Source> = new Map<string, Source>([
     .map(([name, kind]) => [name.toLowerCase(), { kind, hosts: routeHosts }] as const),
 ]);
 
-/** Of each type: BIND's default limit, and a change of one name must fit one message. */
+/**
+ * The most targets per record type. This is BIND's default limit, and the change of one name must
+ * also fit one DNS message.
+ */
 const TARGETS_MAX = 100;
 const NAMES_PER_OBJECT_MAX = 1_000;
 const PROBLEMS_PER_OBJECT_MAX = 5;
@@ -104,7 +110,8 @@ export function* collectClaims(view: SourceView, zones: readonly string[]): Step
         appendTo(zone, name, claim);
         yield;
       }
-      // Names of other zones may be the business of another controller, with other annotations.
+      // Report no problems for an object whose names all lie in other zones. It may be meant for
+      // another controller, which supports other annotations.
       if (!isConcerned) continue;
       for (const key of unsupportedAnnotations(object))
         report(`The annotation ${key} has no effect on the records that Skein writes`);

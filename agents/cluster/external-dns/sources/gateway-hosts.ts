@@ -49,7 +49,8 @@ export function* routeHosts(object: KubeObject, view: SourceView, report: Report
   const defined = usesSpec ? (route.spec?.hostnames ?? []) : [];
   const names = usesSpec && defined.length === 0 ? ['', ...annotated] : [...defined, ...annotated];
   const protocols = ROUTE_PROTOCOLS[route.kind ?? ''] ?? [];
-  // Without targets these create nothing. They keep records while a Gateway is being replaced.
+  // A host without targets creates no records, but keeps the existing records while a Gateway is
+  // being replaced.
   for (const name of names) if (name !== '') yield { name, targets: [] };
   for (const ref of acceptedParents(route)) {
     const kind = ref.kind === 'Gateway' ? GATEWAY_KINDS.Gateway : GATEWAY_KINDS.ListenerSet;
@@ -71,7 +72,10 @@ export function* routeHosts(object: KubeObject, view: SourceView, report: Report
   }
 }
 
-/** The object if it has listeners, and the parents that have accepted it, as `<kind>/<key>`. */
+/**
+ * The ids (`<kind>/<namespace>/<name>`) of the object itself if it is a Gateway or ListenerSet, and
+ * of the parents that have accepted it.
+ */
 export function gatewaysOf(object: KubeObject): string[] {
   const { kind = '', metadata, spec } = object as Gateway;
   const idOf = (ref: ParentRef) =>

@@ -40,7 +40,10 @@ function externalTargets(service: Service, view: SourceView): readonly string[] 
   return balancerTargets(service.status?.loadBalancer?.ingress);
 }
 
-/** Each name stands for all ready pods, and `<pod's hostname>.<name>` for one. */
+/**
+ * The hosts of a headless Service: each name resolves to all ready pods, and `<pod's
+ * hostname>.<name>` to a single pod.
+ */
 function* headlessHosts(service: Service, view: SourceView, names: string[]): Iterable<Host> {
   const kind = annotationOf(service, 'endpoints-type');
   const nodes = new Map(view.nodes().map((node) => [node.metadata.name, [node]]));
@@ -68,7 +71,10 @@ function addressesOf(nodes: readonly Node[], wanted: string): string[] {
   return addresses.filter(({ type }) => type === wanted).map(({ address }) => address);
 }
 
-/** Nodes report their global IPv6 addresses as internal ones. */
+/**
+ * The nodes' ExternalIP addresses, plus their IPv6 InternalIP addresses, because nodes report
+ * global IPv6 addresses as InternalIP.
+ */
 function publicAddresses(nodes: readonly Node[]): string[] {
   const ipv6 = addressesOf(nodes, 'InternalIP').filter((address) => address.includes(':'));
   return [...addressesOf(nodes, 'ExternalIP'), ...ipv6];

@@ -1,4 +1,4 @@
-/** The sources' view of the cluster on informers, and the watches that tell when it changes. */
+/** Implements `SourceView` with informers, and provides the watches that report its changes. */
 
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../../src/client/reconciler.ts';
@@ -19,7 +19,7 @@ const isNamed = (service: Service) =>
 const namedValues = (service: Service) => (isNamed(service) ? [NAMED] : []);
 
 export class SourceInformers implements SourceView {
-  /** Each enqueues the constructor's `key`. */
+  /** Every watch enqueues the `key` that was passed to the constructor. */
   readonly watches: readonly ReconcilerWatch[];
   /** Counts the changes that may concern a name. */
   changes = 0;

@@ -13,13 +13,19 @@ export interface SourceView {
   slicesOf(service: Service): readonly EndpointSlice[];
 }
 
-/** A hostname of an object, with addresses or a name to point at. No targets: none at present. */
+/**
+ * A hostname of an object, with the addresses or the name that it points at. `targets` is empty
+ * while the object has none.
+ */
 export type Host = { readonly name: string; readonly targets: readonly string[] };
 
 /** Reports a problem of the object at hand, with the remedy. */
 export type Report = (message: string) => void;
 
-/** Whether the hosts of the spec apply, and those of the annotation, by `*-hostname-source`. */
+/**
+ * Reads a `*-hostname-source` annotation. Returns whether the hosts of the spec apply, and the
+ * hosts of the `hostname` annotation that apply.
+ */
 export function hostnameSources(object: KubeObject, annotation: Annotation, report: Report) {
   const source = annotationOf(object, annotation)?.toLowerCase();
   if (source !== undefined && source !== 'annotation-only' && source !== 'defined-hosts-only')

@@ -124,7 +124,7 @@ const LISTENER_STATUSES = keyedBy(
   ),
 );
 
-/** An address; `value` is the field of that name, required or not. */
+/** The schema of an address. `value` declares its field `value`, as required or optional. */
 function address(value: Record<string, Schema>): Schema {
   const type = text(1, 253, `^Hostname|IPAddress|NamedAddress|${DOMAIN_PATH}$`);
   const isIp = { anyOf: [{ format: 'ipv4' }, { format: 'ipv6' }] };

@@ -111,13 +111,16 @@ const RETRY = object({
   backoff: about('The wait between attempts.', DURATION),
 });
 
-/** The rules that a filter in `field` that replaces a prefix has exactly one prefix to replace. */
+/**
+ * CEL rules: if the filter in `field` uses replacePrefixMatch, the route rule must have exactly one
+ * match, of type PathPrefix.
+ */
 function prefixRules(field: string) {
   const replaces = (owner: string) =>
     `has(${owner}.filters) && ${owner}.filters.exists(f, has(f.${field}) && has(f.${field}.path) && has(f.${field}.path.replacePrefixMatch))`;
   const hasOnePrefix = "size(self.matches) == 1 && self.matches[0].path.type == 'PathPrefix'";
   const message = `${field} with replacePrefixMatch needs exactly one match, of type PathPrefix`;
-  // As upstream's, the second rule does not concern several backends that each replace a prefix.
+  // As upstream, the second rule applies only if exactly one backend replaces a prefix.
   return [
     replaces('self'),
     `has(self.backendRefs) && self.backendRefs.exists_one(b, ${replaces('b')})`,

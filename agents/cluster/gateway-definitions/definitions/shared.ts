@@ -114,7 +114,8 @@ export const PARENT_REFERENCES = about(
   'The Gateways or ListenerSets to which the route attaches.',
   checked(
     list(PARENT_REFERENCE, 32),
-    // Unescaped, `namespace` has no known length, and the estimated cost no bound.
+    // Use the escaped name `__namespace__`. The cost estimator knows no maximum length for a plain
+    // `namespace`, so the rule's estimated cost would be unbounded.
     ...sectionRules(
       `a.group == b.group && a.kind == b.kind && a.name == b.name && ${sameOptional('__namespace__')}`,
     ),
