@@ -91,7 +91,10 @@ async function readHugePages(): Promise<Record<string, number>> {
   return Object.fromEntries(await Promise.all(found));
 }
 
-/** As resources name a size. arm64 also has 64Ki, 32Mi, 512Mi and 16Gi, by its page size. */
+/**
+ * A huge page size as resource names spell it. arm64 also has 64Ki, 32Mi, 512Mi and 16Gi, depending
+ * on its base page size.
+ */
 function hugePageName(kib: number): string {
   if (kib >= KIB_PER_GIB) return `${kib / KIB_PER_GIB}Gi`;
   return kib >= KIB_PER_MIB ? `${kib / KIB_PER_MIB}Mi` : `${kib}Ki`;

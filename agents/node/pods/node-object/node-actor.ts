@@ -38,7 +38,7 @@ export type NodeActorDeps = {
   readonly devices: Pick<Devices, 'counts'>;
   /** The pressure conditions; undefined before the eviction manager's first observation. */
   readonly pressures: () => readonly Pressure[] | undefined;
-  /** Default none: the Node has no such annotation. */
+  /** Default none: the Node gets no annotation about its space for volumes. */
   readonly volumeSpace?: VolumeSpaceReporter | undefined;
 };
 
@@ -49,7 +49,7 @@ const RETRY_MS = 1_000;
 const CAUSES = {
   'runtime-slow': { level: 'warn', message: 'the Node waits for the container runtime' },
   'runtime-failed': { level: 'warn', message: 'the Node is not updated: the runtime failed' },
-  // Usual at a start and during an election.
+  // Only `info`, because this is usual at startup and during an election.
   'api-failed': { level: 'info', message: 'the Node is not updated: the API failed' },
 } as const;
 
@@ -59,14 +59,13 @@ type State = {
   readonly syncing: boolean;
   /** Another sync was requested during the current one. */
   readonly again: boolean;
-  /** The causes that last and have been logged. */
+  /** The causes that still apply and have already been logged. */
   readonly logged: Set<Cause>;
-  /** False until the first sync of this start has succeeded. */
+  /** False until the first sync since the agent started has succeeded. */
   readonly hasSynced: boolean;
   readonly unsubscribe: () => void;
 };
 
-/** The behaviour of the node object's actor. */
 export function nodeBehaviour(
   deps: NodeActorDeps,
   options: NodeIdentity,
@@ -147,7 +146,10 @@ function syncNode(
   );
 }
 
-/** Waits for a slow runtime. One that hangs is noticed by the supervisor's relist, not here. */
+/**
+ * Reads the inputs of the Node's status, and waits even if the runtime is slow. A runtime that
+ * hangs is noticed by the supervisor's relist, not here.
+ */
 async function observeNode(
   deps: NodeActorDeps,
   signal: AbortSignal,
@@ -155,7 +157,8 @@ async function observeNode(
 ): Promise<NodeObservation> {
   const { runtime, clock, facts } = deps;
   const call = { clock, signal };
-  // One after the other: retries of a call that fails must not pile up calls that are slow.
+  // The calls are sequential. In parallel, each retry after one call fails would start the other
+  // call again, and slow calls would pile up.
   const info = await withPatience(
     'inspect',
     call,
@@ -210,7 +213,8 @@ async function updateNode(
       status: nodeStatusPatch(current.status, desired),
     };
   };
-  // A read through the API asks the leader, which a thousand idle nodes would keep busy.
+  // Check the informer's copy first. A read through the API goes to the leader, which a thousand
+  // idle nodes would keep busy.
   const cached = client.informer('Node').get(key);
   if (cached !== undefined && !Object.values(patchesOf(cached)).some(Boolean)) return cached;
   const node = await ifFound(withTimeout('api', call, () => client.get('Node', key)));
@@ -232,7 +236,10 @@ async function updateNode(
   return current;
 }
 
-/** Null stands for an entry that must be absent. */
+/**
+ * The entries of `desired` that differ from `current`, or undefined if none do. Null stands for an
+ * entry that must be absent.
+ */
 function missingEntries(
   current: Readonly<Record<string, string>> | undefined,
   desired: Readonly<Record<string, string | null>>,

@@ -36,7 +36,7 @@ export type NodeObservation = {
   readonly images: readonly ImageSummary[];
   /** The pressure conditions; undefined if not yet known. */
   readonly pressures: readonly Pressure[] | undefined;
-  /** Default: the node does not say. */
+  /** Default: the Node does not report its space for volumes. */
   readonly volumeSpace?: VolumeSpace | undefined;
   readonly localVolumes?: LocalVolumeReport | undefined;
 };
@@ -97,7 +97,7 @@ export function nodeStatus(
   context: {
     /** The status in the API. */
     readonly current?: NodeStatus | undefined;
-    /** The same status, if this node has reported one before. */
+    /** `current` if this node has reported a status before; otherwise undefined. */
     readonly previous: NodeStatus | undefined;
     readonly nowMs: number;
   },

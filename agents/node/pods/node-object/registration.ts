@@ -4,7 +4,7 @@ import type { Node, Taint } from '../../../common/kinds.ts';
 import { TAINT_UNINITIALIZED } from '../../../common/taints.ts';
 
 export type Registration = {
-  /** Set once at each start; later changes by users stay. Default none. */
+  /** Labels set once at each start. Users' changes last until the next start. Default none. */
   readonly startLabels?: Readonly<Record<string, string>>;
   /** NodeRestriction lets a node set taints only when it creates its Node. Default none. */
   readonly taints?: readonly Taint[];
@@ -31,7 +31,7 @@ export function initialSpec({
   return { ...(all.length > 0 && { taints: all }), ...(providerId && { providerID: providerId }) };
 }
 
-/** A warning, with its remedy, for each setting that the existing Node cannot be given. */
+/** A warning for each setting that cannot be applied to the existing Node, with what to do. */
 export function unappliedSettings(registration: Registration, { metadata, spec }: Node): string[] {
   const { taints = [], hasCloudProvider, providerId } = registration;
   const has = (taint: Taint) =>

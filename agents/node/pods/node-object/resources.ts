@@ -65,7 +65,7 @@ export type NodeResources = {
 
 const TRANSITION_MS = 300_000;
 const SLOTS_MAX = 8;
-/** With all `SLOTS_MAX` slots. */
+/** How long a slot may be held on a node that has all `SLOTS_MAX` slots. */
 const SLOT_HELD_MS = 10_000;
 const MEMORY_BYTES_PER_SLOT = 256 * 1024 * 1024;
 
@@ -114,9 +114,10 @@ export function nodeResources(
 }
 
 /**
- * A start runs runc, which may copy its program into memory. Eight at once take so much of a small
- * board's page cache that none of them ends. Fewer slots are held longer: if slow starts gave them
- * up as early, more would run at once, and each be slower still.
+ * Scales the number of concurrent starts to the machine's memory. Each start runs runc, which may
+ * copy its own binary into memory. On a small board, eight at once take so much of the page cache
+ * that none of them finishes. With fewer slots each may be held longer: if slow starts lost their
+ * slots as early, more would run at once, and each would be slower still.
  */
 export function slotsFor(memoryBytes: number): Required<SlotsOptions> {
   const fitting = Math.floor(memoryBytes / MEMORY_BYTES_PER_SLOT);

@@ -14,14 +14,17 @@ export type SpaceSources = {
   readonly freeBytes: VolumeDisk['freeBytes'];
   /** Undefined while it is not known. */
   readonly localVolumes?: () => LocalVolumeReport | undefined;
-  /** What the node lacks for replicated volumes. */
+  /** The prerequisites for replicated volumes that the node is missing. */
   readonly lacks: () => readonly string[];
   /** True with `--link metered`. Default false. */
   readonly isMetered?: boolean;
 };
 
 const MIB = 1024 * 1024;
-/** What other programs do to the disk is reported if it exceeds both amounts for this long. */
+/**
+ * A change of free space that other programs cause is reported only if it exceeds both `share` and
+ * `bytes` for `forMs`.
+ */
 const DRIFT = { share: 0.1, bytes: 256 * MIB, forMs: 60_000 };
 
 export class VolumeSpaceReporter implements VolumeDisk {
@@ -29,7 +32,7 @@ export class VolumeSpaceReporter implements VolumeDisk {
   readonly #listeners = new Set<() => void>();
   #hasChanged = false;
   #driftsSinceMs: number | undefined;
-  /** It stays here until the next reason to change it, so that a failed write is repeated. */
+  /** The value to report. It is kept until a new one is due, so that a failed write is repeated. */
   #reportedBytes: number | undefined;
 
   constructor(sources: SpaceSources) {
@@ -49,13 +52,16 @@ export class VolumeSpaceReporter implements VolumeDisk {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Calls `listener` when a report is due at once. Returns the function that stops it. */
+  /** Calls `listener` when a report is due at once. Returns the function that unsubscribes. */
   follow(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** What the Node is to say, given what it says now and monotonic time. An unreadable disk is full. */
+  /**
+   * The annotation's next value, given the `published` one and monotonic time. An unreadable disk
+   * counts as full.
+   */
   async report(published: VolumeSpace | undefined, nowMs: number): Promise<VolumeSpace> {
     const hasChanged = this.#hasChanged;
     this.#hasChanged = false;
@@ -77,8 +83,9 @@ export class VolumeSpaceReporter implements VolumeDisk {
 }
 
 /**
- * The free space for `directory`, which need not exist, in whole MiB. Unless it is a disk of its
- * own, the highest eviction threshold is left free: images are usually on the same disk.
+ * The free bytes for `directory`, which need not exist, rounded down to whole MiB. Unless the
+ * directory is on a disk of its own, the highest eviction threshold is subtracted. That includes
+ * the imagefs threshold, because images are usually on the same disk.
  */
 export async function freeVolumeBytes(
   directory: string,

@@ -60,7 +60,10 @@ export function createGrpcServer(routes: (router: ConnectRouter) => void): Http2
   );
 }
 
-/** The message of any error; that of a gRPC status as Go prints it, which users search for. */
+/**
+ * The message of any error. A gRPC status is formatted as Go prints it, since users search for that
+ * text.
+ */
 export function grpcMessageOf(error: unknown): string {
   if (!(error instanceof ConnectError)) return messageOf(error);
   return `rpc error: code = ${Code[error.code]} desc = ${error.rawMessage}`;

@@ -21,14 +21,14 @@ export type PluginWatcherDeps = {
 };
 
 type Socket = {
-  /** Differs for a new socket at the same path. */
+  /** Inode and mtime, which tell a new socket from an earlier one at the same path. */
   readonly identity: string;
   readonly removed: AbortController;
-  /** Resolves after its deregistration. */
+  /** Resolves after the socket's plugin has been deregistered. */
   readonly ended: Promise<void>;
 };
 
-/** Drivers' manifests mount these with `type: Directory`. */
+/** These must exist in advance: drivers' manifests mount them with `type: Directory`. */
 export const PLUGIN_DIRECTORIES = [
   'plugins_registry',
   'plugins',

@@ -9,7 +9,10 @@ export type Plugin = {
 };
 
 export interface PluginHandler {
-  /** Rejects to refuse the plugin, which is sent the message. `signal` only limits this call. */
+  /**
+   * Rejects to refuse the plugin, which is then sent the error's message. `signal` limits only this
+   * call, not the registration's lifetime.
+   */
   register(plugin: Plugin, signal: AbortSignal): Promise<void>;
   /**
    * Called with the object that `register` accepted, when its socket is gone; not when the node

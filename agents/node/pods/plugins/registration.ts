@@ -23,7 +23,7 @@ export async function registerPlugin(
       if (!handler) throw new Error(`no handler registered for plugin type: ${type}`);
       await handler.register(plugin, signal);
     } catch (error) {
-      // A registrar exits on this news, often before it answers.
+      // Ignore errors: a registrar exits when it is told of a failure, often before it answers.
       await client
         .notifyRegistrationStatus({ error: grpcMessageOf(error) }, options)
         .catch(() => {});

@@ -46,7 +46,7 @@ type Manifest = {
   readonly layers?: readonly Descriptor[];
 };
 
-/** The socket of a containerd that dockerd has started itself, and that of the system's. */
+/** The sockets of a containerd that dockerd has started itself, and of the system's containerd. */
 const MANAGED_SOCKET = '/run/docker/containerd/containerd.sock';
 const SYSTEM_SOCKET = '/run/containerd/containerd.sock';
 const CTR_DEADLINE_MS = 10_000;
@@ -63,7 +63,10 @@ export function usesContainerdStore({ DriverStatus }: DockerInfo): boolean {
   return (DriverStatus ?? []).some(([, value]) => value === 'io.containerd.snapshotter.v1');
 }
 
-/** Asks with `ctr`, which every package of containerd has: a gRPC client would cost each node memory. */
+/**
+ * Queries containerd with `ctr`, which every containerd package includes. A gRPC client would cost
+ * memory on each node.
+ */
 export class ContainerdStore {
   #content: string | undefined;
 

@@ -59,14 +59,18 @@ export function isRegistryUnreachable(message: string): boolean {
 }
 
 /**
- * How Docker's stores word a registry's 429, and its 502, 503 or 504. The containerd store may quote
- * nothing but the registry's own text. Each phrase has a blank, which no name of an image has.
+ * How Docker's stores word a registry's 429, and its 502, 503 or 504. The containerd store may
+ * quote nothing but the registry's own text. The patterns require spaces, which image names cannot
+ * contain, so that an image name in the message does not match.
  */
 const RATE_LIMITED =
   /(?:^|\s)toomanyrequests(?::|$)|too many requests|(?:HTTP|:) 429\s|rate limit|(?:rate|quota) exceeded/i;
 const UNAVAILABLE = /: 50[234](?:\s|$)|bad gateway|service unavailable|gateway time-?out/i;
 
-/** The HTTP status with which a registry put a pull off, by Docker's message: 429, or 503 for any 5xx. */
+/**
+ * The HTTP status of a registry's temporary failure, guessed from Docker's message: 429 for a rate
+ * limit, and 503 for any of 502, 503 and 504.
+ */
 export function busyStatusIn(message: string): 429 | 503 | undefined {
   if (RATE_LIMITED.test(message)) return 429;
   return UNAVAILABLE.test(message) ? 503 : undefined;
@@ -83,7 +87,10 @@ export function errorOfLine({ error, errorDetail }: StreamLine): string | undefi
   return errorDetail?.message || error || undefined;
 }
 
-/** The image that the containerd store has tagged but cannot unpack: a load reports it as progress. */
+/**
+ * The name of an image that the containerd store has tagged but cannot unpack. A load reports this
+ * failure as a progress line, not as an error.
+ */
 export function notUnpackedIn(progress: string): string | undefined {
   return /^Error unpacking image (\S+): /.exec(progress)?.[1];
 }

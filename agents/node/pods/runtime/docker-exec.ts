@@ -56,8 +56,8 @@ export async function execToEnd(
 }
 
 /**
- * Starts a command with live streams. When its client leaves, its input ends and it gets SIGHUP: at
- * once with a terminal, else after HANG_UP_MS. A job under `nohup` goes on.
+ * Starts a command with live streams. When the client disconnects, the command's input ends and it
+ * gets SIGHUP: at once with a terminal, else after HANG_UP_MS. A job under `nohup` continues.
  */
 export async function execSession(
   docker: Docker,
@@ -123,7 +123,7 @@ class DockerSession implements ExecSession {
     stream: Duplex,
     how: {
       readonly tty: boolean;
-      /** Takes the input in place of `stream`, and is closed with it. */
+      /** If present, stdin is written here instead of to `stream`. It is closed with `stream`. */
       readonly input: Promise<Writable | undefined> | undefined;
       readonly resize: (columns: number, rows: number) => Promise<unknown>;
       readonly exitOf: () => Promise<ExecExit>;
@@ -151,7 +151,7 @@ class DockerSession implements ExecSession {
   }
 
   closeStdin(): void {
-    // The empty write completes after all that are pending.
+    // End the stream only after an empty write, which completes after all pending writes.
     const end = () => void this.#stream.end();
     this.writeStdin(new Uint8Array()).then(end, end);
   }
@@ -284,7 +284,7 @@ async function terminalInputOf(exec: Docker.Exec): Promise<Writable | undefined>
  */
 async function signalCommand(exec: Docker.Exec, signal: 'SIGKILL' | 'SIGHUP'): Promise<void> {
   const started = await processOf(exec);
-  // It may exit at any time.
+  // Ignore errors: the process may exit at any time.
   if (started) await signalProcess(started.pid, started.containerId, signal).catch(() => {});
 }
 

@@ -73,7 +73,7 @@ class DockerImages implements ImageStore {
       sizeBytes: Math.max(info.Size, ...unpacked),
       layers: info.RootFS?.Layers ?? [],
       architecture: info.Architecture,
-      // Docker writes the year 1 for never.
+      // Docker writes the year 1 for an image that was never tagged.
       taggedMs: Math.max(0, Date.parse(info.Metadata?.LastTagTime ?? '') || 0),
     };
   }
@@ -144,7 +144,7 @@ class DockerImages implements ImageStore {
           signal,
         );
       } catch (error) {
-        // The archive's error is the cause of the request's.
+        // If reading the archive failed, report that error: it caused the request's failure.
         throw failure ?? error;
       } finally {
         body.destroy();
@@ -162,7 +162,8 @@ class DockerImages implements ImageStore {
   async remove(id: string, signal: AbortSignal): Promise<'removed' | 'in-use'> {
     if ((await this.inUse(signal)).has(id)) return 'in-use';
     const image = await this.#inspect(id, signal);
-    // Name by name, never by force: Docker itself then refuses the last one if a container was made meanwhile.
+    // Remove the names one by one, never by force. If a container was created from the image
+    // meanwhile, Docker then refuses to remove the last name.
     for (const name of [...named(image?.RepoTags), ...named(image?.RepoDigests), id]) {
       const refused = await call(`removing image ${name}`, signal, () =>
         this.#docker
@@ -216,7 +217,7 @@ class DockerImages implements ImageStore {
     signal: AbortSignal,
   ): Promise<StoredImage> {
     const daemon = await this.#info(signal);
-    // Without it only transfers to peers fail; `skein doctor` says why.
+    // Ignore errors. Without the manifest only transfers to peers fail; `skein doctor` says why.
     const manifest = usesContainerdStore(daemon)
       ? await this.#containerd.manifestOf(daemon, Id, signal).catch(() => undefined)
       : undefined;
@@ -266,7 +267,10 @@ function named(names: readonly string[] | null | undefined): readonly string[] {
   return (names ?? []).filter((name) => !name.startsWith('<none>'));
 }
 
-/** Docker has sent its status before it can fail, and tar accepts an archive that lacks its end. */
+/**
+ * Yields the stream, and throws if it lacks tar's end marker. Docker sends the HTTP status before
+ * an export can fail, and tar would silently accept the truncated archive.
+ */
 async function* wholeArchive(stream: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const onAbort = () => stream.destroy(abortError(signal));
   signal.addEventListener('abort', onAbort, { once: true });

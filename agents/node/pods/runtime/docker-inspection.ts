@@ -4,7 +4,7 @@ import type Docker from 'dockerode';
 import type { ContainerInspection, RuntimeContainerState } from '../ports.ts';
 import type { BindOptions } from './docker-request.ts';
 
-/** Docker's seven states as the port's three. */
+/** Maps Docker's seven states to the three of `RuntimeContainerState`. */
 export function stateOf(state: string): RuntimeContainerState {
   if (state === 'running' || state === 'paused' || state === 'restarting') return 'running';
   return state === 'created' ? 'created' : 'exited';
@@ -47,7 +47,7 @@ export function inspectionOf(info: Docker.ContainerInspectInfo): ContainerInspec
   };
 }
 
-/** Docker writes the year 1 for never. */
+/** Parses a timestamp. Docker writes the year 1 for "never", which becomes 0. */
 function timeMs(text: string): number {
   const ms = Date.parse(text);
   return Number.isNaN(ms) || ms < 0 ? 0 : ms;

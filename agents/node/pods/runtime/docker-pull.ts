@@ -27,12 +27,16 @@ const FETCHING = /^(?:Pulling fs layer|Downloading|Retrying)/;
 
 /** Statuses of a layer that has arrived, and is not yet usable. */
 const UNPACKING = /^(?:Verifying Checksum|Download complete|Extracting)/;
-/** Docker is silent while a slow disk takes a layer. That may last this many times `stallMs`. */
+/**
+ * Docker reports nothing while it unpacks a layer to a slow disk. That silence may last this many
+ * times `stallMs`.
+ */
 const UNPACK_STALLS_MAX = 30;
 
 /**
- * The containerd store repeats a download's last count, also while it stalls. It counts whole MiB, so
- * repetitions pass for progress during this many times `stallMs`: the link may be slow.
+ * The containerd store repeats a download's last byte count, even while the download is stalled. It
+ * counts in whole MiB, so a slow link repeats counts too. Repeated counts are therefore accepted as
+ * progress for this many times `stallMs`.
  */
 const REPEAT_STALLS_MAX = 4;
 
@@ -145,7 +149,11 @@ class Layers {
     this.#onProgress = onProgress;
   }
 
-  /** Only a download can stall. Docker's download queue is shared by all pulls, and may be long. */
+  /**
+   * How many times `stallMs` the pull may be silent now. A running download gets one. A layer in
+   * Docker's download queue may wait forever, because all pulls share that queue and it may be
+   * long.
+   */
   stallsAllowed(): number {
     const statuses = [...this.#statuses.values()];
     if (statuses.some((status) => FETCHING.test(status))) return 1;

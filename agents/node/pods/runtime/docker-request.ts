@@ -1,6 +1,6 @@
 /**
- * Translates a container request into the body of Docker's create call. Pure. What Kubernetes defines
- * is always stated, so that no default in daemon.json changes it.
+ * Translates a container request into the body of Docker's create call. Pure. Every setting that
+ * Kubernetes defines is set explicitly, so that no default in daemon.json changes it.
  */
 
 import type Docker from 'dockerode';
@@ -51,9 +51,10 @@ type HostConfig = Docker.HostConfig & {
 const SHIM_GROUP = 'io.containerd.runc.v2.group';
 
 /**
- * Docker's default. StopTimeout is also how long Docker waits for the exit of a process that a signal
- * found already dead. If a busy machine takes longer, Docker records the exit twice, and the second
- * record has lost the code: it says 255 in Docker 20.10, and 0 in 26.
+ * The minimum StopTimeout, which is Docker's default. Docker also uses StopTimeout as its wait for
+ * the exit of a process that was already dead when it was signalled. If a busy machine takes
+ * longer, Docker records the exit twice, and the second record has lost the exit code: it says 255
+ * in Docker 20.10, and 0 in 26.
  */
 const STOP_TIMEOUT_SECONDS_MIN = 10;
 
@@ -78,14 +79,14 @@ export function createBody(
     ...(request.stdin ? { OpenStdin: true, StdinOnce: request.stdinOnce ?? false } : {}),
     ...(request.tty ? { Tty: true } : {}),
     Healthcheck: { Test: ['NONE'] },
-    // CNI configures the namespace. Otherwise Docker runs dockerd as a hook to register it, which
-    // doubles the start time of a sandbox.
+    // CNI configures the network namespace. Without this flag Docker runs dockerd as a hook to
+    // register the namespace, which doubles the start time of a sandbox.
     ...(request.network === 'private' ? { NetworkDisabled: true } : {}),
     HostConfig: hostConfig(request, settings),
   };
 }
 
-/** Whole seconds that do not overflow Docker's nanoseconds of 64 bits. */
+/** Rounds up to whole seconds, capped so that Docker's 64-bit nanoseconds do not overflow. */
 export function stopTimeout(seconds: number): number {
   return Math.min(Math.ceil(seconds), INT32_MAX);
 }
@@ -176,7 +177,8 @@ function deviceMapping({
 function bindMount(mount: RuntimeMount): Docker.MountSettings {
   const { hostPath, containerPath, readOnly, recursive = false, propagation } = mount;
   const options: BindOptions = {
-    // Docker's default is private, save for mounts that contain its own directory (`/`), which it refuses to make private.
+    // Set propagation only if requested. Docker's default is private, except for mounts that
+    // contain its own directory (such as `/`), which it refuses to make private.
     ...(propagation && { Propagation: propagation }),
     // Since API 1.44 the default is recursive where possible. Older daemons ignore both fields.
     ...(readOnly &&

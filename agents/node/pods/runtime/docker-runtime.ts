@@ -74,8 +74,9 @@ export function createDockerRuntime(options: DockerRuntimeOptions = {}): Contain
 }
 
 /**
- * dockerode formats every request for its debug log, even if that is off, including the agent with
- * all open sockets. With a hundred concurrent calls this takes seconds of CPU time.
+ * An HTTP agent that is cheap to inspect. dockerode formats every request for its debug log, even
+ * if that log is off, and the request includes the agent with all its open sockets. With a hundred
+ * concurrent calls this takes seconds of CPU time.
  */
 class TerseAgent extends http.Agent {
   [inspect.custom](): string {
@@ -94,8 +95,8 @@ class DockerRuntime implements ContainerRuntime {
 
   constructor(options: DockerRuntimeOptions) {
     const { socketPath = '/var/run/docker.sock', registryAnswerMs = REGISTRY_ANSWER_MS } = options;
-    // A daemon that shuts down still serves open connections, and would start containers that it is
-    // about to kill.
+    // No keep-alive: a daemon that is shutting down still serves open connections, and would start
+    // containers that it is about to kill.
     const agent = new TerseAgent({ keepAlive: false });
     this.#docker = dockerAt(socketPath, { agent });
     this.#clock = options.clock ?? systemClock;
@@ -134,6 +135,7 @@ class DockerRuntime implements ContainerRuntime {
       await drain(stream);
     }).catch(async (error: unknown) => {
       // Docker may answer and close before the request's last, empty write, which then gets EPIPE.
+      // So the error counts only if the image is missing.
       if (!(await this.image(image, signal))) throw error;
     });
   }
@@ -252,7 +254,7 @@ class DockerRuntime implements ContainerRuntime {
       'resuming the container',
       signal,
       () => this.#docker.getContainer(id).unpause({ abortSignal: signal }),
-      // Docker answers 500 for one that is not paused.
+      // Docker answers 500 for a container that is not paused.
       [404, 409, 500],
     );
   }
@@ -279,7 +281,8 @@ class DockerRuntime implements ContainerRuntime {
       sizeBytes: info.Size,
       user: info.Config?.User ?? '',
       architecture: info.Architecture,
-      // The containerd store also has RepoDigests for loaded images, which no registry knows.
+      // Digests from tags come first, because the containerd store also has RepoDigests for loaded
+      // images, which no registry knows.
       digests: [
         ...(info.RepoTags ?? []).flatMap((tag) => digestOfTag(tag) ?? []),
         ...(info.RepoDigests ?? []),

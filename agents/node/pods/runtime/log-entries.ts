@@ -18,7 +18,8 @@ const FRACTION_DIGITS = 9;
 export function endsLine(raw: Buffer): boolean {
   const at = raw.lastIndexOf(LINE_END);
   if (at < 0) return false;
-  // After an odd number of further backslashes the n is a letter of the text.
+  // An odd number of preceding backslashes means that the backslash is itself escaped, and the `n`
+  // is an ordinary letter.
   let before = at;
   while (before > 0 && raw[before - 1] === BACKSLASH) before--;
   return (at - before) % 2 === 0;
@@ -47,7 +48,10 @@ export class EntryText {
   }
 }
 
-/** Empty if it is damaged. A power cut may tear an entry, and the next one then follows on its line. */
+/**
+ * Parses an entry; returns an empty object if it is damaged. A power cut may leave an entry
+ * unfinished, and the next entry then follows on the same line.
+ */
 export function parseEntry(raw: string): Entry {
   for (const start of [0, raw.lastIndexOf(ENTRY_START)]) {
     if (start < 0) continue;

@@ -20,7 +20,7 @@ export type LogFile = {
 
 const BLOCK_BYTES = 64 * 1024;
 const NEWLINE = 0x0a;
-/** While files are being renamed one name is missing; two in a row are the end. */
+/** During a rotation one name can be missing, so only two missing names in a row end the list. */
 const MISSING_MAX = 2;
 
 /** Longer than any entry, so that it includes a timestamp. */
@@ -58,7 +58,10 @@ async function indexOf(files: readonly LogFile[], file: LogFile): Promise<number
   return -1;
 }
 
-/** The file that follows `file` by now, or undefined. If `file` has been dropped, the oldest there is. */
+/**
+ * Opens the file that now follows `file`; undefined if there is none yet. If rotation has deleted
+ * `file`, opens the oldest remaining file.
+ */
 export async function openNextLogFile(path: string, file: LogFile): Promise<LogFile | undefined> {
   const current = await stat(path).catch(() => undefined);
   if (current === undefined || current.ino === file.inode) return undefined;
@@ -102,7 +105,7 @@ async function* entriesBackwards({
   for (;;) {
     let end = bytes.length;
     while (end > 1) {
-      // Not the newline that ends the entry itself.
+      // Start at `end - 2` to skip the newline that ends the entry itself.
       const before = bytes.lastIndexOf(NEWLINE, end - 2);
       if (before < 0) break;
       yield { raw: bytes.subarray(before + 1, end), endsAt: position + end };

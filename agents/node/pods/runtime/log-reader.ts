@@ -38,7 +38,7 @@ export async function readLog(
 ): Promise<AsyncIterable<Uint8Array>> {
   const changes = options.ended === undefined ? undefined : new Changes(dirname(path), signal);
   const reader = new Reader(path, options, changes);
-  // An abandoned generator never runs its finally block.
+  // Close on abort too, because an abandoned generator never runs its finally block.
   signal.addEventListener('abort', () => void reader.close(), { once: true });
   try {
     await reader.open();
@@ -131,7 +131,8 @@ class Reader {
     if (file === undefined) return;
     const follows = this.#options.ended !== undefined;
     for (;;) {
-      // A log that grows as fast as it is read would never end.
+      // Unless following, stop at the size that the file had when it was opened. A log that grows
+      // as fast as it is read would otherwise never end.
       const room = follows ? BLOCK_BYTES : Math.min(BLOCK_BYTES, file.sizeBytes - this.#offset);
       if (room <= 0) return;
       const block = Buffer.allocUnsafe(room);
@@ -229,7 +230,10 @@ export async function dockerLogs(
   );
 }
 
-/** Docker closes the log before it reports the exit. The loss of the daemon also ends the log. */
+/**
+ * Resolves when the container has exited, or the daemon is lost. The log is complete by then:
+ * Docker closes it before it reports the exit.
+ */
 async function endOf(container: Docker.Container, signal: AbortSignal): Promise<void> {
   await container.wait({ abortSignal: signal }).catch(() => {});
 }

@@ -6,22 +6,23 @@
 import { readFile } from 'node:fs/promises';
 import type Docker from 'dockerode';
 
-/** What containers had from Docker and containerd before. */
+/** The limit that containers got from earlier versions of Docker and containerd. */
 const OPEN_FILES = 1_048_576;
 const CAP_SYS_RESOURCE = 1n << 24n;
-/** The uid_map of the initial user namespace, the only one in which that capability raises limits. */
+/** The uid_map of the initial user namespace. Only there can CAP_SYS_RESOURCE raise limits. */
 const ALL_USERS = /^\s*0\s+0\s+4294967295\s*$/;
 
-/** The fields of a sandbox's inspection that tell. */
+/** The fields of a sandbox's inspection that `openFilesLimit` needs. */
 export type InspectedSandbox = {
   readonly State: { readonly Pid: number };
   readonly HostConfig: { readonly Ulimits?: readonly Docker.Ulimit[] | null | undefined };
 };
 
 /**
- * The ulimit for the containers of a sandbox. Undefined if Docker's default is to apply: the daemon
- * has `nofile` in `default-ulimits`, which an inspection shows, or the sandbox's shim, which is like
- * those of its containers, cannot be read. `proc`: default /proc.
+ * The `nofile` ulimit for the containers of a sandbox. It is derived from the limits of the
+ * sandbox's shim, since the containers' shims have the same. Returns undefined, so that Docker's
+ * default applies, if the shim cannot be read, or if the daemon has `nofile` in `default-ulimits`
+ * (which the sandbox's inspection shows). `proc`: default /proc.
  */
 export async function openFilesLimit(
   { State, HostConfig }: InspectedSandbox,

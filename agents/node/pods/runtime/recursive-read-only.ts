@@ -5,7 +5,7 @@ import type { DockerInfo } from './containerd-store.ts';
 /** Docker 25 and newer list each runtime's `features` document under this key. */
 const FEATURES = 'org.opencontainers.runtime-spec.features';
 
-/** The names of those runtimes, with '' if the default is among them. */
+/** The names of the runtimes that support it, plus '' if the default runtime is among them. */
 export function recursiveReadOnlyRuntimes(info: DockerInfo): string[] {
   const [major = 0, minor = 0] = (info.KernelVersion ?? '').match(/\d+/g)?.map(Number) ?? [];
   // mount_setattr(2) came with Linux 5.12.

@@ -42,8 +42,9 @@ export async function busyboxTar(applets: readonly string[] = APPLETS): Promise<
 export const PAUSE_COMMAND = ['/bin/sleep', '2147483647'] as const;
 
 /**
- * Waits until process 1 is the only one in its namespace. `$!` is its own idle child, which just
- * after the fork still has the trap, and would outlive SIGTERM.
+ * The sandbox's signal handler: waits until process 1 is the only process in its namespace. `$!` is
+ * the shell's own idle child. It gets SIGKILL, because just after the fork it still has the trap
+ * and would survive SIGTERM.
  */
 const OUTLIVE =
   'kill -KILL $!; while set -- /proc/[0-9]*; [ $# -gt 1 ]; do sleep 0.2; done; exit 0';

@@ -1,7 +1,8 @@
 /**
- * Input for a terminal in a container. Docker searches what it forwards to a terminal for its detach
- * keys, which can be changed but not switched off, and holds back their first key until another byte
- * follows. So the input is written to the FIFO behind Docker, from which containerd's shim reads it.
+ * Input for a terminal in a container. Docker scans terminal input for its detach keys, which can
+ * be changed but not switched off. When it sees the first of those keys, it holds the key back
+ * until another byte follows. So the input bypasses Docker, and is written to the FIFO from which
+ * containerd's shim reads it.
  */
 
 import { constants, open } from 'node:fs';
@@ -9,7 +10,10 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { promisify } from 'node:util';
 
-/** For input that must go through Docker after all: a rare first key, and a rest that nobody types. */
+/**
+ * The detach keys for input that must go through Docker after all. The first key is rare, and
+ * nobody types the whole sequence.
+ */
 export const DETACH_KEYS = [...'^_^^_]\\_]^\\\\_^]_'].map((key) => `ctrl-${key}`).join(',');
 
 /** A process that containerd's shim has started. */

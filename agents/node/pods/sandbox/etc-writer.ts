@@ -44,7 +44,8 @@ export async function writeEtcFiles(
   }
   const clusterDns = missing === undefined ? settings.clusterDns : undefined;
   if (wantsClusterDns(pod)) {
-    // The pod keeps the resolver's address: with the host's servers it would have to be recreated.
+    // Only warn if the resolver is down. The pod keeps the resolver's address, because a pod that
+    // got the host's servers instead would have to be recreated later.
     void clusterDns?.isDown?.().then((isDown) => {
       if (isDown) events.record(podSubject(pod), RESOLVER_DOWN);
     });

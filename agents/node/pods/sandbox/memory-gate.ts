@@ -1,7 +1,7 @@
 /**
  * Holds new pods back while memory is short and terminating pods are about to free some. A
  * Deployment does not count the pods that are terminating, so a roll-out can double its pods for a
- * grace period. A small machine then loses its page cache, and neither starts nor stops end.
+ * grace period. A small machine then loses its page cache, and neither starts nor stops finish.
  */
 
 import { sleep } from '../../../../src/lib/async.ts';
@@ -21,8 +21,8 @@ export type MemoryGateComponents = {
 
 const SHORT_MIB = 128;
 /**
- * How long a pod waits at most, and how long a terminating one is waited for: a long grace period
- * or a stuck removal must not delay every pod that comes later.
+ * How long a new pod waits at most, and how long a terminating pod is waited for. A long grace
+ * period or a stuck removal must not delay every pod that comes later.
  */
 const WAIT_MS_MAX = 180_000;
 const POLL_MS = 1_000;
@@ -37,14 +37,14 @@ const WAITING: EventText = {
 
 export class MemoryGate {
   readonly #components: MemoryGateComponents;
-  /** The terminating pods that still have their sandbox, by uid: since when, in monotonic time. */
+  /** By uid, the monotonic time since which a pod has been terminating with its sandbox present. */
   readonly #terminating = new Map<string, number>();
 
   constructor(components: MemoryGateComponents) {
     this.#components = components;
   }
 
-  /** Takes each new record of each pod. */
+  /** Call this with every new record of every pod. */
   observe({ pod, lifecycle, sandbox }: PodRecord): void {
     const uid = uidOf(pod);
     if (lifecycle.kind !== 'stopping' || !('id' in sandbox)) this.forget(pod);
@@ -53,7 +53,7 @@ export class MemoryGate {
     }
   }
 
-  /** The pod's actor has ended. */
+  /** Stops waiting for a pod. Call it when the pod's actor has ended. */
   forget(pod: Pod): void {
     this.#terminating.delete(uidOf(pod));
   }

@@ -11,18 +11,19 @@ type Ports = {
   readonly log: Logger;
 };
 
-/** A start is not held up by a runtime or a plugin that hangs. */
+/** Keeps a hanging runtime or CNI plugin from delaying the agent's start. */
 const DEADLINE_MS = 5000;
 
 /**
- * For sandboxes that a power cut has ended, or that somebody removed while no agent ran. Only
- * before pods start: a sandbox that was just made would be in no list yet. Never rejects.
+ * Releases the network resources of sandboxes that a power cut ended, or that somebody removed
+ * while no agent ran. Call it only before pods start: a sandbox created meanwhile would be missing
+ * from the list and lose its addresses. Never rejects.
  */
 export async function releaseOrphans({ runtime, network, log }: Ports): Promise<void> {
   if (network.collect === undefined) return;
   const signal = AbortSignal.timeout(DEADLINE_MS);
   try {
-    // Those of any node name: it may have been another before.
+    // List the sandboxes of any node name, because this node may have had another name before.
     const sandboxes = await runtime.list(`${LABEL.type}=${TYPE_SANDBOX}`, signal);
     await network.collect(new Set(sandboxes.map(({ id }) => id)), signal);
   } catch (error) {

@@ -106,7 +106,8 @@ export async function adoptSandbox(
       log.warn({ uid, error: messageOf(error) }, 'failed to update the cgroup of an adopted pod');
     },
   );
-  // Sandboxes of release 0.3.0 have the score 0, which makes them the OOM killer's first choice.
+  // Sandboxes of release 0.3.0 have an oom_score_adj of 0, which makes them the OOM killer's first
+  // choice.
   await groups.setOomScore(uid, id, sandboxOomScoreAdj(settings));
   const saved = await checkpoints.sandbox(uid);
   if (saved?.id === id && (saved.ips.length > 0 || pod.spec.hostNetwork)) return saved;

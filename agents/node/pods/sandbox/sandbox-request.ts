@@ -43,8 +43,10 @@ export function sandboxRequest(
       [LABEL.type]: TYPE_SANDBOX,
       [LABEL.restartCount]: String(how.attempt),
     },
-    // A daemon that shuts down signals all containers at once. The end of a shared process 1 would
-    // kill the others; any other sandbox would ignore SIGTERM, and hold the daemon up.
+    // A Docker daemon that shuts down signals all containers at once. With a shared PID namespace
+    // the sandbox is process 1, and its exit would kill the other containers, so it gets the pod's
+    // grace period. Any other sandbox would ignore SIGTERM and delay the daemon, so it gets
+    // SIGKILL.
     ...(shareProcessNamespace
       ? { command: PAUSE_REAPING_COMMAND, stopSeconds: graceSecondsOf(pod) }
       : { command: PAUSE_COMMAND, stopSignal: 'SIGKILL' }),

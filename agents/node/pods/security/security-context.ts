@@ -73,7 +73,7 @@ export function verifyRunAsNonRoot(
     return `container has runAsNonRoot and image will run as root ${where}`;
   }
   if (/^\d+$/.test(user)) {
-    // Some runtimes cut a user id to 32 bits, which makes root of 4294967296.
+    // Some runtimes truncate a user id to 32 bits, which turns 4294967296 into root.
     if (Number(user) <= INT32_MAX) return undefined;
     return `container has runAsNonRoot and image has an invalid user (${user}), above ${INT32_MAX} ${where}`;
   }
@@ -133,7 +133,10 @@ export function checkPodSupported(
   return undefined;
 }
 
-/** Docker treats this name as Unconfined, which would bypass Pod Security admission. */
+/**
+ * Docker treats a Localhost profile named `unconfined` as Unconfined, which would bypass Pod
+ * Security admission.
+ */
 function isNamedUnconfined(profile: Profile | undefined): boolean {
   return profile?.kind === 'localhost' && profile.name === 'unconfined';
 }

@@ -16,21 +16,28 @@ export type FileLabels = {
   readonly own: string;
   /** Without categories: for files that processes of several levels use. */
   readonly shared: string;
-  /** `seLinuxOptions` name the level. */
+  /** True if `seLinuxOptions` set the level. */
   readonly isChosen: boolean;
-  /** The label for files that those containers of the pod use for which `uses` holds. */
+  /**
+   * The label for files used by the containers that `uses` selects: `shared` if any of them has
+   * another level than this container, otherwise `own`.
+   */
   readonly usedBy: (uses: (spec: AnyContainer) => boolean) => string;
 };
 
 const PARTS = ['user', 'role', 'type', 'level'] as const;
-/** Every container's level dominates it. */
+/** The level without categories. Every container's level dominates it, so all have access. */
 const SHARED_LEVEL = 's0';
 
-/** The sandbox's options as `type:...` and the like. A level that only a container names is the pod's. */
+/**
+ * The sandbox's options as `type:...` and the like. If only a container sets a level, the sandbox
+ * gets that level too.
+ */
 export function sandboxSeLinux(pod: Pod): string[] {
   const { securityContext, hostIPC, hostPID } = pod.spec;
   const ofContainers = containersOf(pod).flatMap(({ spec }) => optionsOf(pod, spec) ?? []);
-  // In the host's namespaces the runtime gives a sandbox without options no level.
+  // With hostIPC or hostPID the runtime gives no level to a sandbox without options, so borrow a
+  // container's options.
   const options = securityContext?.seLinuxOptions ?? (hostIPC || hostPID ? ofContainers[0] : {});
   const level = options?.level || ofContainers.find((one) => one.level)?.level;
   return partsOf({ ...options, level });
@@ -44,10 +51,11 @@ export function containerSeLinux(
 ): string[] {
   const options = optionsOf(pod, spec);
   if (!sandbox?.process) return partsOf(options);
-  // Without options the runtime leaves these containers unconfined, as upstream's do.
+  // Without options the runtime leaves privileged, hostIPC and hostPID containers unconfined, as
+  // upstream does.
   const { hostIPC, hostPID } = pod.spec;
   if (spec.securityContext?.privileged || (!options && (hostIPC || hostPID))) return [];
-  // With options but no level, it would choose a new one.
+  // Always pass a level. Given options without one, the runtime would choose a new level.
   return partsOf({ ...options, level: options?.level || levelOf(sandbox.process) });
 }
 

@@ -16,7 +16,7 @@ const SAFE = [
   'net.ipv4.tcp_rmem',
   'net.ipv4.tcp_wmem',
 ];
-/** The kernel isolates no other sysctl. */
+/** The sysctls that are isolated per IPC or network namespace. The kernel isolates no others. */
 const OF_NAMESPACE = {
   IPC: /^(kernel\.(sem|(shm|msg)\*|shm(all|max|mni|_rmid_forced)|msg(max|mnb|mni))$|fs\.mqueue\.)/,
   Net: /^net\./,

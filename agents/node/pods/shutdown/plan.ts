@@ -1,4 +1,6 @@
-/** Plans the stop of a node's pods: their order, their time, and which of them end. Pure. */
+/**
+ * Plans the stop of a node's pods: their order, their time limits, and which of them fail. Pure.
+ */
 
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { isNodeReady } from '../../../common/host-state.ts';
@@ -11,7 +13,7 @@ import { SYSTEM_CRITICAL_PRIORITY } from '../eviction/rank.ts';
 /** `ends`: the pod fails. `stays`: its containers stop, and restart here after the boot. */
 export type Fate = 'ends' | 'stays';
 
-/** The time of one group of pods. */
+/** The time limits for stopping one group of pods. */
 export type Allowance = {
   /** The cap on the grace period of each pod. */
   readonly graceSecondsMax: number;
@@ -37,8 +39,8 @@ export function groupByPriority(pods: readonly Pod[]): Pod[][] {
 }
 
 /**
- * The share of `leftMs` for `group`: all that the `later` groups do not ask for, and at least half.
- * What it does not use goes to them.
+ * The share of `leftMs` for `group`: whatever the `later` groups do not need for their grace
+ * periods and teardown, but at least half. Time that `group` does not use goes to the later groups.
  */
 export function allowanceOf(
   group: readonly Pod[],
@@ -53,14 +55,17 @@ export function allowanceOf(
   };
 }
 
-/** `canMove`: the API takes writes, and another node could run a replacement. */
+/**
+ * Decides whether a pod fails or restarts in place. `canMove` is true if the API accepts writes and
+ * another node could run a replacement.
+ */
 export function fateOf(pod: Pod, { canMove }: { readonly canMove: boolean }): Fate {
   const { restartPolicy = 'Always' } = pod.spec;
   if (isStatic(pod)) return 'stays';
   if (restartPolicy === 'Never') return 'ends';
   const controller = controllerOf(pod);
   if (controller === undefined || controller.kind === 'DaemonSet') return 'stays';
-  // A Job must not take an exit code of 0 after SIGTERM for success.
+  // OnFailure pods always fail: a Job must not mistake exit code 0 after SIGTERM for success.
   return canMove || restartPolicy === 'OnFailure' ? 'ends' : 'stays';
 }
 

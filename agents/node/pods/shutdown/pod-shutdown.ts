@@ -33,7 +33,7 @@ export type PodShutdownComponents = Pick<
 };
 
 const ENDED_FILE = 'ended-by-shutdown.json';
-/** Each wait for the API; an eighth of the limit if that is less. */
+/** The longest single wait for the API. It is also capped at an eighth of the shutdown's limit. */
 const API_WAIT_MS_MAX = 5_000;
 /** From the write of a pod's status until the proxies of all nodes have dropped its endpoints. */
 const ENDPOINTS_MS = 1_000;
@@ -58,7 +58,7 @@ export class PodShutdown {
     }
   }
 
-  /** While it is true, a new pod must not start. */
+  /** True during a shutdown, when no new pod may start. */
   isUnderway(): boolean {
     return this.#components.isShuttingDown();
   }
@@ -97,7 +97,10 @@ export class PodShutdown {
     events.record(nodeSubject(settings.nodeName), { type: 'Normal', reason: 'Shutdown', message });
   }
 
-  /** True if the API has taken the Node's condition and the statuses of the unready pods. */
+  /**
+   * Takes the node's pods out of Service endpoints. Returns true if the API shows the Node's
+   * shutdown condition and the pods' unready statuses in time.
+   */
   async #leaveEndpoints(waitMs: number, signal: AbortSignal): Promise<boolean> {
     const { client, clock, settings, pods } = this.#components;
     const node = () => client.informer('Node').get({ name: settings.nodeName });
@@ -107,7 +110,8 @@ export class PodShutdown {
       await sleep(POLL_MS, clock, signal);
     }
     if (!(await this.#reportStatuses(waitMs, signal))) return false;
-    // Meanwhile other nodes that shut down with this one become NotReady as well.
+    // During this wait, other nodes that shut down along with this one become NotReady too, so they
+    // do not count as places for replacement pods.
     if (pods()?.length) await sleep(ENDPOINTS_MS, clock, signal);
     return true;
   }
@@ -146,7 +150,8 @@ export class PodShutdown {
             : { kind: 'stop-in-place', graceSeconds, replyTo },
         { deadlineMs: waitMs, signal },
       );
-      // The driver may be a pod of the next group.
+      // Wait until the pod's CSI volumes are released: their driver may be stopped with the next
+      // group.
       await volumes.csi?.loaded?.whenReleased(uid, inner);
       if (isDone(answer)) left.delete(pod);
     };
@@ -161,7 +166,10 @@ export class PodShutdown {
     if (left.size > 0) log.warn({ pods: [...left].map(podLabel) }, 'pods did not stop in time');
   }
 
-  /** Never rejects: a full disk must not keep pods from stopping. */
+  /**
+   * Records on disk the pods that this shutdown ends. Never rejects: a full disk must not keep pods
+   * from stopping.
+   */
   async #recordEnded(uids: ReadonlySet<string>): Promise<void> {
     const { checkpoints, log } = this.#components;
     if (uids.size === 0) return;

@@ -65,13 +65,13 @@ export type Resize =
       readonly notBeforeMs: number;
     };
 
-/** A resize of which the pod's cgroup does not have the final limits yet. */
+/** A resize whose final limits have not been applied to the pod's cgroup yet. */
 export type PodResize = {
   /** The pod-level resources that the cgroup has. */
   readonly actual: PodSpec['resources'];
 } & (
   | { readonly kind: 'allocated' }
-  /** `failure`: that of the attempt before. */
+  /** `failure`: the error of the previous attempt, if any. */
   | { readonly kind: 'applying'; readonly spec: PodSpec; readonly failure: string | undefined }
   | { readonly kind: 'failed'; readonly failure: string; readonly notBeforeMs: number }
 );
@@ -92,10 +92,13 @@ export type ContainerRecord = {
   /** The actual limits of the current run; undefined if unknown. */
   readonly limits?: ContainerLimits;
   readonly resize?: Resize | undefined;
-  /** The runtime made the latest run's mounts read-only recursively where they ask. Default false. */
+  /**
+   * True if the runtime made the latest run's mounts recursively read-only, where the spec asks for
+   * that. Default false.
+   */
   readonly hasRecursiveMounts?: boolean;
   readonly backoff?: RestartBackoff;
-  /** The image of a volume, if the last start failed for want of it. */
+  /** The image of an image volume, if the last start failed because that image was unavailable. */
   readonly volumeImage?: string | undefined;
   /** Consecutive failed pulls. */
   readonly pullFailures: number;
@@ -138,7 +141,10 @@ export type ContainerAction =
   | (RunRef & { readonly kind: 'pre-stop'; readonly graceMs: number })
   | (RunRef & StopOptions & { readonly kind: 'stop-container' })
   | (RunRef & { readonly kind: 'kill-container' })
-  /** Reads the exit of a run. `stopped`: the agent stopped it, so SIGKILL suggests no OOM kill. */
+  /**
+   * Reads the exit of a run. `stopped`: the agent stopped the container, so an exit by SIGKILL is
+   * no sign of an OOM kill.
+   */
   | (RunRef & { readonly kind: 'inspect-exit'; readonly stopped: boolean })
   | { readonly kind: 'unpause-container'; readonly id: string }
   | { readonly kind: 'remove-container'; readonly id: string };

@@ -104,7 +104,7 @@ export type Volumes =
   | { readonly kind: 'released' };
 
 export type VolumesAction =
-  /** `lost`: volumes whose dead mounts are let go first. Default none. */
+  /** `lost`: volumes whose dead mounts must be released first. Default none. */
   | {
       readonly kind: 'mount-volumes';
       readonly podIPs: readonly string[];
@@ -118,7 +118,9 @@ export type VolumesMessage =
   | { readonly kind: 'volumes-set-up'; readonly result: SetUpResult }
   /** A replicated volume of the pod has been mounted on the node. */
   | { readonly kind: 'volume-mounted' }
-  /** The mount of this volume in the pod's spec returns only errors from now on. */
+  /**
+   * The mount of this volume is dead: every access fails from now on. `volume` is its spec name.
+   */
   | { readonly kind: 'volume-lost'; readonly volume: string }
   | { readonly kind: 'volumes-refresh-due' }
   | { readonly kind: 'volumes-released' };
@@ -140,7 +142,7 @@ export type Sandbox =
 
 export type SandboxAction =
   | { readonly kind: 'create-sandbox'; readonly attempt: number }
-  /** Brings `sandbox-exited` unless it runs. */
+  /** Checks the sandbox, and results in `sandbox-exited` if it is not running. */
   | { readonly kind: 'inspect-sandbox'; readonly id: string }
   | { readonly kind: 'remove-sandbox'; readonly id: string };
 

@@ -33,7 +33,7 @@ export type EffectScope<Services> = {
   readonly context: ActorContext<PodMessage>;
   /** The record that `reduce` returned with the action. */
   readonly record: PodRecord;
-  /** Aborts when the pod starts terminating: mounts, sandbox creation and starts give up. */
+  /** Aborts when the pod starts terminating, which cancels mounts, sandbox creation and starts. */
   readonly terminating: AbortSignal;
 };
 

@@ -13,21 +13,23 @@ export type ManifestFile =
 const FILE_BYTES_MAX = 1024 * 1024;
 const FILES_MAX = 512;
 /**
- * Copies that editors, package managers and people leave beside a file. They sort before or after
- * it, and would run its pod in an old version, or after the file is deleted.
+ * Names of the backup copies that editors, package managers and people leave beside a file. If such
+ * a copy were read, it could run an old version of the pod (when it sorts before the original), or
+ * keep the pod running after the original is deleted.
  */
 const LEFTOVERS = [
   /^#.*#$|~$/,
   /\.(bak|backup|old|orig|rej|save|sw[a-p]|tmp|disabled|rpm(new|orig|save)|(dpkg|ucf)-\w+)$/i,
-  // pod.yaml.2026-01-31, pod.yaml-bak; Notepad appends .txt to the name that it is given.
+  // Matches pod.yaml.2026-01-31 and pod.yaml-bak, but not pod.yaml.txt, because Notepad appends
+  // .txt to the name that it is given.
   /\.(ya?ml|json)[-_.](?!(.*\.)?(ya?ml|json|txt)$)/i,
 ];
 const LEFTOVER = 'it is named like a backup copy; move it away, or end its name in .yaml to run it';
 
 /**
- * Every file directly in the directory, by name; hidden files and directories are left out, and
- * backup copies are a problem. An absent directory is an empty one; `path` may also be a single
- * file. Rejects when the directory cannot be read.
+ * Reads every file directly in the directory, sorted by name. Hidden files and subdirectories are
+ * skipped, and backup copies are returned with a `problem`. A missing directory counts as empty;
+ * `path` may also be a single file. Rejects when the directory cannot be read.
  */
 export async function readManifests(path: string): Promise<readonly ManifestFile[]> {
   const paths = await pathsIn(path);

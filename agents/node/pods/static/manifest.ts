@@ -25,7 +25,7 @@ export type Manifest =
   | {
       readonly kind: 'pod';
       readonly pod: Pod;
-      /** Names the unknown fields, without which the pod runs. */
+      /** Names the manifest's unknown fields. The pod runs without them. */
       readonly warning?: string;
       /** The warnings that the API would send the author of the pod. */
       readonly fieldWarnings: readonly string[];
@@ -52,7 +52,7 @@ export function readManifest(text: string, source: ManifestSource): Manifest {
     const manifest = onNode(given as Pod, source, ineffective);
     if (problems.length === 0) return manifest;
     const warning = problems.map(({ path, message }) => message + hintFor(path)).join(', ');
-    // A misspelled field often is the cause of a missing one.
+    // Show unknown fields with the error too: a missing field is often just misspelled.
     return manifest.kind === 'pod'
       ? { ...manifest, warning }
       : invalid(`${warning}; ${manifest.message}`);
@@ -119,7 +119,7 @@ function referenceOf(pod: Pod): string | undefined {
   return table.find(([, needed]) => needed)?.[0];
 }
 
-/** Compares the last name of a path such as `spec.containers[0].imge` with its object's fields. */
+/** A "did you mean" hint for an unknown field, given its path: `spec.containers[0].imge`. */
 function hintFor(path: string): string {
   const names = path.replace(/\[\d+\]/g, '').split('.');
   const unknown = names.pop() ?? '';

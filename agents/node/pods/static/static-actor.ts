@@ -31,7 +31,6 @@ const DEBOUNCE_MS = 100;
 /** The kubelet's fileCheckFrequency, in case the watch misses a change. */
 const SCAN_PERIOD_MS = 20_000;
 
-/** The behaviour of the actor. */
 export function staticPodsBehaviour(deps: StaticDeps): Behaviour<StaticMessage, StaticPods> {
   return {
     mailbox: { capacity: 16, onFull: ({ kind }) => ({ coalesce: kind }) },

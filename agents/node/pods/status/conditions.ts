@@ -100,7 +100,8 @@ function disruption(record: PodRecord, previous: readonly PodCondition[]): Condi
   const isActive = record.lifecycle.kind === 'active';
   const message = record.disruption ?? (isActive && record.shutdown && SHUTDOWN_MESSAGE);
   if (message) return [{ ok: true, reason: 'TerminationByKubelet', message }];
-  // The pod has outlived a shutdown: a later failure is its own.
+  // The pod survived a shutdown. Clear DisruptionTarget, so that a later failure is not blamed on
+  // that shutdown.
   const old = previous.find(({ type }) => type === 'DisruptionTarget');
   return isActive && old?.message === SHUTDOWN_MESSAGE ? [{ ok: false }] : [];
 }
@@ -134,7 +135,7 @@ function initializedState(
   previous: readonly PodCondition[],
 ): ConditionState {
   if (phase === 'Succeeded') return { ok: true, reason: 'PodCompleted' };
-  // A restart of all containers does not undo it.
+  // Initialized stays True during a restart of all containers.
   const was = previous.some(({ type, status }) => type === 'Initialized' && status === 'True');
   if (record.round && was) return { ok: true };
   const incomplete = [...record.containers.values()].filter(blocksInitialization);

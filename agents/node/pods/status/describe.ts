@@ -22,7 +22,7 @@ export function describePod(record: PodRecord, hostIPs: readonly string[]): PodD
   return { pod, podIPs: pod.spec.hostNetwork ? hostIPs : own, sandboxId, containers: described };
 }
 
-/** The same for a finished pod, which has no record: from its status. */
+/** Like `describePod`, for a finished pod. Such a pod has no record, so its status is used. */
 export function describeFinishedPod(pod: Pod): PodDescription {
   const byName = new Map(containerStatusesOf(pod).map((status) => [status.name, status]));
   const containers: Record<string, ContainerDescription> = {};

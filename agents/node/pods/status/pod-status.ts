@@ -167,7 +167,10 @@ function containerStatus(
   };
 }
 
-/** A container that requires recursion starts only if no submount stays writable. */
+/**
+ * The status of a volume mount. `recursiveReadOnly: Enabled` is reported as asked, because such a
+ * container starts only if no submount stays writable.
+ */
 function mountStatus(
   mount: VolumeMount,
   { hasRecursiveMounts }: ContainerRecord,

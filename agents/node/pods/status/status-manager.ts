@@ -96,7 +96,8 @@ export class StatusManager {
     const desired = this.#desired(record);
     const patch = this.#patch(desired);
     if (patch === undefined) {
-      // 1. A write times out. 2. It lands. 3. Its retry has nothing to write.
+      // An earlier write that timed out may have been applied after all. Its retry then has nothing
+      // to write, and counts as a success.
       this.#failures = 0;
       return;
     }

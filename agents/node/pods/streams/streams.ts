@@ -61,7 +61,10 @@ export function createStreams(deps: StreamsDeps): ContainerStreams {
 
 type PodTarget = Omit<ContainerTarget, 'container'>;
 
-/** Containers run through a restart of the node, which must not say that their pods are gone. */
+/**
+ * Waits until the agent knows its pods. Containers keep running through a restart of the node's
+ * process, so a request during startup must not be told that its pod is gone.
+ */
 async function whenStarted({ clock, isStarting }: StreamsDeps, signal: AbortSignal): Promise<void> {
   const endMs = clock.monotonicMs() + START_WAIT_MS;
   while (isStarting()) {

@@ -20,7 +20,7 @@ export const SLOTS = 32;
 export const SLOT_MS = 10_000;
 
 export class Backlog {
-  /** By namespace, in the order of their turns; then by uid, in the order of arrival. */
+  /** The waiting pods by namespace, in round-robin order, and then by uid, in order of arrival. */
   readonly #queues = new Map<string, Map<string, WaitingPod>>();
   /** When each slot was taken, by uid. */
   readonly #slots = new Map<string, number>();

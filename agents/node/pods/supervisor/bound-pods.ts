@@ -51,7 +51,7 @@ export class BoundPods {
     return this.#pods.get(uid)?.stage;
   }
 
-  /** Those that are not `finished`, the oldest first. */
+  /** The pods whose stage is not `finished`, the oldest first. */
   unfinished(): BoundPod[] {
     const pods = this.#pods.values().filter(({ stage }) => stage !== 'finished');
     return pods.toArray().sort((a, b) => a.createdAtMs - b.createdAtMs);
