@@ -6,7 +6,7 @@ import { declareCustomKind, type Stored } from './declared/kind.ts';
 import { about, flag, object, text } from './declared/schema.ts';
 
 export type Manifest = Stored<typeof MANIFESTS>;
-/** Also an item of `GET /manifests`. */
+/** The status of a Manifest, which is also the type of the items of `GET /manifests`. */
 export type ManifestStatus = Infer<typeof STATUS>;
 export type ManifestCopy = Infer<typeof COPY>;
 
@@ -16,7 +16,7 @@ declare module './declared/kind.ts' {
   }
 }
 
-/** The API accepts any text. */
+/** Only the TypeScript type lists the states. The API accepts any text. */
 const STATE = text() as v.GenericSchema<'Pending' | 'Applied' | 'Failed' | 'Skipped' | 'Removed'>;
 const KEYS = v.array(about('/group/resource/namespace/name', text()));
 

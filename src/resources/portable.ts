@@ -1,6 +1,6 @@
 /**
- * Which objects of one cluster can be created in another, in which form and order: for restores and
- * `skein import`. Pure.
+ * Decides which objects of one cluster can be created in another, in what form and in what order.
+ * Restores and `skein import` use it. Pure.
  */
 
 import { JOB_UID_LABELS } from './batch/job-indexes.ts';
@@ -23,8 +23,9 @@ export type Saved = { readonly resource: string; readonly object: KubeObject };
 export const CLAIMS = 'persistentvolumeclaims';
 
 /**
- * What protects or feeds pods comes before them. `*` has workloads and custom resources. A new quota
- * refuses everything until it has counted, so it comes last.
+ * The order of creation. Objects that protect pods, or that pods use, come before the pods. `*`
+ * stands for all other resources, including workloads and custom resources. Quotas come last,
+ * because a new quota refuses writes until its usage has been counted.
  */
 const ORDER = [
   'namespaces',
@@ -41,11 +42,14 @@ const ORDER = [
   'resourcequotas',
 ];
 
-/** Records of the past, snapshots whose data no copy has, and experiments that would run again. */
+/**
+ * Resources that are never created again: records of the past (events, leases), volume snapshots,
+ * whose data is not copied along, and chaos experiments, which would run again.
+ */
 const NEVER =
   /^(events|leases\.coordination\.k8s\.io|.*\.snapshot\.storage\.k8s\.io|.*\.chaos-mesh\.org|(nodechaos|gamedays|injections|experimentrecords)\.skein\.io)$/;
 
-/** If they have a controller, it creates them again. */
+/** Objects of these resources are left out if they have a controller, which creates them again. */
 const DERIVED = [
   'pods',
   'replicasets.apps',
@@ -64,15 +68,19 @@ const OF_THE_OLD_VOLUME = [
   STORAGE_PROVISIONER_BETA,
 ];
 
-/** Objects are created by rising rank. */
+/** An object's position in the order of creation. Objects of lower rank are created first. */
 export function rankOf({ resource }: Saved): number {
   return ORDER.indexOf(ORDER.includes(resource) ? resource : '*');
 }
 
-/** Why the object is not created again; undefined if it is. A `derived` one comes back by itself. */
+/**
+ * Why the object is left out; undefined if it is to be created. A `derived` object is one that the
+ * cluster creates again by itself.
+ */
 export function whyLeft(saved: Saved): 'ending' | 'record' | 'derived' | 'finished' | undefined {
   const { resource, object } = saved;
-  // A deleted claim keeps its data for as long as a pod uses it.
+  // A claim that is being deleted is not left out, because it keeps its data for as long as a pod
+  // uses it.
   if (object.metadata.deletionTimestamp && ![CLAIMS, 'namespaces'].includes(resource))
     return 'ending';
   if (NEVER.test(resource)) return 'record';
@@ -99,7 +107,7 @@ export function untie({ resource, object }: Saved): void {
   if (resource === 'secrets') dropToken(object as KindMap['Secret']);
 }
 
-/** The claim without its volume and its sources of data, so that it gets an empty one. */
+/** The claim without its bound volume and its data sources, so that it gets a new, empty volume. */
 export function withoutVolume(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   const { volumeName: _, selector: _s, dataSource: _d, dataSourceRef: _r, ...spec } = claim.spec;
   const kept = Object.entries(claim.metadata.annotations ?? {}).filter(
@@ -131,7 +139,10 @@ function dropGeneratedSelector({ metadata, spec }: KindMap['Job']): void {
   }
 }
 
-/** A token is bound to the uid of its account, and is issued again. */
+/**
+ * Removes the token from a service account token Secret. The token is bound to the uid of its
+ * ServiceAccount, so the new cluster has to issue a new one.
+ */
 function dropToken(secret: KindMap['Secret']): void {
   if (secret.type !== 'kubernetes.io/service-account-token') return;
   delete secret.data;

@@ -125,7 +125,10 @@ export const allKinds: readonly ResourceKind[] = [
   erase(storageVersionMigrationKind),
 ];
 
-/** The machinery handles all kinds alike: each declaration only ever sees objects of its own kind. */
+/**
+ * Erases a declaration's object type, so that the API machinery can handle all kinds alike. The
+ * cast is safe because a declaration is only ever given objects of its own kind.
+ */
 function erase<T extends KubeObject>(kind: ResourceKind<T>): ResourceKind {
   return kind as unknown as ResourceKind;
 }

@@ -1,4 +1,7 @@
-/** The shapes in which a kind's schema is used: for decoding, for server-side apply, compiled. */
+/**
+ * Types that describe a kind's schema: the problems that decoding finds, the merge types of
+ * server-side apply, and the compiled schema of a custom resource.
+ */
 
 import type { JSONSchemaProps, ValidationRule } from './generated/kinds.ts';
 import type { Pattern } from './patterns/pattern.ts';

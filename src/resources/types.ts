@@ -38,7 +38,7 @@ export type FieldError = {
   /** Go-style path: `spec.template.spec.containers[0].image`. */
   readonly field: string;
   readonly badValue?: unknown;
-  /** The message behind the field. */
+  /** The explanation that ends the message, after the field, the error type and the value. */
   readonly detail: string;
 };
 
@@ -64,7 +64,10 @@ export type Requester = {
 /** Inputs of defaulting and preparation besides the object. */
 export type StrategyContext = {
   readonly nowIso: string;
-  /** Absent without a request: in tests of kinds, and in preparation that does not depend on it. */
+  /**
+   * The user of the request. Absent in tests of kinds, and in preparation that does not need the
+   * user.
+   */
   readonly requester?: Requester;
   /** Sends the client a warning, about a field that is dropped for example. Absent: nobody is told. */
   readonly warn?: (text: string) => void;
@@ -134,7 +137,8 @@ export type CustomForm = {
   /** Name of the CustomResourceDefinition: `crontabs.example.com`. */
   readonly definition: string;
   /**
-   * Identifies this state of the definition: with equal values, the same objects are served alike.
+   * Identifies this state of the definition. Two forms with the same value serve objects
+   * identically.
    */
   readonly state: string;
   /** The apiVersion that objects are stored with. */
@@ -188,7 +192,9 @@ export type ResourceKind<T extends KubeObject = KubeObject> = Validators<T> & {
    * is served.
    */
   readonly custom?: CustomForm;
-  /** Deprecation text of the storage version, sent as those of served versions are. */
+  /**
+   * Deprecation text of the storage version. It is sent as a Warning header, as for ServedVersion.
+   */
   readonly deprecated?: string;
   /** Further group versions of the same objects. */
   readonly served: readonly ServedVersion<T>[];
@@ -266,7 +272,10 @@ export type ResourceKind<T extends KubeObject = KubeObject> = Validators<T> & {
   readonly columns: readonly Column[];
   /** Cells in the order of `columns`. */
   readonly cells: (object: T, nowMs: number) => readonly Cell[];
-  /** A last column with the value of an annotation, while the cluster has objects of `shownWith`. */
+  /**
+   * An extra last column that shows the value of `annotation`. It is present only while the cluster
+   * has objects of the resource `shownWith`.
+   */
   readonly optionalColumn?: Column & {
     readonly annotation: string;
     readonly shownWith: { readonly group: string; readonly plural: string };

@@ -24,7 +24,8 @@ export function claimsOf({ metadata, spec }: Pod): readonly string[] {
  * longer protected once it has terminated, since its own deletion may wait for them.
  */
 export function claimsHeldBy(pod: Pod): readonly string[] {
-  if ((pod.spec.nodeName ?? '') === '') return []; // It has not started, and cannot start with a claim that is being deleted.
+  // An unscheduled pod has not started, and cannot start with a claim that is being deleted.
+  if ((pod.spec.nodeName ?? '') === '') return [];
   const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata;
   const hasEnded = deletionTimestamp !== undefined && deletionGracePeriodSeconds === 0;
   const volumes = (pod.spec.volumes ?? []).filter(({ ephemeral }) => !ephemeral || !hasEnded);

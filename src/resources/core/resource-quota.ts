@@ -91,7 +91,7 @@ function validateResourceQuota(quota: ResourceQuota): FieldError[] {
   ];
 }
 
-/** Validates an update: `scopes` and `scopeSelector` are immutable. */
+/** Validates an update: `scopes` is immutable. */
 function validateResourceQuotaUpdate(quota: ResourceQuota, old: ResourceQuota): FieldError[] {
   const sorted = ({ spec }: ResourceQuota) => [...new Set(spec?.scopes)].sort();
   return sameMeaning(sorted(quota), sorted(old))

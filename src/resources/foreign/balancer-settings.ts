@@ -2,7 +2,10 @@
 
 const metallb = (name: string) => [`metallb.io/${name}`, `metallb.universe.tf/${name}`];
 
-/** By meaning. Of several on one Service the first counts. */
+/**
+ * The annotations, grouped by what they mean. If a Service has several of one group, the first in
+ * this list wins.
+ */
 export const BALANCER_ALIASES = {
   addresses: [
     ...metallb('loadBalancerIPs'),
@@ -24,7 +27,10 @@ export const SERVICELB_LABELS = {
   group: 'svccontroller.k3s.cattle.io/lbpool',
 } as const;
 
-/** Services that were exported from k3s or a cloud have these, and no controller for them here. */
+/**
+ * Finalizers found on Services that were exported from k3s or a cloud. Their controllers do not run
+ * in Skein.
+ */
 export const BALANCER_FINALIZERS: ReadonlySet<string> = new Set([
   'service.kubernetes.io/load-balancer-cleanup',
   'svccontroller.k3s.cattle.io/daemonset',

@@ -1,4 +1,6 @@
-/** What the pruner, backups and Bundles must know of HelmCharts and their releases. Pure. */
+/**
+ * Definitions about HelmCharts and their releases that the pruner, backups and Bundles share. Pure.
+ */
 
 import type { KubeObject } from '../types.ts';
 
@@ -13,17 +15,22 @@ export const RELEASE_NAME = 'meta.helm.sh/release-name';
 export const RELEASE_NAMESPACE = 'meta.helm.sh/release-namespace';
 
 export const UNINSTALL_FINALIZER = 'skein.io/uninstall-chart';
-/** Skein leaves the release of a HelmChart with it alone. */
+/** If a HelmChart has this annotation, Skein does not touch its release. */
 export const UNMANAGED_ANNOTATION = 'helmcharts.helm.cattle.io/unmanaged';
-/** On a HelmChart that the pruner deletes. Its uninstall spares data. */
+/**
+ * Set on a HelmChart that the pruner deletes because its file or Bundle no longer has it. The
+ * uninstall of such a chart keeps the release's data.
+ */
 export const PRUNED_ANNOTATION = 'skein.io/pruned';
 
-/** Holds the ServiceAccounts of charts, and begins the names of their bindings. */
+/** The namespace of the charts' ServiceAccounts. The names of their bindings start with it too. */
 export const ACCOUNTS_NAMESPACE = 'skein-charts';
 
 /**
- * True for a HelmChart, its config, its binding, and helm's records. `resource` is `<plural>.<group>`.
- * In a copy of their namespace they still name the original's objects, which helm would delete.
+ * True for the objects that manage a release: a HelmChart, its HelmChartConfig, its RoleBinding,
+ * and helm's release records. `resource` is `<plural>.<group>`. They must not be restored into a
+ * copy of their namespace: there they would still name the original's objects, and helm would
+ * delete those.
  */
 export function managesRelease(resource: string, { metadata: { name } }: KubeObject): boolean {
   if (['secrets', 'configmaps'].includes(resource)) return name.startsWith('sh.helm.release.v1.');

@@ -3,17 +3,20 @@
 export type ForeignFinding = {
   readonly key: string;
   readonly reason: 'UnsupportedAnnotation';
-  /** Whose annotation it is, and what replaces it. */
+  /** Says which controller the annotation is meant for, and what replaces it. */
   readonly problem: string;
   /** The key, the problem and its consequence. */
   readonly message: string;
-  /** It restricts access, so these paths answer 503. */
+  /**
+   * Set if the annotation restricts access. The paths of the Ingress, or of its whole host, then
+   * answer 503 instead of being served without the restriction.
+   */
   readonly closes?: 'ingress' | 'host';
 };
 
 export type ForeignReading = {
   readonly findings: ForeignFinding[];
-  /** The other controller would not serve the Ingress over plain HTTP. */
+  /** True if the other controller would not serve the Ingress over plain HTTP. */
   readonly isHttpsOnly: boolean;
 };
 
@@ -22,19 +25,25 @@ type Effect = 'none' | 'https-only' | 'ingress' | 'host';
 type Rule = {
   /** Matches the key after its prefix, in lower case and with `-` for `_`. */
   readonly name: RegExp;
-  /** Default: any. */
+  /** Matches the annotation's value, in lower case. Default: any value. */
   readonly value?: RegExp;
   /** Default `none`. */
   readonly effect?: Effect;
-  /** The annotation of ingress-nginx that does the same. Beside it this one closes nothing. */
+  /**
+   * The annotation of ingress-nginx that does the same. If the Ingress has that one too, the
+   * foreign annotation causes no 503.
+   */
   readonly replacement?: string;
-  /** Another that counts as the replacement. */
+  /** A second annotation of ingress-nginx that also counts as the replacement. */
   readonly alternative?: string;
-  /** For one without a single replacement. */
+  /** What to tell the user if there is no single replacement. */
   readonly advice?: string;
 };
 
-/** The first match counts. The prefixes of ingress-nginx match none. */
+/**
+ * The annotation prefixes of other controllers. The first match wins. None of them matches a prefix
+ * of ingress-nginx.
+ */
 const CONTROLLERS: readonly (readonly [prefix: RegExp, controller: string])[] = [
   [/^traefik\.([^/]*\/)?/, 'Traefik'],
   [/^haproxy\.(org|com)\//, 'HAProxy Technologies'],
@@ -62,12 +71,18 @@ const PREFIX = 'nginx.ingress.kubernetes.io/';
 const OFF = /^(false|off|no|none|disabled|0)$/;
 const ON = /^(true|on|yes|1)$/;
 const RESTRICT = `restrict access with ${PREFIX}auth-type, auth-url or allowlist-source-range`;
-/** The one replacement that is off: with it an Ingress asks this proxy for plain HTTP. */
+/**
+ * The only replacement that counts when it is switched off. With it, an Ingress explicitly asks
+ * Skein's proxy for plain HTTP, which overrides a foreign HTTPS-only annotation.
+ */
 const NO_REDIRECT = 'ssl-redirect: false';
 const BOTH_PORTS = 'every Ingress is served on the ports 80 and 443';
-/** These list objects of the other controller, of which only the names are known here. */
+/**
+ * Matches annotations whose value lists objects of the other controller, such as Traefik's
+ * middlewares. Skein sees only the names of those objects, not what they do.
+ */
 const LISTS_NAMES = /middlewares?$|^plugins$/;
-/** A longer list is not checked name by name. */
+/** A list with more names than this is not checked name by name, but treated as unknown. */
 const NAMES_MAX = 16;
 
 const ALLOWS = { effect: 'ingress', replacement: 'allowlist-source-range' } as const;
@@ -78,7 +93,10 @@ const AUTHENTICATES = {
   alternative: 'auth-secret',
 } as const;
 
-/** The first match counts. Controllers name the same things alike, so the rules hold for all. */
+/**
+ * The first matching rule wins. Controllers use similar names for the same features, so the rules
+ * apply to the annotations of all controllers.
+ */
 const RULES: readonly Rule[] = [
   { name: /entry-?points$|^protocols$/, value: /^(websecure|https)$/, effect: 'https-only' },
   { name: /^router\.tls$/, value: ON, effect: 'https-only' },
@@ -91,7 +109,8 @@ const RULES: readonly Rule[] = [
   },
   // Another entry point is another port or address, often one that only the LAN reaches.
   { name: /entry-?points$/, ...ALLOWS },
-  // A name never shows that an object is harmless, only which annotation would replace it.
+  // The name of a listed object cannot prove that the object is harmless, so each of these rules
+  // blocks the Ingress. The name only decides which annotation would replace the object.
   { name: LISTS_NAMES, value: /auth|jwt|oidc|sso\b/, ...AUTHENTICATES },
   { name: LISTS_NAMES, value: /(white|allow)-?list|ip-restriction/, ...ALLOWS },
   { name: LISTS_NAMES, value: /strip-?(prefix|path)/, ...REWRITES },
@@ -171,8 +190,9 @@ const CONSEQUENCES: Readonly<Record<Effect, string>> = {
 };
 
 /**
- * The names of those `settings`, an Ingress's valid annotations of ingress-nginx, that can replace
- * another controller's. One that is off or admits everybody replaces nothing.
+ * Returns the names of the `settings` that can replace an annotation of another controller.
+ * `settings` are an Ingress's valid annotations of ingress-nginx. A setting that is switched off,
+ * or an allowlist that admits everybody, replaces nothing.
  */
 export function replacementsIn(settings: Readonly<Record<string, unknown>>): string[] {
   const admitsAll = `${settings['allowlist-source-range']}`.includes('0.0.0.0/0');
@@ -184,14 +204,15 @@ export function replacementsIn(settings: Readonly<Record<string, unknown>>): str
 }
 
 /**
- * Reads the annotations of an Ingress, or of a backend's Service. `present` are the `replacementsIn`
- * the Ingress. An empty value counts as none.
+ * Reads the other controllers' annotations of an Ingress, or of a backend's Service. `present` is
+ * the result of `replacementsIn` for the Ingress. An annotation with an empty value is skipped.
  */
 export function readForeignAnnotations(
   annotations: Readonly<Record<string, string>>,
   present: readonly string[],
 ): ForeignReading {
-  // F5's minions inherit the restrictions of their host's master.
+  // With F5's mergeable Ingresses, the "minion" Ingresses of a host inherit the restrictions of its
+  // "master". So a restriction on a master blocks the whole host.
   const isMaster = annotations['nginx.org/mergeable-ingress-type'] === 'master';
   const findings: ForeignFinding[] = [];
   let isHttpsOnly = false;
@@ -213,7 +234,10 @@ export function readForeignAnnotations(
   return { findings, isHttpsOnly };
 }
 
-/** The first rule that fits; for a list, all that fit its names, since one may have two purposes. */
+/**
+ * Returns the first rule that matches an annotation. If the value is a list of names, returns every
+ * rule that matches each name, because one listed object may serve two purposes.
+ */
 function rulesFor(name: string, value: string): Rule[] {
   const rules = RULES.filter((rule) => rule.name.test(name));
   if (!LISTS_NAMES.test(name) || OFF.test(value))

@@ -1,8 +1,11 @@
-/** What objects say to programs that Skein does not include, and what replaces it. */
+/**
+ * Settings in objects that are meant for programs that Skein does not include, and what replaces
+ * each of them.
+ */
 
 import { BALANCER_ALIASES, SERVICELB_LABELS } from './balancer-settings.ts';
 
-/** A cluster-scoped object. */
+/** A cluster-scoped object whose existence shows that a product is installed. */
 export type Trace = { readonly group: string; readonly plural: string; readonly name: string };
 
 export type Product = {
@@ -11,7 +14,10 @@ export type Product = {
   readonly traces?: readonly Trace[];
 };
 
-/** `Pod` includes the pod templates of workloads, `Claim` those of a StatefulSet's claims. */
+/**
+ * Where a setting is found. `Pod` includes the pod templates of workloads, and `Claim` includes the
+ * claim templates of StatefulSets.
+ */
 export type SettingLocation =
   | `${'Pod' | 'Service' | 'Claim' | 'Node' | 'StorageClass'} metadata`
   | 'ConfigMap name'
@@ -75,7 +81,7 @@ const OWN_DISK = 'for another directory or disk, create a PersistentVolume with 
 const REPLICATED =
   'install it, or use the class "replicated", which keeps two copies and makes no backups';
 
-/** The first match counts. */
+/** The known foreign settings. The first match wins. */
 const SETTINGS = (
   [
     ['Service metadata', /^metallb\.(io|universe\.tf)\//, METALLB, POOLS],
@@ -192,7 +198,10 @@ const GROUPS: readonly (readonly [group: RegExp, advice: string])[] = [
   [/^longhorn\.io$/, `Skein does not include Longhorn; ${REPLICATED}`],
 ];
 
-/** The row for a text at this place; undefined if it is no other product's, or Skein obeys it. */
+/**
+ * The row of `SETTINGS` for a text at this place. Undefined if the text is not a known setting of
+ * another product, or if Skein obeys it.
+ */
 export function findForeignSetting(
   place: SettingLocation,
   text: string,

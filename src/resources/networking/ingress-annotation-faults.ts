@@ -1,28 +1,39 @@
-/** What follows from an annotation of ingress-nginx that is invalid or not supported. */
+/** Decides what happens if an annotation of ingress-nginx is invalid or not supported. */
 
 export type Finding = {
-  /** As written. */
+  /** The annotation's key as the user wrote it, with its prefix. */
   readonly key: string;
   readonly reason: 'InvalidAnnotation' | 'UnsupportedAnnotation' | 'Snippet';
   readonly problem: string;
   /** The key, the problem and its consequence. */
   readonly message: string;
-  /** To serve without the annotation could expose something: these paths answer 503. */
+  /**
+   * Set if serving without the annotation could expose something. The paths of the Ingress, or of
+   * its whole host, then answer 503.
+   */
   readonly closes?: 'ingress' | 'host';
 };
 
-/** Names, known or not, that restrict access or say what requests may reach. */
+/**
+ * Names of annotations, supported or not, that restrict access or limit what requests can reach.
+ */
 const PROTECTS =
   /^(global-)?auth-|list-source-range|modsecurity|owasp|-snippets?$|^proxy-ssl-(secret|verify|name)$|^(backend-protocol|rewrite-target|canary|cors-allow-origin)$/;
-/** The same for Traefik 1 and haproxy-ingress, which read the prefix `ingress.kubernetes.io/`. */
+/**
+ * Like PROTECTS, for the annotations of Traefik 1 and haproxy-ingress. Those controllers read the
+ * prefix `ingress.kubernetes.io/`.
+ */
 const PROTECTS_ELSEWHERE =
   /^(oauth(-uri-prefix)?|waf|config-backend|whitelist-x-forwarded-for|allowed-hosts|allowlist-source-header|secure-verify-ca-secret|request-modifier|rule-type)$/;
-/** Without these the same clients are admitted. */
+/** Exceptions from PROTECTS: ignoring these annotations does not change who is admitted. */
 const HARMLESS = /^auth-(cache-|keepalive|realm$|signin(-|$)|always-set-cookie$)/;
-/** In ingress-nginx these covered the other Ingresses of the host too. */
+/** In ingress-nginx these annotations also protected the other Ingresses of the same host. */
 const PROTECTS_HOST = /^(auth-tls-|server-snippet$)/;
 
-/** Details of a feature, and the annotations of which one must be set for them to do anything. */
+/**
+ * Pairs of annotations that configure a feature, and the switches that enable that feature. The
+ * former matter only if at least one of the switches is on.
+ */
 const SWITCHES: readonly (readonly [details: RegExp, switches: readonly string[]])[] = [
   [/^cors-/, ['enable-cors']],
   [/^auth-(method|response-headers|proxy-set-headers|request-redirect)$/, ['auth-url']],
@@ -33,10 +44,15 @@ const SWITCHES: readonly (readonly [details: RegExp, switches: readonly string[]
   [/^(proxy-ssl-name|backend-protocol)$/, ['proxy-ssl-verify']],
 ];
 
-/** The values that switch a feature off; the protocols do so for TLS towards backends. */
+/**
+ * The values that switch a feature off. The protocols `http` and `grpc` switch off TLS to backends.
+ */
 const OFF = /^(false|f|0|off|http|grpc)$/i;
 
-/** The annotations that are switched on. `read` gives the text or the value of one. */
+/**
+ * The names of the switches in SWITCHES that are on. `read` returns an annotation's text or parsed
+ * value.
+ */
 export function switchesOn(read: (name: string) => unknown): string[] {
   const names = SWITCHES.flatMap(([, switches]) => switches);
   return names.filter((name) => !OFF.test(`${read(name) ?? false}`));
@@ -46,8 +62,9 @@ export function switchesOn(read: (name: string) => unknown): string[] {
 export const nameOf = (key: string): string => key.slice(key.indexOf('/') + 1);
 
 /**
- * The finding for an annotation that cannot be applied. It closes the Ingress if the annotation
- * protects something, and belongs to a feature that `isOn`.
+ * The finding for an annotation that cannot be applied. If the annotation protects something,
+ * requests to the Ingress get 503, unless `isOn` says that the annotation's feature is switched
+ * off. Otherwise the annotation is ignored.
  */
 export function faultOf(
   { key, reason, problem }: Pick<Finding, 'key' | 'reason' | 'problem'>,
@@ -66,7 +83,7 @@ export function ignored(key: string, reason: Finding['reason'], problem: string)
   return { key, reason, problem, message: `${key}: ${problem}; it is ignored` };
 }
 
-/** The finding for an annotation that is applied all the same. */
+/** The finding for an annotation that is applied, but deserves a warning. */
 export function remark(key: string, problem: string): Finding {
   return { key, reason: 'UnsupportedAnnotation', problem, message: `${key}: ${problem}` };
 }

@@ -6,9 +6,9 @@ import { dnsSubdomainProblems } from '../common/names-validation.ts';
 import { KNOWN_VARIABLES, type Parts, parseParts } from './nginx-variables.ts';
 
 export type ValueType<T> = {
-  /** Continues "must be". */
+  /** Describes the valid values. Error messages put it after "must be". */
   readonly expected: string;
-  /** Takes one trimmed line; undefined if it is invalid. */
+  /** Parses one trimmed line. Returns undefined if it is invalid. */
   readonly parse: (text: string) => T | undefined;
 };
 
@@ -77,7 +77,7 @@ export const TEXT = matching(/./, `at most ${TEXT_CHARACTERS_MAX} characters lon
 export const HEADER_NAME = matching(/^[\w-]+$/, "a header's name");
 export const COOKIE_NAME = matching(/^[\w.-]+$/, 'a name of letters, digits, "_", "." and "-"');
 
-/** Timers hold 31 bits of milliseconds, so longer times are shortened to that. */
+/** Timers hold at most 31 bits of milliseconds, so a longer time is shortened to 24 days. */
 export const SECONDS: ValueType<number> = {
   expected: 'a number of seconds',
   parse: (text) => (/^\d+s?$/.test(text) ? Math.min(parseInt(text, 10), SECONDS_MAX) : undefined),
@@ -92,7 +92,9 @@ export const BYTES: ValueType<number> = {
   },
 };
 
-/** In canonical form; an address becomes its block. */
+/**
+ * A list of CIDR blocks, parsed into canonical form. An IP address becomes a block of one address.
+ */
 export const CIDRS = listOf<string>(
   {
     expected: 'an IP address or a CIDR block',
@@ -104,7 +106,7 @@ export const CIDRS = listOf<string>(
   1000,
 );
 
-/** In lower case; may begin with `*.`. */
+/** A DNS name, parsed into lower case. It may begin with `*.`. */
 export const HOST: ValueType<string> = {
   expected: 'a DNS name',
   parse(text) {
@@ -113,7 +115,10 @@ export const HOST: ValueType<string> = {
   },
 };
 
-/** In lower case. As in ingress-nginx, an item that is no origin does not spoil the others. */
+/**
+ * A list of CORS origins, parsed into lower case. As in ingress-nginx, an invalid item does not
+ * make the other items invalid.
+ */
 export const ORIGINS: ValueType<{ readonly valid: string[]; readonly invalid: string[] }> = {
   expected: `a list of up to ${ORIGINS_MAX} origins`,
   parse(text) {

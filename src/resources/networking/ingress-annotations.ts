@@ -53,7 +53,7 @@ type Annotation<T> = ValueType<T> & {
 };
 
 export const ANNOTATION_PREFIX = 'nginx.ingress.kubernetes.io/';
-/** ingress-nginx read it until version 0.9, and ignores it since. */
+/** An older prefix. ingress-nginx read it until version 0.9 and has ignored it since. */
 const OLD_ANNOTATION_PREFIX = 'ingress.kubernetes.io/';
 
 const NO_SNIPPETS =
@@ -200,7 +200,8 @@ export const ANNOTATIONS = {
     seconds > 0 ? 'only proxy-next-upstream-tries limits retries' : undefined,
   ),
 
-  // Bodies are streamed through buffers of one size, so these need no more than a valid value.
+  // The proxy streams bodies through buffers of a fixed size. So the following settings are only
+  // validated, and have no effect.
   'proxy-buffering': BOOLEAN,
   'proxy-request-buffering': BOOLEAN,
   'proxy-buffer-size': withCaveat(BYTES, (bytes) =>
@@ -213,16 +214,16 @@ export const ANNOTATIONS = {
   'proxy-http-version': oneOf('1.1'),
 } as const;
 
-/** Earlier names. The current one wins if both are set. */
+/** Maps earlier names of annotations to the current ones. The current name wins if both are set. */
 export const RENAMED: ReadonlyMap<string, keyof Settings> = new Map([
   ['whitelist-source-range', 'allowlist-source-range'],
   ['limit-whitelist', 'limit-allowlist'],
 ] as const);
 
 /**
- * Reads the annotations of both prefixes, of which the current one wins, and those of other
- * controllers. `inherited` are the `switchesOn` of the class, whose features the annotations may
- * set details of.
+ * Reads an object's annotations: those of ingress-nginx under both prefixes (the current prefix
+ * wins), and those of other controllers. `inherited` is the result of `switchesOn` for the
+ * IngressClass, since an annotation may configure a feature that the class has switched on.
  */
 export function readAnnotations(
   annotations: Readonly<Record<string, string>> = {},
@@ -242,8 +243,9 @@ export function readAnnotations(
 }
 
 /**
- * Reads values by name, with or without a prefix. An empty value counts as none, and of two for one
- * setting the later wins. By default every feature counts as on: an Ingress may switch it on.
+ * Reads settings from entries whose keys may or may not have a prefix. An entry with an empty value
+ * is skipped. If two entries give the same setting, the later one wins. By default `isOn` treats
+ * every feature as switched on, because an Ingress may still switch it on.
  */
 export function readSettings(
   entries: readonly Entry[],
@@ -285,7 +287,8 @@ function readValue(
   const value = line.length <= VALUE_CHARACTERS_MAX && isOneLine(line) ? parse(line) : undefined;
   if (value === undefined) {
     const fault = { key, reason: 'InvalidAnnotation', problem: `must be ${expected}` } as const;
-    // ingress-nginx takes any other unknown protocol for HTTP. FastCGI is one that it speaks.
+    // ingress-nginx treats an unknown backend protocol as HTTP, so such a value can usually be
+    // ignored. FCGI is the exception: ingress-nginx speaks it, so it always blocks the Ingress.
     return { findings: [faultOf(fault, /^fcgi$/i.test(line) ? () => true : isOn)] };
   }
   const problems = [caveat?.(value), oldPrefixProblem(key)].filter(
@@ -311,7 +314,7 @@ function unsupported([key, text]: Entry, isOn: (name: string) => boolean): Findi
     return faultOf({ key, reason: 'Snippet', problem: NO_SNIPPETS }, isOn);
   const reason = 'UnsupportedAnnotation';
   const problem = `not supported${didYouMean(nameOf(key), [...Object.keys(ANNOTATIONS), ...RENAMED.keys()])}`;
-  // A protection that is switched off is not missed.
+  // An unsupported protection that is set to false can safely be ignored.
   if (BOOLEAN.parse(text) === false) return ignored(key, reason, problem);
   return faultOf({ key, reason, problem }, isOn);
 }

@@ -7,7 +7,7 @@ import { CLASS_ANNOTATION, validateIngressClass, validateIngressClassUpdate } fr
 
 /** `spec.controller` of the classes that the built-in controller serves. */
 export const INGRESS_CONTROLLER = 'skein.io/ingress';
-/** With the value `true`, it makes a class that of new Ingresses which name none. */
+/** If this annotation is `true`, the class is the default for new Ingresses that name no class. */
 export const DEFAULT_CLASS_ANNOTATION = 'ingressclass.kubernetes.io/is-default-class';
 
 /** The declaration of IngressClass. */
@@ -53,7 +53,9 @@ export function classNameOf({ metadata, spec }: Ingress): string | undefined {
   return spec?.ingressClassName ?? metadata.annotations?.[CLASS_ANNOTATION];
 }
 
-/** Why no controller serves the Ingress, with the remedy; undefined if one may. */
+/**
+ * Says why no controller serves the Ingress, with the remedy. Undefined if some controller might.
+ */
 export function whyUnserved(
   ingress: Ingress,
   classes: readonly IngressClass[],
@@ -64,7 +66,8 @@ export function whyUnserved(
       ? metadata.annotations?.[DEFAULT_CLASS_ANNOTATION] === 'true'
       : metadata.name === name;
   if (classes.some(isItsClass)) return undefined;
-  // Other controllers may serve the annotation without an IngressClass, and Ingresses without a class.
+  // Another controller may serve an Ingress that has no class, or that names its class only in the
+  // annotation, even without a matching IngressClass.
   const hasOthers = classes.some(({ spec }) => spec.controller !== INGRESS_CONTROLLER);
   if (ingress.spec?.ingressClassName === undefined && hasOthers) return undefined;
   const choose = 'choose one of `kubectl get ingressclasses`';

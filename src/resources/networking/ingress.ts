@@ -46,7 +46,7 @@ import type { FieldError } from '../types.ts';
 type OldBackend = Backend & { serviceName?: string; servicePort?: number | string };
 type OldSpec = { backend?: Backend | undefined; defaultBackend?: Backend | undefined };
 
-/** The class of an Ingress, before `ingressClassName`. */
+/** The annotation that named the class of an Ingress before `ingressClassName` existed. */
 export const CLASS_ANNOTATION = 'kubernetes.io/ingress.class';
 
 const NONE = '<none>';

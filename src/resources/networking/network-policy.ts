@@ -123,7 +123,7 @@ function portErrors({ protocol, port, endPort }: NetworkPolicyPort, at: string):
     const why = `may not be specified when \`port\` is ${what}`;
     return [...errors, invalid(end, endPort, why), ...portFailures];
   }
-  // Upstream quotes `port`, with which `endPort` is compared.
+  // Upstream's error quotes the value of `port`, not that of `endPort`.
   const why = 'must be greater than or equal to `port`';
   const order = endPort < port ? [invalid(end, port, why)] : [];
   return [...errors, ...portFailures, ...order, ...validatePortNumber(endPort, end)];

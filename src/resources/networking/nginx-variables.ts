@@ -1,6 +1,6 @@
 /** Reads text with nginx's variables, as the values of some Ingress annotations have them. */
 
-/** Literal parts, `$1`, and facts of the request. */
+/** A parsed text: literal strings, regex groups such as `$1`, and variables of the request. */
 export type Parts = readonly (
   | string
   | { readonly group: number }
@@ -33,14 +33,17 @@ const VARIABLES = {
   service_port: 'servicePort',
 } as const;
 
-/** By the start of a variable's name, as in `$http_referer`. */
+/**
+ * The part of the request that a variable reads, by the variable's prefix: `$http_referer` reads a
+ * header.
+ */
 const FIELDS = { http: 'header', arg: 'query', cookie: 'cookie' } as const;
 
-/** For messages; continues "no variables but". */
+/** The supported variables, as error messages list them after "no variables but". */
 export const KNOWN_VARIABLES =
   '$1 to $9, $scheme, $host, $server_port, $request_method, $request_uri, $escaped_request_uri, $uri, $is_args, $args, $remote_addr, $request_id, $namespace, $ingress_name, $service_name, $service_port, $http_*, $arg_* and $cookie_*';
 
-/** Undefined if the text has a variable that the proxy does not know. */
+/** Splits a text into literal parts and variables. Undefined if it has an unsupported variable. */
 export function parseParts(text: string): Parts | undefined {
   const pieces = text.split(/(\$(?:\d|\{\w+\}|\w*))/).filter((piece) => piece !== '');
   const parts = pieces.map(parsePart);

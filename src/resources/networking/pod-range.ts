@@ -9,7 +9,9 @@ import type { Node } from '../generated/kinds.ts';
 import type { KubeObject } from '../types.ts';
 import type { POD_RANGE } from './pod-range-kind.ts';
 
-/** A user's own definition of the kind may admit an object without `spec`. */
+/**
+ * `spec` is optional here, because a user may have installed a definition that does not require it.
+ */
 export type PodRange = KubeObject & Partial<Stored<typeof POD_RANGE>>;
 
 declare module '../declared/kind.ts' {
@@ -20,13 +22,13 @@ declare module '../declared/kind.ts' {
 
 export const POD_RANGES = { group: 'skein.io', plural: 'podranges' } as const;
 
-/** Holds a deleted range until the allocator has seen that no node has a subnet of it. */
+/** Keeps a deleted PodRange until the allocator has seen that no node has a subnet in it. */
 export const POD_RANGE_FINALIZER = 'skein.io/pod-range';
 
 /** Prefix length of a node's subnet. */
 export const NODE_BITS = { IPv4: 24, IPv6: 64 } as const;
 
-/** The prefix lengths are those of `--cluster-cidr`. */
+/** The allowed prefix lengths of a range, which are the same as for `--cluster-cidr`. */
 const FORMS = {
   IPv4: { example: '10.245.0.0/16', minBits: 8, maxBits: 22 },
   IPv6: { example: 'fd00:10:245::/56', minBits: 32, maxBits: 62 },
@@ -52,8 +54,9 @@ export function whyNoPodRange(cidr: string): string | undefined {
 }
 
 /**
- * Returns `clusterCidrs`, followed by the added ranges of their families, the oldest first. Leaves
- * out malformed ones, which a node of release 0.3 stores unchecked if a user defines the kind.
+ * Returns `clusterCidrs`, followed by the added ranges of the same IP families, oldest first.
+ * Malformed ranges are left out. They can exist because a node of release 0.3 stores them unchecked
+ * if a user has defined the kind.
  */
 export function podCidrsOf(clusterCidrs: readonly string[], added: readonly PodRange[]): string[] {
   const families = clusterCidrs.map(familyOf);
@@ -69,7 +72,7 @@ export function podCidrsOf(clusterCidrs: readonly string[], added: readonly PodR
 export const subnetsOf = ({ spec }: Node): readonly string[] =>
   spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
 
-/** Those of `nodes` that have a subnet in the range. */
+/** The nodes that have a pod subnet in the range. */
 export function nodesIn(cidr: string, nodes: readonly Node[]): Node[] {
   return nodes.filter((node) => subnetsOf(node).some((subnet) => cidrsOverlap(subnet, cidr)));
 }

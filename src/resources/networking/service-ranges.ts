@@ -1,4 +1,6 @@
-/** What the API, the controller and the nodes agree on about ServiceCIDRs and IPAddresses. Pure. */
+/**
+ * Helpers for ServiceCIDRs and IPAddresses that the API, the controller and the nodes share. Pure.
+ */
 
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { canonicalIp, cidrContains, familyOf } from '../../lib/ip.ts';
@@ -10,13 +12,16 @@ import type { IPAddress, Service, ServiceCIDR } from '../generated/kinds.ts';
 export const SERVICE_CIDRS = { group: 'networking.k8s.io', plural: 'servicecidrs' } as const;
 export const IP_ADDRESSES = { group: 'networking.k8s.io', plural: 'ipaddresses' } as const;
 export const SERVICE_CIDR_FINALIZER = 'networking.k8s.io/service-cidr-finalizer';
-/** The reason of the Ready condition of a range that has addresses of pods or machines. */
+/** The reason in a ServiceCIDR's Ready condition if it overlaps addresses of pods or machines. */
 export const OVERLAP = 'Overlap';
 
 const MANAGED_BY = 'ipaddress.kubernetes.io/managed-by';
 const ALLOCATOR = 'ipallocator.k8s.io';
 
-/** The blocks of `range` that have a family of the cluster's own ranges, `fixed`. */
+/**
+ * The CIDR blocks of `range` whose IP family also occurs in `fixed`, the cluster's own Service
+ * ranges.
+ */
 export function blocksOf({ spec }: ServiceCIDR, fixed: readonly string[]): string[] {
   const families = fixed.map(familyOf);
   return (spec?.cidrs ?? []).filter((cidr) => families.includes(familyOf(cidr)));
@@ -27,7 +32,10 @@ export function suppliesAddresses(range: ServiceCIDR): boolean {
   return range.metadata.deletionTimestamp === undefined && isConditionTrue(range, 'Ready');
 }
 
-/** The ranges that nodes route: `fixed`, then those that are ready or may still have Services. */
+/**
+ * The Service ranges that nodes route: the cluster's own (`fixed`), then those of ServiceCIDRs that
+ * are ready or may still have Services.
+ */
 export function serviceCidrsOf(fixed: readonly string[], all: readonly ServiceCIDR[]): string[] {
   const wasReady = (range: ServiceCIDR) =>
     range.metadata.finalizers?.includes(SERVICE_CIDR_FINALIZER) &&
@@ -49,7 +57,10 @@ export function externalIpsOf({ spec, status }: Service): string[] {
   return [...(spec.externalIPs ?? []), ...balanced].filter((ip) => !spec.clusterIPs?.includes(ip));
 }
 
-/** Names an external address in `cidr` of one of the stored Services. Nodes would stop serving it. */
+/**
+ * Looks for a stored Service with an external address in `cidr`, and describes the first one for a
+ * message. Nodes would stop serving such an address.
+ */
 export function* findExternalIp(
   services: Iterable<{ readonly bytes: Buffer; glance(): unknown }>,
   cidr: string,
@@ -78,7 +89,10 @@ export function ipAddressFor({ metadata }: Pick<Service, 'metadata'>, address: s
   };
 }
 
-/** True for an IPAddress of the cluster's allocator, which exists only as long as its Service has it. */
+/**
+ * True for an IPAddress that the cluster's allocator created. It exists only as long as its Service
+ * holds the address.
+ */
 export function isManaged({ metadata }: IPAddress): boolean {
   return metadata.labels?.[MANAGED_BY] === ALLOCATOR;
 }

@@ -1,4 +1,6 @@
-/** The annotation by which an object lets other namespaces use its hosts, its address or itself. */
+/**
+ * The annotation by which an object lets other namespaces use the object, or its hosts or address.
+ */
 
 import type { KubeObject } from '../types.ts';
 
@@ -11,7 +13,7 @@ export function sharesWith(object: KubeObject | undefined, namespace: string): b
   return names.includes(namespace) || names.includes('*');
 }
 
-/** The command by which the object's owner consents, as the end of a message. */
+/** Tells the object's owner how to share it with `namespace`. The text ends an error message. */
 export function howToShare({ kind = '', metadata }: KubeObject, namespace: string): string {
   const present = metadata.annotations?.[SHARE_ANNOTATION];
   const object = `${kind.toLowerCase()} ${metadata.name}`;

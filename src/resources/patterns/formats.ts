@@ -29,7 +29,10 @@ const UUID = (version: string, variant: string) =>
     `^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?${variant}[0-9a-f]{3}-?[0-9a-f]{12}$`,
     'i',
   );
-/** For the budget on the event loop; checksums are the slowest. */
+/**
+ * The work that checking a format charges per character to the event loop's work budget. The
+ * formats with checksums are the slowest.
+ */
 const STEPS_PER_CHARACTER = 4;
 const ANY = '[0-9a-f]';
 
@@ -78,7 +81,7 @@ export function hasFormat(value: string, format: string): boolean {
   return CHECKS[format]?.(value) ?? true;
 }
 
-/** True if `value` is in the range of the format, or that is no format of the schema's `type`. */
+/** True if `value` is in the range of the format, or if the format does not apply to `type`. */
 export function isInRange(value: number | bigint, type: string, format: string): boolean {
   const range = RANGES[format];
   return range?.type !== type || range.holds(value);
@@ -122,7 +125,10 @@ function matches(pattern: RegExp): (value: string) => boolean {
   return (value) => pattern.test(value);
 }
 
-/** JavaScript's Date accepts the 30th of February as the 1st of March. */
+/**
+ * Checks the date by formatting it again, because JavaScript's Date accepts a day such as February
+ * 30 and turns it into a day in March.
+ */
 function isDate(value: string): boolean {
   if (!DATE.test(value)) return false;
   const time = Date.parse(`${value}T00:00:00Z`);

@@ -19,7 +19,7 @@ const CACHED_INSTRUCTIONS_MAX = 100_000;
 /** The memory of a pattern besides its program, counted in instructions. */
 const INSTRUCTIONS_PER_PATTERN = 200;
 const COMPILE_STEPS_PER_INSTRUCTION = 30;
-/** A Unicode class has hundreds of ranges. */
+/** The estimated size of a Unicode class such as `\pL`, which has hundreds of ranges. */
 const INSTRUCTIONS_PER_UNICODE_CLASS = 20;
 /** A literal text, an escape, a class, a count, the start of a named group, or any other character. */
 const TOKEN =
@@ -72,7 +72,10 @@ function compile(source: string): Pattern | string {
   return pattern;
 }
 
-/** Throws on a syntax error. Go lets groups share a name, the library does not: repeated ones lose it. */
+/**
+ * Compiles a pattern with re2js, and throws on a syntax error. Go lets several groups have the same
+ * name and re2js does not, so a group that repeats a name is made unnamed first.
+ */
 export function compileProgram(source: string): RE2JS {
   library ??= createRequire(import.meta.url)('re2js') as typeof import('re2js');
   const names = new Set<string>();
@@ -88,7 +91,8 @@ export function compileProgram(source: string): RE2JS {
 
 /** The size of a pattern's program, in which counted repetitions are written out. */
 export function estimateInstructions(source: string): number {
-  // Ignoring case, a range beyond ASCII is folded character by character.
+  // In a case-insensitive pattern, the compiler folds a non-ASCII range character by character.
+  // That work cannot be estimated from the pattern's length.
   if (/\(\?[msU]*i/.test(source) && /-(?:\\x\{|[^ -~])/.test(source)) {
     return Number.POSITIVE_INFINITY;
   }
@@ -109,7 +113,10 @@ export function estimateInstructions(source: string): number {
   return total;
 }
 
-/** Uses `matcher`: the library's `test` keeps a DFA of up to 8 MiB for each pattern. */
+/**
+ * Wraps a re2js program. Even `test` uses `matcher`, because the library's own `test` keeps a DFA
+ * of up to 8 MiB for each pattern.
+ */
 function linear(program: RE2JS): Pattern {
   const findAll = (text: string, limit: number): string[] => {
     const matcher = program.matcher(text);
@@ -127,7 +134,10 @@ function linear(program: RE2JS): Pattern {
   return { findAll, test: (text) => findAll(text, 1).length > 0 };
 }
 
-/** JavaScript's engine may take exponential time, so no budget on the event loop suffices. */
+/**
+ * Wraps a JavaScript RegExp. Its engine can take exponential time, so each match charges infinite
+ * work to the work budget, which moves it from the event loop to a worker thread.
+ */
 function backtracking(expression: RegExp): Pattern {
   const findAll = (text: string, limit: number): string[] => {
     spend(Number.POSITIVE_INFINITY);

@@ -1,4 +1,4 @@
-/** The pods whose eviction takes nothing from a PodDisruptionBudget. Pure. */
+/** Decides which pods can be evicted without using up a PodDisruptionBudget's disruptions. Pure. */
 
 import { isConditionTrue } from '../common/conditions.ts';
 import type { Pod, PodDisruptionBudget } from '../generated/kinds.ts';
@@ -11,8 +11,8 @@ export function needsBudget(pod: Pod): boolean {
 }
 
 /**
- * An unready pod may be evicted without a disruption if enough others are healthy, or by
- * unhealthyPodEvictionPolicy.
+ * True for an unready pod that may be evicted without counting as a disruption: if enough other
+ * pods are healthy, or if `unhealthyPodEvictionPolicy` is AlwaysAllow.
  */
 export function mayEvictUnready({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
   if (isConditionTrue(pod, 'Ready')) return false;

@@ -51,7 +51,10 @@ function fileRules(rules: readonly PolicyRule[]): (single: PolicyRule) => readon
   };
 }
 
-/** The wildcard that covers `pods/log` with the subresource `log` of all resources. */
+/**
+ * The wildcard resource that covers this subresource of every resource: for `pods/log`, it is `*`
+ * followed by `/log`. Undefined if `resource` names no subresource.
+ */
 function anyParentOf(resource: string): string | undefined {
   const slash = resource.indexOf('/');
   return slash < 0 ? undefined : `*${resource.slice(slash)}`;

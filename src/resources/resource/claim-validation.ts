@@ -71,7 +71,7 @@ export function validateReference(
   return names.has(name) ? errors : [...errors, invalid(at, name, NO_REQUEST)];
 }
 
-/** Validates configuration for some of the requests `names`. */
+/** Validates a configuration entry. The requests that it applies to must be among `names`. */
 export function validateClaimConfiguration(
   entry: DeviceClaimConfiguration,
   at: string,

@@ -67,7 +67,10 @@ export const deviceTaintRuleKind = declareKind<DeviceTaintRule>({
   },
 });
 
-/** An empty name is refused: left out, it would select every device. */
+/**
+ * Validates a device selector. An empty name is refused rather than treated as absent, because an
+ * absent name selects every device.
+ */
 function selectorErrors({ driver, pool, device }: DeviceTaintSelector, at: string): FieldError[] {
   return [
     ...(driver === undefined ? [] : validateDriverName(driver, `${at}.driver`)),

@@ -45,7 +45,7 @@ export function validateList<T>(
   at: string,
   { max = ITEMS_MAX, each, unique }: ListRules<T>,
 ): FieldError[] {
-  // The work for a list that is refused anyway stays bounded.
+  // An overlong list is refused anyway, so check only its first items to bound the work.
   const checked = items.slice(0, max + 1);
   const errors = checked.flatMap((item, index) => each(item, `${at}[${index}]`));
   if (items.length > max) errors.push(tooMany(at, items.length, max));
@@ -60,7 +60,7 @@ export function validateList<T>(
   return errors;
 }
 
-/** The `unique` of a list of named items. */
+/** The `unique` rule for a list whose items must have different names. */
 export const uniqueName = ({ name }: { readonly name: string }) => [name, '.name'] as const;
 
 /** Validates the name of a request or device. */

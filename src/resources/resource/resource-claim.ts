@@ -82,7 +82,9 @@ function withDefaults(spec: ResourceClaimSpec = {}): ResourceClaimSpec {
   return spec;
 }
 
-/** Drops unsupported fields, and the reports on devices that are being deallocated. */
+/**
+ * Drops unsupported fields, and the `status.devices` entries of devices that are being deallocated.
+ */
 function prepareStatus({ status = {} }: ResourceClaim, old: ResourceClaim): void {
   dropFields(status, 'resource.v1.ResourceClaimStatus');
   const released = new Set(old.status?.allocation?.devices?.results?.map(deviceId));

@@ -25,9 +25,9 @@ import {
 } from './devices-validation.ts';
 
 const DEVICES_MAX = 128;
-/** Taints of one device. */
+/** The maximum number of taints of one device. */
 const TAINTS_MAX = 16;
-/** Attributes and capacities of one device together. */
+/** The maximum number of attributes and capacities of one device, counted together. */
 const ENTRIES_MAX = 32;
 const VALUE_BYTES_MAX = 64;
 const VALUE_FIELDS = ['int', 'bool', 'string', 'version'] as const;
@@ -92,9 +92,9 @@ export const resourceSliceKind = declareKind<ResourceSlice>({
 });
 
 /**
- * Gives each taint its `timeAdded`: the stored one if the device had the taint, so that a driver's
- * update does not restart `tolerationSeconds`. Release 0.4.0 accepted any taints, so faults are
- * warnings. Mutates.
+ * Sets each taint's `timeAdded`. If the device already had the taint, the stored time is kept, so
+ * that a driver's update does not restart `tolerationSeconds`. Invalid taints only get warnings,
+ * because release 0.4.0 accepted any taints. Mutates.
  */
 function prepareTaints(
   { devices = [] }: ResourceSliceSpec,

@@ -5,7 +5,10 @@ import type { CSIDriver, Node } from '../generated/kinds.ts';
 
 export type CsiVolumeId = { readonly driver: string; readonly volumeHandle: string };
 
-/** The name in a Node's `volumesAttached` and `volumesInUse`. PersistentVolumes may share it. */
+/**
+ * A volume's name in a Node's `volumesAttached` and `volumesInUse`. Several PersistentVolumes can
+ * have the same name here.
+ */
 export function uniqueVolumeName({ driver, volumeHandle }: CsiVolumeId): string {
   return `kubernetes.io/csi/${driver}^${volumeHandle}`;
 }
@@ -25,11 +28,17 @@ export function attachedVolumes(node: Node | undefined): readonly string[] {
   return (node?.status?.volumesAttached ?? []).map(({ name }) => name);
 }
 
-/** Upstream refuses a shorter `nodeAllocatableUpdatePeriodSeconds`; release 0.4.0 stored any. */
+/**
+ * The shortest `nodeAllocatableUpdatePeriodSeconds`. Upstream refuses a shorter one. Here it is
+ * raised to this value instead, because release 0.4.0 stored any value.
+ */
 export const LIMIT_PERIOD_SECONDS_MIN = 10;
 const LIMIT_PERIOD_SECONDS_MAX = 86_400;
 
-/** How often a node asks the driver for its limit of volumes; undefined: only at its registration. */
+/**
+ * How often a node asks the driver how many volumes it can attach. Undefined: only once, when the
+ * driver registers.
+ */
 export function limitPeriodMs(driver: CSIDriver | undefined): number | undefined {
   const seconds = driver?.spec.nodeAllocatableUpdatePeriodSeconds;
   if (seconds === undefined) return undefined;

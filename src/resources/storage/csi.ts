@@ -149,7 +149,10 @@ function validateCsiDriver({ spec }: CSIDriver): FieldError[] {
   return errors;
 }
 
-/** Upstream refuses both; release 0.4.0 accepted them. */
+/**
+ * Warns about two settings that upstream refuses. They stay valid here because release 0.4.0
+ * accepted them.
+ */
 function csiDriverWarnings({ spec }: CSIDriver): string[] {
   const { nodeAllocatableUpdatePeriodSeconds: period, tokenRequests = [] } = spec;
   const warnings: string[] = [];
@@ -164,8 +167,8 @@ function csiDriverWarnings({ spec }: CSIDriver): string[] {
 }
 
 /**
- * Validates an update of a CSIDriver: `attachRequired` and `volumeLifecycleModes` are immutable,
- * since volumes are in use under them.
+ * Validates an update of a CSIDriver. `attachRequired` and `volumeLifecycleModes` are immutable,
+ * because volumes that are in use depend on them.
  */
 function validateCsiDriverUpdate({ spec }: CSIDriver, old: CSIDriver): FieldError[] {
   const fixed = [

@@ -1,21 +1,26 @@
-/** What is recorded of a deleted volume, and the request to bring it back. Pure. */
+/**
+ * The record of a deleted volume whose data is still kept, and the request to undelete it. Pure.
+ */
 
 import { KEEP_ANNOTATION, KEEP_MS_DEFAULT, parseKeepMs } from '../core/volumes/retention.ts';
 import { storageClassOf } from '../core/volumes/storage.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../generated/kinds.ts';
 import { isInDoubt, type ReplicatedVolume } from './replicated/replicated-volume.ts';
 
-/** What outlives a PersistentVolume. */
+/** The facts about a volume that are kept after its PersistentVolume is gone. */
 export type Deletion = {
   /** The last claim, as namespace/name. */
   readonly claim: string;
   /** For display: when its PersistentVolume was created. */
   readonly createdAt?: string;
-  /** For display and order only: no clock's date ends the retention. */
+  /**
+   * Only for display and sorting. The end of the retention is decided by `remainingMs`, not by
+   * comparing dates.
+   */
   readonly deletedAt: string;
   /** For display: the earliest end of the retention. Empty if there is none. */
   readonly keptUntil: string;
-  /** Counted down while Skein runs. */
+  /** How much longer the data is kept. It is counted down only while Skein runs. */
   readonly remainingMs: number;
   readonly storageClass: string;
   readonly storage: string;
@@ -24,9 +29,9 @@ export type Deletion = {
 
 export type DeletedVolume = Deletion & {
   readonly name: string;
-  /** Those that have all of its data. */
+  /** The nodes that have all of the volume's data. */
   readonly nodes: readonly string[];
-  /** The fields of a PersistentVolume that lead to the data. */
+  /** The fields of a PersistentVolume's spec that say where the data is. */
   readonly source: PersistentVolume['spec'];
 };
 
@@ -35,7 +40,10 @@ export type UndeleteRequest = {
   readonly volume: string;
   /** The claim to create, as namespace/name. Default: the last one. */
   readonly to?: string | undefined;
-  /** The uid of a claim of that name that may be deleted with its pods. Default: none may. */
+  /**
+   * The uid of an existing claim of that name, which may be deleted together with its pods.
+   * Default: no claim may be deleted.
+   */
   readonly replaces?: string | undefined;
 };
 
@@ -47,9 +55,9 @@ export type UndeleteOutcome = { readonly volume: string; readonly claim: string 
 
 /** On a ReplicatedVolume: its Deletion in JSON. */
 export const DELETED_ANNOTATION = 'skein.io/deleted';
-/** On a local PersistentVolume that was brought back: the uid of the claim that got it. */
+/** On a local PersistentVolume that was undeleted: the uid of the claim that received it. */
 export const UNDELETED_FOR = 'skein.io/undeleted-for';
-/** The problem of a copy of a deleted volume whose space was needed. */
+/** The `problem` of a deleted volume's copy that was given up because its disk space was needed. */
 export const GIVEN_UP = 'its node needed the space after the volume was deleted';
 
 /** The record for a volume that is deleted at `nowMs`; undefined if its data is not to be kept. */
@@ -80,12 +88,17 @@ export function recordOf(volume: PersistentVolume): Deletion {
   };
 }
 
-/** `from <time> to <time>`, which tells the volumes of one claim apart. */
+/**
+ * Formats the volume's lifetime as `from <time> to <time>`. This distinguishes several deleted
+ * volumes of one claim.
+ */
 export function timeInUse({ createdAt, deletedAt }: Deletion): string {
   return `${createdAt ? `from ${createdAt} to` : 'until'} ${deletedAt.replace(/\.\d+Z$/, 'Z')}`;
 }
 
-/** True if the claim's volume was not provisioned for it, such as one that was brought back. */
+/**
+ * True if the claim is bound to a volume that was not provisioned for it, such as an undeleted one.
+ */
 export function hasAdoptedVolume({ metadata, spec }: PersistentVolumeClaim): boolean {
   return Boolean(spec.volumeName) && spec.volumeName !== `pvc-${metadata.uid}`;
 }
@@ -107,7 +120,7 @@ export function isDeletion(value: unknown): value is Deletion {
   return texts.every((text) => typeof text === 'string' && /^[ -~]*$/.test(text));
 }
 
-/** Undefined if `text` is absent or damaged. */
+/** Parses a record from JSON. Undefined if `text` is absent or damaged. */
 export function parseDeletion(text: string | undefined): Deletion | undefined {
   try {
     const value: unknown = text && JSON.parse(text);
@@ -123,8 +136,9 @@ export function deletionOf({ metadata }: ReplicatedVolume): Deletion | undefined
 }
 
 /**
- * True for a deleted volume, which nothing repairs or warns of. One that is in doubt may have been
- * brought back in the history that was lost.
+ * True for a deleted volume whose data is kept. Such a volume gets no repairs and no warnings. A
+ * volume that is in doubt (see `isInDoubt`) does not count, because the record of its undeletion
+ * may be among the changes that the cluster has lost.
  */
 export function isDeleted(volume: ReplicatedVolume, cluster: string): boolean {
   const { status } = volume;
@@ -132,7 +146,10 @@ export function isDeleted(volume: ReplicatedVolume, cluster: string): boolean {
   return deletionOf(volume) !== undefined;
 }
 
-/** True for a deleted volume that is closed: its nodes leave their copies alone, or give them up. */
+/**
+ * True for a deleted volume that has no primary. Its nodes do no work on their copies, except to
+ * give them up if they need the space.
+ */
 export function isDormant(volume: ReplicatedVolume, cluster: string): boolean {
   return volume.status?.primary === undefined && isDeleted(volume, cluster);
 }

@@ -1,13 +1,22 @@
-/** The annotation by which `skein import` keeps workloads off a claim that it fills. Pure. */
+/**
+ * The annotation by which `skein import` keeps workloads from mounting a claim while it copies data
+ * into the claim. Pure.
+ */
 
 import type { KubeObject } from '../types.ts';
 
-/** On a claim that the import made: `copying` from its creation on, and `complete` in the end. */
+/**
+ * On a claim that the import created. It is `copying` at first, and `complete` when the copy is
+ * done.
+ */
 export const IMPORT_DATA = 'skein.io/import-data';
 /** On every pod that the import makes for its own work, in either cluster. */
 export const HELPER_LABEL = 'skein.io/import-helper';
 
-/** True while only the import's pods can mount the claim, so that it holds nothing but a copy. */
+/**
+ * True while only the import's own pods can mount the claim. Until then the claim holds nothing but
+ * copied data.
+ */
 export function awaitsImport({ metadata }: Pick<KubeObject, 'metadata'>): boolean {
   return metadata.annotations?.[IMPORT_DATA] === 'copying';
 }

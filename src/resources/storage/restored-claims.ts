@@ -1,12 +1,21 @@
-/** The annotations by which a Restore keeps the scheduler, the binder and pods off a claim. Pure. */
+/**
+ * The annotations by which a Restore makes the scheduler, the binder and pods wait for a claim.
+ * Pure.
+ */
 
 import type { KubeObject } from '../types.ts';
 
 /** On each restored object, with the uid of its Restore. */
 export const RESTORED_BY = 'skein.io/restored-by';
-/** On a claim whose volume lacks its data, with the name of the Restore. No pod can mount it. */
+/**
+ * On a claim whose data has not been restored yet, with the name of the Restore. No pod can mount
+ * the claim.
+ */
 export const RESTORING = 'skein.io/restoring';
-/** On a claim that gets no volume yet, since it could only be on a new site's first machine. */
+/**
+ * On a claim that gets no volume until the machines of a new site have joined. Otherwise its volume
+ * could only be placed on the site's first machine.
+ */
 export const AWAITING_NODES = 'skein.io/awaiting-nodes';
 
 /** The name of the Restore for which a claim waits. */

@@ -21,7 +21,10 @@ export function enforcesSize({ parameters }: StorageClass): boolean {
   return parameters?.['enforceSize'] === 'true';
 }
 
-/** True for a volume of such a class. Its node sets its capacity, after it has grown it. */
+/**
+ * True for a local volume whose size is enforced. Its node updates the volume's capacity after
+ * growing it.
+ */
 export function isSizedLocal(volume: PersistentVolume): boolean {
   return nodeOfLocalVolume(volume) !== undefined && Boolean(volume.spec.local?.fsType);
 }

@@ -116,8 +116,8 @@ function sourceErrors(source: VolumeAttachmentSource, at: string): FieldError[] 
 }
 
 /**
- * Validation of `inlineVolumeSpec` of VolumeAttachments, which stands in for a PersistentVolume:
- * only drivers use it, and nothing binds it. Validates the `inlineVolumeSpec` at `at`.
+ * Validates the `inlineVolumeSpec` of a VolumeAttachment, at the path `at`. It stands in for a
+ * PersistentVolume, but only drivers use it, and no claim binds to it.
  */
 function validateInlineVolume(spec: PersistentVolumeSpec, at: string): FieldError[] {
   const never = (...names: readonly (keyof PersistentVolumeSpec)[]) =>

@@ -1,4 +1,4 @@
-/** StorageVersionMigrations: orders to write every object of a resource once more. */
+/** StorageVersionMigrations: requests to rewrite every stored object of a resource. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { isConditionTrue } from '../common/conditions.ts';

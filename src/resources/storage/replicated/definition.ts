@@ -1,4 +1,8 @@
-/** The declaration of ReplicatedVolume. The admission of the feature `volumes` has further rules. */
+/**
+ * The declaration of ReplicatedVolume. The `volumes` feature checks further rules in admission.
+ * src/features/volumes/kinds/README.md explains the terms (copy, primary, session, link,
+ * generation).
+ */
 
 import * as v from 'valibot';
 import { AGE_COLUMN, declareCustomKind, rootSchema } from '../../declared/kind.ts';
@@ -28,7 +32,10 @@ const count = integer(0, Number.MAX_SAFE_INTEGER);
 const bytes = integer(0, SIZE_BYTES_MAX);
 const name = text(1, 253);
 const id = text(1, 128);
-/** Bounded, so that no node can make the object too large for the writes of the others. */
+/**
+ * Messages have a length limit, so that one node cannot make the object so large that the writes of
+ * other nodes fail.
+ */
 const message = text(0, 8192);
 
 const SPEC = object({
@@ -69,9 +76,9 @@ const COPY = object({
     choice('InSync', 'OutOfDate'),
   ),
   'since!': about('When it got this state.', time),
-  // No other link ever has the same.
+  // This epoch is unique to the link: no other link ever gets it.
   'link!': about('The epoch that names the connections from the primary.', count),
-  // A node with a new disk has another.
+  // A node whose disk was replaced has a different `diskId`.
   diskId: about('Names the file that the state is about.', id),
   receiver: about(
     'Where the primary sends the writes for this copy.',
@@ -83,16 +90,16 @@ const COPY = object({
       'sizeBytes!': bytes,
     }),
   ),
-  // From the start of a catch-up until one succeeds the copy is no valid file system.
+  // From the start of a catch-up until a catch-up succeeds, the copy is not a valid file system.
   progress: about(
     'How far it has caught up, in percent.',
     v.pipe(v.number(), v.minValue(0), v.maxValue(100)),
   ),
   reason: about('Why it is out of date.', message),
-  // The node withdraws it by itself.
+  // The node clears this field by itself when the problem is gone.
   problem: about('Why its node cannot use it.', message),
   warning: about('What its node fails to do and keeps trying.', message),
-  // It does not catch up until the controller allows a retry.
+  // A failed copy does not catch up until the controller allows a retry.
   failedAt: about('When it failed.', time),
   failure: about('How it failed, unless its disk returned an error.', message),
   retries: about('How often it has been tried again after a failure.', count),
@@ -109,17 +116,17 @@ const COPY = object({
   ),
 });
 
-/** `session` is the beginning of the session's key. */
+/** Identifies a branch. `session` is a prefix of the session's public key. */
 const BRANCH = { 'epoch!': count, 'session!': id };
 
 const GENERATIONS = object({
   'fromEpoch!': about('Every branch from this epoch on is listed.', count),
-  // Each is recorded before any copy gets a generation of it.
+  // A branch is recorded here before any copy gets a generation of that branch.
   'branches!': about(
     'The sessions and epochs in which it was written.',
     list(object(BRANCH), BRANCHES_MAX),
   ),
-  // Recorded after every copy in sync has got it.
+  // A generation is recorded here only after every copy in sync has received it.
   current: about(
     'Every copy in sync has this generation or a later one, at this offset of its image.',
     object({
@@ -132,7 +139,7 @@ const GENERATIONS = object({
 
 const SCRUB = object({
   requestedAt: about('Present while a scrub waits or runs.', time),
-  // The primary has tracked all writes since before it recorded this.
+  // The primary starts tracking all writes before it records `run`.
   run: about('Names the current attempt.', id),
   digested: about('The nodes that have read their copies for it.', list(name, COPIES_IN_DOUBT_MAX)),
   last: about(
@@ -158,15 +165,16 @@ const STATUS = object({
       isClosing: about('It is to unmount the volume.', flag),
     }),
   ),
-  // Then copies may differ in writes that were not acknowledged.
+  // If this is set, copies in sync may differ in writes that were not acknowledged.
   isDirty: about('The volume was opened, and has not been closed in order.', flag),
-  // That of mkfs, or at which the source was copied.
+  // The time of mkfs, or the time at which the source volume was copied.
   seededAt: about('The time of its first contents.', time),
-  // Only then may its owner get it.
+  // The volume is handed to its owner only once this is set.
   isProvisioned: about('It has had two copies in sync.', flag),
   'deviceBytes!': about('Every copy in sync has at least this size.', bytes),
   'fileSystemBytes!': about('The size to which the file system has grown.', bytes),
-  // Present from feature level 5 on. Without it nodes make only the transitions of release 0.4.
+  // Present from feature level 5 on. While this field is absent, nodes make only the status
+  // transitions that release 0.4 knows.
   generations: about('The history against which each copy is checked.', GENERATIONS),
   scrub: about('The comparison of the copies.', SCRUB),
 });
@@ -176,7 +184,10 @@ const ROOT = rootSchema(
   { 'spec!': SPEC, status: STATUS },
 );
 
-/** A column shows one value, so each copy has its own. The third exists only while a copy moves. */
+/**
+ * A printer column can show only one value, so each copy gets its own columns. A volume has a third
+ * copy only while a copy is being moved.
+ */
 const copyColumns = (index: number, priority: number) => [
   { name: `Node${index + 1}`, type: 'string', jsonPath: `.status.copies[${index}].node`, priority },
   {

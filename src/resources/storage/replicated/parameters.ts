@@ -30,7 +30,7 @@ const PARAMETERS = [
   KEEP_PARAMETER,
 ];
 const DURATION_SECONDS_MAX = 8760 * 3600;
-/** With these, fsync returns before the copies have flushed. */
+/** Mount options with which fsync would return before the copies have flushed. */
 const WITHOUT_FLUSHES = /(^|,)(nobarrier|barrier=0)(,|$)/;
 
 /** The spec of the claim's volume, without `source`; or why there can be none, with the remedy. */
@@ -70,7 +70,7 @@ export function requestedBytes(claim: PersistentVolumeClaim): number {
   return Math.ceil(unitsOf(requestedStorage(claim)) / SIZE_UNIT_BYTES) * SIZE_UNIT_BYTES;
 }
 
-/** The faults in the parameters and mount options of a class of replicated volumes. */
+/** Validates the parameters and mount options of a StorageClass of replicated volumes. */
 export function classErrors(storageClass: StorageClass): FieldError[] {
   const { parameters = {}, mountOptions = [] } = storageClass;
   return [
@@ -139,14 +139,17 @@ function secondsOf(duration: string): number {
   return typeof ms === 'number' ? Math.floor(ms / 1000) : 0;
 }
 
-/** A member that runs release 0.3.0 stores a class unchecked. */
+/** Validates the class again, because a member that runs release 0.3.0 stores classes unchecked. */
 function whyNotOfClass(storageClass: StorageClass): string | undefined {
   const errors = classErrors(storageClass);
   if (errors.length === 0) return undefined;
   return `the StorageClass "${storageClass.metadata.name}" is invalid: ${fieldErrorsMessage(errors)}`;
 }
 
-/** The spec of a pending claim is immutable, so each remedy is a new claim. */
+/**
+ * Why a replicated volume cannot serve this claim. The spec of a pending claim is immutable, so
+ * each message advises creating the claim again.
+ */
 function whyNotForClaim(claim: PersistentVolumeClaim): string | undefined {
   const { accessModes = [], volumeMode, selector, volumeAttributesClassName } = claim.spec;
   const shared = accessModes.find((mode) => mode.endsWith('Many'));

@@ -17,7 +17,10 @@ export type Generations = NonNullable<VolumeStatus['generations']>;
 export type Branch = Generations['branches'][number];
 /** A point in the volume's history. The primary writes it into the volume, and so to every copy. */
 export type Generation = Omit<PlacedGeneration, 'offset'>;
-/** `offset` is the place of its block in the images, in bytes. */
+/**
+ * A generation with `offset`, the position in bytes of the block that holds it in each copy's
+ * image.
+ */
 export type PlacedGeneration = NonNullable<Generations['current']>;
 
 declare module '../../declared/kind.ts' {
@@ -28,14 +31,23 @@ declare module '../../declared/kind.ts' {
 
 /** The name of the definition, by which clients address the kind. */
 export const REPLICATED_VOLUMES = 'replicatedvolumes.skein.io';
-/** The provisioner of classes, and `spec.csi.driver` of PersistentVolumes. `volumeHandle` is the name. */
+/**
+ * The `provisioner` of StorageClasses, and `spec.csi.driver` of PersistentVolumes. A
+ * PersistentVolume's `volumeHandle` is the name of its ReplicatedVolume.
+ */
 export const REPLICATED_DRIVER = 'replicated.skein.io';
-/** With a volume's name, the annotation of a Node that has a copy of it. The value is the volume's uid. */
+/**
+ * This prefix plus a volume's name is an annotation of each Node that has a copy of the volume. Its
+ * value is the volume's uid.
+ */
 export const REGISTRATION_PREFIX = 'copies.volumes.skein.io/';
-/** `status.cluster` once a copy has shown that the status lacks transitions. No cluster has this id. */
+/**
+ * The value of `status.cluster` once a copy has revealed writes that the status has no record of.
+ * No cluster has this id, so the volume is then in doubt (see `isInDoubt`).
+ */
 export const DIVERGED = 'diverged';
 export const COPIES_WANTED = 2;
-/** One more while a copy moves. */
+/** A volume has one copy more than COPIES_WANTED while a copy is being moved to another node. */
 export const COPIES_MAX = 3;
 
 /** The copy on `node`, if there is one. */
@@ -48,7 +60,11 @@ export function copiesInSync(status: VolumeStatus | undefined): readonly Copy[] 
   return status?.copies.filter(({ state }) => state === 'InSync') ?? [];
 }
 
-/** True if the status is DIVERGED, or from before a restore or recovery of the cluster `cluster`. */
+/**
+ * True if the status may be missing changes, so that an operator has to choose a copy. That is the
+ * case if it is marked DIVERGED, or was written before a restore or recovery, both of which give
+ * the cluster a new id. `cluster` is the current id.
+ */
 export function isInDoubt(status: VolumeStatus, cluster: string): boolean {
   return status.cluster !== cluster;
 }

@@ -1,4 +1,7 @@
-/** What an operator is told of a volume: its copies, and what choosing or losing one costs. Pure. */
+/**
+ * The report on a replicated volume for operators: the state of its copies, and which data would be
+ * lost by choosing or losing a copy. Pure.
+ */
 
 import {
   COPIES_WANTED,
@@ -34,9 +37,9 @@ export type Prospect =
 export type CopyReport = Pick<Copy, 'node' | 'since' | 'progress' | 'found'> & {
   readonly state: CopyState;
   readonly isNodeUp: boolean;
-  /** All else that is known of it, each as a clause. */
+  /** Further facts about the copy, each worded as a clause. */
   readonly notes: readonly string[];
-  /** Absent while the volume needs no choice. */
+  /** The effect of choosing this copy. Absent while no copy needs to be chosen. */
   readonly prospect?: Prospect;
 };
 
@@ -45,9 +48,9 @@ export type VolumeReport = Pick<VolumeSpec, 'owner' | 'sizeBytes'> & {
   readonly resourceVersion: string;
   readonly health: VolumeHealth;
   readonly copies: readonly CopyReport[];
-  /** It is in doubt because its copies have separate histories. Default false. */
+  /** True if the volume is in doubt because its copies have separate histories. Default false. */
   readonly hasDiverged?: boolean;
-  /** Absent before its first scrub. */
+  /** Absent before the volume's first scrub (comparison of its copies). */
   readonly scrub?: Scrub | undefined;
 };
 
@@ -196,13 +199,14 @@ function prospectInDoubt(copy: Copy, status: VolumeStatus): Prospect {
     return { kind: 'impossible', why };
   }
   const loses = 'all writes since it fell behind';
-  // A catch-up may have begun after the status was saved.
+  // The status may be from a backup and show no catch-up, although one has begun since.
   if (!found.wasInSync) return { kind: 'risky', why: `it may be ${HALF_CAUGHT_UP}`, loses };
   if (status.cluster === DIVERGED) {
     // The epochs of two histories cannot be compared.
     return { kind: 'possible', loses: 'whatever was written only to the other copies' };
   }
-  // A node that is down does not learn that its copy is dropped.
+  // The copy's node believes that it is in sync, but a node that is down does not learn that its
+  // copy was dropped. If the status has a later epoch than the node saw, trust the status.
   if (copy.state === 'OutOfDate' && found.epoch < copy.link) return prospectBehind(copy, loses);
   const risks = status.copies.flatMap((other) => {
     if (other.found === undefined) return `whatever only ${other.node} has, which is unknown`;

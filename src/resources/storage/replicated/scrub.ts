@@ -1,10 +1,15 @@
 import type { Copy, Scrub, VolumeStatus } from './replicated-volume.ts';
 
-/** The problem of a disputed copy that is out of date. It says nothing against its file. */
+/**
+ * The `problem` of an out-of-date copy that is kept because a scrub found a difference between the
+ * copies. It does not mean that the copy's file is damaged.
+ */
 export const DISPUTED =
   'it is kept as it is until a copy is chosen, since a scrub found a difference';
 
-/** True from a scrub that found a difference until a choice. */
+/**
+ * True once a scrub has found a difference between the copies, until an operator chooses a copy.
+ */
 export function copiesDiffer({ scrub }: { readonly scrub?: Scrub | undefined }): boolean {
   return (scrub?.last?.differingBytes ?? 0) > 0;
 }

@@ -19,7 +19,10 @@ export type CopyState =
   | 'Failed'
   | 'InDoubt';
 
-/** Healthy has two usable copies in sync, Degraded one or two that differ, and Unavailable none. */
+/**
+ * Healthy: two usable copies are in sync. Degraded: only one is, or a scrub found that the copies
+ * differ. Unavailable: none is.
+ */
 export type VolumeHealth = 'Provisioning' | 'Healthy' | 'Degraded' | 'Unavailable' | 'InDoubt';
 
 export type SummaryContext = {
@@ -29,12 +32,15 @@ export type SummaryContext = {
   readonly isNodeUp?: (node: string) => boolean;
 };
 
-/** The annotation of a PersistentVolume that holds `describeCopies`. */
+/** The annotation of a PersistentVolume that holds the text from `describeCopies`. */
 export const COPIES_ANNOTATION = 'skein.io/copies';
 /** The annotation of a ReplicatedVolume that says what its controller waits for. */
 export const OBSTACLE_ANNOTATION = 'skein.io/obstacle';
 
-/** The problem of a copy in sync whose image lacks the current generation. */
+/**
+ * The `problem` of a copy that is recorded as in sync, but whose image lacks the current
+ * generation.
+ */
 export const WENT_BACK = 'its file went back to an older state, or is damaged';
 /** The `failure` of a copy on which the mounted file system stopped working. */
 export const FILE_SYSTEM_FAILED = 'its file system met an error, and turned read-only or shut down';
@@ -79,21 +85,27 @@ export function volumeHealth(
   return usable.length > 0 ? 'Degraded' : 'Unavailable';
 }
 
-/** The copies that may be opened. One that has failed serves if no sound one is in sync. */
+/**
+ * The copies that may be opened. A copy that has failed is included only if no healthy copy is in
+ * sync.
+ */
 export function usableCopies(status: VolumeStatus | undefined): readonly Copy[] {
   const present = copiesInSync(status).filter(({ problem }) => problem === undefined);
   const sound = present.filter((copy) => !isFailed(copy));
   return sound.length > 0 ? sound : present;
 }
 
-/** What happened to the copy at `failedAt`, as a clause; undefined without that. */
+/** Describes the copy's failure as a clause. Undefined if `failedAt` is not set. */
 export function failureOf({ failedAt, failure }: Copy): string | undefined {
   if (failedAt === undefined) return undefined;
   if (failure === FILE_SYSTEM_FAILED) return failure;
   return failure ? `its node could not open it (${failure})` : 'its disk returned an error';
 }
 
-/** What is wrong with the copy itself, as a clause; undefined if it is sound, or only kept for a choice. */
+/**
+ * Describes what is wrong with the copy itself, as a clause. Undefined if the copy is healthy, or
+ * if its only problem is DISPUTED.
+ */
 export function faultOf(copy: Copy): string | undefined {
   return (copy.problem === DISPUTED ? undefined : copy.problem) ?? failureOf(copy);
 }
@@ -103,7 +115,11 @@ export function isFailed({ problem, failedAt }: Copy): boolean {
   return problem !== undefined || failedAt !== undefined;
 }
 
-/** The controller marks such a copy as failed only after a while, and only if another is usable. */
+/**
+ * True if the copy's node is the primary, has not opened the volume, and reports a warning. The
+ * controller marks such a copy as failed only after a delay, and only if another copy is usable, so
+ * `failedAt` alone would not show it.
+ */
 function cannotOpen({ primary }: VolumeStatus, { node, warning }: Copy): boolean {
   return primary?.node === node && primary.key === undefined && warning !== undefined;
 }
