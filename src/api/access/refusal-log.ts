@@ -7,7 +7,10 @@ import type { Logger } from '../../lib/logger.ts';
 export type LogRefusal = (facts: { readonly problem: string; readonly issuerUrl?: string }) => void;
 
 const PAUSE_MS = 10_000;
-/** Within PAUSE_MS. Anybody can cause a refusal, and some reasons vary with what is shown. */
+/**
+ * Maximum of distinct reasons logged within PAUSE_MS. Anybody can cause a refusal, and some reasons
+ * vary with the credential that is presented.
+ */
 const REASONS_MAX = 64;
 
 /** Logs each reason at most once in 10 s, with `message`. */

@@ -1,4 +1,7 @@
-/** An authenticating proxy: who shows its client certificate may name the user in headers. */
+/**
+ * An authenticating proxy: a client that presents the proxy's certificate may name the user in
+ * request headers.
+ */
 
 import 'reflect-metadata';
 import type { X509Certificate } from 'node:crypto';
@@ -15,7 +18,10 @@ import { createRefusalLog } from './refusal-log.ts';
 
 /** The --requestheader flags. Names of headers are in lower case. */
 export type ProxyOptions = {
-  /** PEM. One of them must have signed the certificate: a server of Node gets no client's chain. */
+  /**
+   * CA certificates, PEM. One of them must have signed the proxy's certificate directly, because
+   * Node's TLS server does not expose the intermediates that a client sends.
+   */
   readonly authorities: string;
   /** Common names of the proxy's certificates. Empty: every name. */
   readonly allowedNames: readonly string[];
@@ -25,7 +31,7 @@ export type ProxyOptions = {
   readonly extraPrefixes: readonly string[];
 };
 
-/** Until when a connection is the proxy's, and why it is not afterwards. */
+/** Until when a connection is trusted as the proxy's, and the reason to log after that time. */
 type Trust = { readonly untilMs: number; readonly why: string };
 
 const KNOWN_MAX = 256;
@@ -41,7 +47,10 @@ export function createProxy(
   const { usernameHeaders, uidHeaders, groupHeaders, extraPrefixes } = options;
   const named = new Set([...usernameHeaders, ...uidHeaders, ...groupHeaders]);
   const connections = new WeakMap<TLSSocket, Trust>();
-  /** Until when, by fingerprint, for a proxy that connects anew for each request. */
+  /**
+   * Expiry times of verified certificates, by fingerprint. Saves verifying again for a proxy that
+   * opens a new connection for each request.
+   */
   const known = new Map<string, number>();
 
   function trustOf(socket: TLSSocket): Trust {
@@ -63,7 +72,7 @@ export function createProxy(
       const trust = connections.get(socket) ?? trustOf(socket);
       connections.set(socket, trust);
       if (clock.nowMs() < trust.untilMs) return namedUser(request, options);
-      // Without such a header it is an ordinary client.
+      // Log only if a username header is present. Without one, this is an ordinary client.
       if (usernameHeaders.some((name) => request.headers[name])) refuse({ problem: trust.why });
       return undefined;
     },

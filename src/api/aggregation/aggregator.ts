@@ -55,7 +55,7 @@ export class Aggregator {
     return backend?.group === group && backend.condition !== undefined ? backend : undefined;
   }
 
-  /** All that `find` finds. */
+  /** All backends that `find` can return. */
   backends(): readonly Backend[] {
     return [...this.#follow().values()].filter(({ condition }) => condition !== undefined);
   }

@@ -94,7 +94,7 @@ export class Backend implements RemoteVersion, RemoteOpenApi {
     return this.condition?.status === 'True';
   }
 
-  /** Those of its Service, in the local replica. */
+  /** The endpoints of the backend's Service, according to the local replica. */
   get endpoints(): Pick<Endpoints, 'subsets'> | undefined {
     const { namespace = '', name = '' } = this.spec.service ?? {};
     return endpointsOf(this.#components, { namespace, name });
@@ -132,7 +132,8 @@ export class Backend implements RemoteVersion, RemoteOpenApi {
     const headers = { ...request.headers, ...identityHeaders(request.user) };
     this.#waiting++;
     try {
-      // Node ignores the signal until the connection stands.
+      // Node ignores the signal until the connection is established, so wait for the signal here
+      // too.
       return await abortableWait(this.#send({ ...request, headers }), request.signal);
     } catch (error) {
       throw unreachable(error);
@@ -229,7 +230,11 @@ function identityHeaders({ name, uid, groups, extra = {} }: UserInfo): OutgoingH
   return headers;
 }
 
-/** UTF-8, as Go reads it. HTTP drops outer blanks, so that " admin" would arrive as "admin". */
+/**
+ * Encodes a part of the user's identity as UTF-8, which is how Go reads headers. Throws 403 for
+ * control characters and for leading or trailing spaces: HTTP strips those spaces, so " admin"
+ * would arrive as "admin".
+ */
 function headerValue(text: string): string {
   if (/^ | $|\p{Cc}/u.test(text)) {
     const why = 'cannot be sent to an aggregated API: it has outer blanks or control characters';

@@ -15,7 +15,7 @@ export type DocumentSource<T> = {
 };
 
 const FRESH_MS = 10_000;
-/** Counts from the start of a fetch, which goes on afterwards. */
+/** How long callers wait for a fetch, counted from its start. The fetch continues after that. */
 const PATIENCE_MS = 1000;
 
 /** Keeps the last good value, and the same object while the text is the same. */
@@ -34,7 +34,7 @@ export class CachedDocument<T> {
     return this.#value;
   }
 
-  /** The value, fetched anew if that is due and quick. Never rejects. */
+  /** The value. If it is stale, fetches it again and waits up to PATIENCE_MS. Never rejects. */
   async recent(): Promise<T | undefined> {
     const { clock, logger } = this.#source;
     if (clock.monotonicMs() - this.#askedMs >= FRESH_MS) {

@@ -9,7 +9,10 @@ import { joinUpgraded, requestHeaders, responseHeaders } from '../proxy/transpor
 import { failure } from '../status.ts';
 import type { Backend } from './backend.ts';
 
-/** A backend that normalizes such a path would serve another than the authorized one. */
+/**
+ * Paths with dot segments, a backslash or `#`. A backend that normalizes such a path would serve a
+ * different path from the one that was authorized.
+ */
 const AMBIGUOUS_PATH = /\/(\.|%2e){1,2}(\/|$)|[\\#]/i;
 
 /** Resolves when the response has ended. Rejects with ApiError until it has started. */
@@ -21,7 +24,8 @@ export async function forward(
   const { request, response, user, signal, upgrade } = exchange;
   if (AMBIGUOUS_PATH.test(exchange.path)) throw unknownPath();
   backend.requireAvailable?.();
-  // The backend's own limit applies instead of the one that all other requests need.
+  // The backend's own concurrency limit applies. Stop counting the request toward the server's
+  // general limit, which all other requests need.
   exchange.underFlowControl();
   if (isLongRunning || upgrade !== undefined) exchange.withoutDeadline();
   const headers = forwardedHeaders(exchange);
@@ -46,7 +50,8 @@ export async function forward(
   }
   // A failure destroys both streams, by which the client recognizes an incomplete body.
   await pipeline(answer, response, { signal }).catch(() => undefined);
-  // A client may not read an early response before its upload has ended.
+  // Discard the rest of the upload: some clients do not read an early response until they have
+  // finished sending.
   body?.unpipe().resume();
 }
 
@@ -59,7 +64,8 @@ function forwardedHeaders({ request, response, path, upgrade }: Exchange): Outgo
   if (protocols.length > 0) headers['sec-websocket-protocol'] = protocols.join(', ');
   if (response.hasHeader('audit-id')) headers['audit-id'] = response.getHeader('audit-id');
   if (upgrade === undefined) return headers;
-  // An upgrade's body is not forwarded; the backend would take the connection's next request for it.
+  // The body of an upgrade request is not forwarded. If its length headers were, the backend would
+  // read the next request on the connection as that body.
   delete headers['content-length'];
   delete headers['transfer-encoding'];
   return { ...headers, connection: 'Upgrade', upgrade: request.headers.upgrade };

@@ -13,7 +13,10 @@ import { encodeV2 } from '../openapi/v2-protobuf.ts';
 const DEFINITIONS = '#/definitions/';
 const PARAMETERS = '#/parameters/';
 const TYPES: readonly unknown[] = ['object', 'array', 'string', 'number', 'integer', 'boolean'];
-/** Shared parameters are written out at each use, where they count twice. */
+/**
+ * Maximum size of a part. Shared parameters are inlined at each use, and each use counts twice
+ * toward this limit: on its own, and within the text of its path.
+ */
 const PART_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The paths below `prefix` and the definitions that they reach, in steps. Throws if malformed. */
@@ -22,7 +25,10 @@ export function* extractPart(document: unknown, prefix: string): Generator<void,
   const reached = new Set<string>();
   const digest = createHash('sha256');
   let bytes = 0;
-  /** The text of a value whose references lead to definitions, or if allowed to parameters. */
+  /**
+   * The JSON text of a value. Records the definitions that it refers to, and inlines shared
+   * parameters if `hasParameters` is set. Throws for any other reference.
+   */
   const textOf = (whole: object, hasParameters: boolean): string => {
     const text = JSON.stringify(whole, (_key, value: unknown) => {
       const reference = isRecord(value) ? value['$ref'] : undefined;
@@ -43,7 +49,8 @@ export function* extractPart(document: unknown, prefix: string): Generator<void,
   };
   const write = (section: 'paths' | 'definitions', name: string): Buffer => {
     const text = textOf(memberOf(source[section], name), section === 'paths');
-    // Throws now what the protobuf form of the merged document would throw.
+    // Encode to protobuf as a check, so that an invalid part fails here and does not break the
+    // merged document later.
     encodeV2({ [section]: { [name]: JSON.parse(text) } });
     digest.update(name).update(text);
     return memberText(name, text);

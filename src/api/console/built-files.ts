@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { runCommand } from '../../lib/linux/command.ts';
 
 export type BuiltFiles = {
-  /** Their paths below /ui/. Nothing else is served, so no request can name another file. */
+  /** The files' paths below /ui/. Nothing else is served, so no request can name another file. */
   readonly names: ReadonlySet<string>;
   /** A file stays in memory once it was asked for, so that slow clients hold no descriptors. */
   read(name: string): Promise<Buffer>;

@@ -46,8 +46,9 @@ export class ConsoleGate {
   }
 
   /**
-   * CORS: a console that another node served may read the response, and a sandboxed page that of
-   * its own link. Never with cookies or certificates. True if this was a preflight, now answered.
+   * Adds the CORS headers. A console page that another node served may read the response, and a
+   * sandboxed page may read the responses of its own port link. Cookies and certificates are never
+   * allowed. Returns true if the request was a preflight, which has then been answered.
    */
   allowOrigin({ headers, method }: IncomingMessage, response: ServerResponse, isLink: boolean) {
     const { origin } = headers;

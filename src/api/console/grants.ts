@@ -15,16 +15,17 @@ export type Grant = {
   readonly startedAtMs: number;
   readonly expiresAtMs: number;
   /**
-   * The user of a client certificate, or the bearer token of the login. That token is
-   * authenticated again at every request, so the session ends when it expires or is revoked. A session
-   * that `isProxied` lets nobody in by itself: the authenticating proxy names the user each time.
+   * What the grant is based on: the user of a client certificate, or the bearer token of the login.
+   * That token is authenticated again at every request, so the session ends when the token expires
+   * or is revoked. A session with `isProxied` is not a credential by itself: the authenticating
+   * proxy must name the user in every request.
    */
   readonly of: { readonly user: UserInfo; readonly isProxied?: true } | { readonly token: string };
   /** Links only: the proxy subresource that they open. */
   readonly path?: string;
 };
 
-/** Each has keys of its own, so that a link is never taken for a session. */
+/** Each purpose has its own encryption keys, so that a link is never accepted as a session. */
 export type Purpose = 'session' | 'link';
 
 /** Encodes the grant with the signing key. */

@@ -8,7 +8,10 @@ import type { ConsoleSession } from '../../contracts/console-session.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { tooManyRequests } from '../http/errors.ts';
 
-/** Enough to compare a fingerprint in the browser's certificate warning. */
+/**
+ * Lifetime of a code: long enough for the user to compare the fingerprint in the browser's
+ * certificate warning.
+ */
 export const CODE_SECONDS = 120;
 const CODES_MAX = 256;
 /** A further code replaces the user's oldest, so that one user cannot lock the others out. */

@@ -13,9 +13,12 @@ import type { ConsoleComponents } from './types.ts';
 type Ended = Pick<Grant, 'id' | 'startedAtMs' | 'expiresAtMs'>;
 type Logouts = {
   readonly ended: readonly Ended[];
-  /** Every session that was started until then has ended. Replaces entries that did not fit. */
+  /**
+   * All of the user's sessions that started up to this time are logged out. It replaces the entries
+   * that did not fit into `ended`.
+   */
   readonly allUntilMs: number;
-  /** From then on, the record says nothing that the sessions' expiry does not. */
+  /** When the last logged-out session expires. The record can be deleted after that. */
   readonly expiresAtMs: number;
 };
 type Components = Pick<ConsoleComponents, 'store' | 'clock'>;

@@ -15,7 +15,7 @@ export type OpenIdReturn = {
   readonly redirectUri: string;
 };
 
-/** Anybody may ask, so the requests to the provider are limited. */
+/** Maximum of concurrent requests to the provider. Anybody can trigger one without logging in. */
 const REQUESTS_MAX = 8;
 /** Providers refuse scopes that they do not know, so only those they list are asked for. */
 const SCOPES = ['email', 'profile', 'groups'];

@@ -23,7 +23,7 @@ const PROXY_PATH =
 
 const refused = (why: string) => failure(401, 'Unauthorized', why);
 
-/** Serves them for one server. */
+/** Serves the session endpoints of one server. */
 export class SessionEndpoints {
   readonly sessions: Sessions;
   readonly #codes: LoginCodes;
@@ -40,7 +40,7 @@ export class SessionEndpoints {
   /** Answers the request; rejects with ApiError. */
   async serve(exchange: Exchange): Promise<void> {
     const answer = await this.#answer(exchange);
-    // Not by `send`, which shows the body to the audit log.
+    // Do not use `send`, which would pass the body, with its credential, to the audit log.
     const headers = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' };
     exchange.response.writeHead(200, headers).end(JSON.stringify(answer));
   }
@@ -68,7 +68,8 @@ export class SessionEndpoints {
   }
 
   async #loginOf({ request, user }: Exchange): Promise<Login> {
-    // The session would outlast the permission to impersonate.
+    // Refuse impersonation: the session would stay valid after the permission to impersonate is
+    // revoked.
     if (asksToImpersonate(request)) {
       throw badRequest('a session cannot impersonate; log in with a credential of that user');
     }

@@ -19,7 +19,10 @@ export type Login = { readonly grant: Grant; readonly user: UserInfo };
 const SESSION_MS = 8 * 3_600_000;
 const LINK_MS = 15 * 60_000;
 
-/** Issues and verifies them. Holds no state, so any node can verify what another one issued. */
+/**
+ * Issues and verifies sessions and port links. Holds no state, so any node can verify what another
+ * node issued.
+ */
 export class Sessions {
   readonly #components: ConsoleComponents;
 

@@ -12,14 +12,17 @@ import type { ConsoleComponents } from './types.ts';
 type Asked = Pick<Exchange, 'request' | 'response' | 'path'>;
 
 const PREFIX = '/ui/';
-/** The servers that a page may follow; each makes its policy longer. */
+/**
+ * Maximum of API servers that the page may connect to. Each one makes its Content-Security-Policy
+ * longer.
+ */
 const SERVERS_MAX = 24;
 const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
   '.txt': 'text/plain; charset=utf-8',
 };
-/** The better one first. */
+/** Content encodings, in order of preference. */
 const ENCODINGS = [
   { name: 'br', suffix: '.br', pattern: /\bbr\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/ },
   { name: 'gzip', suffix: '.gz', pattern: /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/ },
@@ -107,7 +110,7 @@ async function sendFile({ request, response }: Asked, files: BuiltFiles, name: s
  * They can load nothing from elsewhere, and Trusted Types keep text from becoming markup.
  */
 function contentPolicy(servers: readonly ConsoleServer[]): string {
-  // The policy's grammar has no IPv6 addresses.
+  // A Content-Security-Policy cannot name an IPv6 address, so use a wildcard for such a host.
   const hosts = new Set(servers.map(({ origin }) => new URL(origin).host.replace(/^\[.*\]/, '*')));
   const others = [...hosts].map((host) => ` https://${host} wss://${host}`).join('');
   return [

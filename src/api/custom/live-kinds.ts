@@ -88,7 +88,7 @@ export class LiveKinds implements KindSource {
     try {
       await this.#components.store.readBarrier(signal === undefined ? wait : { ...wait, signal });
     } catch {
-      // Without a quorum, the local state has to do.
+      // Without a quorum, continue with the local state.
     }
     await this.pending;
   }

@@ -69,7 +69,8 @@ export class OutlineReader {
   async #read(): Promise<void> {
     const timeBudget = new TimeBudget(this.#clock);
     await timeBudget.yieldNow();
-    // Later changes get a round of their own, so that a stream of them cannot hold requests back.
+    // Work on a snapshot of the keys, and leave later changes to the next round. Requests wait for
+    // the current round, so a steady stream of changes must not prolong it.
     for (const key of [...this.#unread]) {
       this.#unread.delete(key);
       const item = this.#store.get(key);

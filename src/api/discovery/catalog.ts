@@ -20,7 +20,10 @@ export type GroupVersion = { readonly group: string; readonly version: string };
 export interface KindSource {
   readonly generation: number;
   kinds(): readonly ResourceKind[];
-  /** Work, done in steps, that reading `generation` or `kinds` now would do in one turn. */
+  /**
+   * Set while definitions are being parsed in the background. Reading `generation` or `kinds`
+   * before it resolves would do the remaining work in one turn of the event loop.
+   */
   readonly pending?: Promise<void> | undefined;
   /**
    * Catches up with the cluster: an unknown kind may have been defined through another node a
@@ -59,8 +62,8 @@ const GROUP_ORDER = [
 ];
 
 /**
- * Other groups serve all its resources today: kubectl, which takes the first group that matches,
- * must find those before it.
+ * Other groups now serve all resources of this group. kubectl takes the first group that matches,
+ * so this group must be listed last.
  */
 export const REPLACED_GROUP = 'extensions';
 
@@ -166,7 +169,8 @@ export function priorityOf(group: string): number {
 
 function rank(group: string): number {
   if (group === REPLACED_GROUP) return GROUP_ORDER.length + 2;
-  // Every cluster has it: it must not take `schedules` from Velero, or `workflows` from Argo.
+  // Every cluster has Chaos Mesh's group. It comes after other custom groups, so that kubectl still
+  // resolves `schedules` to Velero and `workflows` to Argo.
   if (group === CHAOS_MESH_GROUP) return GROUP_ORDER.length + 1;
   const index = GROUP_ORDER.indexOf(group);
   return index < 0 ? GROUP_ORDER.length : index;

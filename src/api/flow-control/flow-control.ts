@@ -45,7 +45,10 @@ type Waiter = {
 
 /** Seats that are given to waiting requests in one turn: about half a millisecond of work. */
 const TURN_SEATS = 4;
-/** The pause after a request of a flooded queue: several times the work of a seat. */
+/**
+ * After a request from a flooded queue is dispatched, flooded queues pause this long for each of
+ * its seats. That is several times the work that a seat stands for.
+ */
 const FLOOD_MS_PER_SEAT = 2;
 const WAITING_MAX = 4000;
 const WAIT_MS = 15_000;
@@ -132,8 +135,9 @@ export class FlowControl {
     counts.executing--;
     pass.leftMs = this.#clock.monotonicMs();
     this.#done.push(pass);
-    // Another turn for each request would cost more than everything else: while half of the seats
-    // are free, they are released at once.
+    // Scheduling a turn of the event loop for every finished request would cost more than the rest
+    // of flow control. So none is scheduled while no request waits and over half of the level's
+    // seats are free. The seats are then taken back by the next turn that something else schedules.
     const isCalm =
       this.#busy.size === 0 && level !== undefined && level.seatsUsed * 2 < level.seats;
     if (!isCalm) this.#nextTurn();
@@ -220,11 +224,14 @@ export class FlowControl {
       waiter?.flow.counts.waits.true.observe((nowMs - ticket.enqueuedMs) / 1000);
       waiter?.settle();
     }
-    // Without free seats, the next turn is that in which some are released.
+    // If dispatching stopped for lack of free seats, the next release of seats schedules a turn.
     if (seats <= 0 && this.#busy.size > 0) this.#nextTurn();
   };
 
-  /** Served at full speed, a flood would leave the thread no idle time in which others are fast. */
+  /**
+   * Pauses dispatching from flooded queues. A flood served at full speed would leave the thread no
+   * idle time, and other clients' requests would be slow.
+   */
   #pauseFloods(seats: number): void {
     this.#areFloodsPaused = true;
     this.#clock.after(seats * FLOOD_MS_PER_SEAT, () => {
@@ -250,7 +257,7 @@ export class FlowControl {
     });
   }
 
-  /** Seats are only borrowed after a level had too few. */
+  /** Schedules the next redistribution of seats. It only starts once a level has had too few. */
   #borrowLater(): void {
     this.#borrowing ??= this.#clock.after(BORROW_EVERY_MS, () => {
       this.#borrowing = undefined;

@@ -161,7 +161,9 @@ function countsKey({ metadata, spec }: FlowSchema): string {
   return `${spec.priorityLevelConfiguration.name}/${metadata.name}`;
 }
 
-/** Cleared at this size: invented names must not fill the memory. */
+/**
+ * The cache is cleared at this size, so that requests with invented names cannot fill the memory.
+ */
 const ENTRIES_MAX = 20_000;
 
 /** Classifications by user, verb, resource and namespace. Cleared with the configuration. */

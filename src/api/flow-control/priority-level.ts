@@ -5,7 +5,7 @@
  * Fair queuing by start tags: each queue has a virtual time at which its next request may start,
  * and each dispatched request advances that by its seats times its duration, first estimated, then
  * corrected. The queue with the lowest virtual time is next. An idle queue restarts at the level's
- * current virtual time, so that nobody saves up.
+ * current virtual time, so that it cannot build up credit while it is idle.
  *
  * Shuffle sharding: each flow is dealt a small hand of the queues. Two flows rarely have the same
  * hand, so that one which fills its queues leaves almost every other flow a free queue.
@@ -35,7 +35,7 @@ export type Queue = {
   seats: number;
   /** Virtual time at which its next request starts. */
   startTag: number;
-  /** Until then it counts as flooded: it was more than half full. */
+  /** The queue counts as flooded until this time, because it was recently more than half full. */
   floodedUntilMs: number;
 };
 
@@ -56,9 +56,15 @@ export type Offer =
 
 /** Estimated duration of a request, until it is known. */
 const ESTIMATED_MS = 3;
-/** A flood comes in waves; between them its queues may be empty. */
+/**
+ * How long a queue counts as flooded after it was more than half full. A flood comes in waves, and
+ * its queues may be empty between them.
+ */
 const FLOODED_MS = 1_000;
-/** Ten million are valid, but would take seconds to allocate; fewer requests than this may wait. */
+/**
+ * Maximum of queues in a level. A configuration may validly ask for ten million, which would take
+ * seconds to allocate. By default fewer requests than this can wait at all.
+ */
 const QUEUES_MAX = 4096;
 
 /** The state of one level. */

@@ -1,7 +1,7 @@
 /**
- * Retry-After and rate limit of rejections. A client that retries at once all the same would
- * otherwise keep the thread busy with nothing but rejections: the more there are, the later each is
- * sent.
+ * Computes Retry-After for rejections, and limits the rate at which they are sent. A client that
+ * ignores Retry-After and retries at once would otherwise keep the thread busy with nothing but
+ * rejections. The more rejections there are, the later each is sent.
  */
 
 import { backoffMs } from '../../lib/backoff.ts';
@@ -11,7 +11,7 @@ import { TokenBucket } from '../../lib/token-bucket.ts';
 /** Rejections that are sent without a delay: 500 a second take some percent of the thread's time. */
 const RATE = { burst: 20, everyMs: 2 };
 const STEP_MS = 2;
-/** Beyond this, no rejection is delayed: each takes memory. */
+/** Maximum of delayed rejections, since each takes memory. Further ones are sent at once. */
 const HELD_MAX = 4000;
 
 /** One per server. */
@@ -31,7 +31,8 @@ export class Refusals {
     const nowMs = this.#clock.monotonicMs();
     const tokens = this.#bucket.tokens(nowMs);
     if (this.#held.size >= HELD_MAX || (this.#held.size === 0 && tokens >= 1)) {
-      // A debt would keep the delayed ones waiting for as long as the flood lasts.
+      // Take no more tokens than the bucket has. A negative balance would keep the delayed
+      // rejections waiting for as long as the flood lasts.
       this.#bucket.take(nowMs, Math.min(1, tokens));
       return Promise.reject(error);
     }

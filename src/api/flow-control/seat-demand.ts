@@ -1,8 +1,8 @@
 /** Seat demand of a priority level over a period, including waiting requests. Pure. */
 
 /**
- * Share of the previous demand that a calm period keeps: a level that was busy a minute ago gets
- * its seats back soon.
+ * Share of the previous smoothed demand that is kept in each period of lower demand. The slow decay
+ * lets a level that was busy a minute ago get its seats back soon.
  */
 const SMOOTHING = 0.977;
 

@@ -19,7 +19,8 @@ export function customSchema(
   dialect: Dialect,
   common: JsonSchema,
 ): JsonSchema {
-  // Old clients refuse every field but those that are named, so none may be.
+  // Old clients refuse any field that is not among `properties`. To allow unknown fields, the
+  // schema must list no properties at all.
   if (dialect === 'v2' && source['x-kubernetes-preserve-unknown-fields'] === true) {
     return { type: 'object' };
   }
@@ -47,7 +48,7 @@ function forOldClients(schema: JsonSchema, source: JSONSchemaProps): JsonSchema 
   const isUntyped = source.nullable === true || source['x-kubernetes-int-or-string'] === true;
   const isOpen = isUntyped || keepsUnknown;
   const hasType = type !== undefined && !isUntyped && !(type === 'array' && (isOpen || !items));
-  // A field that may be null counts as absent then.
+  // Version 2 has no `nullable`, and a null field counts as absent, so it must not be required.
   const needed = (source.required ?? []).filter(
     (name) => isOpen || source.properties?.[name]?.nullable !== true,
   );

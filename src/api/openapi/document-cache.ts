@@ -41,7 +41,7 @@ export class DocumentCache<T> {
     }
     const written = write();
     this.#kept.set(name, { etag, written, usedMs });
-    // The next request tries again.
+    // Do not cache a failure, so that the next request tries again.
     written.catch(() => this.#kept.get(name)?.written === written && this.#kept.delete(name));
     this.#sweepLater();
     return written;

@@ -9,10 +9,10 @@ import { type Members, memberText, objectPieces, type Pause, packMembers } from 
 import { PathWriter } from './paths.ts';
 import { SchemaCollector } from './schemas.ts';
 
-/** A share of a document. */
+/** A part of a document: some of its paths and definitions. */
 export type Part = { readonly paths: Members; readonly definitions: Members };
 
-/** The share of an aggregated API in the version 2 document. */
+/** The part that an aggregated API contributes to the version 2 document. */
 export type V2Part = Part & { readonly etag: string };
 
 export type WriterOptions = {
@@ -46,7 +46,10 @@ export async function writePart(
   return { paths, definitions };
 }
 
-/** A part for many documents: `part` without the definitions that `later` replaces, packed. */
+/**
+ * Prepares a part for reuse in many documents: drops the definitions that `later` replaces, and
+ * packs the paths and the definitions into one buffer each.
+ */
 export async function packPart(part: Part, pause: Pause, later?: Part): Promise<Part> {
   const own = [...part.definitions].filter(([name]) => !later?.definitions.has(name));
   return {

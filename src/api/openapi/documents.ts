@@ -166,13 +166,17 @@ export class OpenApiDocuments {
     return { name: `${json.name} protobuf`, etag: hashOf([json.etag, 'protobuf']), write };
   }
 
-  /** Local types replace those of aggregated APIs, and built-in ones those of custom resources. */
+  /**
+   * Writes the version 2 document. If names collide, local types replace those of aggregated APIs,
+   * and built-in types replace those of custom resources.
+   */
   async #writeV2(all: readonly Served[], remote: readonly Part[]): Promise<Pieces> {
     const options = this.#writerOptions('v2');
     const write = async (servings: readonly Serving[], later?: Part) =>
       packPart(await writePart(servings, options), options.pause, later);
     const fixed = all.flatMap(({ servings }) => servings).filter(({ kind }) => !kind.custom);
-    // They are fixed, but an aggregated API may hide some.
+    // The built-in kinds never change, but an aggregated API may hide some, so the cached part
+    // depends on which group versions are shown.
     const shown = hashOf(
       fixed.map(({ kind, served = kind }) => `${served.group}/${served.version}`),
     );
@@ -235,7 +239,10 @@ export class OpenApiDocuments {
     return this.#catalog.servings(group, version);
   }
 
-  /** In a shared budget: the index writes many documents, whose own slices would add up in one turn. */
+  /**
+   * Returns a function that yields to the event loop when the time budget is spent. The budget is
+   * shared, because the index writes many documents, and separate budgets would add up in one turn.
+   */
   #slices(): Pause {
     const timeBudget = TimeBudget.shared(this.#clock, 'readers');
     let slicesUsed = 0;

@@ -11,7 +11,7 @@ export type Pause = () => Promise<void>;
 
 type Entry = readonly [name: string, text: Buffer];
 
-/** Copied between two looks at the time budget. */
+/** Bytes copied between two checks of the time budget. */
 const COPY_BYTES = 256 * 1024;
 
 /** The text of a member whose value has the JSON text `value`. */

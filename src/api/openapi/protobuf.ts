@@ -17,7 +17,7 @@ export function encodeDocument(text: Buffer, dialect: Dialect): Buffer {
   return dialect === 'v2' ? encodeV2(document) : encodeV3(document);
 }
 
-/** The same without blocking the event loop. */
+/** Like `encodeDocument`, but encodes a large document in a worker thread. */
 export async function encodeInWorker(text: Buffer, dialect: Dialect): Promise<Buffer> {
   if (text.length <= DIRECT_BYTES_MAX) return encodeDocument(text, dialect);
   const entry = new URL('./protobuf-thread.ts', import.meta.url);

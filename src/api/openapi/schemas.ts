@@ -1,6 +1,7 @@
 /**
- * Types of the run-time schema as OpenAPI schemas, for both dialects. Version 3 wraps references to keep the description beside them;
- * version 2 allows no siblings, and its tools accept them anyway, as upstream's documents show.
+ * Types of the run-time schema as OpenAPI schemas, for both dialects. A `$ref` must have no sibling
+ * keys, so version 3 wraps references in `allOf` to keep the description beside them. Version 2
+ * writes the siblings anyway: its tools accept them, as upstream's documents show.
  */
 
 import {

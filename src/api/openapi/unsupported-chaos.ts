@@ -1,6 +1,7 @@
 /**
- * The paths of Chaos Mesh's kinds that Skein refuses. Unless kubectl finds `fieldValidation` for a
- * kind, it lists the cluster's definitions first, and a user who may not would never see the refusal.
+ * OpenAPI paths for the Chaos Mesh kinds that Skein refuses. If kubectl does not find the parameter
+ * `fieldValidation` for a kind, it first lists the cluster's CustomResourceDefinitions. A user who
+ * may not list them would get that error and never see Skein's refusal.
  */
 
 import {
@@ -20,7 +21,10 @@ const parameter = (name: string, place: 'path' | 'query') => ({
   schema: { type: 'string' },
 });
 
-/** For a document of version 3; none unless it has PodChaos. A later part replaces these paths. */
+/**
+ * The parts to add to a version 3 document; none unless the document describes PodChaos. If one of
+ * these kinds is served after all, its real paths come in a later part and replace these.
+ */
 export function unsupportedChaosParts(servings: readonly Serving[]): Part[] {
   if (!servings.some(({ kind }) => kind.custom?.definition === CHAOS_MESH_KINDS.PodChaos))
     return [];

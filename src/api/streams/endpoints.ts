@@ -68,7 +68,7 @@ export class StreamEndpoints {
     return this.servePod(exchange, pod, path.subresource ?? '');
   }
 
-  /** The same for a pod that the caller has found, without admission. */
+  /** Like `serve`, for a pod that the caller has already looked up. Runs no admission. */
   servePod(exchange: Exchange, pod: Pod, subresource: string): Promise<void> {
     switch (subresource) {
       case 'log':

@@ -18,7 +18,9 @@ const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** High-water mark of the socket's buffer: writers wait above it. */
 const BUFFERED_BYTES_HIGH = 256 * 1024;
 
-/** What the answer to each request for a WebSocket is to say. */
+/**
+ * The subprotocol and extra headers to send in the handshake response, for each WebSocket request.
+ */
 const handshakes = new WeakMap<IncomingMessage, { protocol: string; headers: string[] }>();
 
 const webSocketServer = new WebSocketServer({

@@ -39,7 +39,10 @@ export function compileExpression(
   };
 }
 
-/** CEL's message up to its details, which may be claims, unless the expression itself has them. */
+/**
+ * CEL's error message without its details, because they may quote a token's claims. The details are
+ * kept if the expression's source contains them anyway.
+ */
 function causeOf(message: string, source: string): string {
   const [kind = ''] = message.split(/:| ?"|(?<=time zone) /, 1);
   const details = message.slice(kind.length).replace(/^:? /, '');
@@ -47,7 +50,7 @@ function causeOf(message: string, source: string): string {
   return kind === 'no such overload' || source.includes(details) ? message : kind;
 }
 
-/** The same for an expression that is true or false. */
+/** Like `compileExpression`, for an expression that must evaluate to a boolean. */
 export const compileCondition = (field: string, source: string, variables: Declared): Expression =>
   compileExpression(field, source, { variables, wanted: BOOL });
 

@@ -1,4 +1,7 @@
-/** Keeps a configuration in step with its files. One that is broken leaves the last good one in force. */
+/**
+ * Reloads a configuration when its files change. If the new configuration is invalid, the last
+ * valid one stays in force.
+ */
 
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
@@ -7,26 +10,35 @@ import type { Logger } from '../../../lib/logger.ts';
 export type FollowOptions<T> = {
   /** The flag and its file, for messages. */
   readonly source: string;
-  /** Reads the files, to a value that JSON can compare. */
+  /** Reads the files. Results are compared by their JSON text to detect a change. */
   read(): Promise<T>;
-  /** Puts it in force, or throws and changes nothing. */
+  /** Puts the configuration in force, or throws and changes nothing. */
   apply(value: T): void;
 };
 
 export type Followed = {
   /** Begins to call the servers that the configuration names, without waiting for a request. */
   connect?(): void;
-  /** Why what is in force is not what the files say, or does not work. */
+  /** Why the configuration in force differs from the files, or does not work; undefined if fine. */
   problem(): string | undefined;
   stop(): void;
 };
 
-/** By reading, since a watch misses a replaced link, and files in other directories. */
+/**
+ * Interval at which the files are polled. A file system watch would miss a replaced symbolic link,
+ * and files in other directories.
+ */
 const PERIOD_MS = 5_000;
-/** A change counts when two readings agree: half of a file may be valid, and allow more. */
+/**
+ * A change is applied only after a second read, this much later, has the same result. A
+ * half-written file may be valid and allow more than intended.
+ */
 const CONFIRM_MS = 250;
 
-/** Applies the files now and after each change. Rejects with config-invalid for the first ones. */
+/**
+ * Applies the files now and after each change. Rejects with config-invalid if the initial
+ * configuration is invalid.
+ */
 export async function followFiles<T>(
   { clock, log }: { readonly clock: Clock; readonly log: Logger },
   { source, read, apply }: FollowOptions<T>,

@@ -91,8 +91,8 @@ export function checkAuthenticationConfig(document: unknown): AuthenticationConf
 }
 
 /**
- * The issuer of the flags. Unlike one of the file, it cannot give a user a name or group that begins
- * with `system:`, and skips groups that are no strings.
+ * The issuer that the --oidc flags describe. Unlike an issuer from the file, it cannot give a user
+ * a name or group that begins with `system:`, and it skips groups that are not strings.
  */
 export function issuerOfFlags(flags: OpenIdFlags): JwtAuthenticator {
   const { issuerUrl: url, usernameClaim: claim, usernamePrefix, groupsClaim } = flags;

@@ -116,7 +116,10 @@ function demand(holds: boolean, field: string, message = ''): void {
   if (!holds) refuseField(field, message || 'the token does not meet it');
 }
 
-/** As upstream has claims: every number is a double, and `a__dash__b` stands for `a-b`. */
+/**
+ * Converts claims to CEL values as upstream does: every number is a double, and the field name
+ * `a__dash__b` stands for `a-b`.
+ */
 function claimValue(json: unknown): Value {
   if (Array.isArray(json)) return json.map(claimValue);
   if (typeof json !== 'object' || json === null) return json as Value;

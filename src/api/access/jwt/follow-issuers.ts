@@ -14,7 +14,9 @@ import type { OpenIdOptions } from './provider.ts';
 export type IssuersOptions = {
   readonly source: string;
   readonly path: string;
-  /** Of this API. A TokenReview for other audiences accepts no token of these issuers. */
+  /**
+   * The audiences of this API. A TokenReview for other audiences accepts no token of these issuers.
+   */
   readonly audiences: readonly string[];
   /** The value of --anonymous-auth. */
   readonly anonymous: boolean;
@@ -24,7 +26,7 @@ export type FollowedIssuers = Followed & {
   readonly verify: TokenVerifier;
   /** Undefined if the file does not say. */
   readonly isAnonymousAt: (path: string) => boolean | undefined;
-  /** For the console's login: the first issuer and its first audience, at the start. */
+  /** For the console's login: the first issuer and its first audience, as configured at startup. */
   readonly openId: OpenIdOptions | undefined;
 };
 

@@ -11,14 +11,17 @@ import { discoverProvider, fetchFrom, type OpenIdProvider } from './provider.ts'
 
 export type KeySet = ReturnType<typeof createLocalJWKSet>;
 
-/** What an administrator calls the issuer's address and its CA, for remedies. */
+/** The names of the settings for the issuer's URL and its CA, for the advice in error messages. */
 export type SettingNames = { readonly url: string; readonly authority: string };
 
 type Components = { readonly clock: Clock; readonly log: Logger };
 
-/** Between two fetches. Anybody can cause one, with a forged token. */
+/** Minimum time between two fetches, because anybody can trigger a fetch with a forged token. */
 const PAUSE_MS = 5_000;
-/** As upstream's. Without another attempt, a problem would be reported until the next login. */
+/**
+ * Delay before a failed fetch is retried, as upstream. Without a retry, the problem would be
+ * reported until the next login triggers a fetch.
+ */
 const RETRY_MS = 10_000;
 /** OpenSSL's codes for a certificate of an unknown CA. */
 const UNTRUSTED = /^(UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|(DEPTH_ZERO_)?SELF_SIGNED|CERT_SIGNATURE)/;
@@ -28,7 +31,7 @@ export class IssuerKeys {
   readonly #provider: OpenIdProvider;
   readonly #names: SettingNames;
   #keys: KeySet | undefined;
-  /** `jwks_uri`, until a fetch fails. */
+  /** The `jwks_uri` from the discovery document, cached until a fetch fails. */
   #uri: string | undefined;
   #fetching: Promise<void> | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
@@ -103,7 +106,7 @@ export class IssuerKeys {
   #explain(error: unknown): string {
     const { url, authority } = this.#names;
     const { code = '' } = error as NodeJS.ErrnoException;
-    // Node's own message advises one of its flags.
+    // Replace Node's own message, which recommends a command-line flag of Node.
     if (UNTRUSTED.test(code)) {
       return `its certificate is of an unknown CA; set ${authority} to that CA's certificate`;
     }

@@ -15,7 +15,7 @@ import { verifyToken } from './verify-token.ts';
 type Components = { readonly clock: Clock; readonly log: Logger };
 
 type Issuer = {
-  /** Stands for its provider. */
+  /** The provider's settings as JSON, to detect whether a new configuration changes them. */
   readonly key: string;
   readonly audiences: readonly string[];
   readonly keys: IssuerKeys;
@@ -53,8 +53,8 @@ export class JwtIssuers {
   }
 
   /**
-   * Replaces the issuers, or throws and changes nothing. One whose provider is the same keeps its
-   * keys, so that new rules take effect while it is down.
+   * Replaces the issuers, or throws and changes nothing. An issuer whose provider settings are
+   * unchanged keeps its keys, so that new rules take effect even while the provider is down.
    */
   configure(all: readonly JwtAuthenticator[]): void {
     const entries = all.map((jwt, at) => {
@@ -72,7 +72,10 @@ export class JwtIssuers {
     if (this.#isConnected) this.connect();
   }
 
-  /** Fetches the keys of these and of later issuers at once, so that a fault shows before a login. */
+  /**
+   * Starts fetching the keys of all issuers, including those configured later, so that a problem is
+   * reported before anybody tries to log in.
+   */
   connect(): void {
     this.#isConnected = true;
     for (const { keys } of this.#issuers.values()) keys.start();

@@ -5,13 +5,15 @@ import { request as httpsRequest } from 'node:https';
 export type OpenIdProvider = {
   /** `https://...`, exactly as in the claim `iss`. */
   readonly issuerUrl: string;
-  /** Of its discovery document. Default: `.well-known/openid-configuration` below the issuer. */
+  /**
+   * URL of the discovery document. Default: `.well-known/openid-configuration` below the issuer.
+   */
   readonly discoveryUrl?: string;
   /** CA certificate of the provider, PEM. Default: the system's CAs. */
   readonly authorityPem?: string;
 };
 
-/** A provider, and the client as which the console logs users in there. */
+/** A provider, and the client ID that the console uses to log users in at that provider. */
 export type OpenIdOptions = OpenIdProvider & { readonly clientId: string };
 
 const FETCH_MS = 10_000;

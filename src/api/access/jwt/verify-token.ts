@@ -55,7 +55,7 @@ async function verdictOf(
     return { kind: 'valid', claims: (await jwtVerify(token, key, options)).payload };
   } catch (error) {
     if (!(error instanceof errors.JWKSMultipleMatchingKeys)) return refusalOf(error, options);
-    // The old and the new key have one ID, or the token names none.
+    // Several keys match: an old and a new key share one `kid`, or the token has none. Try each.
     for await (const one of error) {
       const verdict = await verdictOf(token, async () => one, options);
       if (verdict.kind !== 'unsigned') return verdict;
@@ -64,7 +64,10 @@ async function verdictOf(
   }
 }
 
-/** Some of jose's messages quote the token's header. */
+/**
+ * The verdict for an error of jose, in our own words: some of jose's messages quote the token's
+ * header.
+ */
 function refusalOf(error: unknown, { audience }: JWTVerifyOptions): Verdict {
   const invalid = (why: string): Verdict => ({ kind: 'invalid', why });
   if (error instanceof errors.JWKSNoMatchingKey) return UNSIGNED;

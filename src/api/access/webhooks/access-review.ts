@@ -14,7 +14,10 @@ type Requirement = {
   readonly values: readonly string[];
 };
 
-/** A review has no operators for `gt` and `lt`; without them it asks for more. */
+/**
+ * Label operators as a SubjectAccessReview names them. It has none for `gt` and `lt`. Dropping
+ * those requirements is safe, because the review then asks for a broader permission.
+ */
 const OPERATORS: Partial<Record<LabelOperator, string>> = {
   '=': 'In',
   in: 'In',

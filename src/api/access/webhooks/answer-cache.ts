@@ -1,4 +1,4 @@
-/** The answers of a webhook, each for its time to live. The one that is used least lately goes first. */
+/** Cache of a webhook's answers, with a time to live. The least recently used is evicted first. */
 
 import type { Clock } from '../../../lib/clock.ts';
 

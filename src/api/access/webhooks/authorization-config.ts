@@ -17,7 +17,10 @@ import {
 } from '../files/config-file.ts';
 import type { AuthorizationWebhookOptions } from './authorization-webhook.ts';
 
-/** A webhook whose kubeconfig is not read yet. `field` is where that is named. */
+/**
+ * A webhook whose kubeconfig has not been read yet. `field` is the setting that names the
+ * kubeconfig, for error messages.
+ */
 export type WebhookEntry = Omit<AuthorizationWebhookOptions, 'server'> & {
   readonly kubeconfig: { readonly field: string; readonly path: string };
 };

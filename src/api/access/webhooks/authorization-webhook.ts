@@ -63,9 +63,10 @@ export function createAuthorizationWebhook(
     ...(options.failurePolicy === 'Deny' && { denied: true }),
     error: `${title} has failed: ${why}`,
   });
-  // The cause names addresses, and anybody may get this message.
+  // The actual cause names network addresses, and anybody may get this message, so omit it.
   const unanswered = failed('the log of the node has the cause');
-  // Under every policy: otherwise a flood of requests would get past a webhook that denies them.
+  // An overloaded webhook denies whatever the failure policy is. Otherwise a flood of requests
+  // could bypass a webhook that would deny them.
   const busy = { ...failed('too many requests wait for it'), denied: true };
 
   async function ask(review: Review, user: string, failures?: Failures): Promise<Decision> {
@@ -98,7 +99,10 @@ export function createAuthorizationWebhook(
   };
 }
 
-/** A condition that is false decides, even if others fail to evaluate. Otherwise throws for those. */
+/**
+ * True if all match conditions hold. A false condition gives false even if others fail to evaluate.
+ * If none is false and one fails, throws its error.
+ */
 function matches(conditions: readonly Expression[], attributes: Attributes): boolean {
   if (conditions.length === 0) return true;
   return withinTime(() => {

@@ -25,7 +25,7 @@ export async function followAuthorizers(
   components: WebhookComponents & { readonly permissions: Pick<Permissions, 'setChain'> },
   { source, read }: ChainOptions,
 ): Promise<Followed> {
-  /** By their options, so that one which is unchanged keeps its cache. */
+  /** The webhooks by their options as JSON, so that an unchanged webhook keeps its cache. */
   let webhooks = new Map<string, AuthorizationWebhook>();
   const withServer = async ({ kubeconfig: { field, path }, ...entry }: WebhookEntry) => ({
     ...entry,
@@ -83,7 +83,10 @@ export async function followTokenWebhook(
   };
 }
 
-/** Rejects for what would otherwise fail only at the first call. */
+/**
+ * Reads a webhook's kubeconfig, and rejects for invalid certificates or keys, which would otherwise
+ * be noticed only at the first call.
+ */
 async function readServer(path: string): Promise<WebhookServer> {
   const server = await readWebhookServer(path, undefined, { isStrict: true });
   const { ca, cert, key } = server.tls;

@@ -22,7 +22,7 @@ export type Posted =
   | { readonly kind: 'again' | 'failed'; readonly why: string };
 
 const ANSWER_BYTES_MAX = 256 * 1024;
-/** What a server gives that has just closed an idle connection. */
+/** Error codes that occur when the server has just closed an idle connection. */
 const CLOSED: readonly unknown[] = ['ECONNRESET', 'EPIPE'];
 
 /** The `status` of the review that the webhook returns. Never rejects. */

@@ -20,7 +20,7 @@ export type ReviewOptions<Status> = {
   /** For messages: `the token webhook`. */
   readonly title: string;
   readonly server: WebhookServer;
-  /** For the wait for a connection and all attempts together. */
+  /** Total time for waiting for a connection and for all attempts. */
   readonly timeoutMs: number;
   /** 0: such answers are not cached. */
   readonly ttlMs: { readonly granted: number; readonly refused: number };
@@ -30,24 +30,36 @@ export type ReviewOptions<Status> = {
   readonly redact?: (status: Status, body: string) => Status;
 };
 
-/** A review as it is sent. The key stands for it in memory, so that no token stays there. */
+/**
+ * A review as it is sent. `key` is a hash of the body, which the caches use so that they hold no
+ * token.
+ */
 export type Review = { readonly body: string; readonly key: string };
 
-/** `busy`: too many requests have kept a webhook from answering, though it may be healthy. */
+/**
+ * `busy`: the call got no answer because too many requests were waiting. The webhook itself may be
+ * healthy.
+ */
 export type Outcome<Status> = Status | 'failed' | 'busy';
 
 /** The version of the reviews that a webhook takes. */
 export type ReviewVersion = 'v1' | 'v1beta1';
 
 const CALLS_MAX = 32;
-/** Requests that wait for an answer. Those with a bearer token are among the server's 800. */
+/**
+ * Maximum of requests that wait for an answer. Requests that wait for the token webhook also count
+ * toward the server's limit of 800 requests in progress.
+ */
 const WAITING_MAX = 256;
 const WAITING_PER_USER_MAX = 128;
 /** Before the second and the third attempt. */
 const PAUSES_MS = [50, 500];
 const TOO_MANY = 'too many requests wait for it';
 const LOG_PAUSE_MS = 10_000;
-/** Nothing may ask a webhook again for long, so a failure is reported for only this time. */
+/**
+ * How long a failure is reported. It has to expire, because the next call, which would clear it,
+ * may not come for a long time.
+ */
 const PROBLEM_MS = 5 * 60_000;
 
 /** Encodes a review. */
@@ -62,7 +74,10 @@ export class ReviewWebhook<Status> {
   readonly #options: ReviewOptions<Status>;
   readonly #agent: Agent;
   readonly #slots: Slots;
-  /** Apart, so that a flood of refused requests does not evict those who are let in. */
+  /**
+   * Granted and refused answers are cached separately, so that a flood of refused requests does not
+   * evict the answers for legitimate users.
+   */
   readonly #granted: AnswerCache<Status>;
   readonly #refused: AnswerCache<Status>;
   readonly #calls = new Map<string, Promise<Outcome<Status>>>();
@@ -140,7 +155,8 @@ export class ReviewWebhook<Status> {
       this.#failure = undefined;
       return status;
     } catch (error) {
-      // The queue has used up the time of this call, while the webhook has answered others.
+      // A call that timed out after queuing, while the webhook answered other calls, indicates
+      // overload rather than a failure of the webhook.
       const isBusy =
         isQueued && this.#answerCount > answersBefore && hasCode(error, 'deadline-exceeded');
       this.#report(isBusy ? TOO_MANY : messageOf(error));

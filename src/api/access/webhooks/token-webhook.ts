@@ -1,4 +1,7 @@
-/** The token webhook: a server that is sent a TokenReview for each bearer token that nothing here knows. */
+/**
+ * The token webhook: a server that is sent a TokenReview for each bearer token that no other
+ * authenticator recognizes.
+ */
 
 import * as v from 'valibot';
 import type { WebhookServer } from '../../audit/webhook-config.ts';
@@ -16,7 +19,7 @@ export type TokenWebhookOptions = {
   readonly version: ReviewVersion;
   /** For both valid and invalid tokens. */
   readonly ttlMs: number;
-  /** Of this API. A token is for these if the webhook names none. */
+  /** The audiences of this API. If the webhook names no audiences, a token is valid for these. */
   readonly audiences: readonly string[];
 };
 
@@ -28,7 +31,10 @@ export type TokenWebhook = Pick<ReviewWebhook<unknown>, 'problem' | 'close'> & {
 /** As upstream's. */
 const TIMEOUT_MS = 30_000;
 const ERROR_CHARACTERS_MAX = 200;
-/** A word that has so many characters in a row in common with a secret may be a part of it. */
+/**
+ * A word that shares this many consecutive characters with a secret is redacted, because it may be
+ * part of that secret.
+ */
 const SHARED_CHARACTERS = 6;
 const ENCODED = /[\w+/=-]{24}/;
 const REDACTED = '[redacted]';
