@@ -23,14 +23,15 @@ export function sinceMs(
   return pastMs(object, Date.parse(stamp ?? ''), nowMs);
 }
 
-/** The same for a time that is a number already. */
+/** Like `sinceMs`, for a time that is already in milliseconds. */
 export function pastMs(object: Pick<KubeObject, 'metadata'>, ms: number, nowMs: number): number {
   return ms > nowMs + CLOCK_SKEW_MS_MAX ? noticedMs(object, ms, nowMs) : ms;
 }
 
 /**
- * As `sinceMs`, for the start of a deadline at whose end something fails. A stamp of a clock that
- * was not set also counts as first seen: setting the clock must not use up the time.
+ * Like `sinceMs`, for the start of a deadline after which something fails. A timestamp from a clock
+ * that had not been set yet also counts as the moment at which it was first seen. Otherwise setting
+ * the clock would use up the deadline.
  */
 export function deadlineStartMs(
   object: Pick<KubeObject, 'metadata'>,
@@ -45,7 +46,7 @@ export function deadlineStartMs(
 function noticedMs({ metadata }: Pick<KubeObject, 'metadata'>, ms: number, nowMs: number): number {
   const key = `${metadata.uid} ${ms}`;
   const known = noticed.get(key);
-  // The clock may have been set once more.
+  // Reuse the remembered moment unless the clock has been set again since then.
   if (known !== undefined && known <= nowMs && isClockSet(known) === isClockSet(nowMs))
     return known;
   noticed.delete(key);

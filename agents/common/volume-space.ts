@@ -1,22 +1,25 @@
-/** What a node says of its room for volumes, in an annotation of its Node. Pure. */
+/** A node's report on its free space for volumes, in an annotation of its Node. Pure. */
 
 import type { Node } from './kinds.ts';
 
 export type VolumeSpace = {
-  /** What volumes may still reserve, rounded down. It leaves the room that the node itself needs. */
+  /**
+   * The bytes that volumes may still reserve, rounded down. Excludes the space that the node itself
+   * needs.
+   */
   readonly freeBytes: number;
   /** Why the node cannot hold copies of replicated volumes, with the remedy. */
   readonly lacks?: string;
-  /** It runs with `--link metered`, so copies avoid it. */
+  /** The node runs with `--link metered`, so copies of volumes are placed elsewhere if possible. */
   readonly metered?: true;
-  /** Its copies can serve a primary that sends no flushes. Those of release 0.4.0 cannot. */
+  /** The node's copies can serve a primary that sends no flushes. Nodes of release 0.4.0 cannot. */
   readonly writesThrough?: true;
 };
 
 /** Its value is a VolumeSpace in JSON. */
 export const VOLUME_SPACE = 'skein.io/volume-space';
 
-/** Undefined if the node has not said, as one of release 0.3.0. */
+/** Undefined if the report is malformed or absent. Nodes of release 0.3.0 publish none. */
 export function volumeSpaceOf({ metadata }: Pick<Node, 'metadata'>): VolumeSpace | undefined {
   try {
     const text = metadata.annotations?.[VOLUME_SPACE] ?? '{}';

@@ -67,7 +67,7 @@ export function getIfPresent<K extends KindName>(
   return ifFound(client.get(kind, { namespace, name }));
 }
 
-/** Creates the object; one of that name is no error. */
+/** Creates the object. It is not an error if an object of that name already exists. */
 export async function createUnlessPresent<K extends KindName>(
   client: Client,
   kind: K,

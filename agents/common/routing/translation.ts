@@ -4,14 +4,22 @@ import type { KindMap, KindName, ObjectKey } from '../../../src/client/types.ts'
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Socket } from './model.ts';
 
-/** Reads shared objects. Custom kinds go by their definition's name, and may be undefined kinds. */
+/**
+ * Reads objects, which are shared and must not be modified. A custom kind is named by its
+ * CustomResourceDefinition, which need not exist.
+ */
 export interface RoutingView {
   get<K extends KindName>(kind: K, key: ObjectKey): KindMap[K] | undefined;
-  /** Every object of the kind, parsed one by one. A change of any repeats the translation. */
+  /**
+   * Every object of the kind, parsed one by one. A change to any of them triggers a new
+   * translation.
+   */
   list<K extends KindName>(kind: K): Iterable<KindMap[K]>;
 }
 
-/** A LoadBalancer Service that sockets need. Its ports follow from theirs. */
+/**
+ * A LoadBalancer Service through which clients reach sockets. Its ports are those of the sockets.
+ */
 export type IngressService = {
   readonly namespace: string;
   readonly name: string;
@@ -33,7 +41,7 @@ export type IngressService = {
 export type StatusUpdate = {
   readonly kind: KindName;
   readonly object: KubeObject;
-  /** Whole, with the entries of other controllers. */
+  /** The whole status, including the entries of other controllers. */
   readonly status: object;
 };
 

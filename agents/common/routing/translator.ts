@@ -11,7 +11,10 @@ import type { RoutingView } from './translation.ts';
 /** The objects of one kind that a translation has asked for, whether or not they existed. */
 type Reads = { all: boolean; readonly keys: Set<string> };
 
-/** Watches exactly what the last translation read: a Secret that no route names wakes nobody. */
+/**
+ * Watches exactly the objects that the last translation read. A change to a Secret that no route
+ * names, for example, triggers nothing.
+ */
 export class Translator {
   readonly #client: Client;
   readonly #clock: Clock;

@@ -6,7 +6,10 @@ import type { Warning } from './translation.ts';
 const WARNINGS_PER_OBJECT_MAX = 32;
 const MESSAGE_CHARACTERS_MAX = 1000;
 
-/** Keeps each message once for an object, and only its first ones: each becomes an event. */
+/**
+ * Collects warnings without duplicates. Each becomes an Event, so their number per object is
+ * limited.
+ */
 export class Warnings {
   readonly list: Warning[] = [];
   readonly #messages = new Map<KubeObject, Set<string>>();
