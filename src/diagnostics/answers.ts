@@ -49,7 +49,10 @@ type Question<T> = (context: WhyContext) => Steps<T>;
 
 const PROBLEMS_MAX = 100;
 const TIMELINE_MS = 3_600_000;
-/** Alerts leave the site, and logs may hold anything. */
+/**
+ * The access with which alerts are computed. It excludes logs, since alerts leave the site and logs
+ * may contain anything.
+ */
 const WITHOUT_LOGS: ReadAccess = {
   mayRead: () => true,
   mayReadLog: () => false,
@@ -135,7 +138,10 @@ export function createAnswers(
     return { problems: ofNodes, silentNodes };
   }
 
-  /** The paths of a node name all the others. */
+  /**
+   * Adds a Node's network paths to its explanation. The paths name all other nodes, so the user
+   * must be allowed to list nodes.
+   */
   async function withPaths(explanation: Explanation, access: ReadAccess): Promise<Explanation> {
     const { apiVersion, kind, name } = explanation.subject;
     if (apiVersion !== 'v1' || kind !== 'Node' || !access.mayList({ apiVersion, kind }))

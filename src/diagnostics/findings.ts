@@ -1,6 +1,7 @@
 /**
- * The cluster's problems in a form that is the same on every node, for the overview, alerts and a
- * site's summary. Otherwise a new leader would end an alert and start another for the same problem.
+ * Gathers the cluster's problems for the overview, alerts and a site's summary. The result is the
+ * same on every node. Otherwise a new leader would end an alert and start another for the same
+ * problem.
  */
 
 import type { Explanation, Problem } from '../contracts/diagnostics.ts';
@@ -15,7 +16,10 @@ type OwnView = { readonly status: NodeStatusReport; readonly leadership: Explana
 const HEALTH_DEADLINE_MS = 3000;
 const ALONE = { affected: [], affectedCount: 0 };
 
-/** Adds to the problems of objects those of elections, of witnesses and of every replica's checks. */
+/**
+ * Combines the problems of objects with those of elections, of witnesses and of every replica's
+ * health checks.
+ */
 export async function gatherFindings(
   mesh: Pick<Mesh, 'request'>,
   { status, leadership }: OwnView,

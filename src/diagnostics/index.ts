@@ -56,7 +56,9 @@ export type Diagnostics = {
   /** For the alerts controller, and a site's summary. */
   readonly findings: Answers['findings'];
   readonly quorumFindings: Answers['quorumFindings'];
-  /** What `skein status --check` at a worker learns beyond its view. */
+  /**
+   * The data that `skein status --check` on a worker needs and that the worker cannot see itself.
+   */
   checkForWorker(): Promise<WorkerCheck>;
   stop(): void;
 };

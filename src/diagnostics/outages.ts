@@ -19,7 +19,10 @@ export const EVERYTHING: ReadAccess = {
 const OVERVIEW_DEADLINE_MS = 60_000;
 const WITHOUT_DETAIL = 'run skein status on that replica';
 
-/** True for what clients feel, and for a critical problem. Those of nodes are in the status itself. */
+/**
+ * True for a problem that affects clients, and for a critical problem. Critical problems of nodes
+ * are left out, since `skein status` already shows them.
+ */
 export function isOutage({ subject, severity, outage }: Problem): boolean {
   return outage !== undefined || (severity === 'critical' && subject.kind !== 'Node');
 }
@@ -38,7 +41,10 @@ export async function countOutages(answers: Answers): Promise<OutageCounts> {
   return { outages: problems.filter(isOutage).length, missedProbes: unobserved?.missedCount ?? 0 };
 }
 
-/** Adds this replica's checks, without their details: those may name objects. */
+/**
+ * Returns the outage counts and this replica's health checks. The checks' details are left out,
+ * since they may name objects.
+ */
 export async function checkForWorker(answers: Answers): Promise<WorkerCheck> {
   const outageCounts = await countOutages(answers);
   const { node, health: all } = answers.status();

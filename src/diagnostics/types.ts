@@ -34,7 +34,7 @@ export type ReadAccess = Pick<Access, 'mayRead' | 'mayReadLog' | 'mayList'>;
 
 /** What alerts are made from. */
 export type Findings = {
-  /** Those of the cluster as a whole have no subject. */
+  /** Problems of the cluster as a whole have no subject. */
   readonly problems: readonly (Omit<Problem, 'subject'> & { readonly subject?: ObjectRef })[];
   /** The replicas whose health checks are unknown. */
   readonly silentNodes: readonly string[];
@@ -115,6 +115,9 @@ export type RouteSources = {
 };
 
 export type OverviewOptions = {
-  /** Only the first line is read, so it waits for a current survey. Default false. */
+  /**
+   * True if the caller reads only the first line, which then waits for a current survey. Default
+   * false.
+   */
   readonly isSingle?: boolean;
 };

@@ -1,4 +1,7 @@
-/** The right to read a Node is no right to the names of other namespaces in its health checks. Pure. */
+/**
+ * Hides object names in a node's health checks. The permission to read a Node does not cover the
+ * names of objects in other namespaces. Pure.
+ */
 
 import type { NodeStatusReport } from '../control/types.ts';
 import type { ReadAccess } from './types.ts';
@@ -7,7 +10,7 @@ const NAMED_KINDS = ['Service', 'Pod'];
 const WITHOUT_NAMES =
   'this node knows no leader, and may not serve everything; "skein status" as root there has the details';
 
-/** Returns `status` as `access` may see it. Without `access`, the reader is unknown. */
+/** Returns `status` as `access` may see it. Without `access`, the names are hidden. */
 export function withVisibleHealth<T extends Pick<NodeStatusReport, 'health'>>(
   status: T,
   access?: Pick<ReadAccess, 'mayList'>,

@@ -11,7 +11,7 @@ export type LocalAnswers = {
   actors(): ActorTree;
 };
 
-/** The questions reject with an ApiError that names the node. */
+/** Queries nodes by name. The queries reject with an ApiError that names the node. */
 export type Members = {
   names(): readonly string[];
   history(node: string, question: HistoryQuestion): Promise<readonly WeighedSeries[]>;

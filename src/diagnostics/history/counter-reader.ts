@@ -26,12 +26,18 @@ type Components = {
   readonly read?: (path: string) => string;
 };
 
-/** Returns a container's sources; none once it has ended. */
+/** Reads a container's counters, by source. Returns nothing once the container has ended. */
 type Probe = () => (readonly [source: string, Counters])[];
 
-/** Bridges, tunnels, bonds and VLANs carry the same packets a second time. */
+/**
+ * Matches physical network interfaces. Bridges, tunnels, bonds and VLANs are left out, since they
+ * would count the same packets twice.
+ */
 const HARDWARE_INTERFACE = /^(en|em|eth|wl|ww|ib)[^.]*$/;
-/** So do partitions, RAID and the device mapper with the same blocks. */
+/**
+ * Matches whole disks. Partitions, RAID and device-mapper devices would count the same blocks
+ * twice.
+ */
 const HARDWARE_DISK = /^((sd|vd|xvd|hd)[a-z]+|nvme\d+n\d+|mmcblk\d+)$/;
 /** The unit of /proc/diskstats, whatever the device's sector is. */
 const SECTOR_BYTES = 512;
@@ -77,7 +83,8 @@ export class CounterReader {
       const probe = this.#probes.get(id) ?? (await this.#probeOf(id, owner, signal));
       const sources = probe();
       for (const [source, counters] of sources) pod.reading.set(source, counters);
-      // A restarted container keeps its id, and has another process: it is inspected again.
+      // A restarted container keeps its id but has a new process. So a probe that finds nothing is
+      // dropped, and the container is inspected again in the next round.
       if (sources.length > 0) this.#probes.set(id, probe);
       else this.#probes.delete(id);
       if (timeBudget.isSpent) await timeBudget.yieldNow();

@@ -27,7 +27,8 @@ export function viewHandlers(components: HandlerComponents): Record<string, Rout
     history: (request) => answerHistory(components, request),
     actors: async ({ query, access }) => {
       const name = required(query, 'node');
-      // The tree names every pod of the node, as the kubelet's /pods does.
+      // The actor tree names every pod of the node, so it needs the same permission as the
+      // kubelet's /pods.
       access.require('get', { group: '', resource: 'nodes', subresource: 'proxy', name });
       return components.members.actors(name);
     },
@@ -85,7 +86,8 @@ function questionOf(query: Query): HistoryQuestion {
   return {
     kind,
     name,
-    // With a namespace, a RoleBinding there would grant access to nodes.
+    // Ignore the namespace for nodes. Otherwise a RoleBinding in that namespace would grant access
+    // to them.
     namespace: kind === 'Node' ? '' : namespace(),
     top: oneOf(query, 'top', kind === 'Node' ? NODE_METRICS : POD_METRICS),
     range: oneOf(query, 'range', ['1h', '6h']),

@@ -1,4 +1,4 @@
-/** The tracks of one node and its pods, and the selection of some of them. Pure. */
+/** The usage history of one node and its pods, and the queries on it. Pure. */
 
 import * as v from 'valibot';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
@@ -17,9 +17,9 @@ export type PodReading = {
 /** Sent between nodes. */
 export type HistoryQuestion = {
   readonly kind: 'Node' | 'Pod';
-  /** Empty for all. */
+  /** Empty for all namespaces. */
   readonly namespace: string;
-  /** Empty for the largest consumers of `top`. */
+  /** If empty, the question asks for the largest consumers of the metric `top`. */
   readonly name: string;
   readonly top: Metric;
   readonly range: HistoryRange;
@@ -31,9 +31,11 @@ type Entry = { readonly subject: ObjectRef; readonly track: Track };
 
 /** Series in one answer: a plot with more lines cannot be read. */
 const SERIES_MAX = 6;
-/** Far more than any range has steps. */
+/**
+ * The limit on the points of a series in another node's answer. Far more than any range has steps.
+ */
 const POINTS_MAX = 10_000;
-/** Pods that have ended but still exist, such as those of Jobs. */
+/** How many ended pods that still exist, such as those of Jobs, keep their history. */
 const ENDED_PODS_MAX = 20;
 
 export class NodeHistory {
@@ -50,7 +52,7 @@ export class NodeHistory {
     this.#node.track.record(atMs, reading);
   }
 
-  /** Takes all pods of the node: the history of any other is dropped. */
+  /** `pods` must be all pods of the node: the history of any other pod is dropped. */
   recordPods(atMs: number, pods: readonly PodReading[]): void {
     const running = pods.filter(({ reading }) => reading.size > 0);
     for (const { uid, namespace, name, reading } of running) {
@@ -75,7 +77,7 @@ export class NodeHistory {
         (namespace === '' || subject.namespace === namespace) &&
         (name === '' || subject.name === name),
     );
-    // A pod's predecessor of the same name may not be removed yet.
+    // For a single pod take the newest match: an earlier pod of the same name may still be here.
     const weighed = (name === '' ? matching : matching.slice(-1)).map((entry) => ({
       ...entry,
       weight: entry.track.weigh(nowMs, range, top),

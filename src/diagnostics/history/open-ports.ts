@@ -34,12 +34,15 @@ export function* openPorts(from: Isolated, to: Isolated): Steps<'all' | string[]
 
 function isAllowed(connection: { from: Isolated; to: Isolated; protocol: string; port: number }) {
   const allows = (direction: 'ingress' | 'egress', policies: readonly Policy[]) =>
-    // Aliases stand for nodes and the resolver, which are no parties here.
+    // No aliases are needed: they stand for nodes and the resolver, which are not parties here.
     decideConnection(connection, direction, { policies, aliases: [] }).kind !== 'denied';
   return allows('egress', connection.from.egress) && allows('ingress', connection.to.ingress);
 }
 
-/** The ports at which the verdict may change, ascending: it holds from each to the next. */
+/**
+ * Returns the ports at which the verdict may change, in ascending order. The verdict is constant
+ * from each of them up to the next.
+ */
 function boundaries(from: Isolated, to: Isolated, protocol: string): number[] {
   const rules = [
     ...from.egress.flatMap(({ rules }) => rules.egress ?? []),

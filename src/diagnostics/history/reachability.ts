@@ -29,11 +29,14 @@ type Context = {
 
 type Workload = Isolated & { readonly workload?: ObjectRef };
 
-/** Of the namespace, and as many of all others. */
+/** The most workloads from the namespace. As many again come from all other namespaces together. */
 const WORKLOADS_MAX = 40;
 /** The work grows with the square of the workloads times the ports that policies name. */
 const COMPUTE_MS_MAX = 10_000;
-/** Addresses for documentation (RFC 5737, RFC 3849): only a block as wide as the Internet has them. */
+/**
+ * Addresses that stand for the Internet. They are reserved for documentation (RFC 5737, RFC 3849),
+ * so only an ipBlock as wide as the Internet contains them.
+ */
 const OUTSIDE = { IPv4: '203.0.113.1', IPv6: '2001:db8::1' };
 const READS = [
   { group: '', resource: 'pods' },
@@ -132,7 +135,10 @@ function* readWorkloads(client: Client, namespaces: ReadonlySet<string>): Steps<
   return [...workloads.values()];
 }
 
-/** A Deployment is told from the ReplicaSet's name, which needs no permission to read either. */
+/**
+ * Returns the workload of a pod. A Deployment's name is derived from the ReplicaSet's name, so the
+ * user needs no permission to read either object.
+ */
 function workloadOf({ metadata }: Pod): ObjectRef {
   const { namespace = '', labels, ownerReferences } = metadata;
   const self = { apiVersion: 'v1', kind: 'Pod', name: metadata.name };

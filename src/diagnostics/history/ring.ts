@@ -2,7 +2,9 @@
 
 export type RingShape = { readonly stepMs: number; readonly slots: number };
 
-/** Significant digits of a value that is read: a float of 32 bits prints with 17. */
+/**
+ * Values are rounded to this many significant digits. A 32-bit float would otherwise print with 17.
+ */
 const DIGITS = 4;
 
 export class Ring {
@@ -10,7 +12,7 @@ export class Ring {
   readonly #columns: number;
   /** Row by row; NaN where nothing was measured. */
   readonly #values: Float32Array;
-  /** How many values each mean of the newest slot holds. */
+  /** For each column, the number of values that the newest slot's mean is made of. */
   readonly #counts: number[];
   #newest = -1;
 

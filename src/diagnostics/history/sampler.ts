@@ -19,7 +19,9 @@ const RUNTIME_DEADLINE_MS = 10_000;
 /** A timer may fire a little early, and the sample would then fall into the previous step. */
 const MARGIN_MS = 50;
 
-/** Returns the function that stops it. A round that fails or comes late leaves a gap. */
+/**
+ * Starts sampling, and returns the function that stops it. A failed or late sample leaves a gap.
+ */
 export function startSampler(
   { reader, history, clock, log }: Components,
   { nodeName, directory }: { readonly nodeName: string; readonly directory: string },
@@ -43,7 +45,7 @@ export function startSampler(
     if (stopped.signal.aborted) return;
     timer = clock.after(SAMPLE_MS - (clock.monotonicMs() % SAMPLE_MS) + MARGIN_MS, () => {
       sample()
-        // The pod agent reports a runtime that is down.
+        // Debug level is enough, since the pod agent already reports a runtime that is down.
         .catch((error) => log.debug({ error: messageOf(error) }, 'usage history has a gap'))
         .finally(schedule);
     });

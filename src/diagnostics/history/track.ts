@@ -20,7 +20,10 @@ export const POD_METRICS = ['cpu', 'memory', 'received', 'sent', 'read', 'writte
 export const NODE_METRICS = [...POD_METRICS, 'diskUsed'] as const;
 
 const GAUGES: readonly Metric[] = ['memory', 'diskUsed'];
-/** A rate over a longer time would be drawn as if it were of one step. */
+/**
+ * No rate is computed between samples that are further apart, since it would be drawn as the rate
+ * of a single step.
+ */
 const WINDOW_MS_MAX = 3 * SAMPLE_MS;
 
 export class Track {
@@ -62,7 +65,10 @@ export class Track {
   }
 }
 
-/** NaN if a source is new or its counter was reset: the sum of the others would be too low. */
+/**
+ * Sums the increase of a counter over all sources. NaN if a source is new or its counter was reset,
+ * since the sum of the other sources would be too low.
+ */
 function increase(before: Reading | undefined, now: Reading, metric: Metric): number {
   return total(now, metric, (value, source) => {
     const difference = value - (before?.get(source)?.[metric] ?? Number.NaN);

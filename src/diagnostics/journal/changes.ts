@@ -58,7 +58,10 @@ export function isRolledOut(set: KindMap['StatefulSet'] | KindMap['DaemonSet']):
   return [inSpec, ...counts].every((count = 0) => count === wanted);
 }
 
-/** The pod's node evicted it: under pressure, or for a critical pod. Controllers record their own. */
+/**
+ * The pod was evicted by its node, under pressure or for a critical pod. Evictions by controllers
+ * are recorded by those controllers.
+ */
 export function podChange(pod: Pod, previous: Pod): string | undefined {
   const target = findCondition(pod, 'DisruptionTarget');
   if (target?.reason !== 'TerminationByKubelet') return undefined;
@@ -67,7 +70,10 @@ export function podChange(pod: Pod, previous: Pod): string | undefined {
   return `${metadata.name} was evicted from ${spec.nodeName}: ${target.message ?? target.reason}`;
 }
 
-/** The autoscaler does not scale, for another reason than before. It records scaling itself. */
+/**
+ * The autoscaler does not scale, and the reason has changed. When it does scale, the autoscaler
+ * records that itself.
+ */
 export function autoscalerChange(autoscaler: Autoscaler, previous: Autoscaler): string | undefined {
   if (autoscaler.status?.lastScaleTime !== previous.status?.lastScaleTime) return undefined;
   const obstacle = obstacleOf(autoscaler);

@@ -17,9 +17,12 @@ const APPEND_METHOD = 'journal.append';
 const FETCH_METHOD = 'journal.fetch';
 const BATCH_MS = 200;
 const DEADLINE_MS = 2000;
-/** A link fails some time before that is noticed, and the members' clocks differ. */
+/**
+ * A catch-up fetches entries from this long before the gap began. A link fails some time before the
+ * failure is noticed, and the members' clocks differ.
+ */
 const OVERLAP_MS = 60_000;
-/** With DETAILS_MAX, these let a whole topic fit into one frame of the mesh. */
+/** Together with DETAILS_MAX, these two limits let a whole topic fit into one frame of the mesh. */
 const TEXT_CHARS_MAX = 400;
 const DETAIL_CHARS_MAX = 160;
 
@@ -92,7 +95,8 @@ export class SharedJournal implements Journal {
     this.#timer = undefined;
     for (const peer of this.#connected()) {
       for (const entries of this.#unsent.values()) {
-        // A peer without a journal refuses; one that lost its link fetches the entries later.
+        // Errors are ignored. A peer without a journal refuses the request, and a peer that has
+        // lost its link fetches the entries later.
         mesh.request(peer, APPEND_METHOD, entries, { deadlineMs: DEADLINE_MS }).catch(() => {});
       }
     }
@@ -114,7 +118,10 @@ export class SharedJournal implements Journal {
     }
   }
 
-  /** One peer at a time: only the first has to send everything. */
+  /**
+   * Fetches missed entries from one peer at a time, so that only the first peer has to send the
+   * whole journal.
+   */
   async #catchUp(): Promise<void> {
     this.#isCatchingUp = true;
     for (const peer of this.#toAsk) {

@@ -32,14 +32,17 @@ export type ClusterState = {
   >;
   readonly members: readonly Member[];
   readonly leadership: Explanation;
-  /** Default: they were not asked. */
+  /** Absent if the other replicas were not asked. */
   readonly otherChecks?: OtherChecks;
   /** The newest first. */
   readonly timeline: readonly JournalEntry[];
 };
 
 const TIMELINE_MAX = 100;
-/** The first is a problem in words of its own; the second may never have an effect. */
+/**
+ * Health checks that are not listed as problems. A lost quorum is reported separately, and a
+ * warning of `priority` may never have any effect.
+ */
 const UNLISTED_CHECKS: ReadonlySet<string> = new Set(['quorum', 'priority']);
 
 const nodeRef = (name: string) => refTo('Node', undefined, name);
@@ -97,7 +100,7 @@ function orderProblems(own: readonly Problem[], found: readonly Problem[]): Prob
 function leadershipProblems({ status, leadership }: ClusterState, access: ReadAccess): Problem[] {
   const { evidence: _evidence, ...verdict } = leadership;
   const problem = { ...verdict, affected: [], affectedCount: 0 };
-  // The words of the verdict name nodes.
+  // The verdict's text names nodes, so only users who may read nodes get it.
   const maySeeNodes = access.mayRead(nodeRef(''));
   if (status.quorum) return verdict.severity !== 'ok' && maySeeNodes ? [problem] : [];
   if (maySeeNodes) return [{ ...problem, severity: 'critical' }];
@@ -135,7 +138,10 @@ function witnessesOf({ witnesses = [] }: ClusterState['status']): Witness[] {
   }));
 }
 
-/** A witness has no Node, so the subject is the node that misses it. */
+/**
+ * Returns a problem for each unreachable witness. A witness has no Node object, so the subject is
+ * the node that cannot reach it.
+ */
 export function lostWitnesses(
   node: string,
   witnesses: readonly Omit<Witness, 'version'>[],

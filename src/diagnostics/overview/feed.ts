@@ -12,7 +12,7 @@ type Components = {
   readonly clock: Clock;
   readonly surveys: Surveys;
   readonly observe: () => Promise<ClusterState>;
-  /** Asks the other replicas for their failing health checks, which is too dear for a watch. */
+  /** Asks the other replicas for their failing health checks. Too expensive to do for a watch. */
   readonly otherChecks: () => Promise<OtherChecks>;
 };
 
@@ -29,7 +29,10 @@ type Tick = {
 };
 
 const PERIOD_MS = 1000;
-/** A survey that takes longer must not hold back the news of members and quorum. */
+/**
+ * How long a watcher waits for a survey. A slower survey must not delay updates on members and
+ * quorum.
+ */
 const SURVEY_WAIT_MS = 500;
 const NO_SURVEY: Survey = { workloads: [], problems: [], problemCount: 0 };
 
@@ -84,7 +87,8 @@ export class OverviewFeed {
   ): Promise<Buffer> {
     const state = await tick.state;
     const { last, next } = await this.#components.surveys.get(access, signal, options);
-    // Without any survey the overview would claim that all is well, unless it lacks a quorum.
+    // Wait for the first survey, or the overview would claim that all is well. Without a quorum
+    // there is a problem to report anyway, so the wait is limited.
     const mayGoWithout = (last !== undefined && !options.isSingle) || !state.status.quorum;
     const newest = await (next && mayGoWithout ? Promise.race([next, tick.late]) : next);
     const survey = newest ?? last ?? NO_SURVEY;

@@ -1,11 +1,17 @@
-/** Qualifies an explanation by what the answering node knows better than its replica. Pure. */
+/**
+ * Corrects an explanation with the answering node's live view of the members and the quorum, which
+ * may be newer than the stored objects. Pure.
+ */
 
 import type { Explanation } from '../../contracts/diagnostics.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 
 type Status = Pick<NodeStatusReport, 'node' | 'quorum' | 'members'>;
 
-/** A Node's status tells of a loss only after some seconds, and never without a quorum. */
+/**
+ * The verdict on a voter that the answering node cannot reach. The Node's status shows such a loss
+ * only after some seconds, and never without a quorum.
+ */
 export function lostVoter(self: string, node: string): Omit<Explanation, 'subject' | 'evidence'> {
   return {
     severity: 'error',
@@ -19,7 +25,10 @@ export function lostVoter(self: string, node: string): Omit<Explanation, 'subjec
 export const asLastKnown = (text: string, node: string): string =>
   `${text} (as last known: node ${node} has no quorum)`;
 
-/** A voter out of reach is not ready, and without a quorum every answer may be out of date. */
+/**
+ * Reports an unreachable voter as an error, whatever its Node says. Without a quorum, marks the
+ * explanation as possibly out of date.
+ */
 export function qualify(explanation: Explanation, { node, quorum, members }: Status): Explanation {
   const { subject, severity, cause } = explanation;
   const member = members.find((one) => subject.kind === 'Node' && one.node === subject.name);

@@ -1,6 +1,7 @@
 /**
- * Lets users share a computation without comparing their roles. The computation sees permissions
- * only through the questions that it asks; whoever gets the same answers may have its result.
+ * Lets users share the result of a computation without comparing their roles. The computation's
+ * permission checks are recorded. Any user for whom all those checks give the same answers may have
+ * the result.
  */
 
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
@@ -40,7 +41,10 @@ export class RecordedAccess implements ReadAccess {
     return true;
   }
 
-  /** Asks for the whole kind, then for the namespace: most users need few questions that way. */
+  /**
+   * Checks the permission for the whole kind, then for the namespace. For most users this makes
+   * checks of single objects unnecessary, so few questions are recorded.
+   */
   #askWidely(verb: Question['verb'], { apiVersion, kind, namespace }: Omit<ObjectRef, 'name'>) {
     const all = { apiVersion, kind, name: '' };
     return this.#ask(verb, all) || (!!namespace && this.#ask(verb, { ...all, namespace }));

@@ -27,7 +27,7 @@ type Known = {
   readonly survey: Survey;
   readonly revision: number;
   readonly begunMs: number;
-  /** The least age at which it is repeated. */
+  /** The survey is not repeated before it has this age. */
   readonly pauseMs: number;
   isUsed: boolean;
   next?: Promise<Survey>;
@@ -36,14 +36,21 @@ type Known = {
 /** A little less than the feed's period, so that each of its ticks finds a cheap survey due. */
 const PAUSE_MIN_MS = 800;
 const PAUSE_MAX_MS = 60_000;
-/** All surveys together take a thirtieth of the time, as far as PAUSE_MAX_MS allows. */
+/**
+ * The pause after a survey, as a multiple of its cost. All surveys together then take a thirtieth
+ * of the time, as far as PAUSE_MAX_MS allows.
+ */
 const PAUSE_PER_COST = 30;
 /**
- * A survey that takes longer than this has waited for other work, as after a fail-over. That is
- * when problems arise, so the wait must not put off the next survey.
+ * Caps the cost that is attributed to a survey. A survey that takes longer has waited for other
+ * work, as after a fail-over. That is when problems arise, so the wait must not delay the next
+ * survey.
  */
 const COST_MS_MAX = { base: 200, perObject: 0.05 };
-/** Problems also arise by the passing of time: a deadline, a certificate's end. */
+/**
+ * A survey is repeated at this age even if the store has not changed. Problems also arise as time
+ * passes: a deadline is missed, or a certificate expires.
+ */
 const UNCHANGED_MS = 10_000;
 const SWEEP_MS = 10_000;
 
@@ -59,8 +66,9 @@ export class Surveys {
   }
 
   /**
-   * The last survey that `access` may have, and the next one if that is due. One of them is set.
-   * For a single question it is due whatever it costs: no later line corrects that answer.
+   * Returns the last survey that `access` may have, and the next survey if one is due. At least one
+   * of the two is set. With `isSingle` a survey is due regardless of its cost, since no later line
+   * will correct the answer.
    */
   async get(
     access: ReadAccess,
@@ -78,7 +86,8 @@ export class Surveys {
     known.isUsed = true;
     if (!this.#isDue(known, isSingle)) return { last: known.survey };
     known.next ??= this.#enqueue(() => this.#compute(access, known));
-    // It runs with another user's access, and may ask questions on which the two differ.
+    // The next survey may run with another user's access, and make checks on which the two users
+    // differ. So look again for a survey that this user may have.
     const next = known.next.then(async () => (await this.#find(access))?.survey ?? known.survey);
     return { last: known.survey, next };
   }
@@ -89,7 +98,7 @@ export class Surveys {
 
   #isDue({ begunMs, pauseMs, revision }: Known, isSingle: boolean): boolean {
     const ageMs = this.#components.clock.monotonicMs() - begunMs;
-    // A path breaks without any write.
+    // Ignore the revision, since a network path can break without any write to the store.
     if (isSingle) return ageMs >= PAUSE_MIN_MS;
     return ageMs >= pauseMs && (ageMs >= UNCHANGED_MS || revision !== this.#components.revision());
   }

@@ -18,7 +18,7 @@ type Names = ReadonlyMap<PeerId, string>;
 
 /** The pairs of more nodes than this are too many to read. */
 const NODES_MAX = 20;
-/** A node waits 2 s for the ping of a link that has just died. */
+/** Leaves time for the node, which waits 2 s for the ping of a link that has just died. */
 const ASK_DEADLINE_MS = 4000;
 const TEXT_LENGTH_MAX = 300;
 const POD_TRANSPORTS: readonly PodPath['transport'][] = ['vxlan', 'routed', 'wireguard', 'none'];

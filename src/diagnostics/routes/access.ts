@@ -37,7 +37,7 @@ export function accessOf(
     const served = catalog.findByKind(apiVersion, kind);
     if (served === undefined) return false;
     const { group, plural: resource, namespaced } = served;
-    // A Namespace is in itself, as in requests.
+    // For authorization a Namespace object is inside its own namespace, as in API requests.
     const outside = group === '' && resource === 'namespaces' ? name : '';
     return may(verb, { group, resource, namespace: namespaced ? namespace : outside, name });
   }

@@ -77,7 +77,7 @@ async function answerPath(
 ): Promise<unknown> {
   const { rest, query, access } = request;
   if (name === 'leader' && rest === 'why') {
-    // The answer is about nodes throughout.
+    // The whole answer is about nodes, so it cannot be filtered.
     access.require('get', { group: '', resource: 'nodes' });
     return (await answers()).explainLeader();
   }
@@ -156,7 +156,10 @@ async function firstOf(lines: AsyncIterable<Buffer>, signal: AbortSignal): Promi
   throw signal.reason;
 }
 
-/** The next line is taken only when the last has left, so a slow reader skips states. */
+/**
+ * Streams lines. The next line is taken only when the response's buffer has room, so a slow reader
+ * skips intermediate states.
+ */
 async function sendEach(exchange: Exchange, lines: AsyncIterable<Buffer>): Promise<void> {
   const { response, signal } = exchange;
   exchange.withoutDeadline();

@@ -1,4 +1,7 @@
-/** Signs of life for a console: a machine without power closes no connection, but falls silent. */
+/**
+ * Heartbeats by which the console notices a dead node. A machine that loses power does not close
+ * its connections; it only stops sending.
+ */
 
 import type { HealthCheck } from '../../api/http/health.ts';
 import type { Heartbeat } from '../../contracts/diagnostics.ts';
@@ -8,7 +11,10 @@ import type { Clock } from '../../lib/clock.ts';
 type Components = { readonly clock: Clock; readonly health: readonly HealthCheck[] };
 
 const HEARTBEAT_MS = 3000;
-/** The client then asks again, and so learns if its session has ended. */
+/**
+ * The stream ends after this many beats. The client then reconnects, and so learns if its session
+ * has ended.
+ */
 const BEATS_MAX = 20;
 /** A timer that fires this much early must not beat twice. */
 const EARLY_MS = 10;

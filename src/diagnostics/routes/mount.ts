@@ -1,4 +1,4 @@
-/** Fits the routes to the API server's port. */
+/** Adapts the routes to the interface that the API server expects. */
 
 import type { DiagnosticRoutes } from '../../api/server/diagnostic-routes.ts';
 import type { RouteSources } from '../types.ts';

@@ -1,4 +1,7 @@
-/** Keeps the outcomes of probes, and has nodes repeat those that a question needs and finds too old. */
+/**
+ * Caches the outcomes of network probes. When a question (a `skein why`, an overview or a round of
+ * alerts) needs outcomes that are too old, nodes are asked to probe again.
+ */
 
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
@@ -19,10 +22,10 @@ export type TrafficNode = {
   readonly peer: string;
   readonly role: 'replica' | 'worker' | 'untrusted-worker';
   readonly isConnected: boolean;
-  /** Its link is metered, or that of the node that asks it. */
+  /** True if this node's link, or that of the node that asks it, is metered. */
   readonly isMetered: boolean;
   readonly apiPort: number;
-  /** Of Skein; undefined until the node has reported it. */
+  /** The node's Skein version. Undefined until the node has reported it. */
   readonly version?: string | undefined;
 };
 
@@ -39,7 +42,10 @@ export type Traffic = {
   outcomeOf(hop: Hop): Outcome | undefined;
   /** How many addresses of one port are tried. */
   readonly addressesMax: number;
-  /** True if this answer has asked for more hops than are kept, and `node` has missed no other. */
+  /**
+   * True if an outcome is missing only because this answer has asked for more than HOPS_KEPT_MAX
+   * hops, and not because `node` has failed to answer.
+   */
   isBeyondLimit(node: string): boolean;
 };
 
@@ -49,7 +55,7 @@ type Components = {
   readonly clock: Clock;
   readonly mesh: Pick<Mesh, 'request'>;
   readonly cluster: () => Pick<Traffic, 'nodes' | 'apiAddress'>;
-  /** Changes with the node's own verdict on its tunnels. */
+  /** Returns a text that changes when the node's own verdict on its tunnels does. */
   readonly podNetworkOf: (node: string) => string;
 };
 
@@ -58,8 +64,9 @@ type KnownHop = Known<Outcome> & { readonly hop: Hop; stamp?: string };
 type Round = { readonly pace: Pace; readonly nodes: Traffic['nodes']; readonly begunMs: number };
 
 /**
- * The greatest ages, by who asks. `recheckMs` is that of a replica's Host and of a failure.
- * A worker is dialled for each question, so its Host has the age of a probe.
+ * How old an observation may be before it is renewed, by the kind of question. `recheckMs` applies
+ * to failed probes and to a replica's Host. A worker has to be dialled for each question, so its
+ * Host is renewed only after `probeMs`, like a successful probe.
  */
 export const PACES = {
   object: { probeMs: 2000, recheckMs: 2000, meteredMs: 60_000, probesMax: 1024 },
@@ -67,10 +74,13 @@ export const PACES = {
   alerts: { probeMs: 300_000, recheckMs: 15_000, meteredMs: 3_600_000, probesMax: 128 },
 } as const;
 
-/** By question. That about one object has room for 16 replicas and 32 workers in both families. */
+/**
+ * The addresses tried for one port, by the kind of question. The limit for a single object covers
+ * 16 replicas and 32 workers in both IP families.
+ */
 const ADDRESSES_MAX = { object: 96, survey: 16 };
 
-/** For questions that must not wait. */
+/** A Traffic without observations, for questions that must not wait for probes. */
 export const UNOBSERVED: Traffic = {
   nodes: new Map(),
   apiAddress: undefined,
@@ -80,18 +90,21 @@ export const UNOBSERVED: Traffic = {
   isBeyondLimit: () => false,
 };
 
-/** Nodes that are asked at a time. */
+/** The most nodes that are asked at a time. */
 export const NODES_MAX = 64;
 const HOPS_KEPT_MAX = 16_384;
 const CIDRS_MAX = 1024;
-/** A question begins no further batch of probes after this. */
+/** A question starts no further batch of probes after this time. */
 const BATCHES_MS_MAX = 10_000;
-/** Each pass over the objects may find hops that are new since the last. */
+/** The most rounds of probing for one question. Each pass over the objects may find new hops. */
 const PASSES_MAX = 3;
 const ASK_DEADLINE_MS = 2000;
-/** A mended path answers within this, and one that still fails must not hold up every survey. */
+/**
+ * How long a survey waits for the repeated probe of a path that has just failed. A repaired path
+ * answers within this time, and a path that still fails must not delay every survey.
+ */
 const RECOVERY_WAIT_MS = 500;
-/** A failure that is older is no evidence, so its repetition is awaited. */
+/** An older failure no longer counts as evidence, so the repeated probe is awaited in full. */
 const FAILURE_AGE_MS_MAX = 30_000;
 
 /** True for a probe that was made and failed. */
@@ -116,7 +129,9 @@ export class Observations {
     this.#components = components;
   }
 
-  /** Runs `answer`, renews what it has used, and runs it again if that has changed. */
+  /**
+   * Runs `answer`, renews the observations that it used, and runs it again if they have changed.
+   */
   async around<T>(pace: Pace, answer: (traffic: Traffic) => Promise<T>): Promise<T> {
     const cluster = this.#components.cluster();
     const round = { pace, nodes: cluster.nodes, begunMs: this.#components.clock.monotonicMs() };
@@ -156,7 +171,7 @@ export class Observations {
     let result = await run();
     const ends = [...outcomes.keys()].flatMap(({ hop }) => [hop.from, hop.to]);
     await this.#renewHosts(new Set([...cidrs.keys(), ...ends]), round);
-    // The addresses decide which node probes which.
+    // The nodes' addresses decide which node probes which, so start over if they have changed.
     if ([...cidrs].some(([node, used]) => used !== `${cidrsOf(node)}`)) {
       outcomes.clear();
       result = await run();
@@ -166,7 +181,8 @@ export class Observations {
       renewed = outcomes.size;
       await this.#renewHops(added, round);
       const changed = added.filter((known) => known.value !== outcomes.get(known));
-      // A list of problems costs much, and alerts depend only on failures.
+      // Computing the list of problems is expensive. Alerts depend only on failures, so for them it
+      // is computed again only if a failure is involved.
       const matters =
         pace === PACES.alerts
           ? changed.length > 0 &&
@@ -196,7 +212,8 @@ export class Observations {
       const isDue = this.#ageOf(known) >= (node?.isMetered ? meteredMs : unmeteredMs);
       return node?.isConnected && isDue ? { known, node } : [];
     });
-    // Replicas first: with answers of different ages, a moved address would seem to be on two.
+    // Ask replicas first, so that their answers have the same age. Otherwise an address that has
+    // moved would seem to be on two replicas.
     const rank = ({ role }: TrafficNode) => Number(role !== 'replica');
     const asked = due
       .sort((a, b) => rank(a.node) - rank(b.node) || byAge(a.known, b.known))
@@ -220,17 +237,19 @@ export class Observations {
         .join();
     const { clock } = this.#components;
     let due = used.filter((known) => this.#isDue(known, stampOf(known), round));
-    // Alerts ask again by themselves, and so spread the batches over their rounds.
+    // Alerts send one batch only. They ask again periodically, which spreads the batches over their
+    // rounds.
     const mayGoOn = () =>
       round.pace !== PACES.alerts && clock.monotonicMs() - round.begunMs < BATCHES_MS_MAX;
     do due = await this.#probeBatch(due, stampOf, round);
     while (due.length > 0 && mayGoOn());
-    // An old success counts no longer. The oldest are the first of the next question.
+    // A success that was due but could not be renewed no longer counts. The next question probes
+    // the oldest hops first.
     for (const known of due)
       if (known.value === 'open' && known.atMs < round.begunMs) known.value = undefined;
   }
 
-  /** Resolves with the hops that are beyond the limits of one batch. */
+  /** Probes one batch of the due hops, and resolves with the hops that did not fit into it. */
   async #probeBatch(
     due: readonly KnownHop[],
     stampOf: (known: KnownHop) => string,
@@ -244,7 +263,8 @@ export class Observations {
     const isFailing = (known: KnownHop) =>
       round.pace !== PACES.object && this.#hasJustFailed(known);
     for (const [from, hops] of byNode) {
-      // Apart, since a node answers when its last probe has ended.
+      // Hops that have just failed get a separate request, since a node answers only when the
+      // request's last probe has ended.
       for (const batch of Map.groupBy(hops.slice(0, PROBES_MAX), isFailing).values()) {
         for (const known of batch) known.stamp = stampOf(known);
         this.#send(round.nodes.get(from), batch);
@@ -287,7 +307,7 @@ export class Observations {
       const outcomes: readonly unknown[] = Array.isArray(answer) ? answer : [];
       for (const [index, known] of batch.entries()) {
         const outcome = OUTCOMES.find((one) => one === outcomes[index]);
-        // One lost answer must not end an outage.
+        // Keep a recent failure if there is no new outcome: one lost answer must not end an outage.
         if (outcome === undefined && this.#hasJustFailed(known)) known.pending = undefined;
         else this.#record(known, outcome);
       }
@@ -319,7 +339,7 @@ export class Observations {
 
 const byAge = (a: Known<unknown>, b: Known<unknown>): number => a.atMs - b.atMs || 0;
 
-/** A worker's answer may hold anything. */
+/** Validates a Host. A worker's answer cannot be trusted to have the right shape. */
 function hostIn(answer: unknown): Host | undefined {
   const { cidrs, generation } = (answer ?? {}) as Record<string, unknown>;
   if (!Array.isArray(cidrs) || typeof generation !== 'number') return undefined;

@@ -22,12 +22,21 @@ import {
   type ProberComponents,
 } from './protocol.ts';
 
-/** With the kernel's repetitions at least ten SYNs, so that a lossy link is no outage. */
+/**
+ * Connection attempts for one probe. With the kernel's retransmissions that makes at least ten
+ * SYNs, so that a lossy link does not count as an outage.
+ */
 const ATTEMPTS = 5;
 const POLL_MS = 50;
-/** How long a probe waits for those of other questions. The deadline of its request has room for that. */
+/**
+ * How long a probe waits for a free slot while PROBES_MAX others run. The deadline of its request
+ * allows for this wait.
+ */
 const TURN_WAIT_MS = 1000;
-/** Not `skein-lb`, which is the label of virtual addresses. */
+/**
+ * Devices whose addresses are left out of a Host. `skein-lb` deliberately does not match: it is the
+ * label of virtual addresses.
+ */
 const OWN_DEVICES = /^(lo$|skein\.|veth[0-9a-f]{7,8}$|docker)/;
 
 export class Prober {
@@ -44,7 +53,7 @@ export class Prober {
     return { cidrs: ownCidrs(), generation: (await openNftables().generation?.()) ?? 0 };
   }
 
-  /** Takes PROBE_MS if one fails. */
+  /** Runs the probes concurrently. Takes PROBE_MS if any connection attempt fails. */
   probe(probes: readonly Probe[]): Promise<(Outcome | null)[]> {
     const firewalls: Partial<Record<IpFamily, Promise<Firewall[]>>> = {};
     const make = async ({ kind, address, port }: Probe): Promise<Outcome | null> => {

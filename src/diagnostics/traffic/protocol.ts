@@ -5,9 +5,12 @@ import type { Clock } from '../../lib/clock.ts';
 
 export type Probe = {
   /**
-   * `port`: a SYN. `entry`: the same, unless the address is the node's own by then. `input` and
-   * `forward`: no packet; whether that hook of the node's firewalls refuses every client. `resolver`:
-   * likewise for UDP to the node from `address`, which is then its podCIDR.
+   * `port` sends a SYN. `entry` does the same, but has no outcome if it fails and the address has
+   * become the node's own by then.
+   *
+   * `input` and `forward` send no packet. They evaluate whether that hook of the node's firewalls
+   * refuses every client. `resolver` does the same for UDP to the node from `address`, which is
+   * then the node's podCIDR.
    */
   readonly kind: 'port' | 'entry' | 'input' | 'forward' | 'resolver';
   readonly address: string;
@@ -18,9 +21,9 @@ export const OUTCOMES = ['open', 'refused', 'unreachable', 'timeout'] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
 export type Host = {
-  /** Its addresses outside the pod network, with their prefix lengths. */
+  /** The node's addresses outside the pod network, with their prefix lengths. */
   readonly cidrs: readonly string[];
-  /** Of its nftables ruleset: any program's change increments it. */
+  /** The generation of the node's nftables ruleset. A change by any program increments it. */
   readonly generation: number;
 };
 
@@ -33,7 +36,10 @@ export type ProberComponents = {
 export const HOST_METHOD = 'node.traffic-host';
 /** Takes Probes, and answers each with an Outcome, or with null if it was not made. */
 export const PROBE_METHOD = 'node.traffic-probes';
-/** A probe fails if nothing has accepted it for this long, which outlasts the move of an address. */
+/**
+ * A probe fails if nothing has accepted it for this long. That is longer than a virtual address
+ * takes to move to another node.
+ */
 export const PROBE_MS = 4000;
-/** Of one node at a time. */
+/** The most probes that one node runs at a time. */
 export const PROBES_MAX = 256;

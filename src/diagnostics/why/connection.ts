@@ -119,7 +119,10 @@ function* explain(
   return { allowed, reason: `${alike[0]?.reason}${share}` };
 }
 
-/** The refusal does not name the namespace, which may have been found by an address. */
+/**
+ * Throws 403 unless the user may list the quoted kinds in the namespace. The message does not name
+ * the namespace, since it may have been found from an IP address that the user gave.
+ */
 function reveal({ mayList }: WhyComponents, namespace: string | undefined): void {
   if (QUOTED_KINDS.every((kind) => mayList(refTo(kind, namespace, '')))) return;
   const needed = 'list pods, services and networkpolicies in the namespaces of both of its ends';

@@ -26,7 +26,7 @@ export type DeadPodSources = {
   readonly clock: Clock;
 };
 
-/** An older death says little about a workload's present. */
+/** A pod that died longer ago than this says little about a workload's present state. */
 const RECENT_MS = 24 * 3_600_000;
 const QUOTES_MAX = 10;
 const DECISIONS_MAX = 3;
@@ -46,7 +46,7 @@ export async function withDeadPod(
   if (!mayHavePods || !access.mayReadLog(refTo('Pod', namespace, kind === 'Pod' ? name : '')))
     return explaining;
   const choose = (ended: readonly EndedContainer[]) => lastDeath(sources, object, ended);
-  // At the same time, so that the waits for a silent node do not add up.
+  // Run both at once, so that their waits for an unresponsive node do not add up.
   const [explanation, answer] = await Promise.all([
     explaining,
     sources.lastLines({ namespace, of: { kind, name }, choose }),
@@ -66,14 +66,17 @@ export async function withDeadPod(
   return { ...explanation, evidence };
 }
 
-/** The containers of a namespace that ended in a period, by time; failures if there are too many. */
+/**
+ * Reports the containers of a namespace that ended in a period, ordered by time. If there are too
+ * many, failures are preferred.
+ */
 export async function reportEnded(
   sources: DeadPodSources,
   { namespace, sinceTime, untilTime }: Period,
 ): Promise<EndedReport> {
   let omitted = 0;
   const untilMs = untilTime === undefined ? Infinity : Date.parse(untilTime);
-  // Init containers and the pods of Jobs end as they should, and stay.
+  // A successful exit in a pod that still exists is normal, as for init containers and Jobs.
   const isDeath = (run: EndedContainer) =>
     Date.parse(run.endedAt) <= untilMs && (run.exitCode !== 0 || !podOf(sources, namespace, run));
   const choose = (ended: readonly EndedContainer[]) => {
@@ -150,7 +153,10 @@ function readAllLogs({ kind, namespace = '', name }: ObjectRef): Remedy {
   return { text: 'Read all its output', command };
 }
 
-/** Undefined if it is gone, also if another has its name now. A static pod has its mirror's hash as uid. */
+/**
+ * Returns the pod of a run. Undefined if the pod is gone, even if another pod has its name now. A
+ * static pod's uid is the hash in its mirror pod's annotation.
+ */
 function podOf(
   { client }: DeadPodSources,
   namespace: string,

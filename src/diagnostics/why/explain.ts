@@ -39,7 +39,9 @@ export async function prepareIndexes(client: WhyContext['client']): Promise<void
   }
 }
 
-/** A World for one question. It explains each object once, and ends circles of causes. */
+/**
+ * Creates the World for one question. It explains each object once, and breaks cycles of causes.
+ */
 export function createWorld(context: WhyContext): World {
   addWhyIndexes(context.client);
   const known = new Map<string, Diagnosis | undefined>();

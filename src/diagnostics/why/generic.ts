@@ -60,7 +60,8 @@ export function heldByFinalizers(object: KubeObject, world: World): Finding | un
 /** The finding of an object whose status is about an earlier spec. */
 export function outdatedStatus(object: KubeObject): Finding | undefined {
   const { generation = 0, deletionTimestamp } = object.metadata;
-  // A deletion counts as a generation, and a node does not report on each one of a pod.
+  // Skip deleted objects, since a deletion increments the generation, and pods, since a node does
+  // not report on every generation of a pod.
   if (deletionTimestamp !== undefined || object.kind === 'Pod') return undefined;
   const { status } = object as { status?: { observedGeneration?: unknown } | null };
   const observed =

@@ -1,4 +1,7 @@
-/** The last lines of containers that have failed: the one input of `why` that other nodes hold. */
+/**
+ * Reads the last log lines of failed containers. They are the only input of `why` that is stored on
+ * other nodes.
+ */
 
 import { buffer } from 'node:stream/consumers';
 import type { StreamsFor } from '../../api/streams/pod-target.ts';
@@ -65,5 +68,8 @@ export class LastOutputs {
   }
 }
 
-/** Whoever writes a pod's status can give it the container ID of a pod whose log is not theirs. */
+/**
+ * The key includes the pod's uid. Anyone who can write a pod's status could otherwise give it the
+ * container ID of another pod, and so read that pod's cached log.
+ */
 const keyOf = ({ pod, containerId }: EndedRun): string => `${pod.metadata.uid} ${containerId}`;

@@ -14,7 +14,7 @@ type Status = Pick<
 type Verdict = Omit<Explanation, 'subject' | 'evidence'>;
 
 const ELECTIONS_MAX = 10;
-/** So many elections within the window are a problem of their own. */
+/** This many elections within the window are reported as a problem. */
 const UNSTABLE = { elections: 5, windowMs: 600_000 };
 
 /** Explains from the journal's elections and the members as the answering node sees them. */

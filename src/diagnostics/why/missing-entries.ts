@@ -1,7 +1,7 @@
 /**
- * A Service, Ingress, Gateway or route that does not exist has no error of its own, and a Service
- * without a workload may only warn. The Bundle, chart or manifest that should have made the missing
- * object tells of that outage.
+ * Reports outages that are caused by missing objects. A Service, Ingress, Gateway or route that
+ * does not exist has no error of its own, and a Service without a workload may have only a warning.
+ * So the outage is attributed to the Bundle, chart or manifest that should have created the object.
  */
 
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
@@ -20,7 +20,10 @@ type Field = 'objects' | 'missing';
 type Ownership = {
   /** The list of store keys in the owner's status. */
   readonly field: Field;
-  /** On each of its objects, with the owner's name or `namespace/name`. */
+  /**
+   * The annotation on each of the owner's objects. Its value is the owner's name or
+   * `namespace/name`.
+   */
   readonly annotation: string;
 };
 type Owner = KubeObject & { readonly status?: { readonly [F in Field]?: readonly string[] } };
@@ -36,7 +39,9 @@ const WORKLOADS = new Map<string, KindName>([
   ['pods.core', 'Pod'],
 ]);
 
-/** Makes an error of the owner an outage if clients miss one of its objects. */
+/**
+ * Wraps an owner's explainer: an error becomes an outage if an object that clients need is missing.
+ */
 export function withMissingEntries(
   inner: Explainer<KubeObject>,
   { field, annotation }: Ownership,
@@ -54,7 +59,8 @@ export function withMissingEntries(
         if (missing) workloads.set(missing.namespace, missing);
         yield;
       }
-      // The labels of a missing workload are not known, so any of the owner's Services may be its.
+      // The labels of a missing workload are unknown, so any of the owner's Services may belong to
+      // it.
       for (const [namespace, workload] of workloads) {
         for (const service of yield* readable(world, 'Service', namespace)) {
           const holder = service.metadata.annotations?.[annotation];

@@ -19,7 +19,7 @@ import { countOf, refOf, titleOf } from './common/refs.ts';
 import { conditionsOf, genericExplainer } from './generic.ts';
 
 const EVENTS_MAX = 5;
-/** No controller writes conditions on these. */
+/** No controller writes conditions on objects of these kinds. */
 const WITHOUT_CONDITIONS = [
   'AddressPool',
   'BundleRevision',
@@ -89,7 +89,10 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
 const isUnhealthy = ({ type, status }: Condition): boolean =>
   type === 'Healthy' && status === 'False';
 
-/** The overview does not list it: a past run would be a problem for as long as its record is kept. */
+/**
+ * True for the condition of a failed run. The overview does not list such runs, since a past run
+ * would stay a problem for as long as its record is kept.
+ */
 const isFailedRun = ({ type, reason = '' }: Condition): boolean =>
   type === 'Complete' && reason.endsWith('Failed');
 
@@ -107,7 +110,10 @@ function failure(object: KubeObject, condition: Condition): Finding {
   };
 }
 
-/** Another fault must not hide a held removal, and the overview prints only the first remedy. */
+/**
+ * Adds a held removal to the first remedy. Another fault must not hide it, and the overview prints
+ * only the first remedy.
+ */
 function withHold(finding: Finding, conditions: readonly Condition[]): Finding {
   const hold = conditions.find(({ type }) => type === REMOVAL_HELD);
   const [first, ...rest] = finding.remedies ?? [];

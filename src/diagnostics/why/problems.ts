@@ -16,12 +16,15 @@ import { addUnobserved, PROBE_MISSED } from './unobserved.ts';
 
 type Found = { readonly problems: Problem[]; readonly unobserved: Unobserved | undefined };
 
-/** Without `mayHaveProblem` it is explained only because its status leaves the verdict open. */
+/**
+ * An object to explain. If `mayHaveProblem` is false, it is explained only because its status is
+ * outdated or Unknown.
+ */
 type Suspect = { readonly subject: ObjectRef; readonly mayHaveProblem: boolean };
 
 type Group = {
   readonly culprit: ObjectRef;
-  /** The diagnosis that words the problem: the culprit's own, or else the first. */
+  /** The diagnosis that gives the problem its text: the culprit's own, or else the first. */
   lead: Diagnosis;
   severity: Severity;
   readonly affected: ObjectRef[];
@@ -80,8 +83,9 @@ const byUrgency = (a: Group, b: Group): number =>
   Number(!a.outage) - Number(!b.outage);
 
 /**
- * Replaces all but the oldest of alike problems by one, whose subject is their kind: it has an empty
- * name. So a new problem displaces none.
+ * Keeps the ALIKE_MAX oldest problems of each kind and reason, and replaces the rest by one
+ * summary. The summary's subject is the kind, with an empty name. Since the oldest are kept, a new
+ * problem never displaces a listed one.
  */
 function foldAlike(groups: readonly Group[]): Group[] {
   const ageOrder = ({ lead }: Group) => `${lead.alike?.since} ${lead.subject.name}`;

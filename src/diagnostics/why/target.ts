@@ -16,7 +16,7 @@ export type Refusal = { readonly refusal: string };
 
 type Port = Pick<ServicePort, 'name' | 'port' | 'protocol'>;
 
-/** `none` is the reason if there is no IP. */
+/** The target of a connection. If it has no IP, `none` says why. */
 type Host = {
   readonly title: string;
   readonly ips: readonly string[];

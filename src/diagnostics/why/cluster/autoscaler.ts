@@ -22,7 +22,10 @@ import type { Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 
 const DECISIONS_MAX = 3;
-/** The controller's message, which is upstream's too: the reason is the same for all metric failures. */
+/**
+ * Matches the controller's message, which is the same as upstream's. The condition's reason does
+ * not help, since it is the same for all metric failures.
+ */
 const MISSING_REQUEST = /missing request for (\w+) in container (\S+)/;
 
 export const autoscalerExplainer: Explainer<Autoscaler> = {

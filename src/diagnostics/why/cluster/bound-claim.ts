@@ -1,4 +1,7 @@
-/** Explains a claim in the phase Bound, which says nothing of its data: only a node can. */
+/**
+ * Explains a claim in the phase Bound. The phase says nothing about the state of the data; only a
+ * node's report does.
+ */
 
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { claimKeysOf, usersOf } from '../../../../agents/cluster/common/volume-index.ts';
@@ -34,14 +37,17 @@ type Binding = {
   readonly world: World;
   readonly claim: Claim;
   readonly volume: PersistentVolume;
-  /** `PersistentVolumeClaim shop/db is bound to volume pvc-1`. */
+  /** The start of a cause, such as `PersistentVolumeClaim shop/db is bound to volume pvc-1`. */
   readonly bound: string;
 };
 
 /** The reasons of a claim that lacks room. It can still be mounted. */
 export const LACKS_ROOM: readonly string[] = ['VolumeFull', 'VolumeAlmostFull'];
 
-/** The overview's cheap test. A failed node is listed by itself. */
+/**
+ * The overview's cheap test of a bound claim. It ignores a failed node, which is listed as a
+ * problem of its own.
+ */
 export function mayBeUnusable({ spec: { volumeName = '' } }: Claim, { client }: World): boolean {
   const volume = client.informer('PersistentVolume').get({ name: volumeName });
   if (!volume || replicatedNameOf(volume)) return true;
@@ -76,7 +82,9 @@ export function* evaluateBound(claim: Claim, world: World): Steps<Finding> {
   return evaluateRoom(of, node, replicated) ?? whole;
 }
 
-/** A volume with a node affinity is out of reach with its nodes. */
+/**
+ * Checks the nodes of a volume. A volume with a node affinity is unreachable when its nodes are.
+ */
 function* evaluateNode(of: Binding): Steps<Finding> {
   const { world, claim, volume, bound } = of;
   if (!volume.spec.nodeAffinity) return evaluateUse(of);
@@ -136,7 +144,9 @@ function evaluateUse({ world, claim, bound }: Binding): Finding {
   );
 }
 
-/** Only the word of the node that has mounted the volume `name` counts. */
+/**
+ * Reports a full volume. Only the report of `node`, which has mounted the volume `name`, counts.
+ */
 function evaluateRoom(
   { claim, volume, bound }: Binding,
   node: Node | undefined,

@@ -46,7 +46,10 @@ export const claimExplainer: Explainer<Claim> = {
   },
 };
 
-/** Kept data expires, so it takes precedence over other warnings, and over other remedies. */
+/**
+ * Adds advice on data that nodes still keep from a deleted claim of the same name. That data
+ * expires, so the advice takes precedence over other warnings and remedies.
+ */
 function* withKeptData(finding: Finding, claim: Claim, world: World): Steps<Finding> {
   const kept = yield* keptFor(claim, world);
   if (claim.metadata.deletionTimestamp) return finding;
@@ -242,7 +245,7 @@ function* evaluateProvisioning(
   };
 }
 
-/** Relies on the last word of the binder or provisioner. */
+/** Judges a claim by the last Event from the binder or provisioner. */
 function evaluateByEvents(claim: Claim, world: World): Finding {
   const last = eventsOf(world, claim).find(({ reason }) => reason !== 'ExternalProvisioning');
   if (last?.type !== 'Warning')

@@ -51,7 +51,8 @@ function evaluate(secret: Secret, world: World): Finding {
       one?.reason === 'DNSZoneFailed' && msSince(world, one.lastTimestamp) < FAILURE_SHOWN_MS,
   );
   if (failed) return failure('DNSZoneFailed', failed.message);
-  // The Event of a success is not repeated, and expires.
+  // A success is reported by one Event, which expires. So a missing Event means "not read yet" only
+  // while the Secret is new.
   if (reports.includes(undefined) && isNew(world, secret))
     return unknown('NotObserved', 'External DNS has not read all its zones yet');
   return fine('NoProblemReported', `External DNS reports no failure of ${listOf(settings.zones)}`);

@@ -1,4 +1,7 @@
-/** Points to data that nodes keep without a PersistentVolume, where somebody may be missing it. */
+/**
+ * Explains data that nodes still keep although its PersistentVolume is gone, in the places where a
+ * user may be looking for that data.
+ */
 
 import { listDeleted } from '../../../../agents/cluster/persistent-volumes/list-deleted.ts';
 import { localVolumesOf, recordPathOf } from '../../../../agents/common/local-volume-report.ts';
@@ -24,11 +27,14 @@ import { listOf, refOf, titleOf } from '../common/refs.ts';
 
 export const CLAIM_RECREATED = 'ClaimRecreated';
 
-/** On a claim: the volumes of former claims of its name that nobody misses, with commas between. */
+/**
+ * On a claim: the comma-separated volumes of earlier claims of the same name whose data the user no
+ * longer wants.
+ */
 const SUPERSEDES = 'skein.io/supersedes';
 const OFFERS_MAX = 5;
 
-/** By the key of their last claim; listed once for each question. */
+/** The kept volumes by the key of their last claim. Listed once for each question. */
 const listed = new WeakMap<World, ReadonlyMap<string, DeletedVolume[]>>();
 
 /** False if `keptFor` is known to find nothing. */
@@ -36,7 +42,10 @@ export function mayHaveKept(claim: Claim, world: World): boolean {
   return listed.get(world)?.has(keyOf(claim)) ?? true;
 }
 
-/** The kept volumes of claims with this name, the oldest first. The namespace may have had another owner. */
+/**
+ * Returns the kept volumes of earlier claims with this name, the oldest first. The namespace may
+ * have had another owner then, so the user must be allowed to read all Nodes and PersistentVolumes.
+ */
 export function* keptFor(claim: Claim, world: World): Steps<readonly DeletedVolume[]> {
   if (!listed.has(world)) {
     const isAllowed = mayReadAll(world, 'Node') && mayReadAll(world, 'PersistentVolume');
@@ -95,7 +104,10 @@ export function explainOrphans(node: Node): Finding | undefined {
   };
 }
 
-/** The remedies that bring `volumes` back. Each names its nodes, since it rests on their word. */
+/**
+ * Returns the remedies that bring `volumes` back. Each remedy names the nodes, since it relies only
+ * on what they report.
+ */
 export function undeletions(volumes: readonly Omit<DeletedVolume, 'source'>[]): Remedy[] {
   return volumes.slice(0, OFFERS_MAX).map((one) => ({
     text: `Bring back the data that ${one.claim || 'a claim'} had on ${one.nodes.join(' and ')} ${timeInUse(one)}`,

@@ -20,7 +20,7 @@ import type { Diagnosis, Explainer, World } from '../common/explainer.ts';
 import { readable } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 
-/** Remaining objects of one kind that are asked why they remain. */
+/** How many remaining objects of each kind are examined to find out why they remain. */
 const ASKED_MAX = 3;
 
 export const namespaceExplainer: Explainer<Namespace> = {

@@ -12,7 +12,7 @@ import { countOf, titleOf } from '../common/refs.ts';
 import { groupPods } from '../common/selected-pods.ts';
 
 export const networkPolicyExplainer: Explainer<NetworkPolicy> = {
-  // The overview has the nodes.
+  // Not listed in the overview, which already shows the problems of nodes.
   candidates: () => [],
   mayHaveProblem: () => false,
   *explain(policy, world) {

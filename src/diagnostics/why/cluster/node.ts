@@ -102,7 +102,8 @@ function evaluate(node: Node, world: World): Finding {
   if (network) return networkFails(name, network);
   const housekeeping = housekeepingFails(node);
   if (housekeeping) return housekeeping;
-  // Orphans may stay for months, and must not hide a cordon, for which pods wait.
+  // Orphaned volumes are reported only on a node that is not cordoned. They may stay for months,
+  // and must not hide a cordon, which keeps pods waiting.
   if (!node.spec?.unschedulable) {
     return explainOrphans(node) ?? fine('Ready', `Node ${name} is ready and takes pods`);
   }
@@ -170,7 +171,10 @@ function notReady(name: string, { message, reason }: Condition): Finding {
   };
 }
 
-/** The leader writes `cause; remedy`. */
+/**
+ * The finding of a node whose data the cluster refuses. The leader writes the condition's message
+ * as `cause; remedy`.
+ */
 function refusedData(name: string, { reason = '', message = '' }: Condition): Finding {
   const [why, remedy] = message.split('; ');
   const remedies = [{ text: `To make it a member again, ${remedy}` }];
@@ -182,7 +186,10 @@ function refusedData(name: string, { reason = '', message = '' }: Condition): Fi
   };
 }
 
-/** The probes of the pod network write `cause; remedy`. A CNI plugin writes what it likes. */
+/**
+ * Skein's probes of the pod network write the message as `cause; remedy`. A CNI plugin's message
+ * can have any form.
+ */
 function networkFails(name: string, { status, message, reason }: Condition): Finding {
   const [why, remedy] = (message || reason || 'no reason is given').split('; ');
   const state = status === 'True' ? 'has no pod network' : 'does not reach the pods of all nodes';
@@ -206,7 +213,9 @@ function rulesRefused(name: string, { reason = '', message = '' }: Condition): F
   };
 }
 
-/** One finding has all of them, since the overview shows one for each node. */
+/**
+ * Joins all housekeeping faults into one finding, since the overview shows only one for each node.
+ */
 function housekeepingFails({ metadata: { name }, status }: Node): Finding | undefined {
   const types = Object.values<string>(HOUSEKEEPING_FAULTS);
   const faults = (status?.conditions ?? [])

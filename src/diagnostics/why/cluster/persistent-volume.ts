@@ -9,7 +9,7 @@ import { genericExplainer } from '../generic.ts';
 import { explainCopies, replicatedNameOf } from './copies.ts';
 
 export const persistentVolumeExplainer: Explainer<PersistentVolume> = {
-  // The overview has the ReplicatedVolume and its claim.
+  // Not listed in the overview, which already shows the ReplicatedVolume and the claim.
   candidates: () => [],
   mayHaveProblem: () => false,
   *explain(volume, world) {

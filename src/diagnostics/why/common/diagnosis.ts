@@ -42,8 +42,9 @@ export function fine(reason: string, cause: string): Finding {
 }
 
 /**
- * The finding that the observation behind a verdict is missing. It is no success, but no problem
- * or alert either: a lack that lasts, and that an operator can mend, is a warning instead.
+ * The finding for a verdict whose observation is missing. It does not count as a success, nor as a
+ * problem or an alert. If the observation stays missing and an operator can fix that, use a warning
+ * instead.
  */
 export function unknown(reason: string, cause: string): Finding {
   return { severity: 'unknown', reason, cause };
@@ -78,7 +79,7 @@ export function msSince(
   return nowMs - Date.parse(time ?? '') || 0;
 }
 
-/** True while controllers may not have got to a new object. */
+/** True while an object is so new that controllers may not have processed it yet. */
 export function isNew(world: Pick<WhyContext, 'nowMs'>, { metadata }: KubeObject): boolean {
   return msSince(world, metadata.creationTimestamp) < PATIENCE_MS;
 }

@@ -13,7 +13,7 @@ export type EndedRun = {
   readonly pod: Pod;
   readonly container: string;
   readonly containerId: string;
-  /** It is in `lastState`, not in `state`. */
+  /** True if the run is in the container's `lastState`, not in its `state`. */
   readonly isPrevious: boolean;
 };
 
@@ -24,7 +24,7 @@ export type World = {
   readonly nowMs: number;
   /** The answering node's `--network-policy`. Default true. */
   readonly networkPolicy?: boolean;
-  /** A restore or recovery changes it. */
+  /** The cluster's id. A restore or recovery changes it. */
   readonly clusterId: string;
   /** False if the user may not get the object, whose content must then stay out of the answer. */
   mayRead(object: ObjectRef): boolean;
@@ -41,17 +41,23 @@ export type World = {
 export type WhyContext = Omit<World, 'explain'>;
 
 export type Diagnosis = Explanation & {
-  /** The object to mend, if that is not the subject. The overview groups problems by it. */
+  /** The object to fix, if that is not the subject. The overview groups problems by it. */
   readonly culprit?: ObjectRef;
-  /** What fails its clients, if that cannot be explained itself because it is missing. */
+  /**
+   * The object that fails its clients, if that object is missing and so has no diagnosis of its
+   * own.
+   */
   readonly outage?: ObjectRef;
   /** Names a probe that was missed, and so may hide an outage behind a warning. */
   readonly missedProbe?: string | undefined;
   /** For a kind of which thousands may fail together: the overview lists only the first few. */
   readonly alike?: {
-    /** When this one began, in ISO 8601. */
+    /** When this problem began, in ISO 8601. */
     readonly since: string;
-    /** Words the problem that stands for `count` further ones of its kind and reason. */
+    /**
+     * Describes the summary problem that stands for `count` further problems of this kind and
+     * reason.
+     */
     describe(count: number): Pick<Explanation, 'cause' | 'remedies'>;
   };
 };
@@ -71,7 +77,10 @@ export type Explainers = {
 
 /** What a feature adds to `skein why` and the overview. Each part is optional. */
 export type WhyExtension = {
-  /** For kinds that can cause the problems of the core's. Their own problems are listed first. */
+  /**
+   * Explainers for kinds that can cause problems of the core's kinds. Their problems are listed
+   * first.
+   */
   readonly causes?: Explainers;
   readonly explainers?: Explainers;
   /** Each gets the explainer of a kind of the core, and returns one that knows the feature too. */

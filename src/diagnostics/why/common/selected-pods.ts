@@ -6,12 +6,12 @@ import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import type { LabelSelector, Pod } from '../../../resources/generated/kinds.ts';
 import type { WhyContext } from './explainer.ts';
 
-/** Pods that are looked at closely. */
+/** The most pods of a group that are kept for closer examination. */
 const SAMPLE_MAX = 5;
 
 export type PodGroup = {
   count: number;
-  /** The first of them. */
+  /** The first SAMPLE_MAX pods of the group. */
   readonly sample: Pod[];
   readonly nodes: Set<string | undefined>;
 };

@@ -23,8 +23,8 @@ export type Backend = {
 const NOT_YET = ['PodsStarting', 'NoPods', NO_MATCH_REASON, 'NoEndpoints'];
 
 /**
- * Why nothing answers at a backend, after `effect`: with the severity `ok` while its pods are new.
- * Undefined if nothing is known to be wrong.
+ * Explains why nothing answers at a backend. The cause begins with `effect`. The severity is `ok`
+ * while the backend's pods are new. Undefined if nothing is known to be wrong.
  */
 export function* evaluateBackend(
   backend: Backend,
@@ -61,7 +61,8 @@ export function* evaluateBackend(
     };
   }
   const finding = yield* evaluateEndpoints(service, world);
-  // A Service may rest, but not while something sends requests to it.
+  // A Service may be scaled to zero on purpose, but it gets a warning if something sends requests
+  // to it.
   if (finding.reason === 'ScaledToZero')
     return { ...finding, severity: 'warning', cause: `${effect}: ${finding.cause}` };
   const isEmpty = NOT_YET.includes(finding.reason);

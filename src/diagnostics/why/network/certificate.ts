@@ -1,4 +1,6 @@
-/** Checks the certificates in TLS Secrets. An unused one may be expired without being a problem. */
+/**
+ * Checks the certificates in TLS Secrets. An expired certificate is no problem if nothing uses it.
+ */
 
 import { X509Certificate } from 'node:crypto';
 import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
@@ -32,7 +34,7 @@ const USERS_MAX = 5;
 const LEFT_TO_OTHERS = ['LeftToCertManager', 'ForeignSecret'];
 
 export const secretExplainer: Explainer<Secret> = {
-  // Other Secrets, such as Helm's, are large and need not be parsed.
+  // Only TLS Secrets are candidates. Others, such as Helm's, are large and need not be parsed.
   candidates({ client }) {
     client.informer('Secret').addIndex(TLS_INDEX, tlsIndex, [TLS]);
     return client.informer('Secret').byIndex(TLS_INDEX, TLS);
@@ -64,7 +66,10 @@ export function secretsOf({ tls }: Listener, own: string | undefined): ObjectKey
   );
 }
 
-/** As `evaluateCertificate`. For a Secret that the cluster is asked to fill, the cause is its TLSCertificate's. */
+/**
+ * Like `evaluateCertificate`. If the cluster is asked to issue the certificate, the cause comes
+ * from the TLSCertificate of the same name.
+ */
 export function* evaluateIssuance(
   key: ObjectKey,
   title: string,
@@ -93,7 +98,10 @@ export function* evaluateIssuance(
   };
 }
 
-/** Why clients cannot trust the Secret that a listener names, after `effect`. */
+/**
+ * Explains why clients cannot trust the Secret that a listener names. The cause begins with
+ * `effect`.
+ */
 function evaluateCertificate(key: ObjectKey, effect: string, world: World): Finding | undefined {
   const secret = lookUp(world, 'Secret', key);
   if (secret === 'hidden') return undefined;
@@ -120,7 +128,10 @@ function evaluateCertificate(key: ObjectKey, effect: string, world: World): Find
   return finding.severity === 'ok' ? undefined : causedBy(diagnose(secret, finding), effect);
 }
 
-/** As `evaluateCertificate`, for one that a proxy presents: every client can read when it ends. */
+/**
+ * Like `evaluateCertificate`, for a certificate that a proxy presents. Its expiry is reported even
+ * if the user may not read the Secret, since every client can see that date.
+ */
 export function evaluatePresented(
   { secret, pem }: Certificate,
   effect: string,

@@ -107,8 +107,9 @@ function* evaluateTargetPorts(service: Service, pods: readonly Pod[]): Steps<Fin
     hitsOne ||= targets.some((target) => numbers.has(target));
     yield;
   }
-  // Containers may listen on ports that they do not declare, so a number is doubted only if all
-  // containers declare ports and the Service hits none. A headless one may only give names.
+  // Containers may listen on ports that they do not declare. So a numeric targetPort is reported
+  // only if all containers declare ports and the Service targets none of them. A headless Service
+  // is exempt, since it may exist only for its DNS names.
   const missesAll =
     !hitsOne &&
     service.spec.clusterIP !== 'None' &&
@@ -139,7 +140,10 @@ function* evaluateTargetPorts(service: Service, pods: readonly Pod[]): Steps<Fin
   };
 }
 
-/** Finds policies that admit nobody at all. Whether they admit one client is a question about a connection. */
+/**
+ * Finds NetworkPolicies that admit no client at all. Whether they admit a particular client is left
+ * to `skein why connection`.
+ */
 function* evaluatePolicies(
   service: Service,
   pods: readonly Pod[],

@@ -141,7 +141,8 @@ function* evaluateListeners({ spec }: Gateway, of: Served): Steps<Finding | unde
 function* evaluateParents(route: Route, of: Served): Steps<Finding | undefined> {
   const { world } = of;
   const own = route.metadata.namespace ?? '';
-  // A Gateway that serves the route may fail on a listener that the route does not use.
+  // A failing Gateway is the cause only if the route is not served. The Gateway may fail on a
+  // listener that the route does not use.
   const isServed = of.status ? isPlaced(route, of) : reportsOf(of).length > 0;
   for (const { kind = 'Gateway', namespace = own, name } of route.spec?.parentRefs ?? []) {
     const parent = { apiVersion: `${GATEWAY_GROUP}/v1`, kind, namespace, name };
@@ -154,7 +155,10 @@ function* evaluateParents(route: Route, of: Served): Steps<Finding | undefined> 
   return undefined;
 }
 
-/** Comes before the conditions, which lack the names that may have been meant. */
+/**
+ * Checks the Services that the route names. This takes precedence over the route's conditions,
+ * since it can suggest a name that may have been meant.
+ */
 function* evaluateNamed(route: Route, { title, world }: Served): Steps<Finding | undefined> {
   const findings: (Finding | undefined)[] = [];
   for (const backend of backendsOf(route))
@@ -194,7 +198,10 @@ function* conclude(of: Served, fault: Finding | undefined, path: Path): Steps<Di
   });
 }
 
-/** From the translation where it has them: the stored ones stand still without a leader. */
+/**
+ * Returns the conditions from the fresh translation if it has any, and otherwise the stored ones.
+ * Stored conditions are not updated while there is no leader.
+ */
 function reportsOf(of: Served): Report[] {
   const status: Status | undefined = of.status ?? (of.object as { status?: Status }).status;
   const reportOf = (part: string, holder: unknown) => ({ part, conditions: conditionsIn(holder) });

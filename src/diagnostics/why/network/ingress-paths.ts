@@ -64,7 +64,7 @@ function* explainFailure(
   const spelling = new Set([spellingOf(failing)]);
   for (const one of closing ? [] : written) {
     const named = isAmong(one, spelling) ? yield* evaluateNamed(one, of) : undefined;
-    // These come with the names that may have been meant.
+    // Prefer these findings to the warnings, since they show what may have been meant.
     if (named?.reason === 'ServiceNotFound' || named?.reason === 'ServicePortNotFound')
       return named;
     yield;
@@ -74,7 +74,10 @@ function* explainFailure(
   return blame(of, effect, warning ?? of.warnings[0]);
 }
 
-/** The translation leaves no path out without a warning. */
+/**
+ * Finds a path that the proxies do not have. The translation warns of every path that it leaves
+ * out, so without warnings there is none.
+ */
 function* evaluateLost(written: readonly Written[], of: Served): Steps<Finding | undefined> {
   if (of.warnings.length === 0) return undefined;
   const served = new Set(of.rules.map(spellingOf));
@@ -106,7 +109,9 @@ function pathsOf({ spec }: Ingress): Written[] {
 
 const spellingOf = ({ host, rule }: PlacedRule): string => `${host} ${rule.path.value}`;
 
-/** A rule has the path as written, without its last slash, or as a regular expression. */
+/**
+ * True if a rule has this path: as written, without its trailing slash, or as a regular expression.
+ */
 function isAmong({ host, path }: Written, spellings: ReadonlySet<string>): boolean {
   const has = (value: string) => spellings.has(`${host} ${value}`);
   return has(path) || has(path.replace(/(?<=.)\/$/, '')) || has(regexMatchOf(path).value);

@@ -68,7 +68,7 @@ function* servicesOf({ rules }: Served): Iterable<ObjectKey> {
     if (hasService(backend)) yield { namespace: backend.namespace, name: backend.service };
 }
 
-/** Of another controller only the references and the address can be checked. */
+/** For an Ingress of another controller, only the references and the address can be checked. */
 function* evaluateForeign(ingress: Ingress, of: Served): Steps<Finding> {
   const refused = evaluateWarnings(of);
   const found = gravest([
@@ -136,7 +136,10 @@ function* evaluateHandshakes({ spec }: Ingress, of: Served): Steps<Finding | und
   return undefined;
 }
 
-/** `fault` is the finding of its ingress Service. Undefined if clients reach the Ingress. */
+/**
+ * Checks the Ingress's address. `fault` is the finding of its ingress Service. Undefined if clients
+ * reach the Ingress.
+ */
 function* evaluateAddress(
   ingress: Ingress,
   { title, world }: Served,

@@ -36,7 +36,10 @@ type Denial = {
 
 type Policies = {
   readonly asWritten: Policy[];
-  /** Here a rule that selects the proxy admits every address. */
+  /**
+   * The policies as they apply to the proxy's marked packets: a rule that selects the proxy admits
+   * every address.
+   */
   readonly forMarked: Policy[];
 };
 

@@ -1,4 +1,7 @@
-/** What only the nodes' proxies know: a certificate that HAProxy refuses, a name without an address. */
+/**
+ * Reports faults that only the nodes' proxies know: a certificate that HAProxy refuses, or a name
+ * that does not resolve.
+ */
 
 import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
 import type { KubeObject } from '../../../resources/types.ts';
@@ -8,8 +11,9 @@ import { eventsOf } from '../common/lookups.ts';
 import { titleOf } from '../common/refs.ts';
 
 /**
- * The finding of an object that some node does not serve. Nodes repeat a refusal that lasts, and after
- * each change of the object; an Event that is older than either has outlived its fault.
+ * The finding of an object that some node does not serve. Nodes repeat the Event NotServed
+ * periodically while the refusal lasts, and after each change of the object. So an Event that is
+ * older than that period, or than the last change, is ignored.
  */
 export function evaluateRefusal(object: KubeObject, world: World): Finding | undefined {
   const event = eventsOf(world, object).find(

@@ -87,7 +87,8 @@ function* evaluateRequests(route: Route, of: Served): Steps<Finding | undefined>
   let handshake: Finding | undefined;
   for (const [socket, names] of hosts) {
     for (const host of names) {
-      // A route for many hosts is copied to those of other routes, whose fault this would be.
+      // A wildcard route's rules are copied to the hosts of other routes. A bad certificate on such
+      // a host is the other route's fault.
       const isOwn = named.has(host) || of.routing.rulesAt(host).every(isOwnRule);
       if (isOwn) handshake ??= evaluateHandshake(of, socket, host);
       yield;
@@ -108,7 +109,11 @@ function* evaluateRequests(route: Route, of: Served): Steps<Finding | undefined>
   ]);
 }
 
-/** A host's rules end at the first that matches every request, so a later one leaves no trace. */
+/**
+ * Finds a route that loses to a catch-all rule. A host's rules end at the first rule that matches
+ * every request, so the losing rules are missing from the translation instead of being marked as
+ * hidden.
+ */
 function evaluateCatchAll(
   route: Route,
   of: Served,
@@ -156,7 +161,10 @@ function pathOfStreams(streams: readonly Stream[]): Path {
   return { sockets: streams.map(({ socket }) => socket), uses };
 }
 
-/** Sockets of TCP and UDP do not name their route, which is known by its backends. */
+/**
+ * Returns the route's streams on a socket. TCP and UDP sockets do not name their route, so it is
+ * recognized by its backends.
+ */
 function streamsOf(route: Route, socket: Socket): Stream[] {
   if (socket.protocol === 'HTTP') return [];
   if (socket.protocol === 'TLS') {

@@ -38,7 +38,7 @@ export type PlacedRule = {
 
 /** What the translation has made of one object. */
 export type Share = {
-  /** The status that it should have. Absent unless the built-in controller is in charge. */
+  /** The status that the object should have. Absent unless the built-in controller is in charge. */
   status?: object;
   readonly rules: PlacedRule[];
   readonly warnings: Warning[];
@@ -57,7 +57,10 @@ export type Routing = {
 
 const ROUTINGS = new WeakMap<World, Routing>();
 
-/** Translates the replica once for each question, whoever asks: callers choose what to show. */
+/**
+ * Runs the translation once for each question. It ignores the user's permissions, so callers must
+ * choose what to show.
+ */
 export function* routingOf(world: World): Steps<Routing> {
   const routing = ROUTINGS.get(world) ?? (yield* readRouting(world));
   ROUTINGS.set(world, routing);

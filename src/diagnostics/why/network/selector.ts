@@ -11,14 +11,17 @@ import { readable } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 
 type Label = readonly [key: string, value: string];
-/** A pod, and those of its labels that the selector probably means. */
+/** A pod that the selector was probably meant to match, with the labels in question. */
 type Meant = { readonly pod: Pod; readonly labels: readonly Label[]; readonly score: number };
 
 export const NO_MATCH_REASON = 'SelectorMatchesNothing';
 
 /** Longer selectors are not searched for typos. */
 const SELECTOR_LABELS_MAX = 16;
-/** A label that every pod of a release shares says little; one that differs by a typo says most. */
+/**
+ * Scores for `findMeant`. An equal label is weak evidence, since all pods of a release may share
+ * it. A label that differs only by a typo is the strongest.
+ */
 const SCORE = { equal: 1, typo: 2 };
 
 /** The finding of a Service that selects no running pod. */
@@ -44,7 +47,8 @@ export function* evaluateSelector(service: Service, world: World): Steps<Finding
   const cause = `The selector ${format(selector)} of ${titleOf(service)} matches no pod`;
   const meant = yield* findMeant(selector, yield* readable(world, 'Pod', namespace));
   const reason = NO_MATCH_REASON;
-  // Inside the cluster the selector may be right, as that of a database's replicas while it has none.
+  // Only an exposed Service gets an error. An internal Service may rightly match nothing, such as
+  // the Service for a database's replicas while there are none.
   const isExposed = service.spec.type === 'NodePort' || service.spec.type === 'LoadBalancer';
   const severity = isExposed && !isNew(world, service) ? 'error' : 'warning';
   if (!meant) {
@@ -93,7 +97,10 @@ function* findMeant(selector: readonly Label[], pods: readonly Pod[]): Steps<Mea
   return best;
 }
 
-/** Another number is no typo: the Service of `v2` may wait beside the pods of `v1`. */
+/**
+ * A difference in digits alone is not a typo: a Service for `v2` may be waiting while the pods of
+ * `v1` run.
+ */
 function isTypoOf(value: string, meant: string): boolean {
   const withoutDigits = (text: string) => text.replaceAll(/\d/g, '');
   return withoutDigits(value) !== withoutDigits(meant) && nearMiss(value, [meant]) !== undefined;

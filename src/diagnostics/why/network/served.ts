@@ -59,12 +59,14 @@ export function failureOf({ action }: Rule): number | undefined {
   return weighted.length > 0 && weighted.every(({ backend }) => backend) ? undefined : 500;
 }
 
-/** The words of a warning. They become an Event, and are for those who may read that. */
+/**
+ * Returns a warning's message if the user may read Events, since warnings are published as Events.
+ */
 export function wordsOf({ world, object }: Served, { message }: Warning): string {
   return mayReadAll(world, 'Event', object.metadata.namespace) ? message : WITHHELD;
 }
 
-/** The remedy of faults whose words say what to change. */
+/** The remedy for faults whose message already says what to change. */
 export function correct({ object }: Served): Remedy {
   return { text: 'Correct it', command: kubectl('edit', refOf(object)) };
 }
@@ -77,14 +79,18 @@ export function evaluateWarnings(of: Served): Finding | undefined {
   return { severity: 'warning', reason: warning.reason, cause, remedies: [correct(of)] };
 }
 
-/** The present warnings. Events would also show those whose fault has ended. */
+/**
+ * The current warnings, from the translation. Events would also show warnings whose fault has
+ * ended.
+ */
 export function warningEvidence(of: Served): Evidence[] {
   return of.warnings.map((warning) => ({ text: `${warning.reason}: ${wordsOf(of, warning)}` }));
 }
 
 /**
- * The finding of a rule whose requests another object gets: at one of the hosts that are `named`,
- * or at all of its hosts. Losing on one port is common, to a redirect from HTTP to HTTPS.
+ * Finds a rule whose requests all go to another object: at one of the hosts in `named`, or at all
+ * of its hosts. Losing on only one port is not reported, since that commonly happens to a redirect
+ * from HTTP to HTTPS.
  */
 export function* evaluateHidden(
   of: Served,
@@ -214,7 +220,8 @@ export function evaluateIngressService(of: Served, sockets: Iterable<Socket>): F
 }
 
 /**
- * An ingress Service that lacks its port for long may have been refused, which only an Event tells.
+ * If an ingress Service is still incomplete after the usual time, the API may have refused it. Only
+ * an Event shows that, so the finding is replaced by the Event's message if there is one.
  */
 export function withRefusal({ world, object, title }: Served, finding: Finding): Finding {
   if (!isFault(finding) || !UNFINISHED.includes(finding.reason)) return finding;
@@ -240,13 +247,18 @@ export function spellHost(host: HostPattern): string {
   return host === '' || host.startsWith('.') ? `*${host}` : host;
 }
 
-/** No certificate covers every depth of a Gateway's wildcard, so one name below it will do. */
+/**
+ * True if the certificate is for the host. No certificate covers every depth of a Gateway's
+ * wildcard, so any one name below the wildcard is accepted.
+ */
 function isFor({ names }: Certificate, host: HostPattern): boolean {
   if (host.startsWith('.')) return names.some((name) => name.endsWith(host));
   return names.includes(host) || names.includes(wildcardOf(host));
 }
 
-/** Its names are no secret: every client gets them. */
+/**
+ * Describes a certificate. Its DNS names are shown to any user, since every client can see them.
+ */
 function describe({ secret, names }: Certificate, world: World): string {
   const { namespace, name } = parseKey(secret);
   const origin = world.mayRead(refTo('Secret', namespace, name))

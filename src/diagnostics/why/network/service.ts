@@ -31,11 +31,12 @@ export const serviceExplainer: Explainer<Service> = {
   *explain(service, world) {
     const endpoints = yield* evaluateEndpoints(service, world);
     const address = yield* evaluateAddress(service, world);
-    // With externalTrafficPolicy Local an address waits for endpoints, not the other way round.
+    // With externalTrafficPolicy Local, a Service gets its address only when it has endpoints. The
+    // missing address is then an effect, not the cause.
     const isEffect = address?.reason === 'LoadBalancerPending' && isFault(endpoints);
     const local = endpoints.reason === 'Serving' ? yield* evaluateLocal(service, world) : undefined;
     const found = (isEffect ? undefined : address) ?? local ?? endpoints;
-    // The cluster writes the API's endpoints itself.
+    // The Service `kubernetes` is not probed, since the cluster writes its endpoints itself.
     const finding =
       keyOf(service) === 'default/kubernetes'
         ? (evaluateApiAddress(world) ?? found)
@@ -104,7 +105,10 @@ function* evaluateAddress(service: Service, world: World): Steps<Finding | undef
   };
 }
 
-/** Only a node with `--cloud-provider` has the annotation. */
+/**
+ * The remedy for nodes that leave load balancers to a cloud. Only a node with `--cloud-provider`
+ * has PROVIDED_IP_ANNOTATION.
+ */
 function* cloudRemedies(world: World): Steps<Remedy[]> {
   const names = (yield* readable(world, 'Node'))
     .filter(({ metadata }) => metadata.annotations?.[PROVIDED_IP_ANNOTATION] !== undefined)

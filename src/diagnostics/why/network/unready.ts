@@ -20,10 +20,13 @@ import type { PodGroup } from '../common/selected-pods.ts';
 import { sourceOf } from '../common/source.ts';
 import { startupAllowanceMs } from '../common/startup-probes.ts';
 
-/** How long a pod may start while none serves. It leaves half of a minute to the fail-over. */
+/**
+ * How long pods may take to start while the Service has no ready pod. Half a minute, which leaves
+ * the other half to the fail-over.
+ */
 const START_PATIENCE_MS = 30_000;
 
-/** The reason is `PodsStarting` while that is no problem. */
+/** The finding has the reason `PodsStarting` as long as the lack of ready pods is not a problem. */
 export function* evaluateUnready(service: Service, pods: PodGroup, world: World): Steps<Finding> {
   const effect = `${titleOf(service)} has no ready pod`;
   let minor: Finding | undefined;
@@ -31,7 +34,7 @@ export function* evaluateUnready(service: Service, pods: PodGroup, world: World)
   for (const pod of pods.sample) {
     const root = yield* world.explain(refOf(pod));
     if (!root || root.reason === 'Finishing') continue;
-    // What is a warning for one pod is an outage if no other serves.
+    // A warning for a single pod becomes an error here, since no other pod serves.
     if (root.severity === 'warning') minor ??= { ...causedBy(root, effect), severity: 'error' };
     else if (isFault(root)) return causedBy(root, effect);
     else if (late?.severity !== 'error') late = maybeLate(root, pod, world) ?? late;
@@ -42,8 +45,9 @@ export function* evaluateUnready(service: Service, pods: PodGroup, world: World)
 }
 
 /**
- * Has the reason and culprit that the pod's own problem will have, so that one alert covers both.
- * A start for which its author has allowed the time is a warning.
+ * Returns the diagnosis of a pod that takes too long to start, or undefined. It has the reason and
+ * culprit that the pod's own problem will have later, so that one alert covers both. It is only a
+ * warning while the pod's startup probe still allows more time.
  */
 function maybeLate(root: Diagnosis, pod: Pod, world: World): Diagnosis | undefined {
   const overdueMs = Math.max(unreadyMs(world, pod), unavailableMs(pod, world)) - START_PATIENCE_MS;
@@ -58,7 +62,10 @@ function maybeLate(root: Diagnosis, pod: Pod, world: World): Diagnosis | undefin
   };
 }
 
-/** Pods that are replaced again and again are always young, so their workload has to tell. */
+/**
+ * How long the pod's Deployment has been unavailable. Pods that are replaced again and again are
+ * always young, so their own age does not show this.
+ */
 function unavailableMs(pod: Pod, world: World): number {
   const source = sourceOf(pod, world);
   const owner = source.kind === 'Deployment' ? lookUp(world, 'Deployment', source) : 'missing';

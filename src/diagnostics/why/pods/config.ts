@@ -44,8 +44,9 @@ export function* similarName(world: World, missing: ObjectRef): Steps<string | u
 }
 
 /**
- * The node's complaint, which the user can read, must name the reference, so that the answer does not
- * disclose which Secrets exist. The replica must confirm it, since Events outlive their causes.
+ * Finds the reference whose object or key is missing. The node's error (`complaint`), which the
+ * user can read, must name the reference, so that the answer does not disclose which Secrets exist.
+ * The stored objects must confirm the error, since Events outlive their causes.
  */
 function* explainReferences(
   of: PodCase,

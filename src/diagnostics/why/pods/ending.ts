@@ -22,7 +22,7 @@ export function explainEnd(of: PodCase): Finding {
   // Containers that were stopped for a deletion have not failed.
   if (pod.metadata.deletionTimestamp !== undefined && reason === '')
     return explainTermination(of, undefined);
-  // A controller replaces the pod.
+  // Only a warning if the pod has a controller, which replaces it.
   const severity = controllerOf(pod) ? 'warning' : 'error';
   const clear = { text: 'Remove the ended pod', command: kubectl('delete', refOf(pod)) };
   const failure = (reason: string, cause: string, ...remedies: Remedy[]): Finding => {
@@ -76,7 +76,8 @@ export function explainEnd(of: PodCase): Finding {
 export function explainTermination(of: PodCase, ofNode: Finding | undefined): Finding {
   const { world, pod, title } = of;
   const { deletionTimestamp, deletionGracePeriodSeconds: grace } = pod.metadata;
-  // Without a grace period only finalizers hold it, which are explained alike for every kind.
+  // Without a grace period only finalizers can hold the pod. `heldByFinalizers` explains those for
+  // every kind.
   const isStuck = Number(grace) > 0 && msSince(world, deletionTimestamp) >= PATIENCE_MS;
   const force = {
     text: 'If its containers are certain to have stopped, remove the pod without its node',

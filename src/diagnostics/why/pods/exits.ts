@@ -24,7 +24,7 @@ type Exit = ContainerStateTerminated;
 
 /** A container that has run this long counts as recovered, as it does for the restart backoff. */
 const RECOVERED_MS = 600_000;
-/** Restarts from which a container that is running again is expected to fail again. */
+/** From this many restarts on, a container that is running again is expected to fail again. */
 const LOOP_RESTARTS = 3;
 /** Exit codes of a process that was told to stop: it obeyed, got SIGKILL, or got SIGTERM. */
 const STOPPED_CODES = [0, 137, 143];
@@ -60,7 +60,8 @@ export function explainExit(of: ContainerCase): Finding | undefined {
   const exit = terminated ?? cannotRun ?? status.lastState?.terminated;
   const reading = exit && readExit(of, exit);
   if (!exit || !reading) return undefined;
-  // The count includes every reboot of the node, so it alone shows no loop.
+  // restartCount includes every reboot of the node, so a high count alone does not prove a crash
+  // loop.
   const ranLong =
     Date.parse(exit.finishedAt ?? '') - Date.parse(exit.startedAt ?? '') >= RECOVERED_MS;
   const hasRecovered = running !== undefined && (status.restartCount < LOOP_RESTARTS || ranLong);
@@ -111,7 +112,7 @@ function isFinal({ pod }: ContainerCase): boolean {
 function wasInterrupted(of: ContainerCase, exit: Exit): boolean {
   const { reason, exitCode, startedAt = '', finishedAt = '' } = exit;
   if (reason === 'Unknown' || reason === 'ContainerStatusUnknown') return true;
-  // The sandbox of a pod that has failed is removed in any case.
+  // A newer sandbox proves nothing for a pod that has failed, since its sandbox is removed anyway.
   if (isFinal(of) || ![...STOPPED_CODES, FOUND_DEAD_CODE].includes(exitCode)) return false;
   const changedAt = findCondition(of.pod, 'PodReadyToStartContainers')?.lastTransitionTime ?? '';
   return changedAt > startedAt && changedAt >= finishedAt;
@@ -153,7 +154,7 @@ function killingOf(of: ContainerCase, { startedAt, exitCode }: Exit): string | u
   return /probe|Hook/.test(message) && STOPPED_CODES.includes(exitCode) ? message : undefined;
 }
 
-/** True if the run has ended of the errors of a mount, before the node could kill it. */
+/** True if the run ended because a mount was lost, shortly before the node noticed the loss. */
 function hasLostMount(of: ContainerCase, { finishedAt }: Exit): boolean {
   const lostAt = lastEvent(of, 'VolumeLost')?.lastTimestamp;
   const afterMs = Date.parse(lostAt ?? '') - Date.parse(finishedAt ?? '');

@@ -101,13 +101,16 @@ function pullFailureOf(of: ContainerCase): string | undefined {
   if (reason === 'ErrImagePull') return message;
   if (reason === 'ImagePullBackOff') return message.replace(/^.*?: ErrImagePull: /, '');
   if (reason !== 'ContainerCreating' && reason !== 'PodInitializing') return undefined;
-  // During the next attempt only the Event tells of the last one.
+  // While the next pull is in progress, only the Event shows why the previous one failed.
   const prefix = `Failed to pull image "${of.spec.image}": `;
   if (lastEvent(of, 'Pulled', `"${of.spec.image}"`)) return undefined;
   return lastEvent(of, 'Failed', prefix)?.message?.split(prefix)[1];
 }
 
-/** Most registries give the same answer for a private image and for none. */
+/**
+ * Describes a denied pull. Most registries give the same answer for a private image as for one that
+ * does not exist.
+ */
 function describeDenial(of: ContainerCase, registry: string) {
   const { namespace } = of.pod.metadata;
   const names = (of.pod.spec.imagePullSecrets ?? []).map(({ name = '' }) => name);

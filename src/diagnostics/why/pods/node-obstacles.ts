@@ -1,4 +1,7 @@
-/** Words refusals that are due to the node itself: its cordon, taints, labels and volumes. */
+/**
+ * Describes scheduler refusals that are due to the node itself: its cordon, taints, labels and
+ * volumes.
+ */
 
 import { firstUntolerated, TAINT_UNINITIALIZED } from '../../../../agents/common/taints.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
@@ -15,7 +18,7 @@ import { changeSpec } from './remedies.ts';
 /** Nodes whose labels are searched for a near miss. */
 const NODES_COMPARED_MAX = 200;
 
-/** Words `spec.unschedulable`. */
+/** Describes a cordon (`spec.unschedulable`). */
 export function cordon(refused: Refused): Obstacle {
   const node = refused.nodes[0]?.node;
   const command = shell('kubectl', 'uncordon', node?.metadata.name ?? 'NODE');
@@ -27,7 +30,7 @@ export function cordon(refused: Refused): Obstacle {
   };
 }
 
-/** Words the first taint that the pod does not tolerate. */
+/** Describes the first taint that the pod does not tolerate. */
 export function taint(refused: Refused): Obstacle {
   const { tolerations = [] } = refused.pod.spec;
   const node = refused.nodes[0]?.node;
@@ -40,7 +43,7 @@ export function taint(refused: Refused): Obstacle {
     const waits = `${nodesThat(refused, 'waits', 'wait')} for a cloud controller manager, with the taint ${key}`;
     return { reason: 'Uninitialized', text: waits, remedies: [RUN_CLOUD_CONTROLLER], node };
   }
-  // Such a taint reports a condition of the node. Tolerating it would mend nothing.
+  // Such a taint reports a condition of the node. Tolerating it would fix nothing.
   if (key.startsWith('node.kubernetes.io/'))
     return { reason: 'NodeUnavailable', text, remedies: [], node };
   const toleration = { key, ...(value ? { value } : { operator: 'Exists' }), effect };
@@ -54,7 +57,10 @@ export function taint(refused: Refused): Obstacle {
   return { reason: 'UntoleratedTaint', text, remedies };
 }
 
-/** Words the nodeSelector; undefined if a node matches it, so that the affinity is at fault. */
+/**
+ * Describes an unmatched nodeSelector. Undefined if a node matches it, so that the affinity is at
+ * fault.
+ */
 export function missingLabel(refused: Refused): Obstacle | undefined {
   const { pod, nodes, isOne } = refused;
   const wanted = Object.entries(pod.spec.nodeSelector ?? {});
@@ -94,7 +100,7 @@ export function missingLabel(refused: Refused): Obstacle | undefined {
   };
 }
 
-/** Words the required node affinity. */
+/** Describes an unmatched required node affinity. */
 export function nodeAffinity(refused: Refused): Obstacle {
   const required =
     refused.pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
@@ -118,7 +124,10 @@ export function nodeAffinity(refused: Refused): Obstacle {
   };
 }
 
-/** Words a volume's node affinity or copies; undefined for other refusals of volumes. */
+/**
+ * Describes a conflict with a volume's node affinity or copies. Undefined for other volume
+ * refusals.
+ */
 export function volumeNode({ world, pod, refusal, isOne }: Refused): Obstacle | undefined {
   if (refusal.reason.includes('no usable copy')) {
     const text = 'Let the pod run on a node with a copy in sync';

@@ -1,4 +1,4 @@
-/** Words the refusal of a scheduler's filter: the numbers behind it, and what would lift it. */
+/** Describes the refusal of a scheduler's filter: the numbers behind it, and what would lift it. */
 
 import { cordon, missingLabel, nodeAffinity, taint, volumeNode } from './node-obstacles.ts';
 import { hostPort, podAffinity, resources, topologySpread } from './pod-obstacles.ts';
@@ -16,7 +16,10 @@ const DESCRIPTIONS: Readonly<Record<string, (refused: Refused) => Obstacle | und
   InterPodAffinity: podAffinity,
 };
 
-/** Tells of nodes only what the scheduler's message does, unless the user may get them. */
+/**
+ * Describes a refusal. It reveals no more about nodes than the scheduler's message does, unless the
+ * user may get them.
+ */
 export function describeObstacle(refused: Refused): Obstacle {
   const { filter, reason } = refused.refusal;
   return DESCRIPTIONS[filter]?.(refused) ?? { reason: 'Unschedulable', text: reason, remedies: [] };

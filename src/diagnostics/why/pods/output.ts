@@ -1,4 +1,4 @@
-/** The last words of a container that has ended. */
+/** Reads and formats the last output of a container that has ended. */
 
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import type { ContainerStateTerminated } from '../../../resources/generated/kinds.ts';
@@ -8,7 +8,10 @@ const LINES_SHOWN_MAX = 10;
 const PREFIX = 'output: ';
 /** Colours and cursor movements of a terminal. */
 const ESCAPE_SEQUENCE = /\p{Cc}\[[\d;]*[A-Za-z]/gu;
-/** Frames of a stack trace are indented, and follow the line that names the fault. */
+/**
+ * Matches a line that reports a fault. Indented lines are skipped: they are the frames of a stack
+ * trace, which follow the line that names the fault.
+ */
 const COMPLAINT = /^(?!\s).*(error|fatal|panic|exception|emerg|fail|cannot|denied|refused)/i;
 
 /** The run's termination message, or else its last output if the user may read that; or ''. */
@@ -20,7 +23,7 @@ export function outputOf(of: ContainerCase, exit: ContainerStateTerminated): str
   return world.outputOf(run) ?? '';
 }
 
-/** The last line that complains, or else the last; '' without any. */
+/** The last line that reports a fault, or else the last line. Empty if there is no output. */
 export function tellingLine(output: string): string {
   const lines = linesOf(output);
   return excerpt(lines.findLast((line) => COMPLAINT.test(line)) ?? lines.at(-1));

@@ -1,4 +1,7 @@
-/** Words refusals that are due to other pods: ports, resources, spreading and affinity. */
+/**
+ * Describes scheduler refusals that are due to other pods: ports, resources, spreading and
+ * affinity.
+ */
 
 import { formatLabelSelector } from '../../../resources/common/labels.ts';
 import {
@@ -13,10 +16,10 @@ import { ADD_NODE, nodesThat, type Obstacle, type Refused } from './refused.ts';
 import { changeSpec, editCommand } from './remedies.ts';
 
 const MIB = 2 ** 20;
-/** Every machine has these. */
+/** Resources that every machine has. If a node offers none of one, its reservations use it all. */
 const RESERVABLE = ['cpu', 'memory', 'ephemeral-storage'];
 
-/** Words a host port in use, and names its pod to a user who may get that. */
+/** Describes a host port in use. Names the pod that holds it if the user may get that pod. */
 export function hostPort(refused: Refused): Obstacle {
   const { world, info, nodes } = refused;
   const [node] = nodes;
@@ -38,7 +41,7 @@ export function hostPort(refused: Refused): Obstacle {
   };
 }
 
-/** Words a shortage, with the amounts of the node that has the most free. */
+/** Describes a shortage, with the amounts of the node that has the most free. */
 export function resources(refused: Refused): Obstacle {
   const { pod, info, nodes, refusal, isOne } = refused;
   const [, name] = /^Insufficient (.+)/.exec(refusal.reason) ?? [];
@@ -70,7 +73,8 @@ export function resources(refused: Refused): Obstacle {
     ? `${asked}, and ${share} is free`
     : `${asked}, and the most that is free is ${share}, on node ${best.name}`;
   const asking = pod.spec.containers.filter((one) => one.resources?.requests?.[name] !== undefined);
-  // Requests of other resources must equal their limits, and several containers have to share.
+  // Offer a patch only for cpu or memory of a single container. Requests of other resources must
+  // equal their limits, and several containers would have to divide the free amount.
   const isSimple = asking.length === 1 && ['cpu', 'memory'].includes(name) && best.free(name) > 0;
   const containers = [{ name: asking[0]?.name, resources: { requests: { [name]: free } } }];
   const remedies = [
@@ -80,7 +84,7 @@ export function resources(refused: Refused): Obstacle {
   return { reason, text, remedies };
 }
 
-/** Words the constraints with DoNotSchedule. */
+/** Describes the topology spread constraints with DoNotSchedule. */
 export function topologySpread(refused: Refused): Obstacle {
   const all = refused.pod.spec.topologySpreadConstraints ?? [];
   const hard = all.filter(({ whenUnsatisfiable }) => whenUnsatisfiable === 'DoNotSchedule');
@@ -100,7 +104,7 @@ export function topologySpread(refused: Refused): Obstacle {
   return { reason: 'TopologySpread', text, remedies: [remedy] };
 }
 
-/** Words the pod's required affinity or anti-affinity, or that of another pod. */
+/** Describes the pod's required affinity or anti-affinity, or that of another pod. */
 export function podAffinity(refused: Refused): Obstacle {
   const { reason } = refused.refusal;
   if (reason.includes('existing pods')) {

@@ -78,7 +78,7 @@ export function isPodTroubled(pod: Pod, world: World): boolean {
   return !isPodReady(pod) || statuses.some((status) => hasRestartedLately(status, world));
 }
 
-/** True for a pod that counts as ready while its node cannot look at it. */
+/** True for a pod that still counts as ready although its node is not ready and cannot check it. */
 export function isUnobserved(pod: Pod, { client }: World): boolean {
   const node = client.informer('Node').get({ name: pod.spec.nodeName ?? '' });
   return isPodReady(pod) && !(node && isNodeReady(node));
@@ -161,7 +161,7 @@ function* explainNode(of: PodCase): Steps<Finding | undefined> {
     const remedies = [{ text: 'Correct or remove spec.nodeName', command: 'kubectl get nodes' }];
     return { severity: 'error', reason: 'NodeNotFound', cause, remedies };
   }
-  // The pod's own Event tells as much to a user who may not get nodes.
+  // Even a user who may not get nodes can learn this from the pod's own NodeNotReady Event.
   if (!root && !of.events.some(({ reason }) => reason === 'NodeNotReady')) return undefined;
   const cause = `${title} is on node ${name}, which is not ready`;
   return { severity: 'error', reason: 'NodeNotReady', cause, culprit: ref };

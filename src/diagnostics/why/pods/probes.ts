@@ -1,4 +1,4 @@
-/** Words a failing probe, and finds the faults of the probe itself: its scheme and its port. */
+/** Describes a failing probe, and finds faults of the probe itself: its scheme and its port. */
 
 import { SPEAKS_HTTP, SPEAKS_TLS } from '../../../../agents/node/pods/containers/http-get.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
@@ -19,7 +19,7 @@ const PROBE_FIELDS = {
   Startup: 'startupProbe',
 } as const;
 
-/** OpenSSL's words for an answer in plain HTTP, which nodes of release 0.3.0 pass on. */
+/** OpenSSL's errors for an answer in plain HTTP. Nodes of release 0.3.0 pass them on unchanged. */
 const NO_TLS_RECORD = /wrong version number|packet length too long/;
 /** A server that expects TLS may also just refuse the request or close the connection. */
 const PERHAPS_TLS = /statuscode: 400|connection reset by peer/;

@@ -32,7 +32,8 @@ function isOverdue(of: ContainerCase): boolean {
     successThreshold = 1,
   } = spec.readinessProbe;
   const seconds = initialDelaySeconds + periodSeconds * (failureThreshold + successThreshold);
-  // The status does not say when the startup probe passed.
+  // The status does not say when the startup probe passed. So allow its whole time, unless an Event
+  // shows that the readiness probe has already run.
   const failedAt = lastEvent(of, 'Unhealthy', 'Readiness probe ')?.lastTimestamp ?? '';
   const startupMs = failedAt > (running.startedAt ?? '') ? 0 : allowanceMs(spec.startupProbe);
   return msSince(world, running.startedAt) >= startupMs + seconds * 1000;

@@ -1,4 +1,4 @@
-/** The input and the result of wording a scheduler's refusal. */
+/** The types and helpers for describing a scheduler's refusal. */
 
 import type { NodeInfo } from '../../../../agents/cluster/scheduler/node-info.ts';
 import type { PodInfo } from '../../../../agents/cluster/scheduler/requests.ts';

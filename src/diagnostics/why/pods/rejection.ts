@@ -12,7 +12,7 @@ import { editCommand } from './remedies.ts';
 /** The reason of the finding. */
 export const REJECTED_BY_NODE = 'RejectedByNode';
 
-/** The reasons that the scheduler checks too. */
+/** The reasons for a rejection that the scheduler checks too. */
 const OF_FIT = /^(OutOf.+|NodeAffinity|NodePorts|TaintToleration)$/;
 
 /** The fault of a rejected pod; `cause` continues after its title. */

@@ -49,7 +49,8 @@ export function explainScript(
   const isQuoted = QUOTED_RETURN.test(output);
   const script = isQuoted || /syntax error/i.test(output) ? scriptWithReturns(of) : undefined;
   if (script || isQuoted) return windowsLineEnds(script?.path, script?.file);
-  // The runtime has found the file, and says `exec: "/a": ` where it has not.
+  // True if the file itself exists. The runtime's error begins with `exec /a: ` if it has found the
+  // file, and with `exec: "/a": ` if it has not.
   const isPresent = byRuntime === 'exec ' || file?.content !== undefined || /required/.test(why);
   return path && isPresent ? missingInterpreter(of, path, file) : undefined;
 }

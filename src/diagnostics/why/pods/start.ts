@@ -30,7 +30,7 @@ const NON_ROOT_UID = 65_532;
 const SET_UP_FAILURES = ['FailedMount', 'FailedAttachVolume', 'FailedCreatePodSandBox'];
 const EVENTS_SHOWN_MAX = 3;
 
-/** The finding of a pod whose volumes or sandbox fail. Only Events tell of these. */
+/** The finding of a pod whose volumes or sandbox fail. Only Events report these failures. */
 export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
   const { world, pod, title } = of;
   const lacksSandbox = findCondition(pod, 'PodReadyToStartContainers')?.status === 'False';
@@ -71,8 +71,9 @@ export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
 }
 
 /**
- * The Events of failures that may last. A pod keeps its sandbox when a mount is lost, and no
- * container starts until that is back: so a failure is over if anything has started since.
+ * Returns the Events of mount and sandbox failures that may still last. A pod keeps its sandbox
+ * when a mount is lost, but no container starts until the mount is back. So a failure is over if
+ * anything has started since.
  */
 function setUpFailures(of: PodCase): Event[] {
   const containers = containerCases(of);
@@ -105,7 +106,7 @@ export function* explainWaiting(of: ContainerCase): Steps<Finding | undefined> {
   const { waiting } = of.status.state ?? {};
   if (!waiting) return undefined;
   const { reason, message = '' } = waiting;
-  // During the next attempt only the Event tells of the last one.
+  // While the next attempt is in progress, only the Event shows why the previous one failed.
   const complaints = of.events.filter((one) => one.reason === 'Failed').map((one) => one.message);
   const found =
     explainImage(of) ?? (yield* explainEnvironment(of, [message, ...complaints].join('\n')));

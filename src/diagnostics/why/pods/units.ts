@@ -22,9 +22,12 @@ type Reader = (written: string) => Slip | undefined;
 const MIB = 2 ** 20;
 /** The runtime starts no container with less memory; with less disk space it cannot even log. */
 const BYTES_MIN = { memory: 6 * MIB, 'ephemeral-storage': MIB };
-/** `memory: 2` is meant in Gi, `memory: 512` in Mi. */
+/**
+ * A bare number up to this was probably meant in Gi (`memory: 2`), a larger one in Mi (`memory:
+ * 512`).
+ */
 const GIBIBYTES_MAX = 16;
-/** Fewer whole CPUs may be meant even where no node has them. */
+/** A smaller number of whole CPUs may be intended, even if no node has that many. */
 const CPUS_MIN = 50;
 const LISTS = ['initContainers', 'containers'] as const;
 
@@ -66,7 +69,10 @@ function slipsOf({ resources }: Container, resource: Resource, read: Reader) {
   });
 }
 
-/** In a template, a limit stands for the request that is left out. */
+/**
+ * Returns the field in which a wrong unit keeps the pod from running. For cpu that is the request,
+ * or the limit if the template omits the request, since the request then defaults to the limit.
+ */
 function harmfulSide({ resources }: Container, resource: Resource): 'limits' | 'requests' {
   return resource === 'cpu' && resources?.requests?.['cpu'] !== undefined ? 'requests' : 'limits';
 }

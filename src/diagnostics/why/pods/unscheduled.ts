@@ -42,7 +42,7 @@ export function* explainUnscheduled(of: PodCase): Steps<Finding> {
     return fine('Preempting', cause);
   }
   const found = (yield* explainClaims(of)) ?? (yield* explainVerdicts(of));
-  // The filters let it pass: it needs devices, or the cluster has changed a moment ago.
+  // If nothing was found, all filters pass: the pod needs devices, or the cluster has just changed.
   const cause = `${title} cannot be scheduled: ${scheduled.message?.split(' preemption:')[0]}`;
   return found ?? { severity: 'error', reason: 'Unschedulable', cause };
 }

@@ -22,11 +22,14 @@ export type Refusal = { readonly filter: string; readonly reason: string };
 /** All that keeps a pod from a node; the scheduler itself stops at the first refusal. */
 export type Verdict = { readonly node: NodeInfo; readonly refusals: readonly Refusal[] };
 
-/** Filters by which a pod says where it belongs. The obstacle on those nodes is the root cause. */
+/**
+ * Filters by which a pod says where it belongs. Nodes that pass them count as closest to fitting,
+ * so the obstacle on those nodes is reported as the root cause.
+ */
 const INTENT = new Set(['NodeAffinity', 'VolumeBinding']);
 const INTENT_WEIGHT = 100;
 
-/** Replicas get the same verdicts, which one question therefore computes once. */
+/** Caches verdicts within one question, since the replicas of a workload all get the same ones. */
 const knownVerdicts = oncePerWorld(() => new Map<string, readonly Verdict[]>());
 
 /** The verdict of each node, the one that is closest to fitting first. */
@@ -36,7 +39,8 @@ export function* evaluateNodes(info: PodInfo, world: World): Steps<readonly Verd
   const key = isReplica && owner ? owner.uid : info.uid;
   const known = knownVerdicts(world);
   const verdicts = known.get(key) ?? (yield* runFilters(info, world));
-  // Only the last result is kept: replicas are neighbours, and a result has an entry for each node.
+  // Keep only the last result. Replicas are explained one after another, and a result is large: it
+  // has an entry for each node.
   known.clear();
   known.set(key, verdicts);
   return verdicts;
@@ -68,7 +72,7 @@ function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
     if (!refusalsOf) continue;
     for (const verdict of verdicts) {
       for (const { reason } of refusalsOf(verdict.node)) {
-        // A cordon is both a field and a taint.
+        // A cordon is both a field and a taint. Report it only once.
         if (reason.includes(TAINT_UNSCHEDULABLE) && verdict.node.node.spec.unschedulable) continue;
         verdict.refusals[INTENT.has(filter) ? 'unshift' : 'push']({ filter, reason });
         verdict.distance += INTENT.has(filter) ? INTENT_WEIGHT : 1;

@@ -23,7 +23,10 @@ export type Refused = {
 type Reading = { readonly reason: string; readonly text: string; readonly remedies: Remedy[] };
 type Reader = (match: readonly string[], refused: Refused) => Reading;
 
-/** Webhooks may answer at any length, and the patterns backtrack. */
+/**
+ * Messages are cut to this length, since webhooks may answer at any length and the patterns
+ * backtrack.
+ */
 const MESSAGE_LENGTH_MAX = 2_000;
 
 const READERS: readonly (readonly [RegExp, Reader])[] = [
@@ -53,7 +56,10 @@ function read(message: string, refused: Refused): Reading {
   return { reason: 'FailedCreate', text, remedies: [edit(refused, 'Correct the template')] };
 }
 
-/** A quota or range is not to be widened for an amount with a wrong unit. */
+/**
+ * Looks for an amount with a wrong unit, so that the advice is to correct the amount and not to
+ * widen the quota or LimitRange.
+ */
 function* readTypo(
   { reason, text }: Reading,
   { spec, source }: Refused,

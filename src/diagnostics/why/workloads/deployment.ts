@@ -69,7 +69,7 @@ function* findCause(deployment: Deployment, world: World): Steps<Finding> {
   const undo = needsUndo ? yield* findRollBack(deployment, earlier, world) : undefined;
   if (found) {
     const remedies = [...(found.remedies ?? []), ...(paused ? [resume] : [])];
-    // A roll-back mends neither a node nor a claim.
+    // A rollback does not fix a node or a claim, so offer it only if the Deployment is the culprit.
     const isOwn = (found.culprit?.kind ?? 'Deployment') === 'Deployment';
     if (!isOwn) return { ...found, remedies };
     if (!undo?.isRunning) return { ...found, remedies: withRollBack(remedies, undo) };

@@ -101,12 +101,18 @@ function* explainFailure(
   return { cause: effect, ...found, severity: 'error', reason, remedies, culprit };
 }
 
-/** In a file, a Bundle or git, Skein runs the hook, so no release of Helm has failed with it. */
+/**
+ * True if Helm ran this hook. In a manifest file, a Bundle or git, Skein runs the hook instead, so
+ * no Helm release has failed with it.
+ */
 const isHookOfHelm = ({ metadata: { annotations = {} } }: Job): boolean =>
   'helm.sh/hook' in annotations &&
   ![BUNDLE_ANNOTATION, GIT_ANNOTATION, MANIFEST_ANNOTATION].some((owner) => owner in annotations);
 
-/** Helm has reported the failure. After a rollback, a migration must not run again by itself. */
+/**
+ * A failed Helm hook is only a warning, since Helm has already reported the failure. There is no
+ * remedy to run it again: after a rollback, a migration must not run by itself.
+ */
 function asFailedHook(job: Job, finding: Finding): Finding {
   const ref = refOf(job);
   const remedies = [

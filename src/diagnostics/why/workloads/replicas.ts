@@ -76,7 +76,10 @@ function* workloadOf(object: Replicated, world: World): Steps<Workload> {
   return { object, spec: template?.spec, pods, rejected, wanted, ready };
 }
 
-/** A StatefulSet waits for a broken pod even after its template was mended, so the pod has to go. */
+/**
+ * A StatefulSet waits for a broken pod even after its template is fixed, so the remedies delete the
+ * pod.
+ */
 function* withStuckUpdate(
   object: StatefulSet,
   { pods }: Workload,
@@ -127,7 +130,7 @@ function* explainDaemons(object: DaemonSet, world: World): Steps<Finding> {
     return { ...found, remedies: withRollBack(found.remedies, undo) };
   }
   if (wanted > 0) return yield* progressOf(workload, world);
-  // No problem: DaemonSets for special hardware are often installed where there is none.
+  // This is not a problem: DaemonSets for special hardware are often installed where there is none.
   const title = titleOf(object);
   const refused = yield* explainVerdicts({
     world,

@@ -15,7 +15,7 @@ import { ownedOf } from './workload.ts';
 /** An earlier template of a workload. */
 export type Revision = {
   readonly number: bigint;
-  /** Those that it still has. */
+  /** The pods of this revision that still exist. */
   readonly pods: readonly Pod[];
   /** The beginning of the names of its pods, if those of other revisions begin otherwise. */
   readonly podPrefix?: string;
@@ -23,11 +23,15 @@ export type Revision = {
 
 export type RollBack = Remedy & {
   readonly command: string;
-  /** Its pods run now. Otherwise only the journal says that they did. */
+  /**
+   * True if the revision has healthy pods now. Otherwise only the journal shows that it once ran.
+   */
   readonly isRunning: boolean;
 };
 
-/** The newest revision with a sound pod, or else the newest whose roll-out has finished. */
+/**
+ * Proposes the newest revision with a healthy pod, or else the newest whose rollout has finished.
+ */
 export function* findRollBack(
   object: KubeObject,
   earlier: readonly Revision[],
@@ -53,7 +57,9 @@ export function* findRollBack(
   return undefined;
 }
 
-/** A roll-back that is sure to work comes first, and any other one last. */
+/**
+ * Adds the rollback to the remedies: first if its revision is known to work, and otherwise last.
+ */
 export function withRollBack(remedies: readonly Remedy[] = [], rollBack?: RollBack): Remedy[] {
   if (rollBack === undefined) return [...remedies];
   const { isRunning, ...remedy } = rollBack;
@@ -77,7 +83,10 @@ export function* earlierRevisions(
   return revisions.sort((a, b) => Number(a.number - b.number)).slice(0, -1);
 }
 
-/** A container without probes is ready until it crashes, which is enough to finish a roll-out. */
+/**
+ * True if Events show that pods of the revision have crashed. A finished rollout does not rule that
+ * out, since a container without probes is ready until it crashes.
+ */
 function* hasCrashed({ metadata }: KubeObject, podPrefix: string | undefined, world: World) {
   if (podPrefix === undefined) return false;
   const crashes = yield* collect(

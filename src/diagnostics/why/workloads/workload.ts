@@ -103,7 +103,8 @@ export function* explainPods(workload: Workload, world: World): Steps<Finding | 
   }
   const effect = `${titleOf(object)} has ${ready} of ${countOf(wanted, 'pod')} ready`;
   const found = yield* commonestCause(troubled, effect, world);
-  // A rejected pod is only a warning because its controller replaces it.
+  // A rejected pod is by itself only a warning, since its controller replaces it. Here the workload
+  // still lacks the pod, so it is an error.
   return found?.reason === REJECTED_BY_NODE ? { ...found, severity: 'error' } : found;
 }
 
@@ -149,7 +150,10 @@ export function* progressOf(workload: Workload, world: World): Steps<Finding> {
   return unknown('NodeSilent', `${cause}, but no node reports on ${length} of them now`);
 }
 
-/** Work under way is fine only if its pods were examined. */
+/**
+ * Turns a finding of normal progress into `unknown` if the user may not read the pods, which then
+ * were not examined.
+ */
 function unlessPodsHidden(object: KubeObject, finding: Finding, world: World): Finding {
   const isUnderWay = finding.severity === 'ok' && UNDER_WAY.includes(finding.reason);
   if (!isUnderWay || mayReadAll(world, 'Pod', object.metadata.namespace)) return finding;
@@ -162,7 +166,8 @@ function* explainCreation(
 ): Steps<Finding | undefined> {
   const missing = wanted - pods.filter(isPodActive).length;
   const failure = conditionOf(object, 'ReplicaFailure');
-  // Other kinds than ReplicaSets and Deployments have no such condition.
+  // Only ReplicaSets, ReplicationControllers and Deployments have the condition ReplicaFailure. For
+  // other kinds, use the last Event.
   const hasCondition = /^(Replica|Deployment)/.test(object.kind ?? '');
   const last =
     hasCondition || missing <= 0

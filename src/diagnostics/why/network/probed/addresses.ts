@@ -22,11 +22,11 @@ import { nodeOf, notProbed, probersOf } from './hops.ts';
 
 export type Location = {
   readonly address: string;
-  /** Undefined for a virtual address that no answering node has. */
+  /** The node that has the address. Undefined for a virtual address that no answering node has. */
   readonly holder: string | undefined;
   /** The other nodes of its network, each with its address there. */
   readonly neighbours: readonly { readonly node: string; readonly source: string }[];
-  /** A node that has not told its networks, and so may be a neighbour too. */
+  /** A node that has not reported its networks, and so may be a neighbour too. */
   readonly silentNode: string | undefined;
   /** The replicas that have a virtual address at once, if there are several. */
   readonly rivals?: readonly string[];
@@ -37,12 +37,12 @@ const ROUTED_ANNOTATION = 'skein.io/routed';
 
 const poolsOf = oncePerWorld(({ client }) => listPools(client as Client));
 
-/** Connected or not: a node whose process is down still holds its addresses. */
+/** The trusted nodes, connected or not: a node whose process is down still holds its addresses. */
 const trustedNodes = oncePerWorld(({ traffic }) =>
   [...traffic.nodes].flatMap(([name, { role }]) => (role === 'untrusted-worker' ? [] : name)),
 );
 
-/** By address. Those of an untrusted worker are its own word. */
+/** The trusted nodes by address. An untrusted worker could claim any address, so it is left out. */
 const nodesByAddress = oncePerWorld((world) => {
   return new Map(
     trustedNodes(world).flatMap((name) =>
@@ -51,7 +51,10 @@ const nodesByAddress = oncePerWorld((world) => {
   );
 });
 
-/** Only the addresses of trusted nodes and of pools have a Location: a status may name any other. */
+/**
+ * Finds the node that has an address. Only addresses of trusted nodes and of AddressPools get a
+ * Location, since a status could name any machine's address.
+ */
 export function locate(address: string, world: World): Location | Finding {
   const holder = nodesByAddress(world).get(address);
   if (holder !== undefined) {
@@ -93,7 +96,10 @@ export function locate(address: string, world: World): Location | Finding {
   };
 }
 
-/** A node's own address. That of an untrusted worker is its word, so no neighbour is sent there. */
+/**
+ * Locates a node's own address. An untrusted worker could claim any address, so no neighbour is
+ * asked to probe it.
+ */
 export function locateOnNode(node: string, address: string, world: World): Location | Finding {
   if (world.traffic.nodes.get(node)?.role !== 'untrusted-worker') return locate(address, world);
   return { address, holder: node, neighbours: [], silentNode: undefined };
@@ -127,7 +133,8 @@ function locateVirtual(address: string, nodes: readonly string[], world: World):
   const others = [...asked, ...withoutNat(holder ?? asked[0], unselected, world)]
     .filter((name) => !holders.includes(name))
     .slice(0, NODES_MAX);
-  // The addresses of the other nodes may date from before the address has moved.
+  // Only unmetered replicas count as rivals. The cached addresses of other nodes may date from
+  // before the address moved.
   const rivals = withoutNat(holder, holders, world).filter((name) => {
     const { role, isMetered } = world.traffic.nodes.get(name) ?? {};
     return role === 'replica' && !isMetered;
@@ -140,7 +147,10 @@ function locateVirtual(address: string, nodes: readonly string[], world: World):
   };
 }
 
-/** The `others` whose addresses compare with those of `node`: sites behind NAT may share a subnet. */
+/**
+ * Returns those of `others` whose addresses can be compared with the addresses of `node`. Nodes
+ * behind NAT are excluded, since different sites may use the same private subnet.
+ */
 function withoutNat(node: string | undefined, others: readonly string[], world: World): string[] {
   const isOpen = (name: string) => !isUndialable(nodeOf(world, name) ?? { metadata: { name } });
   return node !== undefined && isOpen(node) ? others.filter(isOpen) : [];
@@ -158,7 +168,10 @@ function neighboursOf(
   return { neighbours, silentNode: nodes.find((node) => !world.traffic.cidrsOf(node)) };
 }
 
-/** Undefined unless all `nodes` have told their networks, and none has the address. */
+/**
+ * Describes an address that is in no network of `nodes`. Undefined if a node's network contains it,
+ * or a node has not reported its networks.
+ */
 function whyOutside(address: string, nodes: readonly string[], world: World): string | undefined {
   if (nodes.length === 0 || nodes.length > NODES_MAX) return undefined;
   const cidrs = nodes.flatMap((node) => networksOf(node, address, world));
@@ -168,7 +181,10 @@ function whyOutside(address: string, nodes: readonly string[], world: World): st
   return `${address} lies in no network of the nodes${isShown ? `, which are in ${listOf([...networks])}` : ''}`;
 }
 
-/** Of the family of `address`, and without single addresses, such as the virtual ones. */
+/**
+ * Returns a node's networks in the family of `address`. Single-address CIDRs, such as virtual
+ * addresses, are left out.
+ */
 function networksOf(node: string, address: string, { traffic }: World): string[] | undefined {
   return traffic
     .cidrsOf(node)

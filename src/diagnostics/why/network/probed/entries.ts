@@ -36,7 +36,7 @@ import { ownsAddress } from './pods.ts';
 export type Entry = Location & {
   readonly service: Service;
   readonly servicePort: ServicePort;
-  /** That of the Service, or its node port. */
+  /** The Service's port, or its node port. */
   readonly port: number;
   /** Where the node sends the connection. */
   readonly behind: 'proxy' | readonly PodPort[];
@@ -68,7 +68,10 @@ const placeOf = ({ address, port }: Entry): string => joinHostPort(address, port
 const isProxyPort = (port: unknown): port is number =>
   typeof port === 'number' && port >= PROXY_PORTS.first && port <= PROXY_PORTS.last;
 
-/** The holder passes a probe on to any endpoint, and users can write endpoints. */
+/**
+ * True if all endpoints of the port are verified pods or proxies. The node that holds the entry
+ * forwards a probe to any endpoint, and users can write endpoints that point anywhere.
+ */
 function* hasOwnEndpoints(
   { service, servicePort, address, behind }: Entry,
   world: World,
@@ -91,7 +94,10 @@ function* hasOwnEndpoints(
   return behind === 'proxy' || behind.length > 0;
 }
 
-/** Firewalls usually trust the other nodes, whose probes so pass where no client does. */
+/**
+ * Checks an entry on the node that holds it, including that node's firewall rules. Firewalls
+ * usually trust the other nodes, so a probe from a node can pass where no client does.
+ */
 function tryOnHolder(entry: Entry, world: World): Finding[] {
   const { holder, behind, servicePort } = entry;
   if (holder === undefined && entry.silentNode !== undefined)

@@ -1,4 +1,7 @@
-/** What the checks of entries and of pods share: the nodes, the policies, and the words for a hop. */
+/**
+ * What the checks of entries and of pods share: node lookups, NetworkPolicy checks, and the
+ * findings for a hop.
+ */
 
 import { lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import { nodeAliases, podEndpoint } from '../../../../../agents/node/policy/endpoint.ts';
@@ -17,7 +20,7 @@ import { refTo } from '../../common/refs.ts';
 import { PROBE_MISSED } from '../../unobserved.ts';
 import { policiesOf } from '../proxy-policies.ts';
 
-/** A port of a ready pod, at an address that is the pod's for certain. */
+/** A port of a ready pod, at an address that is verified to belong to the pod. */
 export type PodPort = {
   readonly pod: Pod;
   readonly node: string;
@@ -36,7 +39,7 @@ export const FAILURES = {
 
 /** A hop that works. Like all findings of hops, its cause is a clause. */
 export const reached = (clause: string): Finding => fine('Reached', clause);
-/** A hop that no question will try. */
+/** The finding for a hop that is never probed, however often the user asks. */
 export const notProbed = (clause: string): Finding => unknown('NotProbed', clause);
 /** A hop that is not set up yet. */
 export const pending = (clause: string): Finding => unknown('Pending', clause);
@@ -53,7 +56,7 @@ export function silent(world: World, node: string): Finding {
   return unknown(PROBE_MISSED, `${clause} (it is down or busy, or the time ran out)`);
 }
 
-/** `node a`, for those who may get it. */
+/** Returns `node a`, or just `a node` if the user may not get that Node. */
 export function nameOf(world: World, node: string): string {
   return world.mayRead(refTo('Node', undefined, node)) ? `node ${node}` : 'a node';
 }
@@ -68,7 +71,10 @@ export function nodeOf({ client }: World, name: string): Node | undefined {
   return client.informer('Node').get({ name });
 }
 
-/** A lab's hollow workers, and their pods, have addresses that lead nowhere. */
+/**
+ * True for a simulated ("hollow") worker of a lab. Its addresses and those of its pods lead
+ * nowhere.
+ */
 export function isHollow(world: World, name: string): boolean {
   return Boolean(nodeOf(world, name)?.metadata.labels?.['skein.io/hollow']);
 }
@@ -84,7 +90,7 @@ export function tunnelOf(world: World, node: string, address: string): string | 
   return cidr && cidrAddress(cidr);
 }
 
-/** The connected nodes whose word counts, the cheapest to ask first. */
+/** The nodes that can probe: connected and trusted, sorted by the cost of asking them. */
 export const probersOf = oncePerWorld((world): string[] => {
   const usable = [...world.traffic.nodes].flatMap(([name, { isConnected, isMetered, role }]) => {
     const cost = 2 * Number(isMetered) + Number(role !== 'replica');
@@ -109,8 +115,9 @@ export const settledNodesOf = oncePerWorld((world): string[] =>
 );
 
 /**
- * True if the NetworkPolicies admit a sender. A node's own probe passes for its ingress proxy; a
- * `client` has that address, and has entered through the node.
+ * True if the NetworkPolicies admit a sender to the pod. Without `client`, the sender is the node's
+ * own probe, which policies treat as the node's ingress proxy. With `client`, it is a client of
+ * that address that has entered through the node.
  */
 export function* admits(
   world: World,

@@ -33,14 +33,17 @@ type Entered = { readonly findings: Finding[]; readonly holders: string[] };
 /** The reason of an ingress Service, which is probed with each Ingress and Gateway behind it. */
 export const INGRESS_SERVICE_REASON = 'IngressService';
 
-/** Of one object. */
+/** This limit and the next apply to each object. */
 const PORTS_MAX = 16;
 const BACKENDS_MAX = 32;
-/** Proxies that try each pod. */
+/** The most proxies from which each pod is probed. */
 const SENDERS_MAX = 3;
 const EVIDENCE_MAX = 20;
 
-/** `sound`, if probes confirm it for a Service that has endpoints. */
+/**
+ * Probes a Service that has endpoints. Returns `sound`, the healthy finding, if the probes confirm
+ * it.
+ */
 export function* probeService(service: Service, sound: Finding, world: World): Steps<Finding> {
   const title = titleOf(service);
   if (isServedByNodes(service)) return conclude(title, tryResolvers(world), sound);
@@ -64,13 +67,16 @@ export function* probeService(service: Service, sound: Finding, world: World): S
       ofPods.push(...(yield* tryPod(pod, senders, world)));
     }
     const entered = yield* tryEntries({ service, servicePort: port, behind: pods }, world, hosts);
-    // A probe of an entry ends at a pod, and so fails with it.
+    // A probe of an entry address ends at a pod. If a pod fails, the entry's failure is only an
+    // effect.
     const isEffect = ({ reason }: Finding) =>
       reason === 'EntryUnreachable' && ofPods.some(({ severity }) => severity !== 'ok');
     findings.push(...notes, ...ofPods, ...entered.findings.filter((one) => !isEffect(one)));
     if (ofPods.some(({ reason }) => reason === 'NotListening')) closedPorts++;
   }
-  // Charts declare ports that their settings leave unused, and a headless Service may only give names.
+  // A closed port is only a warning if other ports are open, since charts declare ports that their
+  // settings leave unused. It is no fault for a headless Service, which may exist only for its DNS
+  // names.
   const soften = (finding: Finding): Finding => {
     if (finding.reason !== 'NotListening') return finding;
     if (clusterIP === 'None') return notProbed(finding.cause);
@@ -80,8 +86,9 @@ export function* probeService(service: Service, sound: Finding, world: World): S
 }
 
 /**
- * The verdict on an object that proxies serve. `found` is that of the cluster's state, and stands
- * unless probes show worse; without it the verdict is `sound`, if they confirm that.
+ * Returns the verdict on an object that proxies serve. `found` is the finding from the cluster's
+ * state, and stands unless probes show something worse. Without `found`, the verdict is `sound`,
+ * the healthy finding, if the probes confirm it.
  */
 export function* probeServed(
   of: Served,
@@ -196,7 +203,10 @@ function asClosedNode(fault: Finding): Finding {
   return { ...fault, severity: 'warning', remedies: [...(fault.remedies ?? []), { text }] };
 }
 
-/** A node port is tried at the nodes of the pods, and with the policy Cluster also at the others. */
+/**
+ * Returns the addresses to probe. A node port is probed on the nodes of the pods, and with
+ * externalTrafficPolicy Cluster on the other nodes too.
+ */
 function addressesOf(
   { service, servicePort, behind }: Pick<Entry, 'service' | 'servicePort' | 'behind'>,
   world: World,
@@ -226,7 +236,10 @@ function addressesOf(
   });
 }
 
-/** Probes make no TLS handshake. Plain HTTP is only a hint: a port may speak both, as Argo CD's does. */
+/**
+ * The finding for a TLS backend, whose handshake is never probed. A readiness probe in plain HTTP
+ * is only a hint at a fault, since a port may speak both protocols, as Argo CD's does.
+ */
 function evaluateTls({ pod, port }: PodPort): Finding {
   const isPlain = pod.spec.containers.some(({ readinessProbe, ports }) => {
     const { scheme, port: asked } = readinessProbe?.httpGet ?? {};
@@ -239,7 +252,8 @@ function evaluateTls({ pod, port }: PodPort): Finding {
 
 function conclude(title: string, findings: readonly Finding[], sound: Finding): Finding {
   const missed = findings.find(({ reason }) => reason === PROBE_MISSED);
-  // The first of equals wins, and a hop that is never probed must not hide these two.
+  // Among equally severe findings the first wins. Missed and pending probes come first, so that a
+  // hop that is never probed does not hide them.
   const worst =
     gravest([missed, findings.find(({ reason }) => reason === 'Pending'), ...findings]) ??
     notProbed('it has no port of its own to try');

@@ -58,7 +58,7 @@ export type Targets = {
 /** By node, how many pods claim each address. */
 const claimsOf = oncePerWorld(() => new Map<string, Map<string, number>>());
 
-/** A sample of the ready pods behind a port, from as many nodes as it has room for. */
+/** Samples the ready pods behind a port, spread over as many nodes as possible. */
 export function* targetsOf(service: Service, used: ServicePort, world: World): Steps<Targets> {
   const title = titleOf(service);
   const none = (why: string) => ({ pods: [], notes: [notProbed(why)] });
@@ -90,7 +90,10 @@ export function* targetsOf(service: Service, used: ServicePort, world: World): S
   return { pods, hosts: ready.nodes, notes };
 }
 
-/** Whoever writes a pod's status must not direct probes to another machine, the node or another pod. */
+/**
+ * True if the address is verified to be the pod's. Whoever can write a pod's status must not be
+ * able to direct probes to another machine, to the node or to another pod.
+ */
 export function* ownsAddress(pod: Pod, address: string, world: World): Steps<boolean> {
   const { nodeName: node = '', hostNetwork } = pod.spec;
   if (!ipsOf(pod).includes(address)) return false;
@@ -116,7 +119,10 @@ function ipsOf({ status }: Pod): string[] {
   return validIps(ips);
 }
 
-/** A node that stands for the clients on other nodes than the pod's; none in a cluster of one. */
+/**
+ * Returns one node other than the pod's, to stand for clients on other nodes. Returns none in a
+ * single-node cluster.
+ */
 export function otherNodeFor({ node }: PodPort, world: World): string[] {
   const isFit = (name: string) => name !== node && !lacksPodNetwork(nodeOf(world, name) ?? {});
   const other = probersOf(world).find(isFit);
@@ -132,11 +138,13 @@ export function* tryPod(
   const { pod, node } = target;
   const own = tryFromOwnNode(target, world);
   const others: Finding[] = [];
-  // The address of a host is its node's word, and may be another machine's at another site.
+  // A hostNetwork pod is not probed from other nodes. Only its node vouches for the address, which
+  // may belong to another machine at another site.
   for (const from of pod.spec.hostNetwork ? [] : senders)
     if (from !== node) others.push(yield* tryFromNode(target, from, world));
   const readyMs = msSince(world, findCondition(pod, 'Ready')?.lastTransitionTime);
-  // During a roll-out some pod has always become ready since the probes were sent.
+  // A missed probe of a new pod counts as pending. During a rollout there is always some pod that
+  // became ready after the probes were sent.
   const unlessNew = (finding: Finding) =>
     finding.reason === PROBE_MISSED && readyMs < SETTLING_MS
       ? pending(`${titleOf(pod)} has just started`)
@@ -177,7 +185,8 @@ function* tryFromNode(target: PodPort, from: string, world: World): Steps<Findin
   const direct = isAdmitted
     ? traffic.outcomeOf({ kind: 'port', from, to, address, port })
     : undefined;
-  // Every firewall has to open the API's port to the pod network. A reset passes the tunnel too.
+  // Test the tunnel itself at the API's port, which every firewall has to open to the pod network.
+  // Even a refusal shows that the tunnel works.
   const tunnel = traffic.outcomeOf({
     ...{ kind: 'port', from, to, address: tunnelOf(world, to, address) ?? address },
     port: traffic.nodes.get(to)?.apiPort ?? 0,
@@ -190,7 +199,8 @@ function* tryFromNode(target: PodPort, from: string, world: World): Steps<Findin
   const culprit = refTo('Node', undefined, to);
   const fault = { severity: 'error', reason: 'PodUnreachable', culprit } as const;
   if (tunnel === 'timeout' || tunnel === 'unreachable') {
-    // The machine may be off. Without a quorum its pods stay ready, but nodes send them nothing.
+    // The node's machine may be off. Without a quorum its pods stay ready, but the other nodes send
+    // them no traffic, so this is not reported as a fault.
     if (traffic.nodes.get(to)?.isConnected === false) return silent(world, to);
     const text = `Admit UDP ${VXLAN_PORT} between the nodes, or with NAT or encryption UDP ${WIREGUARD_PORTS.join(' and ')}; see which they use`;
     return {
