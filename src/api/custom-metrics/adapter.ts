@@ -168,7 +168,11 @@ export class PodPagesAdapter {
   }
 }
 
-/** The successful samples, at least one. Throws 503 if a ready pod failed that `isNeeded`. */
+/**
+ * The successful samples, at least one. Throws 503 if a ready pod failed and `isNeeded` returns
+ * true for its sample, or if there are failures and no success; otherwise 404 if there is no
+ * sample.
+ */
 function measured(
   samples: readonly PodSample[],
   { metric }: MetricName,

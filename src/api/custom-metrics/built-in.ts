@@ -17,7 +17,10 @@ export function metricsVersions(group: string): readonly string[] {
   return group === EXTERNAL_METRICS ? ['v1beta1'] : [];
 }
 
-/** The caller authorizes, and asks the aggregator first. */
+/**
+ * Serves the built-in metrics APIs. The caller must authorize the request, and first check whether
+ * an aggregated API serves the group version instead.
+ */
 export class BuiltInMetrics {
   readonly #components: AdapterComponents;
   #adapter: Promise<PodPagesAdapter> | undefined;

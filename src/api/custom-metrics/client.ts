@@ -23,13 +23,13 @@ export type MetricsClientComponents = {
   readonly kinds: Pick<KindSource, 'kinds'>;
 };
 
-/** A response as far as it is read. Nothing about an adapter's is certain. */
+/** The fields of an adapter's response that are read. None of them can be trusted to be valid. */
 type Answer = {
   readonly message?: unknown;
   readonly items?: readonly ({ describedObject?: { name?: unknown }; value?: unknown } | null)[];
 } | null;
 
-/** An adapter's message goes into conditions and events. */
+/** Maximum length of an adapter's error message, which ends up in conditions and events. */
 const MESSAGE_CHARACTERS_MAX = 500;
 
 /** Creates the client. It sends the requests of upstream's autoscaler. */

@@ -93,7 +93,7 @@ function parseSample(text: string): { labels: Record<string, string>; value: num
     let end = 1;
     LABEL.lastIndex = end;
     for (let pair = LABEL.exec(text); pair !== null; pair = LABEL.exec(text)) {
-      // Escapes stay: no selector can contain them.
+      // Escape sequences are not decoded: no selector can contain such characters anyway.
       labels[pair[1] ?? ''] = pair[2] ?? '';
       end = LABEL.lastIndex;
     }

@@ -35,15 +35,21 @@ type Entry = {
 /** Queries within this time share a sample. */
 const FRESH_MS = 5000;
 const FIRST_WINDOW_MS = 2000;
-/** A rate begins at the oldest scrape of this age at most: two periods of the autoscaler. */
+/**
+ * A rate is measured from the oldest scrape that is at most this old, which covers two periods of
+ * the autoscaler.
+ */
 const WINDOW_MS_MAX = 40_000;
 /** Scrapes in the history are at least this far apart. */
 const HISTORY_STEP_MS = 10_000;
-/** For a sample, including its waits for slots. */
+/** Deadline for taking a sample, including the waits for a free scrape slot. */
 const SAMPLE_MS = 12_000;
-/** Pairs of pod and metric; the least recently sampled go first. */
+/** Maximum of remembered pairs of pod and metric. The least recently sampled is evicted first. */
 const ENTRIES_MAX = 5000;
-/** Concurrent scrapes. Slow pods of one namespace leave room for the others. */
+/**
+ * Maximum of concurrent scrapes, in total and per namespace, so that slow pods of one namespace
+ * leave room for the others.
+ */
 const SCRAPES_MAX = 32;
 const NAMESPACE_SCRAPES_MAX = 8;
 

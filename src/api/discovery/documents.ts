@@ -24,7 +24,9 @@ export type AggregatedVersion = 'v2' | 'v2beta1';
 /** A group version of an aggregated API; it hides a local one of that name. */
 export type RemoteVersion = GroupVersion & {
   readonly spec: { readonly groupPriorityMinimum: number; readonly versionPriority: number };
-  /** Undefined while it is unavailable or unread. */
+  /**
+   * Undefined while the aggregated API is unavailable, or its resource list has not been fetched.
+   */
   readonly entries: readonly ResourceEntry[] | undefined;
 };
 
@@ -48,8 +50,8 @@ export class DiscoveryDocuments {
   }
 
   /**
-   * /api: APIVersions. `serverAddress` is the address that the client used: one of this host's own,
-   * so that there are few.
+   * /api: APIVersions. `serverAddress` is the address that the client used. It is one of this
+   * host's own addresses, so only a few variants of the document are cached.
    */
   coreVersions(serverAddress: string): Document {
     return this.#document(`versions ${serverAddress}`, () => ({

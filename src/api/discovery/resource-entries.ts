@@ -81,7 +81,10 @@ export function resourceEntries(
   return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** kubectl sends no request for a kind that is not listed, and so would never show its refusal. */
+/**
+ * Entries without verbs for the Chaos Mesh kinds that Skein does not support. kubectl sends no
+ * request for a kind that discovery does not list, and so would never show the server's refusal.
+ */
 function unsupportedBeside(served: readonly ResourceEntry[]): ResourceEntry[] {
   return UNSUPPORTED_KINDS.filter(({ kind }) => !served.some((one) => one.kind === kind)).map(
     ({ kind, plural, namespaced }) => ({

@@ -15,7 +15,10 @@ type Program<N extends CompilerName> = ReturnType<Compiler<N>>;
 
 /** Processor time of one attempt, and of all attempts before the event loop gets a turn. */
 const ATTEMPT_MS = 10;
-/** Loading libraries, compiling and collecting garbage should not start a thread. */
+/**
+ * Attempts on the event loop before a task goes to the worker. There are several, because one-time
+ * delays (loading libraries, compiling, garbage collection) should not start a thread.
+ */
 const ATTEMPTS_MAX = 4;
 /** Built-in kinds whose validation compiles CEL or patterns. */
 const COMPILING_GROUPS = [
@@ -25,7 +28,7 @@ const COMPILING_GROUPS = [
 ];
 
 const programs = new WeakMap<object, Partial<Record<CompilerName, (facts: never) => unknown>>>();
-/** Shared by all requests, as the event loop is. */
+/** CPU time of all attempts since the last yield. All requests share it, like the event loop. */
 let spentMs = 0;
 let pause: Promise<void> | undefined;
 

@@ -65,7 +65,10 @@ export function runValidator(
   );
 }
 
-/** Validators spread lists of errors as arguments; a hundred thousand of them exceed the stack. */
+/**
+ * Runs `find`, and turns a stack overflow into a single error. Validators spread lists of errors as
+ * function arguments, and a hundred thousand arguments exceed the stack.
+ */
 export function collectErrors(find: () => readonly FieldError[]): readonly FieldError[] {
   try {
     return find();

@@ -1,7 +1,7 @@
 /**
- * The worker thread for long tasks, and its queue. It is started for the first one and kept for a
- * while, since they come in series: with compiled code it is several times as fast. It ends when
- * idle, and frees its memory.
+ * The worker thread for long tasks, and its queue. The thread is started for the first task and
+ * kept for a while, because tasks come in series and a worker whose code is already compiled is
+ * several times as fast. An idle thread ends, which frees its memory.
  */
 
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';

@@ -12,7 +12,7 @@ import type { FieldError } from '../../resources/types.ts';
 import { COMPILERS, runValidator, type Task } from './tasks.ts';
 import type { Reply, WorkerMessage } from './thread.ts';
 
-/** The event loop has to decode them all. */
+/** Maximum of validation errors to return, because the main thread has to decode them all. */
 const ERRORS_MAX = 10_000;
 
 /** Below the heap limit of the thread: a large allocation at that limit ends the whole process. */
@@ -42,7 +42,10 @@ async function run(task: Task): Promise<unknown> {
   return withinMemory(() => evaluate({ ...task.facts, ask } as never));
 }
 
-/** Looks at the heap where the event loop would look at the clock. */
+/**
+ * Runs `work` with a memory limit. The budget checks that would test the CPU time on the event loop
+ * test the heap size here.
+ */
 function withinMemory<T>(work: () => T): T {
   const isFull = () => {
     const heap = getHeapStatistics();

@@ -21,7 +21,10 @@ const VERBS: Readonly<Record<string, string>> = {
   DELETE: 'delete',
 };
 
-/** One of them suffices; all other paths need `proxy`. */
+/**
+ * The subresources of `nodes` by the path's first segment. A permission for any one of those listed
+ * is enough. All other paths need `proxy`.
+ */
 const SUBRESOURCES: ReadonlyMap<string, readonly string[]> = new Map([
   ['metrics', ['metrics']],
   ['stats', ['stats']],
@@ -34,8 +37,9 @@ const SUBRESOURCES: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * These need `create`, though a WebSocket begins with GET. Upstream lets `get nodes/proxy`, which
- * monitoring charts grant, run commands in every pod.
+ * These paths need the verb `create`, although a WebSocket begins with GET. This is stricter than
+ * upstream, where `get` on `nodes/proxy`, which monitoring charts grant, is enough to run commands
+ * in every pod.
  */
 const SESSIONS: readonly string[] = ['exec', 'attach', 'portForward'];
 

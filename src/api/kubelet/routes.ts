@@ -46,7 +46,7 @@ export async function route(components: RouteComponents, exchange: Exchange): Pr
   const subresource = STREAMS.get(root);
   if (subresource !== undefined) return serveStream(components, exchange, { subresource, rest });
   if (root === 'healthz') {
-    // A kubelet is healthy without its control plane.
+    // Use only the liveness checks: a kubelet is healthy even without its control plane.
     const live = health.filter(({ of }) => of === 'live');
     return serveHealth(exchange, { endpoint: '/healthz', only: rest.join('/') }, live);
   }
@@ -73,7 +73,7 @@ async function serveStream(
     ({ item }) => item?.object as Pod | undefined,
     (error: unknown) => (toApiError(error).status.code === 404 ? undefined : Promise.reject(error)),
   );
-  // The permission is for this node only.
+  // The request was authorized for this node only, so treat other nodes' pods as missing.
   if (pod?.spec.nodeName !== components.nodeName || (uid && uid !== pod.metadata.uid)) {
     throw failure(404, 'NotFound', 'pod does not exist');
   }

@@ -20,7 +20,10 @@ export type KubeletComponents = RouteComponents & { readonly authenticator: Auth
 /** Maximum of requests in progress, streams included, and of connections. */
 const REQUESTS_MAX = 2000;
 
-/** Listens on the given port, or with a warning on any free one: a node starts all the same. */
+/**
+ * Listens on the given port. If that fails, logs a warning and listens on any free port, so that
+ * the node still starts.
+ */
 export async function startKubeletServer(
   components: KubeletComponents,
   options: ListenerOptions,

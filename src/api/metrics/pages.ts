@@ -35,7 +35,10 @@ export type MetricsPagesComponents = {
   readonly leaseReaders?: NodeLeaseReaders | undefined;
 };
 
-/** The kubelet's page names pods, and needs the permission `nodes/metrics` instead. */
+/**
+ * The components whose pages /metrics serves. The kubelet is left out, because its page names pods
+ * and needs the permission `nodes/metrics`.
+ */
 const COMPONENTS: readonly Component[] = ['apiserver', 'controller-manager', 'scheduler', 'proxy'];
 const CHUNK_CHARACTERS = 64 * 1024;
 
@@ -114,7 +117,7 @@ export class MetricsPages {
       const isSilent = exchange.query.flag('leaderOnly') && !leads?.();
       const read = () =>
         stream(exchange, isSilent ? [] : stateMetrics(store, exchange.query, context), clock);
-      // The page has kube_lease_renew_time.
+      // The page includes kube_lease_renew_time, so a scrape counts as a read of node Leases.
       await (leaseReaders === undefined || isSilent ? read() : leaseReaders.serve(read));
     } else return false;
     return true;

@@ -86,7 +86,10 @@ const RELEASED = {
   inflight: { ...INFLIGHT, labels: [] },
 };
 
-/** Upstream's `verb` by the verb of authorization, which is the method outside of resources. */
+/**
+ * Maps an authorization verb to upstream's `verb` label. For a non-resource request, the
+ * authorization verb is the HTTP method.
+ */
 const VERBS: ReadonlyMap<string, string> = new Map([
   ['create', 'POST'],
   ['update', 'PUT'],

@@ -28,7 +28,10 @@ const ELEMENT_ORDER = '$setElementOrder/';
 /** Items of all lists that one patch merges or orders; each costs about 3 µs in one turn. */
 const MERGED_MAX = 30_000;
 
-/** Of the running patch; being synchronous, there is one at a time. */
+/**
+ * How many more list items the current patch may merge. Module state is safe, because patches are
+ * applied synchronously, one at a time.
+ */
 let mergedLeft = 0;
 
 /** The type of a merged value: an object's schema, or that of a map's or list's values. */

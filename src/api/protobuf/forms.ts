@@ -143,7 +143,8 @@ function parseRaw(raw: unknown): unknown {
 /** Parses a duration into nanoseconds; 0 if it is malformed. */
 export function durationNanos(text: string): number {
   let nanos = 0;
-  // Escaped: one character beyond ASCII doubles the memory that the text of a bundle takes.
+  // The micro sign is escaped: a single non-ASCII character doubles the memory that the bundle's
+  // source text takes.
   for (const [, amount, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ns|us|\u00b5s|ms|s|m|h)/g)) {
     nanos += Number(amount) * (UNIT_NANOS[unit ?? ''] ?? 0);
   }

@@ -81,6 +81,9 @@ function rewriteAttribute(attribute: string, { base, host }: Site): string {
   return `${before}${origin}${inAttribute(base)}${path}`;
 }
 
-/** The client chose the path: it must not end the attribute. */
+/**
+ * Percent-encodes a path for an HTML attribute. The client chose the path, so it must not be able
+ * to close the attribute's quotes.
+ */
 const inAttribute = (path: string): string =>
   path.replace(/[^\w\-.~%!$()*+,;=:@/]/g, (one) => `%${one.charCodeAt(0).toString(16)}`);

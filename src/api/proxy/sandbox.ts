@@ -15,11 +15,13 @@ export function sandbox(headers: OutgoingHttpHeaders, { request, user, link }: E
   // Behind `kubectl proxy` a page has the proxy's origin and credentials, as in Kubernetes.
   const isBehindProxy = isRelayed(request.headers) && user.groups.includes('system:authenticated');
   if (isBehindProxy && link === undefined) return;
-  // A browser enforces every policy of a list. Ours is first, whatever the pod's text does to the rest.
+  // A browser enforces every policy of a list. The sandbox comes first, so that nothing in the
+  // pod's own header value can affect how it is parsed.
   headers[POLICY] = [SANDBOX, headers[POLICY] ?? []].flat().join(', ');
   delete headers['clear-site-data'];
   if (link === undefined) return;
-  // The URL is the credential, and the page's own files are of another origin for it.
+  // A port link's URL is a credential, so it must not leak in a Referer. And the sandboxed page's
+  // own files count as cross-origin for it, so drop the pod's headers that could block them.
   headers['referrer-policy'] = 'no-referrer';
   delete headers['access-control-allow-origin'];
   delete headers['cross-origin-resource-policy'];

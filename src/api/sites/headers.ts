@@ -37,21 +37,30 @@ const FROM_SITE_UPGRADED: ReadonlySet<string> = new Set([
   'warning',
 ]);
 
-/** Types that no browser runs or renders. No comma: of a list of types, a browser takes the last. */
+/**
+ * Content types that no browser runs or renders. The pattern allows no comma, because a browser
+ * takes the last type of a list.
+ */
 const INERT_TYPE =
   /^(text\/plain|application\/(json|yaml|octet-stream|vnd\.kubernetes\.protobuf|com\.github\.proto-openapi\.spec\.v[23][.@]v1\.0\+protobuf))(;[\w ;=.-]*)?$/;
 
-/** Only known headers: a proxy in front of the hub may have put a credential into any other. */
+/**
+ * The request headers to send to a site. Only known headers pass, because a proxy in front of the
+ * hub may have put a credential into any other.
+ */
 export function headersToSite(given: OutgoingHttpHeaders): OutgoingHttpHeaders {
   return only(TO_SITE, given);
 }
 
-/** The response is served at the origin of the hub's console, where it must be nothing but data. */
+/**
+ * The response headers to send to the client. The response is served from the origin of the hub's
+ * console, so a browser must treat it as plain data and never run it.
+ */
 export function headersFromSite(given: IncomingHttpHeaders): IncomingHttpHeaders {
   const type = given['content-type'];
   return {
     ...only(FROM_SITE, given),
-    // A 304 has no type, and one would replace that in the client's cache.
+    // A 304 has no content type. Adding one would replace the type in the client's cache.
     ...(type !== undefined && {
       'content-type': INERT_TYPE.test(type) ? type : 'text/plain; charset=utf-8',
     }),

@@ -18,10 +18,16 @@ import { headersFromSite, headersToSite, upgradeHeadersFromSite } from './header
 
 type Components = { readonly openSite: OpenSite<Duplex>; readonly clock: Clock };
 
-/** Until the head of the response. The site's own deadline passes first, and has a better message. */
+/**
+ * Deadline for the head of the response. It is longer than the site's own deadline, so that the
+ * client gets the site's more specific message.
+ */
 const ANSWER_MS = REQUEST_TIMEOUT_MS + 10_000;
 
-/** Without Retry-After, for which kubectl would try ten times before it says anything. */
+/**
+ * Status codes and reasons for a site that cannot be opened. They have no Retry-After, because
+ * kubectl would retry ten times before it reports anything.
+ */
 const REFUSALS = {
   unknown: [404, 'NotFound'],
   unavailable: [503, 'ServiceUnavailable'],
@@ -38,7 +44,7 @@ export async function proxyToSite(
   const prefix = sitePath(site);
   if (!exchange.path.startsWith(`${prefix}/`)) throw unknownPath();
   let connection: Duplex | undefined;
-  // With an error, which resets the stream: the site is not trusted to end its half.
+  // Destroy with an error, which resets the stream. The site is not trusted to close its half.
   const end = () => connection?.destroy(new SkeinError('aborted', 'the request has ended'));
   const open = async (request: BackendRequest) => {
     const opened = await connect(components, exchange, site);
@@ -97,7 +103,10 @@ function send(connection: Duplex, request: BackendRequest): Promise<IncomingMess
   });
 }
 
-/** A client would follow a redirect with its credentials, and discard them after a 401. */
+/**
+ * True if a site's status code may be passed to the client. Redirects and 401 may not: a client
+ * would follow a redirect with its credentials, and would discard its credentials after a 401.
+ */
 function mayPass(code: number): boolean {
   return (code >= 200 && code < 300) || code === 304 || (code >= 400 && code < 600 && code !== 401);
 }

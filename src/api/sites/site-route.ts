@@ -10,9 +10,10 @@ const SUFFIX = `.${SITES_DOMAIN}`;
 const SELF_REVIEW = /^apis\/auth(entic|oriz)ation\.k8s\.io\/v1\/selfsubject(access|rules)?reviews$/;
 
 /**
- * Keeps every request of a connection with a site's server name below that site's path. kubectl leaves
- * its server's path for `--raw`, and where a site's discovery has `..` in the name of a group. Either
- * would otherwise act on the hub.
+ * If the connection's TLS server name is that of a site, rewrites the request's URL to stay below
+ * that site's path. kubectl drops the path of its server URL for `--raw`, and also leaves that path
+ * if a site's discovery has `..` in the name of a group. Either request would otherwise act on the
+ * hub.
  */
 export function confineToSite(request: IncomingMessage): void {
   const { servername } = request.socket as TLSSocket;
@@ -28,8 +29,9 @@ export function isSiteProxy({ group, plural, subresource }: ResourcePath): boole
 }
 
 /**
- * The verb on `sites/proxy` that a request with `verb` needs. `get` is to mean reading, but an exec by
- * WebSocket is a GET, and the question for one's own permissions is a POST.
+ * The verb on `sites/proxy` that a request with `verb` needs. `get` should allow reading and
+ * nothing else. So an upgrade such as exec by WebSocket needs `create` although it is a GET, and a
+ * review of the user's own identity or permissions needs only `get` although it is a POST.
  */
 export function siteVerb(verb: string, { rest = '' }: ResourcePath, { upgrade }: Exchange): string {
   if (upgrade !== undefined) return verb === 'get' ? 'create' : verb;

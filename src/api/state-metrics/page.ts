@@ -28,9 +28,12 @@ export const RESOURCES: readonly StateResource[] = [
  * later on the page, which Prometheus accepts; so each object is parsed once, in bounded memory.
  */
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
-/** Samples of one family for one object: a list of a megabyte must not hold the event loop. */
+/**
+ * Maximum of samples of one family for one object, so that an object with a huge list cannot block
+ * the event loop.
+ */
 const ROWS_MAX = 5000;
-/** Larger objects may be interrupted after each family. */
+/** For an object larger than this, rendering may yield to the event loop after each family. */
 const LARGE_OBJECT_BYTES = 32 * 1024;
 
 /**

@@ -48,8 +48,9 @@ export function includeObjectOf(value: string | undefined): IncludeObject {
 }
 
 /**
- * The columns and cells of a kind, with its optional column if the cluster has a use for it. That does
- * not depend on the rows, so that all pages of a list and the watch after it agree.
+ * The columns and cells of a kind, with its optional column if the cluster has objects of the
+ * resource `shownWith`. The choice does not depend on the rows, so that all pages of a list and the
+ * watch after it have the same columns.
  */
 export function tableKindOf(
   kind: ResourceKind,

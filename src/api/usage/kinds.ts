@@ -22,7 +22,7 @@ type PodMetrics = Measured & {
 };
 
 const GROUP = 'metrics.k8s.io';
-/** They have the same fields. */
+/** Both versions have the same fields. */
 const VERSIONS = ['v1', 'v1beta1'];
 const AMOUNTS: JSONSchemaProps = {
   type: 'object',

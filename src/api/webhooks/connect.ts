@@ -20,7 +20,8 @@ type Created = (error: Error | null, stream: Duplex) => void;
  */
 export class WebhookAgent extends Agent {
   constructor() {
-    // Each connection is verified: a resumed TLS session has no certificate.
+    // Disable TLS session resumption: every connection must be verified, and a resumed session
+    // presents no certificate.
     super({ keepAlive: true, maxCachedSessions: 0 });
   }
 

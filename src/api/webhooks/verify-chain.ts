@@ -1,7 +1,8 @@
 /**
- * Verifies a server's certificates by the rules of Go's crypto/x509, for which webhooks make them.
- * Pure. OpenSSL's own search for a chain goes by names alone if certificates lack key identifiers:
- * it takes a leaf that is named like its CA for self-signed, and tries one of two CAs of one name.
+ * Verifies a server's certificates by the rules of Go's crypto/x509, because webhooks create their
+ * certificates for Go clients. Pure. If certificates lack key identifiers, OpenSSL builds a chain
+ * by names alone: it treats a leaf with the same name as its CA as self-signed, and tries only one
+ * of two CAs that share a name.
  */
 
 import 'reflect-metadata';
@@ -15,7 +16,10 @@ export type ChainOptions = {
   /** PEM. Every certificate in it is a trust anchor, also an intermediate or the server's own. */
   readonly bundle: string;
   readonly nowMs: number;
-  /** Name constraints and roots of version 1 are left to OpenSSL: they need its consent. */
+  /**
+   * Whether OpenSSL accepted the chain. Name constraints and X.509 version 1 roots are not checked
+   * here, so a chain that has either is accepted only if this is true.
+   */
   readonly isTrustedByOpenSsl: boolean;
   /** Whose certificate it is. Default: a server's. */
   readonly role?: keyof typeof USAGES;
@@ -73,7 +77,7 @@ export function chainFault(
   return UNKNOWN_AUTHORITY + why;
 }
 
-/** Go skips those that it cannot read. */
+/** Parses the certificates of a PEM bundle. Like Go, skips those that cannot be parsed. */
 function certificatesIn(bundle: string): X509Certificate[] {
   return (bundle.match(CERTIFICATES) ?? []).flatMap((pem) => {
     try {
@@ -97,7 +101,8 @@ function certificateFault(
 ): string | undefined {
   // Node's `keyUsage` holds the extended key usages.
   const { validFrom, validTo, keyUsage = USAGES[role] } = certificate;
-  // An unset clock would refuse every webhook, and with them the pods that they admit.
+  // Ignore `validFrom` while the clock is not set. Otherwise every webhook would be refused, and so
+  // would the pods that need those webhooks for admission.
   const hasBegun = Date.parse(validFrom) <= nowMs || !isClockSet(nowMs);
   if (!(hasBegun && nowMs <= Date.parse(validTo))) {
     return `certificate has expired or is not yet valid: it is for ${validFrom} to ${validTo}`;
@@ -119,7 +124,10 @@ function certificateFault(
   }
 }
 
-/** The key usage keyCertSign is part of `checkIssued`. */
+/**
+ * Why `authority` cannot be the issuer of `child`. The key usage keyCertSign is not checked here,
+ * because `checkIssued` covers it.
+ */
 function authorityFault(
   authority: Parsed,
   { child, depth }: Signed,

@@ -40,7 +40,7 @@ type Page = { readonly contentType: string; readonly text: string };
 type Sources = {
   readonly node: string;
   readonly internals: NodeInternals;
-  /** Those that are not finished: only they have usage. */
+  /** The node's pods that have not finished. Only these have usage. */
   pods(): Promise<readonly Pod[]>;
   allPods(): Promise<readonly StoredObject[]>;
   claims(): Promise<readonly PersistentVolumeClaim[]>;
