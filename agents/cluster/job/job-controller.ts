@@ -23,8 +23,8 @@ import { isTracked, jobNameOf, ownerOf, TRACKING } from './job-pod.ts';
 const OWN_NAME = 'kubernetes.io/job-controller';
 
 /**
- * Tracked pods by the key of the Job that controls them; orphans by that of the Job that created
- * them.
+ * Index of pods with the tracking finalizer, by the key of the Job that controls them. An orphan is
+ * indexed by the key of the Job that created it.
  */
 const TRACKED_INDEX = 'job/tracked';
 
@@ -39,7 +39,7 @@ export function createJobController(deps: ControllerDeps) {
 }
 
 class JobController implements PodOwnersWork<Job> {
-  /** Existing pods as well: their Job may have been deleted. */
+  /** This watch also covers pods that exist at the start, since their Job may have been deleted. */
   readonly watches: readonly ReconcilerWatch[] = [
     { kind: 'Pod', keys: trackedKeys, prefilter: [TRACKING] },
   ];
@@ -52,7 +52,9 @@ class JobController implements PodOwnersWork<Job> {
     addTrackedIndex(context.client.informer('Pod'));
   }
 
-  /** Also the Job that tracks the pod, which may have been deleted. */
+  /**
+   * The Jobs whose selector matches an orphan, plus the Job that tracks it, which may be deleted.
+   */
   candidateOwners(pod: Pod): readonly string[] {
     const { namespace = '' } = pod.metadata;
     const former = isTracked(pod) ? [`${namespace}/${jobNameOf(pod)}`] : [];
@@ -77,7 +79,8 @@ class JobController implements PodOwnersWork<Job> {
     if (job.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
     const pods = await ownedPods(this.#context, job);
     const steps = decideJob(job, pods, clock.nowMs());
-    // A pod whose deletion was refused would otherwise gain and lose the finalizer without pause.
+    // Do not add the finalizer to pods that are about to be discarded. If such a pod's deletion is
+    // refused, it would gain and lose the finalizer in an endless loop.
     const unwanted = new Set(steps.discard);
     const adopted = pods.filter((pod) => isPodActive(pod) && !isTracked(pod) && !unwanted.has(pod));
     await inBatches(adopted, (pod) => this.#setTracked(pod, true));

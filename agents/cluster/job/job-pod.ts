@@ -19,7 +19,10 @@ export function ownerOf({ metadata }: Job): PodOwner {
   return { apiVersion: 'batch/v1', kind: 'Job', metadata };
 }
 
-/** Creates a pod of the Job; of an Indexed one, for `index`, after its `failures`, if any. */
+/**
+ * Builds a pod of the Job. For an Indexed Job, `index` is the pod's completion index and `failures`
+ * are the earlier failures of that index, if any.
+ */
 export function jobPod(job: Job, index?: number, failures?: Failures): Pod {
   const owner = ownerOf(job);
   const reference = controllerReference(owner, owner.apiVersion, owner.kind);
@@ -46,19 +49,19 @@ export function jobPod(job: Job, index?: number, failures?: Failures): Pod {
   return pod;
 }
 
-/** The completion index of a pod; undefined unless it has one of the Job's. */
+/** The completion index of a pod; undefined unless it is a valid index of this Job. */
 export function indexIn({ spec }: Job, { metadata }: Pod): number | undefined {
   if (spec.completionMode !== 'Indexed') return undefined;
   const index = wholeOf(metadata.annotations?.[INDEX]);
   return index !== undefined && index < (spec.completions ?? 0) ? index : undefined;
 }
 
-/** True for a pod of an Indexed Job that has none of its indexes, and so counts as nothing. */
+/** True for a pod of an Indexed Job that has no valid index. Such a pod is never counted. */
 export function lacksIndex(job: Job, pod: Pod): boolean {
   return job.spec.completionMode === 'Indexed' && indexIn(job, pod) === undefined;
 }
 
-/** The failures of its index when the pod was created. */
+/** The failures that the pod's index had when the pod was created. */
 export function earlierFailures({ metadata: { annotations = {} } }: Pod): Failures {
   return {
     counted: wholeOf(annotations[INDEX_FAILURES]) ?? 0,
@@ -88,8 +91,9 @@ export function isDiscarded(pod: Pod): boolean {
 }
 
 /**
- * True for a pod that is over and has not succeeded. With backoffLimitPerIndex, one that is replaced
- * while it terminates has failed when it is deleted: the replacement is told of that failure.
+ * True for a pod that is over and has not succeeded. With backoffLimitPerIndex, if pods are
+ * replaced while they still terminate, a pod counts as failed as soon as it is deleted, because its
+ * replacement's annotations must already include that failure.
  */
 export function hasFailed({ spec }: Job, pod: Pod): boolean {
   if (pod.status?.phase === 'Succeeded') return false;

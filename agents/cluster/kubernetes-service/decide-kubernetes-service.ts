@@ -23,8 +23,9 @@ export type ApiAddresses = {
 };
 
 /**
- * Every replica serves the API: returns the ready ones, in a stable order. One without its pod network is
- * left out, since its address may be at fault. One behind NAT is reached through the pod network.
+ * The addresses of the ready replicas, in a stable order; every replica serves the API. A replica
+ * without its pod network is left out unless all lack it, since its address may be the cause. A
+ * replica behind NAT is listed by its address in the pod network.
  */
 export function apiAddresses(nodes: readonly Node[], port: number, family: IpFamily): ApiAddresses {
   const serving = nodes.filter((node) => isNodeReady(node) && !isWorker(node));
@@ -57,7 +58,7 @@ export function kubernetesService(clusterIP: string, port: number): Service {
   };
 }
 
-/** Its Endpoints. */
+/** The Endpoints of the Service `kubernetes`. */
 export function kubernetesEndpoints({ addresses, port }: ApiAddresses): Endpoints {
   const subset = {
     addresses: addresses.map((ip) => ({ ip })),
@@ -75,7 +76,7 @@ export function kubernetesEndpoints({ addresses, port }: ApiAddresses): Endpoint
   };
 }
 
-/** Its EndpointSlice. */
+/** The EndpointSlice of the Service `kubernetes`. */
 export function kubernetesSlice({ family, addresses, port }: ApiAddresses): EndpointSlice {
   return {
     apiVersion: 'discovery.k8s.io/v1',

@@ -13,7 +13,7 @@ const ALIASES: readonly (readonly [own: string, aliases: readonly string[]])[] =
   [POOL_ANNOTATION, BALANCER_ALIASES.pool],
 ];
 
-/** The annotations that stand in for one of ours which the Service lacks. */
+/** For each Skein annotation that the Service lacks, the alias that it has instead, if any. */
 export function aliasesOf({ metadata }: Service): { own: string; alias: string }[] {
   const { annotations = {} } = metadata;
   return ALIASES.flatMap(([own, aliases]) => {
@@ -31,7 +31,7 @@ export function withAliasesResolved(service: Service): Service {
   return { ...service, metadata: { ...service.metadata, annotations } };
 }
 
-/** Undefined if the Service has none. */
+/** The Service's sharing key, from Skein's annotation or an alias; undefined if it has none. */
 export function sharingKeyOf({ metadata: { annotations = {} } }: Service): string | undefined {
   const keys = [SHARING_KEY_ANNOTATION, ...BALANCER_ALIASES.sharingKey];
   return keys.map((key) => annotations[key]).find(Boolean);

@@ -56,7 +56,7 @@ export type Assignment = {
 export const CLAIM = {
   address: (ip: string) => `address ${ip}`,
   router: (ip: string) => `router ${familyOf(ip)} ${routerSlot(ip)}`,
-  /** Excludes nobody: by this claim a Service finds the addresses that it may share. */
+  /** Not exclusive: a Service uses this claim to find the addresses that it may share. */
   sharingKey: (key: string) => `sharing ${key}`,
   externalPort: (ip: string, port: string) => `external ${ip} ${port}`,
   nodePort: (port: string) => `node-port ${port}`,
@@ -64,7 +64,10 @@ export const CLAIM = {
   balancerPort: (port: string) => `balancer ${port}`,
 } as const;
 
-/** An index asks for a holder's claims at each look-up, so once for each of its ports. */
+/**
+ * Caches `claimsOf`. The index calls it for the holder of a claim at each look-up, and a decision
+ * makes one look-up per port.
+ */
 const knownClaims = new WeakMap<Service, readonly string[]>();
 
 /** The claims of a Service of any type. */
@@ -93,7 +96,10 @@ function listClaims(service: Service): string[] {
   ];
 }
 
-/** The ports that the Service was granted at this address of a node, or at any. */
+/**
+ * The ports that the Service was granted at the node address `address`; without `address`, at any
+ * node address.
+ */
 export function heldPorts(service: Service, address?: string): ReadonlySet<string> {
   const isAtNodes = isManaged(service) && poolAddressesOf(service).length === 0;
   const ingress = isAtNodes ? (service.status?.loadBalancer?.ingress ?? []) : [];

@@ -29,7 +29,9 @@ export function decideAssignment(service: Service, view: View): Assignment | und
   if (asked.reason !== 'AllocationFailed' || aliases.length === 0) return asked;
   const readings = aliases.map(({ own, alias }) => `${alias} is read as ${own}.`);
   const problem = [...readings, asked.problem].join(' ');
-  // A leftover annotation takes no address away, and keeps no Service pending without any pool.
+  // An alias annotation may be left over from another load balancer. If it cannot be satisfied, it
+  // is ignored, unless the cluster has pools and the Service is new or had already failed. So it
+  // takes no address away, and keeps no Service pending in a cluster without pools.
   const before = balancerCondition(service)?.reason ?? 'AllocationFailed';
   if (view.pools.length > 0 && before === 'AllocationFailed') return { ...asked, problem };
   const fallback = assign(service, view);

@@ -1,4 +1,7 @@
-/** Gives LoadBalancer Services their addresses. The reconciler is loaded with the first of them. */
+/**
+ * Gives LoadBalancer Services their addresses. The reconciler's code is loaded when the first such
+ * Service exists.
+ */
 
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { untilBalancerNeeded } from '../../common/load-balancers.ts';

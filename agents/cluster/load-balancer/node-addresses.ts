@@ -30,7 +30,10 @@ import {
 
 type Candidate = { readonly name: string; readonly ip: string; readonly free: FreePorts };
 
-/** Each node has rules for every address times every endpoint, so their number must not grow with the cluster. */
+/**
+ * The most workers whose addresses a Service gets, per family. Every node has rules for each pair
+ * of address and endpoint, so the number of addresses must not grow with the cluster.
+ */
 const WORKERS_MAX = 32;
 /** Reserved even without a listener: sshd may be restarting, or start after Skein. */
 const SSH = 'TCP/22';
@@ -146,19 +149,20 @@ function candidatesOf(
 
 /** As in k3s, the labels of ServiceLB's groups count only while some nodes are selected. */
 function selectedNodes(service: Service, nodes: readonly Node[]): Node[] {
-  // An untrusted worker serves none, and by labelling itself would keep all other nodes from it.
+  // Ignore the labels of untrusted workers. Such a worker serves no load balancer, and by labelling
+  // itself as selected it could exclude all other nodes.
   const selected = nodes.filter((node) => selectionOf(node) === 'true' && !isUntrusted(node));
   if (selected.length === 0)
     return nodes.filter(({ metadata }) => metadata.labels?.[SERVICELB_LABELS.select] !== 'false');
   const groupOf = ({ metadata }: Node | Service) => metadata.labels?.[SERVICELB_LABELS.group];
   const group = groupOf(service);
-  // Without groups of nodes, the Service's label is a leftover.
+  // If no node is in a group, the Service's group label is a leftover and is ignored.
   if (!group || !nodes.some((node) => groupOf(node) && !isUntrusted(node))) return selected;
   return selected.filter((node) => groupOf(node) === group);
 }
 
 function freePortsOf({ metadata }: Node): FreePorts | undefined {
   const text = metadata.annotations?.[PORTS_ANNOTATION];
-  // The node rewrites a damaged annotation.
+  // A damaged annotation counts as an empty report until the node rewrites it.
   return text === undefined ? undefined : { ...(jsonOrUndefined(text) as object) };
 }

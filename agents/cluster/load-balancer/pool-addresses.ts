@@ -36,7 +36,7 @@ type Request = {
   readonly wanted: readonly string[];
   /** The pools that the Service may use. */
   readonly allowed: readonly AddressPool[];
-  /** Those of them from which it gets an address without naming one. */
+  /** The allowed pools from which the Service gets an address without asking for a specific one. */
   readonly offered: readonly AddressPool[];
 };
 

@@ -36,7 +36,10 @@ import { sharingFacts } from './sharing.ts';
 
 const CLAIMS = 'load-balancer-claims';
 const HOST_PORTS = 'load-balancer-host-ports';
-/** Keys that are no Service's: enqueue all Services, or those that lack something; report the pools' problems. */
+/**
+ * Queue keys that name no Service. ALL enqueues all managed Services, PENDING enqueues those that
+ * lack an address or have a problem, and POOLS reports the pools' problems.
+ */
 const ALL = 'all';
 const PENDING = 'pending';
 const POOLS = 'pools';
@@ -116,7 +119,10 @@ async function reconcileService(
   }
 }
 
-/** Lets the deletion of a Service that this controller serves pass other load balancers' finalizers. */
+/**
+ * Removes other load balancers' finalizers from a terminating Service that this controller serves,
+ * so that its deletion can finish. Returns true if any were removed.
+ */
 async function maybeFinalize(client: Client, service: Service): Promise<boolean> {
   const { deletionTimestamp, finalizers = [] } = service.metadata;
   const kept = finalizers.filter((name) => !BALANCER_FINALIZERS.has(name));

@@ -13,15 +13,15 @@ export type Share = {
   readonly ip: string;
   /** Absent if no other Service has the address. */
   readonly ports?: readonly Port[];
-  /** The address is another Service's. */
+  /** Whether another Service owns the address. */
   readonly isGuest?: boolean;
-  /** Why it lacks some of its ports. */
+  /** Why the Service did not get some of its ports. */
   readonly problem?: string | undefined;
 };
 
 export type Refusal = { readonly ip?: undefined; readonly problem: string };
 
-/** Whatever the decisions on other Services of the same address depend on. */
+/** The facts about this Service on which the decisions for other Services at its address depend. */
 export function sharingFacts(service: Service): unknown[] {
   if (poolAddressesOf(service).length === 0) return [];
   const { metadata, spec, status } = service;
@@ -32,7 +32,7 @@ export function sharingFacts(service: Service): unknown[] {
   ];
 }
 
-/** Lets a Service join those that have the address, with all its ports or not at all. */
+/** Lets a Service share an address that other Services have, with all its ports or not at all. */
 export function join(service: Service, ip: string, view: View): Share | Refusal {
   const others = sharersOf(ip, view);
   if (others.length === 0) return { problem: `Address ${ip} is not available. Choose another.` };
@@ -45,8 +45,9 @@ export function join(service: Service, ip: string, view: View): Share | Refusal 
 }
 
 /**
- * Keeps a Service at the address that it has. Its owner stays whatever the others do, and a guest
- * while it agrees with the owner. When the owner has gone, the first guest to be decided inherits.
+ * Decides whether a Service keeps its current address. The owner stays whatever the others do. A
+ * guest stays while it and the owner consent to sharing and its traffic policy is compatible with
+ * the others'. When the owner is gone, the first guest to be reconciled becomes the owner.
  */
 export function stay(service: Service, ip: string, view: View): Share | Refusal {
   const others = sharersOf(ip, view);
@@ -106,7 +107,11 @@ function admits(service: Service, other: Service, view: View): boolean {
   return own === theirs || sharesWith(service, theirs) || sharesWith(view.namespace(own), theirs);
 }
 
-/** One node has the address, and it needs an endpoint of each Service with the policy Local. */
+/**
+ * Why two Services cannot share an address, if they cannot. A pool address is on a single node,
+ * which needs an endpoint of each Service with externalTrafficPolicy Local. So two such Services
+ * must select the same pods.
+ */
 function whyApart(one: Service, other: Service): string | undefined {
   if ([one, other].some(({ spec }) => spec.externalTrafficPolicy !== 'Local')) return undefined;
   const haveSamePods =
@@ -118,7 +123,11 @@ function whyApart(one: Service, other: Service): string | undefined {
     : 'another Service with externalTrafficPolicy Local has it. Select the same pods, or use the policy Cluster.';
 }
 
-/** A port stays with the Service whose status lists it. One that was alone lists none, and has all. */
+/**
+ * Separates the ports that the Service can have at `ip` from those that others have. A port stays
+ * with the Service whose status lists it. A Service that had the address to itself lists no ports,
+ * and counts as holding all ports of its spec.
+ */
 function dividePorts(service: Service, ip: string, others: readonly Service[]) {
   const listed = ({ status }: Service) =>
     status?.loadBalancer?.ingress?.find((entry) => entry.ip === ip)?.ports;

@@ -1,4 +1,4 @@
-/** Tells a Service of the workers that it depends on, and that do not serve it. Pure. */
+/** Explains in a Service's status which nodes it depends on that do not serve it. Pure. */
 
 import { poolContains, poolSelects } from '../../common/address-pools.ts';
 import type { Node, Service } from '../../common/kinds.ts';
@@ -9,7 +9,10 @@ import { type Assignment, familiesOf, type View, wantedAddresses } from './assig
 
 const NODES_SHOWN_MAX = 3;
 
-/** Adds to the assignment's problem the pods and the addresses that get no traffic for that reason. */
+/**
+ * Extends the assignment's `problem` with the pods and addresses that get no traffic because their
+ * nodes do not serve the load balancer.
+ */
 export function withUnservingNodes(
   service: Service,
   assignment: Assignment,
@@ -25,7 +28,10 @@ export function withUnservingNodes(
   return { ...assignment, problem: [assignment.problem ?? [], found].flat().join(' ') };
 }
 
-/** The nodes whose pods get only the traffic that enters there. */
+/**
+ * With externalTrafficPolicy Local, the nodes that have endpoints of the Service. Their pods get
+ * only the traffic that enters on the same node.
+ */
 function localHostsOf(service: Service, { nodes, slices }: View): Node[] {
   if (service.spec.externalTrafficPolicy !== 'Local') return [];
   const hosts = familiesOf(service).map((family) => nodesWithEndpoints(slices, family));
@@ -40,14 +46,18 @@ function unreachedPods(hosts: readonly Node[]): string[] {
   ];
 }
 
-/** A pool address, like one that was asked for, is on one node anyway. */
+/**
+ * Describes pods on last-resort workers (behind NAT or metered) whose addresses were not assigned.
+ * Says nothing for a pool address or a requested address, which is on only one node anyway.
+ */
 function passedOverPods(
   service: Service,
   hosts: readonly Node[],
   { reason, ingress }: Assignment,
 ): string[] {
   if (reason !== 'NodeAddresses' || wantedAddresses(service)?.length) return [];
-  // The endpoints of an ingress Service are proxies, and an idle one is no loss.
+  // Skip Services without a selector, such as ingress Services. Their endpoints are proxies, and an
+  // unused proxy is no loss.
   if (Object.keys(service.spec.selector ?? {}).length === 0) return [];
   const names = hosts
     .filter((node) => isLastResort(node) && !isExcluded(node) && !whyNotServing(node))

@@ -13,7 +13,10 @@ import { deleteAll } from './delete-all.ts';
 
 type Context = ControllerContext & AggregatedClientComponents;
 
-/** Deletes them, and reports what is left or unknown. Never rejects. */
+/**
+ * Deletes the namespace's objects in aggregated APIs, and reports which remain and which could not
+ * be listed. Never rejects.
+ */
 export async function emptyAggregated(
   context: Context,
   namespace: string,

@@ -134,7 +134,8 @@ async function empty(
   }
   if (occupied(context, pods, namespace).length > 0) {
     const remaining = await countRemaining(context, [...pods, ...others], namespace);
-    // The last pod may have ended during the count, and aggregated APIs are not emptied yet.
+    // If the last pod ended during the count, the report may be empty. Do not return it then,
+    // because the objects of aggregated APIs have not been deleted yet.
     if (!isEmpty({ remaining, failures })) return { remaining, failures };
   }
   for (const kind of occupied(context, others, namespace)) {
@@ -151,8 +152,9 @@ async function empty(
 }
 
 /**
- * The kinds that have objects in a terminating namespace. The replica that shows it as terminating
- * has applied every create that will ever succeed in it, so it can only show too many.
+ * The kinds that have objects in a terminating namespace, according to the local cache. A replica
+ * that shows the namespace as terminating has applied every create that will ever succeed there, so
+ * the cache may list too many kinds, but never too few.
  */
 function occupied(
   { client }: ControllerContext,
@@ -174,7 +176,10 @@ async function sweep(
   );
 }
 
-/** The namespace is removed on the result, so a read through the API makes the replica current. */
+/**
+ * Lists the remaining objects. The namespace is removed if there are none, so first make a read
+ * through the API, which brings the local replica up to date.
+ */
 async function countRemaining(
   context: ControllerContext,
   kinds: readonly SweptKind[],

@@ -26,9 +26,10 @@ export function missingFamilies(own: readonly string[], ranges: readonly string[
 }
 
 /**
- * Completes the subnets `own` with the first ones of `ranges` that overlap none of `taken`. Stops at
- * an exhausted family: the order is immutable, and the primary family comes first. The site's
- * networks in `cluster` (default none) are used last.
+ * Adds to the node's subnets `own`, for each missing family, the first subnet of `ranges` that
+ * overlaps none of `taken`. Stops at an exhausted family, because the order of podCIDRs is
+ * immutable and the primary family must come first. Subnets that overlap the site's networks in
+ * `cluster` (default none) are used last.
  */
 export function decideSubnets(
   own: readonly string[],

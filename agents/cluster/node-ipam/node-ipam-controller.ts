@@ -67,7 +67,7 @@ class Allocator {
   readonly #options: NodeIpamOptions;
   /** Allocations of this run by uid, in case the cache lags. */
   readonly #handedOut = new Map<string, readonly string[]>();
-  /** By version of a Node: each allocation reads all. */
+  /** Caches the parsed subnets of each Node object, because every allocation reads all Nodes. */
   readonly #taken = new WeakMap<Node, readonly IpRange[]>();
 
   constructor(context: ControllerContext, options: NodeIpamOptions) {

@@ -1,4 +1,6 @@
-/** Has the leader renew the Leases of nodes for as long as this node serves a reader of them. */
+/**
+ * Asks the leader to renew node Leases for as long as this node serves a client that reads them.
+ */
 
 import type { NodeLeaseReaders } from '../../../src/contracts/node-leases.ts';
 import { sleep, withDeadline } from '../../../src/lib/async.ts';
@@ -16,10 +18,10 @@ export type LeaseReadersComponents = {
 /** A reader waits this long at most for a renewal, which is enough for an election. */
 const DEADLINE_MS = 3000;
 const RETRY_MS = 250;
-/** For this long after a failure readers get what is stored at once. */
+/** For this long after a failed renewal, readers get the stored Leases without waiting. */
 const UNAVAILABLE_MS = 30_000;
 
-/** The readers of one node. It has no timer, and sends nothing, while there is none. */
+/** Tracks the Lease readers on this node. Without readers it has no timer and sends nothing. */
 export class LeaseReaders implements NodeLeaseReaders {
   readonly #components: LeaseReadersComponents;
   #readers = 0;

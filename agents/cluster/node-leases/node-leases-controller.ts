@@ -1,15 +1,21 @@
-/** Renews the Leases of all nodes that the leader hears, in the rounds in which they have a reader. */
+/**
+ * Renews the Leases of all nodes that the leader hears from. Renewals happen in periodic rounds,
+ * and only in rounds in which some client reads the Leases.
+ */
 
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { KeyedMutex } from '../../../src/lib/keyed-mutex.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { isHeard, LEASE_NAMESPACE, periodMsOf, renewedLease, roundStartMs } from './rounds.ts';
 
-/** The requests of the nodes that serve readers of Leases. */
+/** Renewal requests from the nodes that serve readers of Leases. */
 export interface LeaseRequests {
-  /** False while some node may not send them: then every round is written. */
+  /** Whether all nodes can send requests. If not, the Leases are renewed in every round. */
   areSent(): boolean;
-  /** Answers them with `renew`, which resolves with the ms until the next round, until `signal`. */
+  /**
+   * Answers requests by calling `renew`, until `signal` fires. `renew` resolves with the
+   * milliseconds until the next round.
+   */
   answer(renew: () => Promise<number>, signal: AbortSignal): void;
 }
 

@@ -6,7 +6,7 @@ import type { Lease, Node } from '../../common/kinds.ts';
 export type Round = { readonly nowMs: number; readonly leaseDurationSeconds: number };
 
 export const LEASE_NAMESPACE = 'kube-node-lease';
-/** The rest of the duration is the reserve for an election. */
+/** A round lasts this share of the lease duration. The rest leaves time for an election. */
 const RENEW_AFTER_SHARE = 0.75;
 
 /** The length of a round. */
@@ -19,7 +19,7 @@ export function roundStartMs({ nowMs, leaseDurationSeconds }: Round): number {
   return nowMs - (nowMs % periodMsOf(leaseDurationSeconds));
 }
 
-/** A node that reports Ready=False is alive. */
+/** True if the leader hears from the node. A node that reports Ready=False is still alive. */
 export function isHeard(node: Node): boolean {
   return (findCondition(node, 'Ready')?.status ?? 'Unknown') !== 'Unknown';
 }
@@ -38,7 +38,11 @@ export function renewedLease(node: Node, present: Lease | undefined, round: Roun
   };
 }
 
-/** A lost node gets the renewal of its last round, which is missing if nobody read Leases then. */
+/**
+ * The renewTime to write, or undefined if the Lease is up to date. A lost node's Lease is advanced
+ * to the start of the round in which the node was lost, because the renewal of that round was
+ * skipped if nobody read Leases then.
+ */
 function dueRenewalMs(node: Node, present: Lease | undefined, round: Round): number | undefined {
   const renewedMs = Date.parse(present?.spec?.renewTime ?? '');
   if (!isHeard(node)) {

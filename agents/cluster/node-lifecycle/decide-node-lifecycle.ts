@@ -23,13 +23,16 @@ export type NodeView = {
   /** The leader itself holds a current report of the node. */
   readonly speaking: boolean;
   readonly reported: ReportedReadiness | undefined;
-  /** Why it is silent. Default: not known. */
+  /** Why the node is silent. Default: not known. */
   readonly cause?: LossCause | undefined;
 };
 
 /** Enough for a restart or an upgrade of Skein on a slow machine. */
 const RESTART_GRACE_MS = 30_000;
-/** Outlasts the longest trial of a version that hangs, and the return to the old one. */
+/**
+ * The grace period during an upgrade. It covers the longest trial run of a new version that hangs,
+ * plus the rollback to the old version.
+ */
 const UPGRADE_GRACE_MS = 3_600_000;
 const UNKNOWN_REASON = 'NodeStatusUnknown';
 const UNKNOWN_MESSAGE = 'The node stopped posting node status.';
@@ -92,7 +95,8 @@ function nextCondition(condition: NodeCondition, view: NodeView, nowMs: number):
   const healthy = HEALTHY[condition.type];
   if (!healthy) return condition;
   if (view.silent) {
-    // A host that answers again after a gap may have rebooted, and lost its pods.
+    // The host counts as up only if it has answered all along. A host that answers again after a
+    // gap may have rebooted and lost its pods.
     const stillUp = view.hostAnswers && isHostUp({ status: { conditions: [condition] } });
     const cause = condition.type === 'Ready' && view.cause;
     const news = { ...unknown(stillUp ? SKEIN_DOWN_MESSAGE : UNKNOWN_MESSAGE), ...cause };
@@ -200,7 +204,7 @@ export function restartGraceLeftMs(node: Node, nowMs: number): number {
   const leftMs = (endMs: number): number => (endMs > nowMs ? endMs - nowMs : 0);
   if (node.metadata.annotations?.[UPGRADING_ANNOTATION]) return leftMs(silentMs + UPGRADE_GRACE_MS);
   const stoppedMs = Date.parse(node.metadata.annotations?.[STOPPED_AT_ANNOTATION] ?? '');
-  // A node whose clock is ahead gains no time.
+  // Use the earlier time, so that a node whose clock is ahead gets no longer grace period.
   return leftMs(Math.min(stoppedMs, silentMs) + RESTART_GRACE_MS);
 }
 

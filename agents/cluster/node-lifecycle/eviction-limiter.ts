@@ -17,7 +17,7 @@ export type EvictionPermit =
   /** No node has the taint. */
   | { readonly kind: 'no-node-ready' };
 
-/** `next`: the first of its nodes that are not ready and lack the taint. */
+/** A zone's node counts. `next` is its first node that is not ready and has no NoExecute taint. */
 type Zone = { size: number; notReady: number; next?: string };
 
 /** Nodes with this label do not count for the health of their zone. */
@@ -26,7 +26,7 @@ const ZONE_LABELS = ['topology.kubernetes.io/region', 'topology.kubernetes.io/zo
 
 /** The time between two taints in a zone (`--node-eviction-rate`). */
 const INTERVAL_MS = 10_000;
-/** The same in a large zone that is unhealthy (`--secondary-node-eviction-rate`). */
+/** The time between two taints in a large, unhealthy zone (`--secondary-node-eviction-rate`). */
 const UNHEALTHY_INTERVAL_MS = 100_000;
 /** An unhealthy zone up to this size evicts nothing (`--large-cluster-size-threshold`). */
 const SMALL_ZONE_NODES = 50;
@@ -34,7 +34,10 @@ const SMALL_ZONE_NODES = 50;
 const UNHEALTHY_PERCENT = 55;
 const UNHEALTHY_NODES_MIN = 3;
 
-/** The permits of one leader. A new one starts without a wait, as a restarted node controller does. */
+/**
+ * Grants permits for one leader. A new leader starts without a wait, as a restarted Kubernetes node
+ * controller does.
+ */
 export class EvictionLimiter {
   /** By zone, the node that was last granted its taint. */
   readonly #last = new Map<string, { readonly node: string; readonly atMs: number }>();
@@ -46,7 +49,10 @@ export class EvictionLimiter {
     | { readonly nodes: readonly Node[]; readonly zones: ReadonlyMap<string, Zone> }
     | undefined;
 
-  /** The permit of `node`, which is one of `nodes` and not ready. A grant takes its zone's turn. */
+  /**
+   * The permit of `node`, which is one of `nodes` and not ready. A grant starts the interval that
+   * the other nodes of its zone must wait.
+   */
   permit(node: Node, nodes: readonly Node[], nowMs: number): EvictionPermit {
     const zones = this.#observe(nodes);
     if (isNoNodeReady(zones)) return { kind: 'no-node-ready' };
@@ -55,7 +61,8 @@ export class EvictionLimiter {
     const intervalMs = intervalOf(zones.get(key));
     if (intervalMs === undefined) return { kind: 'zone-unhealthy' };
     const last = this.#last.get(key);
-    // The write of a taint may have to be repeated, and a node that is back loses no pods.
+    // Wait only if the last grant went to another node that is still not ready. The same node may
+    // have to repeat the write of its taint, and a node that has recovered loses no pods.
     const isTaken =
       last !== undefined &&
       last.node !== node.metadata.name &&
@@ -67,18 +74,22 @@ export class EvictionLimiter {
   }
 
   /**
-   * True if `node` should ask again when its zone's turn is free. The others that are queued wait until
-   * `affected` names them: hundreds would otherwise ask for each turn.
+   * True if `node` is next in its zone, and so should ask again when the interval ends. The other
+   * queued nodes wait until `affected` returns them; otherwise hundreds would ask at each interval.
    */
   isNext(node: Node, nodes: readonly Node[]): boolean {
     const name = node.metadata.name;
     const isNext = (this.#observe(nodes).get(zoneKey(node))?.next ?? name) === name;
-    // It may have been next before, and must be named again.
+    // The node may have been next before. Forget that, so that `affected` returns it when it is
+    // next again.
     if (!isNext) this.#next.delete(name);
     return isNext;
   }
 
-  /** The nodes that are next since the last call; all that are not ready if a zone's state has changed. */
+  /**
+   * The nodes that should ask for a permit again: those that have become next in their zone since
+   * the last call, or all nodes that are not ready if a zone's state has changed.
+   */
   affected(nodes: readonly Node[]): Node[] {
     const before = this.#next;
     const next = new Set(
@@ -136,7 +147,10 @@ function isNoNodeReady(zones: ReadonlyMap<string, Zone>): boolean {
   return counted.length > 0 && counted.every(({ size, notReady }) => notReady === size);
 }
 
-/** Undefined: no taints. A zone that is lost whole is emptied at the normal rate, into the others. */
+/**
+ * The time between two taints in a zone; undefined if no node there may be tainted. A zone without
+ * any ready node is evicted at the normal rate, so that its pods move to other zones.
+ */
 function intervalOf(zone: Zone | undefined): number | undefined {
   const { size = 0, notReady = 0 } = zone ?? {};
   const isUnhealthy =

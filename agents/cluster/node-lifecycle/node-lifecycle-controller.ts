@@ -59,10 +59,16 @@ const FENCED = {
 const NAME = 'node-lifecycle';
 /** Maximum of queued heartbeats; one per node suffices, since a newer one replaces an older one. */
 const MAILBOX_MAX = 4096;
-/** Each node waits for two commits in turn, and a zone has hundreds. */
+/**
+ * High, because each node waits for two commits in sequence (conditions, then taints), and a zone
+ * may have hundreds of nodes.
+ */
 const CONCURRENCY = 32;
 const TICK_MS = 200;
-/** A queued node that is not next in its zone asks this much later: the next one may never get its taint. */
+/**
+ * The extra delay before a queued node that is not next in its zone asks for a permit again. This
+ * is a fallback in case the next node never gets its taint.
+ */
 const OUT_OF_TURN_MS = 60_000;
 /** Why a node's pods stay, as its event says. */
 const HELD: Partial<Record<EvictionPermit['kind'], string>> = {
@@ -129,7 +135,9 @@ export function createNodeLifecycleController(
 class NodeLifecycle {
   readonly stopped: Promise<unknown>;
   readonly dispose: () => void;
-  /** True if the last look found every node present and ready: no tick is needed then. */
+  /**
+   * True if the last `lookAround` found every node present and ready, so that no tick is needed.
+   */
   isAtRest = false;
   readonly #wake: () => void;
   readonly #context: ControllerContext;
@@ -142,7 +150,10 @@ class NodeLifecycle {
   readonly #limiter = new EvictionLimiter();
   /** The last permit of each node that is not ready. */
   readonly #permits = new Map<string, EvictionPermit['kind']>();
-  /** Kept until the next look: the permits of a lost zone would each look at all nodes. */
+  /**
+   * The result of `#nodesAsHeard`, cached until the next `lookAround`. Without the cache, the
+   * permit of each node in a lost zone would evaluate all nodes again.
+   */
   #asHeard: readonly Node[] | undefined;
 
   constructor(
@@ -170,7 +181,10 @@ class NodeLifecycle {
     this.stopped = Promise.all([this.#reconciler.stopped, markLostPods(context).stopped]);
   }
 
-  /** A tick looks at all nodes. Each interval divides 800 ms, at which hosts are then probed. */
+  /**
+   * The tick interval. It grows with the cluster, because a tick checks all nodes. Each value
+   * divides 800 ms, so hosts are probed every 800 ms at any cluster size.
+   */
   get tickMs(): number {
     const nodes = this.#verdicts.size;
     return TICK_MS * (nodes > 600 ? 4 : nodes > 300 ? 2 : 1);
@@ -250,7 +264,10 @@ class NodeLifecycle {
     return permit.inMs + (this.#limiter.isNext(node, this.#asHeard ?? []) ? 0 : OUT_OF_TURN_MS);
   }
 
-  /** Undefined for a node that is ready. Reports once that evictions are held. */
+  /**
+   * The node's eviction permit; undefined if it is ready. Emits an event when evictions start being
+   * held back.
+   */
   #permit(node: Node): EvictionPermit | undefined {
     const { clock, events } = this.#context;
     const { name } = node.metadata;
@@ -260,7 +277,8 @@ class NodeLifecycle {
     }
     const nowMs = clock.monotonicMs();
     let permit = this.#asHeard && this.#limiter.permit(node, this.#asHeard, nowMs);
-    // A grant costs pods, so it rests on the nodes of this moment. The next look corrects a refusal.
+    // A grant leads to evictions, so confirm it with the current state of the nodes. A refusal may
+    // rest on the cached state, because the next `lookAround` corrects it.
     if (permit === undefined || permit.kind === 'granted') {
       this.#asHeard = this.#nodesAsHeard();
       permit = this.#limiter.permit(node, this.#asHeard, nowMs);
@@ -274,7 +292,10 @@ class NodeLifecycle {
     return permit;
   }
 
-  /** All Nodes; those that are said to be ready with the conditions that are about to be written. */
+  /**
+   * All Nodes as the leader currently knows them. A Node that the API still shows as ready gets the
+   * conditions that are about to be written.
+   */
   #nodesAsHeard(): Node[] {
     const { client, clock } = this.#context;
     return client
@@ -347,8 +368,9 @@ class NodeLifecycle {
     const bound = isEvicting ? allPodsOn(client.informer('Pod'), node.metadata.name) : [];
     const pods = await runInSharedBudget(this.#context, collect(bound));
     const fencing = this.#revocations.decide(node, mayFence ? pods : [], clock.monotonicMs());
-    // Nothing is evicted during the grace period: the node may still be connecting to the new
-    // leader, and after a power cut of the whole site the others are only said to be ready.
+    // Nothing is evicted during the grace period after an election. The node may still be
+    // connecting to the new leader, and after a power cut of the whole site the other nodes' Ready
+    // conditions are out of date.
     const graceMs = this.#tracker.graceLeftMs(clock.monotonicMs());
     const claims = client.informer('PersistentVolumeClaim');
     const defaultTolerationSeconds = this.#defaultTolerationSeconds;
@@ -374,7 +396,7 @@ class NodeLifecycle {
       if (inMs === 0) leaving.push(() => this.#remove(pod, eviction.force));
       else nextMs = Math.min(nextMs, inMs);
     }
-    // A pod that cannot be deleted must not keep the others.
+    // A pod that cannot be deleted must not prevent the eviction of the others.
     const errors: unknown[] = [];
     await inBatches(leaving, (leave) => leave().catch((error: unknown) => errors.push(error)));
     if (errors.length > 0) throw errors[0];

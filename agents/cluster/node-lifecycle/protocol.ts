@@ -22,11 +22,11 @@ export type Presence =
 /** Why the cluster refuses a node, for its conditions. */
 export type LossCause = Pick<ReportedReadiness, 'reason' | 'message'>;
 
-/** The source of presences, from feature level 4 on. */
+/** The source of presences. Available from feature level 4 on. */
 export interface NodeLiveness {
-  /** Undefined below that level, and for a Node that is no member. */
+  /** Undefined below feature level 4, and for a Node that is not a member of the cluster. */
   presenceOf(node: string): Presence | undefined;
-  /** Calls `listener` when a presence has changed. Returns the function that stops it. */
+  /** Calls `listener` when a presence has changed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }
 

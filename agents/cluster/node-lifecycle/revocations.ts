@@ -61,7 +61,8 @@ export class Revocations {
 /** False for terminated pods, those that tolerate the taint for ever, and a machine known to be off. */
 function isEvictedByLease(pod: Pod, taints: readonly Taint[]): boolean {
   const has = (wanted: string) => taints.some(({ key }) => key === wanted);
-  // The node kills the pod in any case, so it does not wait for the node's NoExecute taint.
+  // Any unreachable taint is enough. The node kills the pod in any case, so the eviction does not
+  // wait for the rate-limited NoExecute taint.
   if (!has(TAINT_UNREACHABLE) || has(TAINT_OUT_OF_SERVICE)) return false;
   if (pod.metadata.deletionTimestamp !== undefined) return true;
   const taint: Taint = { key: TAINT_UNREACHABLE, effect: 'NoExecute' };

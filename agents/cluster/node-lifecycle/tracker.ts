@@ -54,8 +54,8 @@ export class HeartbeatTracker {
     const { node, sentAtMonotonic, peersHeard, load, ready } = heartbeat;
     const known = this.#heard.get(node);
     const overtaken = known !== undefined && sentAtMonotonic < known.sentAtMonotonic;
-    // A restarted node counts from a smaller reading; its first heartbeats must not be ignored for
-    // long.
+    // A restarted node's monotonic clock starts from a lower value, so its heartbeats look
+    // outdated. They must not be ignored for long.
     if (overtaken && nowMs - known.atMs < this.#silenceMs) {
       this.#heard.set(node, { ...known, atMs: nowMs });
       return;
@@ -95,13 +95,15 @@ export class HeartbeatTracker {
     return this.#liveness?.presenceOf(node)?.kind === 'present';
   }
 
-  /** True if `reported` is the node's own recent word. */
+  /** True if `reported` returns a recent report from the node itself. */
   isSpeaking(node: string, nowMs: number): boolean {
     if (this.isPresent(node)) return true;
     return this.#liveness?.presenceOf(node) === undefined && this.#isLive(node, nowMs);
   }
 
-  /** True if the leader waits for `node`: for its report, or for a missed heartbeat. */
+  /**
+   * True if the node is overdue: it is not present, and has sent no heartbeat for two intervals.
+   */
   isLate(node: string, nowMs: number): boolean {
     if (this.isPresent(node)) return false;
     return nowMs - (this.#heard.get(node)?.atMs ?? this.#startedMs) > 2 * HEARTBEAT_MS;

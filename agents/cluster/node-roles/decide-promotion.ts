@@ -7,7 +7,7 @@ export type RoleFacts = {
   readonly role: NodeRole;
   readonly zone: string | undefined;
   readonly isReady: boolean;
-  /** For how long nothing has been heard of it; 0 while it answers. */
+  /** For how long nothing has been heard from the node; 0 while it answers. */
   readonly lostForMs: number;
 };
 
@@ -19,18 +19,19 @@ export type Promotion =
 
 export type PromotionLimits = {
   readonly replicasMax: number;
-  /** Returns how many of so many replicas vote. */
+  /** Returns how many replicas are voters in a cluster with this number of replicas. */
   readonly votersOf: (replicas: number) => number;
   /** How long a replica may be away before another takes its place. Default 2 minutes. */
   readonly replaceAfterMs?: number;
 };
 
-/** A reboot must not hand the keys to another machine. */
+/** Long enough for a reboot, which must not hand the cluster's keys to another machine. */
 const REPLACE_AFTER_MS = 120_000;
 
 /**
- * Of the ready, trusted workers it takes one from the zone with the fewest replicas: while there are
- * fewer than `replicasMax`, and beyond that while one helps the voters to survive the loss of a zone.
+ * Picks a ready, trusted worker from the zone with the fewest replicas. A worker is promoted if
+ * there are fewer than `replicasMax` replicas, or, even beyond that number, if the promotion helps
+ * the voters to survive the loss of a zone.
  */
 export function decidePromotion(
   nodes: readonly RoleFacts[],
@@ -51,8 +52,9 @@ export function decidePromotion(
 }
 
 /**
- * Returns the number of voters that one zone may have, a minority, if the zones cannot supply all
- * voters within that number; otherwise 0. As for Raft, a replica without a zone is alone in its own.
+ * To survive the loss of a zone, each zone may hold only a minority of the voters. Returns that
+ * maximum per zone if the current replicas cannot supply all voters within it; otherwise 0. As in
+ * Raft's choice of voters, a replica without a zone counts as a zone of its own.
  */
 export function zoneShareWanted(
   replicas: readonly RoleFacts[],

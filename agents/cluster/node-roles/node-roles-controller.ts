@@ -23,12 +23,12 @@ import {
 
 /** The cluster's records of its replicas and workers. */
 export type NodeRoles = {
-  /** Undefined for a Node that is neither. */
+  /** Undefined for a Node that is neither a replica nor a worker. */
   roleOf(node: string): NodeRole | undefined;
   /** True for a worker that pays for its traffic: it should not receive the whole store. */
   isMetered(node: string): boolean;
   replicas(): readonly string[];
-  /** Calls `listener` with each node whose record changes. Returns the function that stops it. */
+  /** Calls `listener` with each node whose record changes. Returns a function that unsubscribes. */
   follow(listener: (node: string) => void): () => void;
   /** Resolves with false if the node is no trusted worker any more. */
   promote(node: string): Promise<boolean>;
@@ -37,7 +37,7 @@ export type NodeRoles = {
 export type NodeRolesOptions = PromotionLimits & { readonly roles: NodeRoles };
 
 const NAME = 'node-roles';
-/** No Node has this name. */
+/** The queue key for the promotion decision. No Node has this name. */
 const PROMOTION = '/promotion';
 const ZONE = 'topology.kubernetes.io/zone';
 
@@ -94,7 +94,10 @@ async function label(
 class Promoter {
   readonly #context: ControllerContext;
   readonly #options: NodeRolesOptions;
-  /** By this leader's clock: the time in a Node's condition may be another's. */
+  /**
+   * When each lost replica was first seen as lost, by this leader's clock. The time in a Node's
+   * condition is not used, because it may come from another node's clock.
+   */
   #lostSinceMs = new Map<string, number>();
 
   constructor(context: ControllerContext, options: NodeRolesOptions) {
@@ -106,7 +109,7 @@ class Promoter {
     const { client, events, logger } = this.#context;
     const { roles, replicasMax, votersOf } = this.#options;
     const replicas = this.#replicas();
-    // Spares a cluster with all its replicas a look at every worker.
+    // Avoid scanning all workers if the cluster has all the replicas that it needs.
     const isComplete = replicas.length >= replicasMax && replicas.every((one) => !one.lostForMs);
     if (isComplete && zoneShareWanted(replicas, votersOf) === 0) return { kind: 'done' };
     const workers = client
@@ -129,7 +132,10 @@ class Promoter {
     return { kind: 'done' };
   }
 
-  /** One whose Node does not exist counts as lost too: it may have died while it joined. */
+  /**
+   * The facts about each replica. A replica without a Node also counts as lost, because it may have
+   * died while joining.
+   */
   #replicas(): RoleFacts[] {
     const { client, clock } = this.#context;
     const nowMs = clock.monotonicMs();

@@ -79,7 +79,10 @@ export async function setClaimStatus(
   await writeStatus(client, 'PersistentVolumeClaim', claim, { ...kept, ...given });
 }
 
-/** When the volume is deleted, its claim is gone, and its class may be. */
+/**
+ * Records on a built-in volume how long its data is kept after deletion. This is done at binding,
+ * because by the time of the deletion the claim is gone, and the StorageClass may be too.
+ */
 async function recordRetention(
   client: Client,
   claim: PersistentVolumeClaim,

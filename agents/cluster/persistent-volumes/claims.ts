@@ -56,7 +56,10 @@ export type ClaimDecision =
     }
   /** The selected node cannot provision its volume: the scheduler chooses again. */
   | { readonly kind: 'reschedule' }
-  /** Its volume is a directory, which can have any size, or its node has expanded it. */
+  /**
+   * Raise the claim's capacity. Either its volume is a directory, which can have any size, or the
+   * node has already expanded the volume.
+   */
   | { readonly kind: 'grow'; readonly volume: PersistentVolume; readonly storage: string };
 
 /** The cluster state for the decision on a claim. */
@@ -163,7 +166,7 @@ function decideSize(claim: PersistentVolumeClaim, volume: PersistentVolume): Cla
   if (storage === undefined || compareQuantities(requestedStorage(claim), held) <= 0) {
     return NOTHING;
   }
-  // Its own controller expands it, and reports on that.
+  // The controller of replicated volumes expands the volume and reports the progress.
   if (volume.spec.csi?.driver === REPLICATED_DRIVER) return NOTHING;
   if (isSizedLocal(volume)) {
     const grown = volume.spec.capacity?.['storage'] ?? '0';
@@ -188,7 +191,8 @@ function waitForPod(
     const message = 'waiting for first consumer to be created before binding';
     return pending('Normal', 'WaitForFirstConsumer', message);
   }
-  // No provisioner sees the claim before the scheduler has found a node, so none could say this.
+  // Report here if no node can create the volume. No provisioner sees the claim before the
+  // scheduler has found a node, so no provisioner could report it.
   const need = needOf(claim, storageClass);
   const obstacle = need && (need.refusal ?? view.whyNowhere(need));
   if (obstacle !== undefined) return failed(storageClass, obstacle);

@@ -19,7 +19,7 @@ import { localVolumesOf } from '../../common/local-volume-report.ts';
 
 type Replica = Pick<Client, 'informer'>;
 
-/** The newest first. It needs no quorum. */
+/** Lists the deleted volumes, newest first. Reads only local caches, so it needs no quorum. */
 export function* listDeleted(client: Replica): Steps<DeletedVolume[]> {
   const found: DeletedVolume[] = [];
   for (const node of client.informer('Node').scan()) {
@@ -42,7 +42,10 @@ export function nodesWithData(client: Replica, { metadata, status }: ReplicatedV
     .filter((name) => client.informer('Node').get({ name }));
 }
 
-/** Whatever a worker reports, the volume is tied to that worker. */
+/**
+ * The deleted local volumes that a node reports. Their node affinity is always the reporting node,
+ * whatever a worker puts in its report.
+ */
 function localOn(node: Node): DeletedVolume[] {
   const { name } = node.metadata;
   return (localVolumesOf(node)?.deleted ?? []).flatMap(({ local, ...deletion }) => {

@@ -103,7 +103,10 @@ class Binder {
     return [keyOfClaim(claim), ...(volumeName === '' ? [] : [`/${volumeName}`])];
   }
 
-  /** Claims of its class, or one that names it, may wait for an available volume. */
+  /**
+   * The volume's key and those of the claims that may be waiting for it: the claim in its claimRef,
+   * or else all unbound claims of its class.
+   */
   #keysOfVolume(volume: PersistentVolume): readonly string[] {
     const { claimRef } = volume.spec;
     if (claimRef !== undefined) {
@@ -203,7 +206,10 @@ class Binder {
     return this.#context.client.informer('PersistentVolumeClaim').get({ namespace, name });
   }
 
-  /** Asks the API whether the volume's claimRef is bound to it. */
+  /**
+   * Asks the API whether the claim in the volume's claimRef still exists and is not bound
+   * elsewhere.
+   */
   async #isClaimed({ metadata, spec: { claimRef } }: PersistentVolume): Promise<boolean> {
     const { namespace, name = '', uid } = claimRef ?? {};
     const claim = await getIfPresent(this.#context.client, 'PersistentVolumeClaim', {

@@ -36,7 +36,7 @@ import { listDeleted, nodesWithData } from './list-deleted.ts';
 type Components = { readonly client: Client; readonly clock: Clock };
 
 const POLL_MS = 250;
-/** For each wait. The pods of a replaced claim take their grace period. */
+/** The limit for each wait. It is long because the pods of a replaced claim have a grace period. */
 const WAIT_MS = 120_000;
 const CLAIM_KEY = /^([a-z0-9-]{1,63})\/([a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?)$/;
 /** The annotations by which Kubernetes ties a claim to its volume and node. */
@@ -55,7 +55,8 @@ export async function undelete(
   const key = { namespace, name };
   await checkPossible(client, deleted, namespace);
   const present = await getIfPresent(client, 'PersistentVolumeClaim', key);
-  // A repeated command would find the volume that its first run has replaced.
+  // Guard against a repeated command. It would find the volume that its first run replaced, and
+  // swap the two volumes back.
   if (
     request.volume === names.claim &&
     present?.status?.phase === 'Bound' &&
@@ -70,7 +71,8 @@ export async function undelete(
     const pods = (await podsOf(components, present)).map(({ metadata }) => metadata.name);
     return { kind: 'taken', ...names, uid: present.metadata.uid ?? '', pods };
   }
-  // A claim without a volume would bind this one, and take it along.
+  // Delete an unbound claim first. It would bind the restored volume, and the volume would then be
+  // deleted together with that claim.
   if (present && !present.spec.volumeName)
     await deleteIfPresent(client, 'PersistentVolumeClaim', present);
   await client.create('PersistentVolume', volumeFor(deleted, key));
@@ -124,7 +126,10 @@ async function checkPossible(
   }
 }
 
-/** Whoever made the claim may make it again at once, and that one has to fit the volume. */
+/**
+ * Refuses to replace a claim that the volume could not satisfy. Whoever created the claim may
+ * create it again at once, and that new claim has to fit the volume.
+ */
 function checkReplaceable(
   claim: PersistentVolumeClaim,
   { storage, accessModes }: DeletedVolume,
@@ -143,7 +148,10 @@ function checkReplaceable(
   );
 }
 
-/** Resolves once no node can give the data up, and rejects if they just have. */
+/**
+ * Cancels the pending removal of the data. Resolves once no node can discard the data any more, and
+ * rejects if it has just been discarded.
+ */
 async function endDeletion(components: Components, deleted: DeletedVolume): Promise<void> {
   const { client } = components;
   if (deleted.source.local) {
@@ -151,7 +159,8 @@ async function endDeletion(components: Components, deleted: DeletedVolume): Prom
       isInPlace(client, deleted),
     );
   }
-  // The controller does this too, unless the leader is of release 0.4.0.
+  // Remove the deletion annotation. The volume's controller does this too, except on a leader of
+  // release 0.4.0.
   const body = { metadata: { annotations: { [DELETED_ANNOTATION]: null } } };
   const volume = await client.patch(
     REPLICATED_VOLUMES,
@@ -195,7 +204,10 @@ async function removeClaim(components: Components, claim: PersistentVolumeClaim)
   await until(components, 'the claim in its way is still being deleted', isGone);
 }
 
-/** A StatefulSet or Bundle may be faster. Its claim binds the reserved volume as well. */
+/**
+ * Creates the claim and waits until it is bound. A StatefulSet or Bundle may create the claim
+ * first; that claim binds the reserved volume just as well.
+ */
 async function createClaim(
   components: Components,
   claim: PersistentVolumeClaim,
@@ -247,7 +259,7 @@ function claimFor(
   };
 }
 
-/** Those that hold the claim: one without a node does not. */
+/** The pods that keep the claim from being deleted. A pod without a node does not. */
 function podsOf(
   { client, clock }: Components,
   { metadata }: PersistentVolumeClaim,

@@ -40,7 +40,8 @@ export function viewOf(
         .filter((node) => isOpen(node) && allowsNode(storageClass, node, isInstalled))
         .filter((node) => need === undefined || whyNoRoom(need, node) === undefined);
       const freeBytesOf = freeBytesAmong(fit);
-      // A directory takes its space later, so by free space alone all would go to one node.
+      // Divide free space by the number of volumes. A directory takes up space only later, so by
+      // free space alone all volumes would go to one node.
       const shares = fit.map((node) => ({
         name: node.metadata.name,
         bytes: Math.max(1, freeBytesOf(node)) / (load(node) + 1),
@@ -60,7 +61,7 @@ export function viewOf(
   };
 }
 
-/** True if the node accepts any pod, and so one that needs a volume there. */
+/** True if the node accepts pods without tolerations, so that a volume there can be used. */
 function isOpen(node: Node): boolean {
   const { unschedulable, taints = [] } = node.spec;
   const closing = firstUntolerated(taints, [], ['NoSchedule', 'NoExecute']);

@@ -23,7 +23,7 @@ export type VolumeDecision =
    * it if a user set the claimRef.
    */
   | { readonly kind: 'unbind'; readonly reserved: boolean }
-  /** Its data was lost with its node. */
+  /** Remove the volume object: its node has left the cluster, so nobody can delete the data. */
   | { readonly kind: 'forget' };
 
 const NOTHING: VolumeDecision = { kind: 'nothing' };

@@ -62,7 +62,8 @@ async function reconcile(
   missing.set(node, sinceMs);
   const leftMs = sinceMs + quarantineMs - nowMs;
   if (leftMs > 0) return { kind: 'again', afterMs: leftMs };
-  // Read before the API is asked: later pods may be those of a node that has returned.
+  // Read the pods before asking the API for the Node. Pods read later could belong to a node that
+  // has been registered again in between.
   const pods = await runInSharedBudget(context, collect(allPodsOn(client.informer('Pod'), node)));
   if (await getIfPresent(client, 'Node', { name: node })) {
     return { kind: 'retry', reason: 'the node exists, and the cache does not show it yet' };

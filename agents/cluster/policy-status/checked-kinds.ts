@@ -15,7 +15,7 @@ export type ServedKind = TypeMeta & {
   readonly names: readonly string[];
 } & ({ readonly schema: string } | { readonly definition: string });
 
-/** Upstream looks no further once one rule has named this many. */
+/** Upstream stops collecting kinds once one rule has named this many. */
 const KINDS_PER_RULE_MAX = 10;
 
 /** All kinds in all their served versions. The outlines of definitions suffice. */
@@ -54,7 +54,7 @@ export function matchedKinds(
     const named = [...new Set(resources)]
       .flatMap((resource) => byName.get(resource.toLowerCase()) ?? [])
       .map(({ kind }) => kind)
-      // Upstream's lookup takes the core group for any group.
+      // As upstream, the core group in a rule matches any group.
       .filter(
         ({ group, version }) => (groups.has(group) || groups.has('')) && versions.has(version),
       )

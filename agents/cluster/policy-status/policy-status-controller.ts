@@ -1,4 +1,7 @@
-/** Writes the status of ValidatingAdmissionPolicies. The check is loaded with the first of them. */
+/**
+ * Writes the status of ValidatingAdmissionPolicies. The type checker's code is loaded when the
+ * first policy exists.
+ */
 
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
@@ -18,7 +21,7 @@ export function createPolicyStatusController(
     return runReconciler({
       ...context,
       name: NAME,
-      // A check is all computation.
+      // A check is CPU-bound, so concurrency would gain nothing.
       concurrency: 1,
       watches: [{ kind: KIND, keys: OWN_KEY }],
       async reconcile(name) {

@@ -34,7 +34,10 @@ export type QuotaOptions = {
 const NAME = 'quota';
 /** Deletions come in bursts; one count covers all within this time. */
 const GATHER_MS = 50;
-/** Each create changes `used`: a count for each would make their cost grow with the namespace. */
+/**
+ * The delay before a change of `used` is verified by a recount. Every create changes `used`, and a
+ * recount for each would make the cost of a create grow with the namespace.
+ */
 const VERIFY_MS = 5000;
 
 /** Kinds whose usage may decrease with an update. */

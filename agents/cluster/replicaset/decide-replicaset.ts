@@ -19,7 +19,7 @@ export type ReplicaInputs = {
   readonly replicas: number;
   /** The owner's active pods. */
   readonly active: readonly Pod[];
-  /** Number of rejected pods that keep their places during a backoff. */
+  /** Number of rejected pods that are not replaced yet because their backoff has not ended. */
   readonly backingOff: number;
   /**
    * Number of active pods per node, including those of related ReplicaSets (of the same
@@ -42,7 +42,7 @@ export function* decideReplicas(inputs: ReplicaInputs): Steps<ReplicaDecision> {
   return { kind: 'delete', pods: ranked.slice(0, Math.min(-missing, BURST_MAX)) };
 }
 
-/** The finished ones among `pods` that are deleted: all but those that ended last. */
+/** The finished pods to delete: all except the FINISHED_KEPT that ended last. */
 export function* oldFinishedPods(pods: readonly Pod[]): Steps<Pod[]> {
   const finished = yield* collect(
     pods

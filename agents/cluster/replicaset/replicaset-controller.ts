@@ -97,7 +97,8 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
     const waitMs = (pod: Pod) => rejectionBackoffMs(pod, revision, nowMs);
     const active = owned.filter(isPodActive);
     const waiting = owned.filter((pod) => waitMs(pod) > 0);
-    // After a scale-down they would keep the place of the next pod that ends.
+    // Delete the rejected pods that exceed the number of missing replicas. After a scale-down they
+    // would otherwise delay the replacement of the next pod that ends.
     const placeless = waiting.splice(Math.max(0, (replicaSet.spec.replicas ?? 1) - active.length));
     const waits = waiting.map(waitMs);
     const failure = await this.#scale(replicaSet, revision, { active, backingOff: waits.length });

@@ -67,7 +67,10 @@ async function run(context: ControllerContext): Promise<void> {
   await Promise.all([ofPods.stopped, ofClaims.stopped]);
 }
 
-/** A claim and a template of one name share a key, which costs a reconcile that does nothing. */
+/**
+ * The keys of a pod's claims and templates. A claim and a template with the same name share a key,
+ * which only costs a reconcile that does nothing.
+ */
 function sourceKeysOf(pod: Pod): readonly string[] {
   const { resourceClaims = [] } = pod.spec;
   const templates = resourceClaims.flatMap((entry) => entry.resourceClaimTemplateName ?? []);
@@ -140,7 +143,8 @@ async function reconcileClaim(client: Client, key: string): Promise<ReconcileRes
   if (claim === undefined) return DONE;
   const { namespace, finalizers = [], deletionTimestamp, annotations } = claim.metadata;
   const { reservedFor = [] } = claim.status ?? {};
-  // Claims and pods come from one replica: a pod that a claim names cannot be still to arrive.
+  // Claims and pods are read from the same replica. So if a claim names a pod that the cache lacks,
+  // the pod is gone; it cannot be a pod that has yet to arrive.
   const mayRun = ({ name, uid }: { readonly name: string; readonly uid: string }) => {
     const pod = client.informer('Pod').get({ namespace, name });
     if (pod?.metadata.uid !== uid || isPodFinished(pod)) return false;

@@ -4,7 +4,7 @@ export type DefaultRole = {
   readonly rules?: string;
   /** Aggregates the rules of all roles that have this label with the value `true`. */
   readonly aggregates?: string;
-  /** The role has this label. */
+  /** An aggregation label that this role carries. */
   readonly aggregatedTo?: string;
 };
 
@@ -94,7 +94,7 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
     rules: `
       write gateway.networking.k8s.io ${GATEWAYS}`,
   },
-  // Nobody in a namespace writes them: their status holds the backoff.
+  // No namespace role may write TLSCertificates, because their status holds the retry backoff.
   'system:skein:tls-certificate-view': {
     aggregatedTo: `${AGGREGATE}-view`,
     rules: `
@@ -133,7 +133,8 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
     rules: `
       read,write helm.cattle.io helmcharts,helmchartconfigs`,
   },
-  // Sites that joined with release 0.4.0 have bound it. A new rule would lack their consent.
+  // Sites that joined with release 0.4.0 have a binding to this role. Do not add rules: those sites
+  // have not consented to them.
   'system:skein:fleet-cluster': {
     rules: `
       read,write core namespaces,resourcequotas,limitranges
