@@ -9,7 +9,7 @@ const DURATION_MS_MAX = 2 ** 63 / 1e6;
 
 /** Parses `300ms`, `1h30m`, `-1.5h` or `0` into milliseconds; undefined if it is malformed. */
 export function parseDurationMs(text: string): number | undefined {
-  const ms = text === '0' ? 0 : goDurationMs(text);
+  const ms = goDurationMs(text);
   return typeof ms === 'number' && Math.abs(ms) < DURATION_MS_MAX ? ms : undefined;
 }
 
