@@ -78,7 +78,9 @@ const RANGES: Readonly<Record<string, Range>> = {
 /** True if `value` matches the format, or the format is unknown. */
 export function hasFormat(value: string, format: string): boolean {
   spend(value.length * STEPS_PER_CHARACTER);
-  return CHECKS[format]?.(value) ?? true;
+  // The format comes from a user's schema, and may name an inherited property such as `__proto__`.
+  const check = Object.hasOwn(CHECKS, format) ? CHECKS[format] : undefined;
+  return check?.(value) ?? true;
 }
 
 /** True if `value` is in the range of the format, or if the format does not apply to `type`. */

@@ -47,7 +47,9 @@ t.test('formats: texts are checked as upstream does', async (t) => {
     for (const text of fit.split(' ')) t.ok(hasFormat(text, format), `${format}: ${text}`);
     for (const text of unfit.split(' ')) t.notOk(hasFormat(text, format), `no ${format}: ${text}`);
   }
-  t.ok(hasFormat('anything', 'unheard-of'));
+  for (const unknown of ['unheard-of', '__proto__', 'hasOwnProperty']) {
+    t.equal(hasFormat('anything', unknown), true, unknown);
+  }
 });
 
 t.test('formats: durations are parsed', async (t) => {
