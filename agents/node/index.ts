@@ -45,17 +45,17 @@ import { createVolumesAgent } from './volumes/local/local-provisioner.ts';
 export type OwnServing = {
   readonly pods: PodsAgent['observe'];
   readonly proxy: () => ProxyReport | undefined;
-  /** The pool addresses for which it is a candidate. */
+  /** The pool addresses for which this node is a candidate. */
   readonly announced: () => Promise<readonly string[]>;
 };
 
-/** The cluster as the agents see it that route traffic; see src/node/autonomy. */
+/** The view of the cluster that the traffic-routing agents use; see src/node/autonomy. */
 export interface RoutingSource
   extends Pick<NodeAgentDeps, 'client'>,
     Pick<Members, 'followOutOfReach'> {
-  /** Creates the agent that keeps it up to date without a leader. */
+  /** Creates the agent that keeps this view up to date while there is no leader. */
   createAgent(own: OwnServing): NodeAgent;
-  /** What is not served for lack of a leader; undefined with one. */
+  /** Describes what is not served for lack of a leader; undefined while there is a leader. */
   problem(): string | undefined;
 }
 
@@ -88,7 +88,7 @@ export type NodeAgentsOptions = {
   readonly manifestsDir: string;
   /** The parent directory of local volumes. */
   readonly volumesDir: string;
-  /** The free space that the log needs in `dataDir`. */
+  /** The free space that the Raft log needs in `dataDir`. */
   readonly logReserveBytes: number;
 };
 
@@ -102,7 +102,7 @@ export type NodeAgents = {
   readonly podPaths: NetworkAgent['podPaths'];
   /** Loads the code that finds the processes and network namespaces of pods. */
   runningPods(): Promise<WatchRunningPods>;
-  /** What can be written to the disk of the volumes without giving up a deleted volume. */
+  /** The bytes that can be written to the volumes' disk without purging a deleted volume's data. */
   spareBytes(): Promise<number>;
 };
 

@@ -13,7 +13,10 @@ import {
   weightOf,
 } from './records.ts';
 
-/** In the order of a flush: a slice marks its Service. */
+/**
+ * The kinds in the order in which `flush` handles them. Slices come first, because a changed slice
+ * marks its Service as dirty.
+ */
 export const RECORD_KINDS = ['EndpointSlice', 'Service', 'Pod'] as const;
 type Kind = (typeof RECORD_KINDS)[number];
 
@@ -29,12 +32,18 @@ export type ClusterRecordsOptions = {
   readonly nodeName: string;
   /** A worker holds few pods, so it also names those in EndpointSlices. Default false. */
   readonly isWorker?: boolean;
-  /** Of the records of one namespace's Services, by `weightOf`. Default 200,000. */
+  /**
+   * The limit on the total weight (`weightOf`) of the records of one namespace's Services. Default
+   * 200,000.
+   */
   readonly weightMax?: number;
 };
 
 const WEIGHT_MAX = 200_000;
-/** The limit of the names that a worker takes from one namespace's slices, as a share of that. */
+/**
+ * Limits the pod names that a worker takes from one namespace's EndpointSlices, as a fraction of
+ * `weightMax`.
+ */
 const POD_NAMES_SHARE = 0.1;
 
 export class ClusterRecords {
@@ -55,7 +64,10 @@ export class ClusterRecords {
   };
   /** The objects that existed at `watch`, until the first flush has marked them. */
   readonly #unread = new Map<Kind, Iterable<ObjectKey>>();
-  /** Not an informer's index: the first flush would complete that in one turn of the event loop. */
+  /**
+   * Kept here instead of in an informer's index: the first flush would build such an index in a
+   * single turn of the event loop, and block it.
+   */
   readonly #slicesByService = new Map<string, readonly string[]>();
   readonly #serviceBySlice = new Map<string, string>();
 
@@ -158,7 +170,10 @@ export class ClusterRecords {
     return service ? serviceRecords(service, slices, this.#domain) : [];
   }
 
-  /** These names have their own limit, so that a Service has the same records on every node. */
+  /**
+   * Writes the pod names that a worker derives from a slice. They have a limit of their own,
+   * separate from the Services' limit, so that a Service has the same records on every node.
+   */
   #flushPodNames(files: RecordFiles, sliceKey: string): void {
     const { namespace = '', name } = parseKey(sliceKey);
     const slice = this.#client.informer('EndpointSlice').get({ namespace, name });

@@ -4,14 +4,17 @@ import { type DnsRecord, isDnsName, isInDomain, normalizeName } from './records.
 import type { Upstream } from './unbound-config.ts';
 import { parseUpstream } from './upstreams.ts';
 
-/** In kube-system. For one zone the later overrides the earlier. */
+/**
+ * The ConfigMaps in kube-system that configure DNS. If two configure the same zone, the later one
+ * in this list wins.
+ */
 export const CONFIG_MAPS = ['kube-dns', 'coredns', 'coredns-custom'] as const;
 export type ConfigMapName = (typeof CONFIG_MAPS)[number];
 export type ConfigData = Readonly<Record<string, string>>;
 
 export type ConfigWarning = {
   readonly configMap: ConfigMapName;
-  /** The part has no effect, or has another than in CoreDNS. */
+  /** `ignored`: the setting has no effect. `differs`: its effect is not the same as in CoreDNS. */
   readonly kind: 'ignored' | 'differs';
   readonly message: string;
 };
@@ -23,7 +26,7 @@ export type CustomConfig = {
   records: DnsRecord[];
   /** The longest time for which an outside answer is cached. */
   cacheSeconds: number;
-  /** Of the cluster's records and negative answers. */
+  /** The TTL of the cluster's records and of negative answers. */
   ttlSeconds: number;
   readonly warnings: ConfigWarning[];
 };
@@ -46,7 +49,10 @@ export const ignore = (context: Context, message: string): void =>
 export const differ = (context: Context, message: string): void =>
   warn(context, 'differs', message);
 
-/** A zone whose servers are all unusable answers SERVFAIL: its names must not go to other servers. */
+/**
+ * Forwards a zone to `servers`. If all of them are unusable, the zone is kept and answers SERVFAIL,
+ * because its names must not be sent to other servers.
+ */
 export function addForward(context: Context, zoneText: string, servers: unknown): void {
   const zone = zoneText === '.' ? '.' : outsideName(context, zoneText);
   if (zone === undefined) return;

@@ -15,7 +15,7 @@ import { readPlugins } from './plugins.ts';
 import { serverBlocks } from './server-blocks.ts';
 import { TTL_SECONDS } from './unbound-config.ts';
 
-/** Of one ConfigMap: it is read in one turn of the event loop. */
+/** The size limit of one ConfigMap's data, which is parsed in a single turn of the event loop. */
 const CHARACTERS_MAX = 128 * 1024;
 /** As in the Corefiles of kubeadm and k3s. */
 const CACHE_SECONDS = 30;

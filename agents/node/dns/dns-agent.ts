@@ -16,7 +16,10 @@ import { resolverAddresses } from './unbound-config.ts';
 export type DnsAgentDeps = NodeAgentDeps & { readonly ruleHealth: RuleHealth };
 
 export type DnsOptions = ResolverOptions & {
-  /** The pods' name servers. With other than `node`, the resolver of an earlier start is removed. */
+  /**
+   * The pods' name servers. With any value other than `node`, a resolver that an earlier start left
+   * running is removed.
+   */
   readonly servers: 'node' | readonly string[];
 };
 
@@ -51,11 +54,12 @@ export function clusterDnsOf(agent: CallableAgent<Dns>, options: DnsOptions) {
     return { servers, domain, missing: () => missing };
   }
   return {
-    // One server: musl would send every query to both addresses of the same resolver.
+    // List only one server, even in a dual-stack cluster: musl would send every query to both
+    // addresses of the same resolver.
     servers: resolverAddresses(clusterCidrs).slice(0, 1),
     domain,
     missing: missingProgram,
-    // No pod waits for a restart of the agent, which leaves the resolver running.
+    // While the agent restarts, the resolver keeps running. Report it as up, so that no pod waits.
     isDown: async () => agent.current?.isDown() ?? false,
   };
 }

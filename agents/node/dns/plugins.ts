@@ -1,7 +1,8 @@
 /**
- * The meaning of CoreDNS's plugins for Unbound. CoreDNS gives a query to one server block, whose
- * plugins answer it or fail; Unbound has one set of records and forwards for all. Where that makes
- * more names resolve here than there, they do, with a warning. Pure.
+ * Translates CoreDNS's plugins into settings for Unbound. CoreDNS gives a query to one server
+ * block, whose plugins answer it or fail. Unbound has a single set of records and forwards for all
+ * queries. Some names therefore resolve in Unbound that would not in CoreDNS; such a configuration
+ * is applied, with a warning. Pure.
  */
 
 import { basename } from 'node:path';
@@ -14,22 +15,29 @@ type Scope = ServerBlock & {
   /** True if CoreDNS would give a query for the name to this block. */
   readonly serves: (name: string) => boolean;
   readonly forwarded: Set<string>;
-  /** Of all blocks: the plugin of each rewritten name. */
+  /**
+   * Shared by all blocks: for each rewritten name, its target and the place of its `rewrite`
+   * plugin.
+   */
   readonly rewrites: Map<string, { readonly target: string; readonly context: Context }>;
 };
 
 /** Plugins of stock Corefiles that are built in, or concern only CoreDNS's own process. */
 const BUILT_IN = ['errors', 'health', 'ready', 'prometheus', 'loop', 'reload', 'loadbalance'];
-/** Unbound picks one of the fast servers at random; the relay keeps an order. */
+/**
+ * The supported values of `policy`. `random` needs nothing, since Unbound picks one of the fast
+ * servers at random. `sequential` is implemented by the relay.
+ */
 const POLICIES = ['random', 'sequential'];
-/** The default of `cache`, and the most that `ttl` of `kubernetes` takes. */
+/** The default time of the plugin `cache`, and the maximum of `ttl` in the plugin `kubernetes`. */
 const HOUR_SECONDS = 3600;
 
 /** Adds the blocks to the configuration of their contexts. */
 export function readPlugins(blocks: readonly ServerBlock[]): void {
   const allZones = new Set(blocks.flatMap(({ zones }) => zones));
   const rewrites: Scope['rewrites'] = new Map();
-  // The block of `.` sets the cache time, with which the others are compared.
+  // Read the block of `.` first: it sets the cache time, and the other blocks' times are compared
+  // with that.
   const rootFirst = blocks.toSorted((a, b) => Number(isRoot(b)) - Number(isRoot(a)));
   for (const block of rootFirst) {
     const own = new Set(block.zones);
@@ -72,7 +80,7 @@ function readForward(plugin: Plugin, { zones, serves, forwarded }: Scope): void 
   const { context } = plugin;
   const [, first = '', ...servers] = plugin.words;
   const from = normalizeName(first);
-  // Unbound has a fixed limit of queries.
+  // `max_concurrent` is accepted but not applied: Unbound has a fixed limit of concurrent queries.
   const options = optionsOf(
     plugin,
     (option, [value = '']) =>
@@ -126,7 +134,8 @@ function readHosts(plugin: Plugin, { serves, plugins, context: ofBlock }: Scope)
       }
     }
   }
-  // Without a forward the block has a warning of its own.
+  // A block without `forward` gets no warning here, because `checkForwarded` already warns about
+  // it.
   const hasForward = ofBlock === undefined || plugins.some(({ words }) => words[0] === 'forward');
   const fallthrough = options.get('fallthrough');
   if (hasForward && !(fallthrough?.length === 0 || fallthrough?.includes('.'))) {
@@ -163,7 +172,10 @@ function readRewrite({ words, block, context }: Plugin, { serves, rewrites }: Sc
   rewrites.set(name, { target, context });
 }
 
-/** After all hosts, since CoreDNS rewrites a name before it looks for a host. */
+/**
+ * Adds the rewrites as CNAME records. This runs after all hosts have been read, and replaces a host
+ * of the same name, since CoreDNS rewrites a name before it looks for a host.
+ */
 function addRewrites(rewrites: Scope['rewrites']): void {
   const [first] = rewrites.values();
   if (first === undefined) return;
@@ -189,7 +201,7 @@ function readCache(plugin: Plugin, scope: Scope): void {
   if (args.some((zone) => !scope.zones.includes(normalizeName(zone)))) {
     differ(context, 'all zones are cached, not only those after "cache"');
   }
-  // The cluster's names are never cached.
+  // The cluster's names are never cached anyway, so `disable` is supported for the cluster's zones.
   const isOfCluster = (zone: string) => isInZone(normalizeName(zone), domain);
   optionsOf(
     plugin,

@@ -12,7 +12,7 @@ import { ALIAS_FILE, RECORDS_SUFFIX, TTL_SECONDS } from './unbound-config.ts';
 
 const SHARDS = 128;
 const CUSTOM_OWNER = 'ConfigMaps';
-/** Stands in a line until it is rendered. */
+/** A placeholder in a line, which rendering replaces with the TTL of the cluster's records. */
 const CLUSTER_TTL = '$TTL';
 
 export class RecordFiles {
@@ -92,7 +92,11 @@ export class RecordFiles {
     });
   }
 
-  /** An alias needs a hole in the cluster's static zone, through which queries reach the RPZ. */
+  /**
+   * The lines of unbound.conf for a record. CNAME records are served from the response policy zone
+   * (aliases.ts) instead. A CNAME in the cluster's static zone needs a transparent local zone of
+   * its own, or queries would never reach the response policy zone.
+   */
   #linesOf({ name, type, data, ttlSeconds }: DnsRecord): string[] {
     const ttl = ttlSeconds ?? CLUSTER_TTL;
     if (type !== 'CNAME') return [`local-data: "${name}. ${ttl} ${type} ${data}"\n`];

@@ -14,7 +14,7 @@ export type DnsRecord = {
   readonly name: string;
   readonly type: 'A' | 'AAAA' | 'SRV' | 'PTR' | 'CNAME';
   readonly data: string;
-  /** Default: that of the cluster's records. */
+  /** Default: the TTL of the cluster's records. */
   readonly ttlSeconds?: number;
 };
 
@@ -28,11 +28,17 @@ type NamedEndpoint = {
 const NAME = /^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$/;
 /** 253, less the labels that aliases.ts and update-plan.ts add. */
 const NAME_CHARACTERS_MAX = 249;
-/** Of one Service, whose records are computed in one turn of the event loop. */
+/**
+ * The most endpoint addresses of one Service that get records. A Service's records are computed in
+ * a single turn of the event loop.
+ */
 const ADDRESSES_MAX = 4096;
-/** Records of one name and type. Unbound's memory grows with their square: 12 MB for these. */
+/**
+ * The most records of one name and type (an RRset). Unbound's memory grows with the square of their
+ * number, and is 12 MB at this limit.
+ */
 const RRSET_MAX = 1000;
-/** The size of an RRset at which that square doubles the memory of its records. */
+/** The RRset size at which the quadratic part of the memory equals the linear part. */
 const RRSET_DOUBLE = 50;
 
 /** True for a lower-case name without a final dot. Only such names reach the resolver's files. */
@@ -86,12 +92,15 @@ export function serviceRecords(
   ];
 }
 
-/** The records that a Service keeps beyond its namespace's limit: eight at most. */
+/** The records, at most eight, that a Service keeps when its namespace exceeds its limit. */
 export function essentialRecords(service: KindMap['Service'], domain: string): DnsRecord[] {
   return serviceRecords({ ...service, spec: { ...service.spec, ports: [] } }, [], domain);
 }
 
-/** The memory of records in this process and in Unbound, in units of a single record's. */
+/**
+ * Estimates the memory that the records take in this process and in Unbound. A single record has
+ * the weight 1.
+ */
 export function weightOf(records: readonly DnsRecord[]): number {
   const rrsets = Map.groupBy(records, ({ name, type }) => `${type} ${name}`).values();
   return rrsets.reduce(
@@ -106,7 +115,7 @@ export function podRecords({ metadata, status }: KindMap['Pod'], domain: string)
   return (status?.podIPs ?? []).flatMap(({ ip }) => podRecord(ip, metadata.namespace, domain));
 }
 
-/** The same records for the pods, ready or not, that a slice names in its own namespace. */
+/** Like `podRecords`, for the pods, ready or not, that a slice lists in its own namespace. */
 export function endpointPodRecords(
   { metadata: { namespace }, endpoints }: KindMap['EndpointSlice'],
   domain: string,
@@ -149,8 +158,9 @@ function importRecords(
 }
 
 /**
- * publishNotReadyAddresses needs no case here: the EndpointSlice controller marks those endpoints
- * ready. Behind a cluster IP only endpoints with a hostname get a name, which keeps rollouts free.
+ * The ready endpoints that get a DNS name. publishNotReadyAddresses needs no special case: the
+ * EndpointSlice controller marks those endpoints ready. If the Service has a cluster IP, only
+ * endpoints with a hostname get a name, so that an ordinary rollout changes no record.
  */
 function namedEndpoints(
   slices: readonly KindMap['EndpointSlice'][],
@@ -188,7 +198,10 @@ function endpointRecords(
   });
 }
 
-/** SRV records of named ports, and of all ports at the Service's name, where peer finders ask. */
+/**
+ * SRV records for each named port, and for all ports at the Service's own name, which is where peer
+ * discovery tools query.
+ */
 function portRecords(service: string, ports: readonly Port[], target: string): DnsRecord[] {
   return ports.flatMap(({ name, protocol = 'TCP', port = 0 }) => {
     if (port < 1 || port > 65_535) return [];

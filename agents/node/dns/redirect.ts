@@ -1,4 +1,7 @@
-/** Leads port 53 of the resolver's addresses and of the Service kube-dns to this node's resolver. */
+/**
+ * Redirects port 53 of the resolver's addresses and of the Service kube-dns to this node's
+ * resolver.
+ */
 
 import { networkInterfaces } from 'node:os';
 import { familyOf, hostCidr, joinHostPort, ofFamily } from '../../../src/lib/ip.ts';
@@ -25,7 +28,8 @@ export function redirectRules(
       (l4) => `${ip} daddr ${destination} ${l4} dport 53 dnat ${ip} to ${target}`,
     );
   });
-  // The host may ask from any of its addresses; the resolver admits only pods and its own.
+  // The host may send a query from any of its addresses, but the resolver admits only pods and the
+  // resolver's own addresses. So the host's queries get the resolver's address as their source.
   const fromHost = addresses.map((address) => {
     const ip = protocolOf(address);
     return `oifname "lo" ${ip} daddr ${address} snat ${ip} to ${address}`;

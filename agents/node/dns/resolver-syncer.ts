@@ -46,7 +46,10 @@ export type ResolverOptions = Pick<ClusterRecordsOptions, 'domain' | 'isWorker'>
   readonly resolvConfPath: string;
 };
 
-/** From the start of one sync to the next: each starts programs, so a burst of changes is batched. */
+/**
+ * The minimum time from the start of one sync to the next. Each sync starts programs, so a burst of
+ * changes is batched.
+ */
 const SYNC_INTERVAL_MS = 200;
 const RETRY_MS = 1000;
 const BACKOFF = { initialMs: RETRY_MS, maxMs: RETRY_MS, jitter: 0 };
@@ -57,10 +60,13 @@ const WARNING_EVENTS = [
   { kind: 'ignored', reason: 'DNSConfigIgnored', title: 'Ignored' },
   { kind: 'differs', reason: 'DNSConfigDiffers', title: 'Unlike CoreDNS' },
 ] as const;
-/** Unbound's cache expires by the wall clock; a larger step back would keep old answers too long. */
+/**
+ * Unbound's cache expires by the wall clock. If the clock is set back by more than this, the cache
+ * is dropped, since it would keep old answers too long.
+ */
 const CLOCK_STEP_MS_MAX = 60_000;
 
-/** Runs until the agent's signal fires. The resolver goes on running then. */
+/** Runs until the agent's signal fires. The resolver keeps running after that. */
 export class ResolverSyncer {
   readonly #deps: ResolverDeps;
   readonly #options: ResolverOptions;
@@ -118,7 +124,8 @@ export class ResolverSyncer {
 
   async #prepare(): Promise<void> {
     const { unbound, nodeName, signal } = this.#deps;
-    // A running resolver may know more than the replica; without one, old names are better than none.
+    // A running resolver may have newer records than the node's local copy of the objects, so wait
+    // for the informers. If no resolver runs, start at once: old names are better than none.
     if (unbound.isRunning)
       await waitForReplica(this.#deps, { kinds: RECORD_KINDS, nodeName, signal });
     const searched = await readTextFile(join(unbound.directory, SEARCH_FILE)).catch(() => '');
@@ -168,9 +175,11 @@ export class ResolverSyncer {
       .catch((error: unknown) => ({ forwards: direct, problem: problemOf(error) }));
     await runYielding(this.#records.flush(this.#files), clock);
     const customNames = records.map(({ name }) => name);
-    // Not by the labels of Services: any tenant could take the zone, and empty the cache at will.
+    // A ConfigMap in kube-system decides whether clusterset.local is served locally. If the labels
+    // of Services decided, any tenant could take over the zone, and empty the cache at will.
     const claim = client.informer('ConfigMap').get(ASSIGNMENT_CONFIG_MAP);
-    // A stub domain or host of the administrator's in that zone must go on working.
+    // Do not take the zone if the administrator has configured a stub domain or a host in it: those
+    // must keep working.
     const ownsClusterset =
       claim?.metadata.labels?.[OWNS_ZONE_LABEL] !== undefined &&
       ![domain, ...forwards.keys(), ...customNames].some((name) =>
@@ -252,7 +261,10 @@ export class ResolverSyncer {
   }
 }
 
-/** The message of an error that a retry may mend. A violated invariant restarts the agent. */
+/**
+ * The message of an error that a retry may fix. A violated invariant is rethrown, which restarts
+ * the agent.
+ */
 function problemOf(error: unknown): string {
   if (error instanceof InvariantError) throw error;
   return messageOf(error);

@@ -10,18 +10,26 @@ import { type DnsRecord, isDnsName, isInDomain, normalizeName, suffixesOf } from
 /** Among the resolver's files: the host's present and former search domains, one a line. */
 export const SEARCH_FILE = 'search-domains';
 const HOST_DOMAINS_MAX = 64;
-/** As many as one pod may have. */
+/** The most search domains taken from one namespace's pods: as many as a single pod may have. */
 const NAMESPACE_DOMAINS_MAX = 32;
 const SITE_NAMES_MAX = 256;
 
 export class SearchDomains {
-  /** True while the names of imported Services need no upstream either. */
+  /**
+   * True while clusterset.local is served locally. Its names are then treated like the cluster's.
+   */
   ownsClusterset = false;
   readonly #domain: string;
-  /** The latest last. Pods keep a domain that the host has lost with its DHCP lease. */
+  /**
+   * The host's current and former search domains, the newest last. Former ones are kept, because
+   * running pods still use a domain that the host has lost with its DHCP lease.
+   */
   #ofHost: readonly string[] = [];
   readonly #byPod = new Map<string, readonly string[]>();
-  /** Shrinks only when it has to grow: each change reloads the resolver. */
+  /**
+   * The pods' search domains. Each change reloads the resolver, so unused domains are dropped only
+   * when a new one has to be added anyway.
+   */
   #ofPods = new Set<string>();
   #hasNewPodDomain = false;
   #siteNames: readonly string[] = [];
@@ -46,9 +54,12 @@ export class SearchDomains {
 
   /** Replaces the `dnsConfig.searches` of a pod; `key` is `namespace/name`. */
   setOfPod(key: string, searches: readonly string[]): void {
-    // With the cluster domain `example`, a tenant's `com` would hide svc.example.com from all.
+    // Use pods' search domains only if the cluster domain ends in `.local`. With the cluster domain
+    // `example`, a tenant's search domain `com` would hide the names below svc.example.com from all
+    // pods.
     const valid = this.#domain.endsWith('.local') ? this.#valid(searches) : [];
-    // A name below the wildcard of another search domain would make a hole in it (RFC 4592).
+    // Skip domains that contain the cluster's domain. They could lie below the wildcard of another
+    // search domain, and such a name would make a hole in that wildcard (RFC 4592).
     const domains = valid.filter(
       (domain) =>
         ![this.#domain, CLUSTERSET_DOMAIN].some((own) => `.${domain}`.includes(`.${own}.`)),
@@ -58,9 +69,13 @@ export class SearchDomains {
     this.#hasNewPodDomain ||= domains.some((domain) => !this.#ofPods.has(domain));
   }
 
-  /** Replaces the stub domains, hosts and rewritten names, which need no uplink either. */
+  /**
+   * Replaces the stub domains, hosts and rewritten names. Like the cluster's names, they must
+   * resolve while the upstreams are silent.
+   */
   setSiteNames(stubDomains: readonly string[], records: readonly DnsRecord[]): void {
-    // A single label is meant to be completed: `nas.lan` may well exist.
+    // Skip single labels, which are meant to be completed by a search domain: for the host `nas`,
+    // the name `nas.lan` may well exist.
     const isFull = (name: string) => name.includes('.') && !name.endsWith('.arpa');
     const below = stubDomains.filter(isFull).map((zone) => `*.${zone}`);
     const names = records.map(({ name }) => name).filter(isFull);

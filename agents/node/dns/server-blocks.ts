@@ -21,7 +21,10 @@ export type ServerBlock = {
 
 const CUSTOM_IMPORT = /(^|\/)\*\.(server|override)$/;
 
-/** coredns-custom applies whether the Corefile imports it or not, since there may be none. */
+/**
+ * Returns all server blocks. coredns-custom applies whether or not the Corefile imports it, since
+ * there may be no Corefile.
+ */
 export function serverBlocks(coredns: Context, custom: Context): ServerBlock[] {
   const keys = Object.keys(custom.data).sort();
   const ofKeys = (suffix: string) =>

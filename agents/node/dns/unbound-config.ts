@@ -4,14 +4,20 @@ import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
 import { CLUSTERSET_DOMAIN } from '../../../src/resources/networking/multicluster.ts';
 import { RESOLVER_ADDRESSES, RESOLVER_PORT } from '../common/resolver-address.ts';
 
-/** Of the cluster's records and negative answers, unless the Corefile has another; as in CoreDNS. */
+/**
+ * The TTL of the cluster's records and negative answers, unless the Corefile sets another. CoreDNS
+ * has the same default.
+ */
 export const TTL_SECONDS = 5;
 export const CONFIG_FILE = 'unbound.conf';
 export const ALIAS_FILE = 'aliases.zone';
 export const RECORDS_SUFFIX = '.records';
 /** Short, since it is appended to every alias. */
 export const ALIAS_ZONE = 'a.';
-/** Answers for names while they are being replaced; otherwise empty. */
+/**
+ * The Unbound view that answers for names while their records are being replaced (see
+ * update-plan.ts). It is otherwise empty.
+ */
 export const STAGING_VIEW = 'staging';
 
 export type Upstream = { readonly address: string; readonly port: number };
@@ -23,7 +29,7 @@ export type UnboundSettings = {
   readonly podCidrs: readonly string[];
   /** By zone; `.` is required. A zone without upstreams answers SERVFAIL. */
   readonly forwards: ReadonlyMap<string, readonly Upstream[]>;
-  /** Of the configured hosts and rewrites. */
+  /** The names of the configured hosts and rewrites. */
   readonly customNames: readonly string[];
   readonly cacheSeconds: number;
   readonly ttlSeconds: number;
@@ -32,8 +38,9 @@ export type UnboundSettings = {
 };
 
 /**
- * Unbound answers these itself, and does not start with a record below localhost, unless the name
- * has a transparent zone.
+ * Special-use domains, which Unbound answers itself. A configured name in one of them needs a
+ * transparent local zone. Without that, Unbound does not even start if it has a record below
+ * localhost.
  */
 const SPECIAL_USE = /(^|\.)(localhost|invalid|onion|127\.in-addr\.arpa)$/;
 

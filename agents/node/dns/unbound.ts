@@ -24,16 +24,31 @@ export type UnboundPaths = {
 export const UNBOUND = { program: 'unbound', package: 'unbound' };
 const CONTROL = { program: 'unbound-control', package: 'unbound' };
 
-/** Above this many lines of input a reload interrupts the resolver no longer than commands do. */
+/**
+ * An update with more lines of input than this is done by a reload, which then interrupts the
+ * resolver no longer than the commands would.
+ */
 const UPDATE_LINES_MAX = 10_000;
-/** The memory of removed records above which a reload frees it. */
+/**
+ * Unbound frees removed records only at a reload. It is reloaded when they take more memory than
+ * this.
+ */
 const GARBAGE_BYTES_MAX = 16 * 2 ** 20;
-/** Any tenant can change an ExternalName, and each reload drops everybody's forwarded queries. */
+/**
+ * Limits the rate of reloads for changed aliases. Any tenant can change an ExternalName, and each
+ * reload drops everybody's forwarded queries.
+ */
 const ALIAS_RELOADS = { burst: 20, everyMs: 10_000 };
 const START = { attempts: 50, pauseMs: 100 };
-/** In the daemon's directory while Unbound's memory is known to equal its files. */
+/**
+ * A marker file that exists in the daemon's directory while Unbound's memory is known to match its
+ * files.
+ */
 const IN_SYNC_FILE = 'in-sync';
-/** Debian's SELinux policy would run unbound-control as ndc_t, which cannot read the node's files. */
+/**
+ * A shell command that keeps our SELinux domain across exec. Debian's SELinux policy would
+ * otherwise run unbound-control as ndc_t, which cannot read the node's files.
+ */
 const KEEP_DOMAIN =
   '[ ! -e /sys/fs/selinux/enforce ] || { read -r own </proc/self/attr/current; printf %s "$own" >/proc/self/attr/exec; }';
 
@@ -46,7 +61,9 @@ export class Unbound {
   #saved: Map<string, string> | undefined;
   /** The files that Unbound's memory equals; undefined if unknown. */
   #loaded: Files | undefined;
-  /** Unbound may have restarted from outdated files. */
+  /**
+   * True after writing the files has failed. Unbound may since have restarted from outdated files.
+   */
   #saveFailed = false;
   #garbageBytes = 0;
   readonly #aliasReloads = new TokenBucket(ALIAS_RELOADS);
@@ -62,8 +79,8 @@ export class Unbound {
   }
 
   /**
-   * Starts or adopts Unbound and makes it answer from `files`. Other `addresses` than before restart
-   * it, since a reload opens no sockets. After a rejection the next call repairs any state.
+   * Starts or adopts Unbound and makes it answer from `files`. A change of `addresses` restarts
+   * Unbound, since a reload opens no sockets. After a rejection the next call repairs any state.
    */
   async sync(files: Files, addresses: readonly string[]): Promise<void> {
     findProgram(UNBOUND);
@@ -110,7 +127,10 @@ export class Unbound {
     return join(this.#daemon.directory, IN_SYNC_FILE);
   }
 
-  /** Files that a power cut has torn differ from the desired ones, and are replaced like any other. */
+  /**
+   * Reads the files on disk. A file that a power cut has damaged differs from the desired one, and
+   * is replaced like any other outdated file.
+   */
   async #readFiles(): Promise<Map<string, string>> {
     await mkdir(this.directory, { recursive: true });
     await chmod(this.directory, 0o755);
@@ -123,7 +143,10 @@ export class Unbound {
     return files;
   }
 
-  /** Precedes the commands, so that an Unbound that restarts at any moment misses no change. */
+  /**
+   * Writes the changed files. This happens before any control command, so that Unbound misses no
+   * change if it restarts at any moment.
+   */
   async #save(saved: Map<string, string>, files: Files): Promise<void> {
     const changed = changedFiles(saved, files);
     if (changed.length > 0) await rm(this.#inSyncPath, { force: true });
@@ -138,7 +161,10 @@ export class Unbound {
     for (const [name, text] of files) saved.set(name, text);
   }
 
-  /** With a full disk records still change; aliases need a reload and have to wait. */
+  /**
+   * Updates the records in Unbound's memory when the files cannot be written, as on a full disk.
+   * Aliases need a reload from the files, and have to wait.
+   */
   async #updateUnsaved(files: Files): Promise<void> {
     const loaded = this.#loaded;
     if (loaded === undefined) return;
@@ -147,7 +173,10 @@ export class Unbound {
     this.#loaded = files;
   }
 
-  /** Returns `files`; beyond ALIAS_RELOADS with the loaded aliases, which a later sync replaces. */
+  /**
+   * Returns `files`. If the aliases have changed and the rate limit ALIAS_RELOADS is exceeded, the
+   * result keeps the loaded aliases instead, and a later sync applies the new ones.
+   */
   #throttleAliases(loaded: Files, files: Files): Files {
     const aliases = loaded.get(ALIAS_FILE);
     if (aliases === files.get(ALIAS_FILE)) return files;
@@ -168,7 +197,10 @@ export class Unbound {
     return true;
   }
 
-  /** Queries wait in the sockets meanwhile; those that wait for an upstream are dropped. */
+  /**
+   * Reloads Unbound. New queries wait in the sockets meanwhile; queries that wait for an upstream
+   * are dropped.
+   */
   async #reload(keepCache: boolean): Promise<void> {
     const run = (command: string) => this.#control([{ command }, { command: 'status' }]);
     // Unbound before 1.17.1 cannot keep its cache.
@@ -195,7 +227,8 @@ export class Unbound {
     if (steps.length === 0) return;
     const { directory } = this.#daemon;
     const script = [KEEP_DOMAIN, 'set -e', 'cd "$1"'];
-    // Given unbound.conf, every command would parse all records.
+    // unbound-control gets a minimal configuration. With unbound.conf, every command would parse
+    // all records.
     await writeFile(join(directory, 'control.conf'), controlConfig(this.directory));
     for (const [index, { command, input }] of steps.entries()) {
       if (input) await writeFile(join(directory, `input-${index}`), `${input.join('\n')}\n`);

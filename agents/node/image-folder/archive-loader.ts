@@ -34,9 +34,15 @@ const QUIET_MS = 1_000;
 const RUNTIME_RETRY_MS = 3_000;
 const RUNTIME_DEADLINE_MS = 10_000;
 const LOAD_DEADLINE_MS = 3_600_000;
-/** Docker's errors do not tell a broken archive from a passing fault, so each is tried again. */
+/**
+ * The backoff for a failed archive. Docker's errors do not distinguish a broken archive from a
+ * temporary fault, so every failed archive is retried.
+ */
 const BACKOFF = { initialMs: 15_000, maxMs: 6 * 3_600_000 };
-/** Docker unpacks an archive before it stores the layers. */
+/**
+ * Loading needs this many times the archive's size on disk, because Docker unpacks an archive
+ * before it stores the layers.
+ */
 const COPIES = 2;
 const NAMES_SHOWN_MAX = 5;
 const CAUSE_CHARS_MAX = 400;
@@ -52,7 +58,10 @@ export class ArchiveLoader {
     this.#options = options;
   }
 
-  /** Loads what is due. Returns the time until more is, if ever. Rejects only at the agent's end. */
+  /**
+   * Loads the archives that are due. Returns the milliseconds until the next is due, or undefined
+   * if none is waiting. Rejects only when the agent stops.
+   */
   async sync(files: readonly WatchedFile[]): Promise<number | undefined> {
     const { clock, signal } = this.#components;
     this.#observe(files);
@@ -100,7 +109,8 @@ export class ArchiveLoader {
     };
     const limits = { deadlineMs: LOAD_DEADLINE_MS, what: 'loading it', clock, signal };
     return withDeadline(work, limits).catch((error: unknown) => ({
-      // Docker names a new temporary directory each time, which would make each attempt news.
+      // Remove the name of Docker's temporary directory. It differs at each attempt, so the same
+      // failure would be reported as a new one each time.
       cause: messageOf(error)
         .replaceAll(/\S*docker-import-\d+\//g, '')
         .slice(0, CAUSE_CHARS_MAX),

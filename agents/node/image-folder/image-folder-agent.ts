@@ -7,7 +7,10 @@ import { HOUSEKEEPING_FAULTS, standingCondition } from '../common/standing-condi
 import type { ArchiveLoader } from './archive-loader.ts';
 import type { ImageFolderOptions, LoadedImages } from './ports.ts';
 
-/** What k3s or Docker takes. The loader reports those that only k3s does. */
+/**
+ * The file names that k3s or Docker accepts. The loader reports an error for the formats that only
+ * k3s supports.
+ */
 const ARCHIVE = /\.(tar(\.(gz|bz2|xz|zst|lz4))?|tgz|tbz2?|txz|tzst|txt)$/i;
 const LOADED = {
   status: 'False',

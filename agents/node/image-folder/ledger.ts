@@ -9,12 +9,18 @@ import type { Infer } from '../../../src/lib/schema.ts';
 
 export type LedgerEntry = Infer<typeof ENTRIES>[number];
 
-/** Those of absent files stay, since a disk may be mounted late. The oldest go first. */
+/**
+ * Entries of absent files are kept, since their disk may be mounted late. Above this limit the
+ * oldest entries are dropped.
+ */
 const ENTRIES_MAX = 4096;
 const IMAGE = v.object({ name: v.string(), id: v.string() });
 const ENTRIES = v.array(v.object({ path: v.string(), stamp: v.string(), images: v.array(IMAGE) }));
 
-/** Changes with a file's content. Two reproducible builds may differ in nothing but the ctime. */
+/**
+ * A stamp that changes with a file's content. It includes the ctime, because two reproducible
+ * builds may have the same size and mtime.
+ */
 export const stampOf = ({ size, mtimeMs, ctimeMs }: Stats): string =>
   `${size} ${mtimeMs} ${ctimeMs}`;
 

@@ -6,7 +6,7 @@ export interface LoadedImages {
   /** The id of the image that has this name here, if any. */
   idOf(name: string, signal: AbortSignal): Promise<string | undefined>;
   pin(name: string, id: string): Promise<void>;
-  /** Of the disk of the images. Rejects while the runtime is down. */
+  /** The free space on the disk that holds the images. Rejects while the runtime is down. */
   freeBytes(signal: AbortSignal): Promise<number>;
 }
 

@@ -21,7 +21,10 @@ export class BackendEndpoints {
     addBalancerIndexes(client);
   }
 
-  /** Calls `onChange` when an earlier answer of `of` is outdated. Returns the function that ends it. */
+  /**
+   * Calls `onChange` when an earlier result of `of` is outdated. Returns the function that
+   * unsubscribes.
+   */
   watch(onChange: () => void): () => void {
     const forget = (key: string): void => {
       if (this.#known.delete(key)) onChange();
@@ -46,12 +49,15 @@ export class BackendEndpoints {
     };
   }
 
-  /** To be called when the local node or its reach has changed. */
+  /** Call this when the local Node, or the set of nodes that it can reach, has changed. */
   clear(): void {
     this.#known.clear();
   }
 
-  /** Of one family, so that a dual-stack pod does not count twice. */
+  /**
+   * Returns the backend's endpoints of one IP family, so that a dual-stack pod does not count
+   * twice.
+   */
   of(backend: Backend): readonly Endpoint[] {
     const key = formatKey({ namespace: backend.namespace, name: backend.service });
     const ports = this.#known.get(key) ?? new Map<number, readonly Endpoint[]>();

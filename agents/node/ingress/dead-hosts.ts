@@ -9,7 +9,10 @@ import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp } from '../../common/host-state.ts';
 
-/** Of the nodes that this one cannot reach: the pod ranges of those whose host the leader has lost too. */
+/**
+ * Takes the nodes that this node cannot reach, and returns the pod ranges of those whose host the
+ * leader also considers down.
+ */
 export function deadRanges(outOfReach: readonly Node[]): string[] {
   return outOfReach
     .filter((node) => !isHostUp(node))

@@ -18,7 +18,10 @@ export type HostNetwork = {
   readonly lookUp: LookUp;
   /** The addresses of the host's interfaces. */
   readonly addresses: () => Promise<readonly string[]>;
-  /** The ranges of pods and of Services. A name's addresses of the first one's family are preferred. */
+  /**
+   * The ranges of pods and of Services. If a name has addresses of both IP families, the family of
+   * the first range is preferred.
+   */
   readonly clusterRanges: readonly string[];
 };
 
@@ -37,9 +40,9 @@ export class ExternalEndpoints {
   readonly #components: Components;
   readonly #onChange: () => void;
   readonly #names: NameCache;
-  /** Holds only THIS_HOST. */
+  /** Caches the host's own addresses, under the single key THIS_HOST. */
   readonly #own: NameCache;
-  /** By source, since the last `endRound`. */
+  /** The problems found since the last `endRound`, by the backend's `source` object. */
   readonly #problems = new Map<string, string>();
   #unsubscribes: (() => void)[] = [];
   #isIndexed = false;
@@ -54,7 +57,10 @@ export class ExternalEndpoints {
     this.#own = new NameCache({ reconcile, lookUp, onChange }, 'ingress-own-addresses');
   }
 
-  /** Of one family. Undefined while DNS has never answered. */
+  /**
+   * Returns the backend's allowed endpoints, of one IP family. Undefined while DNS has never
+   * answered.
+   */
   of({ name, port, source }: External): readonly Endpoint[] | undefined {
     this.#watch();
     const complain = (why: string) => void this.#problems.set(source, `the host ${name} ${why}`);
@@ -83,7 +89,10 @@ export class ExternalEndpoints {
     return (preferred.length > 0 ? preferred : allowed).slice(0, ADDRESSES_MAX);
   }
 
-  /** To be called after `of` for all backends: forgets the other names, and returns the problems. */
+  /**
+   * Call this after `of` has been called for all backends. It forgets the names that were not asked
+   * for, and returns the problems.
+   */
   endRound(): SyncResult['refused'] {
     const problems = [...this.#problems].map(([source, message]) => ({ source, message }));
     this.#problems.clear();
@@ -99,7 +108,11 @@ export class ExternalEndpoints {
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
   }
 
-  /** Node ports, host ports and load balancers would all lead to pods of any namespace. */
+  /**
+   * Says what kind of forbidden address an endpoint has; undefined if it is allowed. Addresses of
+   * nodes and Services are forbidden too, because node ports, host ports and load balancers would
+   * all lead to pods of any namespace.
+   */
   #forbiddenKindOf({ ip, port }: Endpoint, own: readonly string[]): string | undefined {
     const { client, host } = this.#components;
     const local = localKindOf(ip);

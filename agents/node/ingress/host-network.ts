@@ -28,8 +28,9 @@ export async function lookUpOnNode(name: string): Promise<NameAnswer> {
 }
 
 /**
- * The A and AAAA records of a whole name, from `server` (`ip:port`) or the host's servers. Not by
- * getaddrinfo: it knows no TTL, and a silent server would hold a thread that file writes need.
+ * Looks up the A and AAAA records of a fully qualified name at `server` (`ip:port`), or at the
+ * host's servers. It avoids getaddrinfo, which returns no TTL, and with a silent server would block
+ * a thread of the pool that file writes need.
  */
 export async function lookUp(name: string, server?: string): Promise<NameAnswer> {
   const resolver = new Resolver(QUERY);

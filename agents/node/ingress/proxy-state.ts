@@ -12,7 +12,7 @@ export type Listener = Pick<
   readonly port: number;
 };
 
-/** A refusal that lasts is told again after this time and when its object changes. */
+/** A lasting refusal is reported again after this time, and when its object changes. */
 export const REFUSAL_REPEAT_MS = 300_000;
 
 /** A canonical IP address of either family. */
@@ -24,8 +24,9 @@ export type ProxyState = {
   /** The same array as in the last sync if only endpoints have changed. */
   readonly listeners: readonly Listener[];
   /**
-   * The endpoints for new requests, best the same array while they are unchanged. Others drain.
-   * Undefined if they are not known yet: the backend keeps those that it has.
+   * The endpoints for new requests; any other endpoints of the backend are drained. Preferably
+   * returns the same array while they are unchanged. Undefined if they are not known yet: the
+   * backend then keeps the endpoints that it has.
    */
   endpointsOf(backend: Backend): readonly Endpoint[] | undefined;
 };
@@ -45,7 +46,7 @@ export type SyncResult = {
 export interface IngressProxy {
   /** True if a proxy runs, also one that an earlier process started. */
   readonly isRunning: boolean;
-  /** Of the user that it connects as. Known after the first sync. */
+  /** The id of the user that the proxy runs and connects as. Known after the first sync. */
   readonly uid: number | undefined;
   /** Starts or adopts the proxy. If it rejects, the proxy serves on; the next call repairs. */
   sync(state: ProxyState): Promise<SyncResult>;

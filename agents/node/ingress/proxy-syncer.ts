@@ -43,12 +43,18 @@ type ProxySyncerDeps = NodeAgentContext &
   };
 
 type ProxySyncerOptions = {
-  /** Otherwise the node passes on its clients' marks, and must not report the proxy's user. */
+  /**
+   * Whether this node enforces NetworkPolicies. If it does not, it passes on the DSCP marks in its
+   * clients' packets, and must not report the proxy's uid. See ../policy/ingress-proxy.ts.
+   */
   readonly enforcesPolicies: boolean;
 };
 
 const KINDS: readonly KindName[] = ['Ingress', 'Service', 'EndpointSlice', 'Node'];
-/** Retries a port that was in use, and restarts a supervisor that was killed. */
+/**
+ * The interval of the periodic sync, which retries a port that was in use, and restarts a
+ * supervisor that was killed.
+ */
 const RESYNC_MS = 10_000;
 const BACKOFF = { initialMs: 100, maxMs: RESYNC_MS };
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
@@ -63,7 +69,7 @@ export class ProxySyncer {
   #outOfReach: ReadonlySet<string> = new Set();
   /** Undefined while it is outdated. */
   #listeners: Promise<readonly Listener[] | undefined> | undefined;
-  /** When each refusal that lasts was last told. */
+  /** When each lasting refusal was last reported. */
   #toldAtMs: ReadonlyMap<string, number> = new Map();
   /** The pod ranges whose connections have been reset. */
   #dead: readonly string[] = [];
@@ -91,10 +97,11 @@ export class ProxySyncer {
     return this.#deps.proxy.metrics();
   }
 
-  /** Begins to sync, until the agent's signal fires. The proxy goes on running then. */
+  /** Starts syncing, until the agent's signal fires. The proxy keeps running after that. */
   async start(): Promise<void> {
     const { client, clock, members, nodeName, signal } = this.#deps;
-    // A running proxy may know more than the replica.
+    // Wait for the informers: a running proxy may have newer routes than the node's local copy of
+    // the objects.
     await waitForReplica(this.#deps, { kinds: KINDS, nodeName, signal });
     const sync = () => this.#queue?.request();
     const retranslate = () => {
@@ -134,7 +141,8 @@ export class ProxySyncer {
     if (node === undefined || addresses.length === 0) return { kind: 'done' };
     try {
       this.#listeners ??= translator.translate().then((all) => this.#listenersOf(all, node));
-      // A translation may wait for informers, and those for a quorum.
+      // The wait must be abortable: a translation may wait for informers, which may wait for a
+      // quorum.
       const listeners = await abortableWait(this.#listeners, this.#deps.signal);
       if (listeners === undefined) return { kind: 'done' };
       const isServing = await this.#sync(listeners, addresses);
@@ -181,7 +189,10 @@ export class ProxySyncer {
     return true;
   }
 
-  /** After their endpoints have gone from the proxy, so that no new connection is made there. */
+  /**
+   * Resets the connections to the pods of dead hosts. Call it after their endpoints have been
+   * removed from the proxy, so that no new connection is made to them.
+   */
   async #leaveDeadHosts(): Promise<void> {
     const { client, resetConnections, log } = this.#deps;
     const lost = [...this.#outOfReach].flatMap(
@@ -196,7 +207,10 @@ export class ProxySyncer {
     this.#dead = dead;
   }
 
-  /** Undefined while the record of ports is missing: a running proxy must not stop for that. */
+  /**
+   * This node's listeners. Undefined while the ConfigMap that assigns the proxy's ports is missing,
+   * which must not stop a running proxy.
+   */
   #listenersOf(
     { ingressServices, sockets }: Translation,
     { metadata }: Node,
@@ -225,7 +239,10 @@ export class ProxySyncer {
     });
   }
 
-  /** By the repetition `skein why` tells a refusal that lasts from one that has ended. */
+  /**
+   * Reports each refusal as an event, and repeats the event while the refusal lasts. From the
+   * repetition `skein why` can distinguish a lasting refusal from one that has ended.
+   */
   #warnOfRefusals(refused: SyncResult['refused']): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const toldAtMs = new Map<string, number>();

@@ -3,7 +3,7 @@
 import { PROXY_ANNOTATION, type ProxyReport } from '../../common/routing/ingress-services.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 
-/** The report of a node that would serve, but has nothing to. */
+/** The report of a node that is able to serve, but has no listener. */
 export const IDLE: ProxyReport = { addresses: [], ports: [] };
 
 /**
@@ -12,7 +12,10 @@ export const IDLE: ProxyReport = { addresses: [], ports: [] };
  */
 export function startReporter(agent: NodeAgentContext): (report: ProxyReport | undefined) => void {
   const { client, nodeName: name } = agent;
-  /** Until the first report the old annotation stands, since its proxy may still serve. */
+  /**
+   * The wanted annotation. Undefined until the first report: the existing annotation is kept until
+   * then, since the proxy that it describes may still be serving.
+   */
   let text: string | null | undefined;
   const reconciler = agent.reconcile({
     name: 'ingress-report',

@@ -1,7 +1,9 @@
 /**
- * Unbound discards the records behind a CNAME and resolves its target anew, with the servers of the
- * target's zone. Those need not know a private name that the stub domain's server knows. So the
- * chain is cut before that target, and its last name gets the records. Pure.
+ * Flattens CNAME chains in the replies of a stub domain's server. Unbound discards the records
+ * after a CNAME and resolves the target again, with the servers of the target's zone. Those servers
+ * may not know a private name that the stub domain's server knows. So the chain is cut before it
+ * leaves the zones of this server, and the final records are given to the last name that remains.
+ * Pure.
  */
 
 import packet, { type Answer, type DecodedPacket, type StringAnswer } from 'dns-packet';
@@ -21,13 +23,15 @@ export function flatten(bytes: Buffer, zoneAtServer: (name: string) => string | 
   const leaving = chain[index];
   if (leaving === undefined) return bytes;
   if (question.type === 'CNAME') {
-    // From its cache Unbound would follow the CNAME for other types.
+    // TTL 0 keeps the CNAME out of Unbound's cache. Otherwise Unbound would follow the cached CNAME
+    // in queries for other types.
     return encode(reply, [{ ...(chain[0] as StringAnswer), ttl: 0 }], []);
   }
   const end = chain.at(-1)?.data ?? '';
   const records = answers.filter(({ name, type }) => type === question.type && isSame(name, end));
   const soa = authorities.filter(({ type }) => type === 'SOA');
-  // A server without recursion leaves a foreign target to its client.
+  // A server without recursion does not resolve a target outside its zones. Pass its reply on
+  // unchanged, so that Unbound resolves the target.
   if (records.length === 0 && soa.length === 0 && !reply.flag_ra) return bytes;
   const chainTtl = Math.min(...chain.slice(index).map(({ ttl = 0 }) => ttl));
   const renamed = (name: string) => (record: Answer) =>

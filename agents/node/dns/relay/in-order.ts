@@ -1,6 +1,7 @@
 /**
- * `policy sequential`: a server is asked only if those before it are down. A slow reply does not
- * show that, and the next server may deny a name that this one knows. So a health check decides.
+ * Implements `policy sequential`: a server is asked only if the servers before it are down. A slow
+ * reply does not prove that a server is down, and the next server may deny a name that the slow one
+ * knows. So a health check decides when to move on.
  */
 
 import { randomInt } from 'node:crypto';
@@ -11,7 +12,10 @@ import type { Upstream } from '../unbound-config.ts';
 
 const CHECK_AFTER_MS = 300;
 const CHECK_DEADLINE_MS = 1000;
-/** For so long after a failed check, or until it replies, no query waits for a server. */
+/**
+ * After a failed health check, queries do not wait for the server for this long, or until it
+ * replies again.
+ */
 const DOWN_MS = 10_000;
 
 /** The servers of one route. It has no timer while there is no query. */
@@ -50,7 +54,10 @@ export class ServersInOrder {
     return false;
   }
 
-  /** Any reply counts. Without recursion it needs no uplink. */
+  /**
+   * The health check. Any reply counts. The query does not ask for recursion, so the server can
+   * answer without an uplink.
+   */
   #isUp(): Promise<boolean> {
     const query = packet.encode({ id: randomInt(2 ** 16), questions: [{ name: '.', type: 'NS' }] });
     return this.#noteReply(overUdp(query, this.#first, AbortSignal.timeout(CHECK_DEADLINE_MS)));

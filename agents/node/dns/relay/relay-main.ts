@@ -18,7 +18,7 @@ type ServedRoute = Route & { readonly inOrder: ServersInOrder };
 type Exchange = (query: Buffer, server: Upstream, signal: AbortSignal) => Promise<Buffer>;
 
 const DEADLINE_MS = 5000;
-/** As many as Unbound has ports. */
+/** The most queries in flight: as many as Unbound has outgoing ports (`outgoing-range`). */
 const QUERIES_MAX = 512;
 const SERVFAIL = 2;
 
@@ -32,7 +32,10 @@ process.setuid?.('unbound');
 for (const route of routesOf(zones).values())
   await listen({ ...route, inOrder: new ServersInOrder(route.servers) });
 
-/** TCP comes last: the agent takes a connection to the last route as the sign of readiness. */
+/**
+ * Listens on UDP first and on TCP last: the agent considers the relay ready once it can open a TCP
+ * connection to the last route.
+ */
 async function listen(route: ServedRoute): Promise<void> {
   const { address, port } = route.listener;
   const udp = createSocket('udp4', async (query, from) => {
@@ -52,7 +55,10 @@ async function serve(client: Socket, route: ServedRoute): Promise<void> {
   }
 }
 
-/** Undefined if the server is silent, or the query is not for it. */
+/**
+ * Resolves with the reply. Undefined if the server is silent, or the query's name is not in a zone
+ * of this route.
+ */
 async function relay(
   query: Buffer,
   route: ServedRoute,
@@ -67,22 +73,26 @@ async function relay(
   let reply: Buffer | undefined;
   try {
     const { id, questions = [] } = packet.decode(query);
-    // Until its reload, Unbound has the routes of the former configuration.
+    // A query can arrive at the wrong route: until Unbound is reloaded, it uses the routes of the
+    // previous configuration.
     const zone = zoneAtServer(questions[0]?.name.toLowerCase() ?? '');
     if (zone === undefined) return undefined;
     const signal = AbortSignal.timeout(DEADLINE_MS);
     reply = await route.inOrder
       .ask((server) => exchange(query, server, signal))
       .catch(() =>
-        // A closed port or a missing route sends Unbound to the next server at once.
+        // After an immediate failure, such as a closed port or a missing route, answer SERVFAIL, so
+        // that Unbound tries the next server at once.
         signal.aborted
           ? undefined
           : packet.encode({ id, questions, type: 'response', flags: SERVFAIL }),
       );
-    // A public name may point into a stub domain, whose servers Unbound then has to ask.
+    // Replies for `.` are not flattened: a public name may point into a stub domain, whose servers
+    // Unbound then has to ask.
     return reply && zone !== '.' ? flatten(reply, zoneAtServer) : reply;
   } catch {
-    // Unbound may understand a reply that the decoder does not.
+    // The reply could not be flattened. Pass it on as it is: Unbound may understand a reply that
+    // our decoder does not.
     return reply;
   } finally {
     pending--;

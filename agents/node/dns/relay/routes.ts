@@ -14,7 +14,7 @@ export type Route = {
   readonly zones: Set<string>;
 };
 
-/** Further servers are asked directly. */
+/** The number of listener addresses in 127.53.0.0/24. Unbound asks any further servers directly. */
 const ROUTES_MAX = 254;
 
 /** The stub domains, and `.` if the order of its servers matters. */

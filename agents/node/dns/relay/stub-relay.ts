@@ -14,7 +14,10 @@ import { relayedZones, routeKey, routesOf } from './routes.ts';
 type Forwards = ReadonlyMap<string, readonly Upstream[]>;
 
 export type Relayed = {
-  /** For Unbound. While the relay does not listen, it asks the servers itself. */
+  /**
+   * The forwards to configure in Unbound. While the relay does not listen, they name the real
+   * servers.
+   */
   readonly forwards: Forwards;
   readonly problem?: string;
 };
@@ -46,7 +49,8 @@ export class StubRelay {
       return { forwards };
     }
     const args = [...NODE_FLAGS, PROGRAM, ...zones.map((zone) => JSON.stringify(zone))];
-    // The version replaces the relay of a former release.
+    // With the version in the command, the relay of an earlier release is replaced instead of
+    // adopted.
     const command = { program: process.execPath, package: 'nodejs', args, env: { VERSION } };
     if ((await this.#daemon.ensure(command)) === 'started') this.#isReady = await this.#await(last);
     else this.#isReady ||= await accepts(last);

@@ -11,14 +11,16 @@ import type { DaemonCommand } from '../../common/daemon.ts';
 /** The size at which the file replaces its predecessor, `<file>.1`. */
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
 const PIPE = 'access';
-/** Some 2,500 lines; the default holds 160. */
+/** The pipe's size. It holds about 2,500 lines; a pipe of the default size holds 160. */
 const PIPE_BYTES = 1024 * 1024;
 const F_SETPIPE_SZ = 1031;
 
 /**
- * Copies whole blocks, which costs far less than handling each line. `read` completes the last line
- * of a full file, and fails when HAProxy has ended. After an error, such as a full disk, it waits.
- * Under SCHED_BATCH a line does not take the processor from HAProxy, so blocks grow with the load.
+ * The shell script that appends the pipe to the log file. `dd` copies whole blocks, which costs far
+ * less than handling each line. When the file is full, `read` completes its last line; `read` fails
+ * when HAProxy has exited, which ends the script. After an error, such as a full disk, the script
+ * waits. `dd` runs under SCHED_BATCH, so a new line does not preempt HAProxy, and the blocks grow
+ * with the load.
  */
 const READER = `
 batch=$(chrt --batch 0 echo chrt --batch 0)
@@ -48,7 +50,10 @@ const WRAPPER = `
 exec "$@" 3> ${PIPE}
 `;
 
-/** `command`, whose program is an absolute path, with descriptor 3 leading to the absolute `file`. */
+/**
+ * Wraps `command` so that its file descriptor 3 is logged to `file`. The command's program and
+ * `file` must be absolute paths.
+ */
 export function withAccessLog(command: DaemonCommand, file: string): DaemonCommand {
   const args = ['sh', '-c', WRAPPER, 'sh', command.program, ...command.args];
   return { program: 'busybox', package: 'busybox', args, env: { ACCESS_LOG: file } };

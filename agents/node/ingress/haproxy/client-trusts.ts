@@ -10,16 +10,19 @@ import { authoritiesFileOf, crtListOf, digest, REVOCATIONS } from './names.ts';
 
 export type VerifyingSocket = {
   readonly trust: ClientTrust;
-  /** Takes the place of the port in the name of its crt-list. */
+  /** Used instead of the port in the name of this socket's crt-list. */
   readonly listName: string;
-  /** Those with this trust, and the default. */
+  /** The server names that have this trust, and the default server name. */
   readonly serverNames: readonly ServerName[];
 };
 
-/** The session cache is shared by all sockets, and a resumed session is not verified again. */
+/**
+ * Turns the TLS session cache off while a verifying socket exists. The cache is shared by all
+ * sockets, and a resumed session is not verified again.
+ */
 export const NO_SESSION_CACHE = 'tune.ssl.cachesize 0';
 
-/** In the order of their ids. */
+/** Returns a listener's verifying sockets, sorted by the id of their trust. */
 export function verifyingSocketsOf({ socket, port }: Listener): VerifyingSocket[] {
   const all = socket.protocol === 'TLS' ? socket.serverNames : [];
   const fallback = all.filter(({ name }) => name === '');
@@ -34,7 +37,10 @@ export function verifyingSocketsOf({ socket, port }: Listener): VerifyingSocket[
     .sort((a, b) => (a.trust.id < b.trust.id ? -1 : 1));
 }
 
-/** The end of a `bind` line. Unless the handshake is to fail, it leaves the verdict to the rules. */
+/**
+ * The options of a verifying socket's `bind` line. Unless `failsHandshake` is set, the handshake
+ * accepts any certificate or none, and the rules decide later.
+ */
 export function verifySettings({ trust, listName }: VerifyingSocket): string {
   const { id, pem, crl, failsHandshake } = trust;
   return [

@@ -11,7 +11,7 @@ export type Command = {
   readonly expect?: RegExp;
 };
 
-/** Leaves room for the command's own line. */
+/** The largest payload of a command: HAProxy's buffer, less room for the command's own line. */
 export const PAYLOAD_BYTES_MAX = BUFFER_BYTES - 2048;
 
 /** Replaces the content of a map in one step. `@next` stands for the prepared version. */
@@ -63,7 +63,7 @@ export function drainServer(server: string): Command {
   return { line: `disable server ${server}` };
 }
 
-/** HAProxy refuses while the server has a connection. */
+/** HAProxy refuses to delete a server that still has a connection, so any answer is accepted. */
 export function deleteServer(server: string): Command {
   return { line: `del server ${server}`, expect: /^/ };
 }

@@ -51,7 +51,8 @@ const GLOBAL = section('global', [
   `tune.bufsize ${BUFFER_BYTES}`,
   `tune.maxrewrite ${REWRITE_BYTES}`,
   'tune.http.maxhdr 256',
-  // A cached result could outlive its version of a map.
+  // Turn the cache of map lookups off: a cached result could outlive the version of the map that it
+  // came from.
   'tune.pattern.cache-size 0',
   'ssl-load-extra-files none',
   'ssl-default-bind-options ssl-min-ver TLSv1.2',

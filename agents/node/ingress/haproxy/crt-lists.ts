@@ -12,7 +12,10 @@ export type CrtListOptions = {
   isUsable(certificate: Certificate): boolean;
 };
 
-/** Filters cannot be encoded, so nothing else becomes one. */
+/**
+ * The server names that may be written as SNI filters in a crt-list. Filters cannot be escaped, so
+ * any other name is left out.
+ */
 const FILTER = /^(\*\.)?[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$/;
 const FILTER_LENGTH_MAX = 255;
 /** A line must fit into one command of the run-time interface. */
@@ -34,7 +37,8 @@ export function* crtListFiles(
     const usable =
       serverName.mode === 'passthrough' ? [] : serverName.certificates.filter(isUsable);
     if (serverName.name === '') defaultPem = usable[0]?.pem ?? fallback;
-    // The default may be another namespace's, which a name without certificates is meant to avoid.
+    // A name without certificates gets the self-signed fallback, not the listener's default
+    // certificate. The default may belong to another namespace.
     const isBare = serverName.mode === 'https' && serverName.certificates.length === 0;
     const own = isBare ? [{ id: 'fallback', pem: fallback, names: [], secret: '' }] : usable;
     for (const [{ id, pem }, filters] of filtersOf(serverName.name, own, patterns)) {
@@ -60,13 +64,17 @@ export function* crtListFiles(
   return files.set(crtListOf(listName), joinLines(lines));
 }
 
-/** The names for which each certificate of a pattern is served: none that another pattern takes. */
+/**
+ * For each certificate of a host pattern, returns the server names for which it is served. Names
+ * that a more specific pattern matches are left out.
+ */
 function filtersOf(
   pattern: string,
   certificates: readonly Certificate[],
   patterns: ReadonlySet<string>,
 ): [Certificate, string[]][] {
-  // HAProxy knows no wildcard for several labels. Deeper names come from the certificates.
+  // A pattern that starts with a dot matches any number of labels, but HAProxy's wildcard matches
+  // only one. Deeper names are taken from the certificates' own names.
   const own = pattern[0] === '.' ? `*${pattern}` : pattern;
   const covers = ({ names }: Certificate) => names.includes(own) || names.includes(wildcardOf(own));
   const covering = certificates.some(covers)
@@ -87,8 +95,9 @@ function patternOf(name: string, patterns: ReadonlySet<string>): string {
 }
 
 /**
- * HAProxy prefers a wildcard's ECDSA certificate to a name's own RSA certificate, unless the
- * wildcard's line excludes the name. So a wildcard has a line to itself, with as many as fit.
+ * Splits the filters into crt-list lines. HAProxy prefers a wildcard's ECDSA certificate to a
+ * name's own RSA certificate, unless the wildcard's line excludes the name. So such a wildcard gets
+ * a line to itself, with as many exclusions as fit.
  */
 function filterLines(
   filters: ReadonlySet<string>,

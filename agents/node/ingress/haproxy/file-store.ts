@@ -24,7 +24,7 @@ import {
   TRIAL_LIST,
 } from './names.ts';
 
-/** Folders and files, each after those that it refers to. */
+/** Folders and files in the order of writing: each comes after everything that it refers to. */
 const PARTS = [
   SCRIPTS,
   RULES,

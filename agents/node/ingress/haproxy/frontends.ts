@@ -18,7 +18,7 @@ export type FrontendOptions = {
   readonly script: Pick<RulesConfig, 'screenPath' | 'screenHeaderNames' | 'frontend'>;
 };
 
-/** Proxies in a row whose entries in X-Forwarded-For are believed. */
+/** The longest chain of trusted proxies whose entries in X-Forwarded-For are followed. */
 const FORWARDED_HOPS_MAX = 4;
 const USE_SLOT = 'use_backend %[var(txn.backend)]';
 
@@ -56,7 +56,8 @@ export function listenerSections(listener: Listener, options: FrontendOptions): 
   if (verifying.length === 0 && socket.serverNames.every(({ mode }) => mode === 'https'))
     return http(accept(https));
 
-  // The first frontend reads the server name and hands the connections to terminate to a second.
+  // The first frontend reads the server name. It hands the connections whose TLS must be terminated
+  // to a second frontend, over a Unix socket.
   const inner = (name: string) =>
     `bind unix@${JAIL}${name}-${port}.sock user ${WORKER_USER} mode 600 accept-proxy`;
   const hop = (name: string, socketName = name) =>
@@ -98,7 +99,10 @@ export function listenerSections(listener: Listener, options: FrontendOptions): 
   ].join('');
 }
 
-/** Sets a variable to the value of the most specific pattern that matches the name in another. */
+/**
+ * Lines that look up the host name in the variable `name`, and set the variable `result` to the
+ * value of the most specific pattern that matches.
+ */
 function lookUp(ruleSet: string, [name, result]: [string, string], scope: string): string[] {
   const set = `${ruleSet} set-var(${result}) var(${name},-)`;
   const unlessFound = `unless { var(${result}) -m found }`;
@@ -115,7 +119,9 @@ function whenFrom(name: string, cidrs: readonly string[] | undefined, lines: str
   return acls.length === 0 ? [] : [...acls, ...lines];
 }
 
-/** Written anew from their numbers. */
+/**
+ * Parses and reformats the CIDR blocks, so that none of the user's text reaches the configuration.
+ */
 const blocksOf = (cidrs: readonly string[] = []): string[] =>
   cidrs.flatMap((cidr) => parseRange(cidr) ?? []).map(formatRange);
 
@@ -126,7 +132,8 @@ function streamLines({ hasAccessLog }: FrontendOptions): string[] {
     'mode tcp',
     'timeout client 1h',
     ...(hasAccessLog ? STREAM_LOG_LINES : []),
-    // The sum has a leading 1, which keeps the zeros after it.
+    // Pad the random number with zeros: adding `draws` gives it a leading 1, which `bytes(1)` then
+    // cuts off.
     `${set}(txn.draw) rand(${draws}),add(${draws}),concat(),bytes(1)`,
     `${set}(txn.route) var(txn.handling),field(2,|),concat(:,txn.draw),map_beg(${ROUTES_MAP})`,
     `${set}(txn.backend) var(txn.route),field(1,|)`,
@@ -158,7 +165,8 @@ function httpLines(listener: Listener, { hasAccessLog, script }: FrontendOptions
     // Before the script, so that a route's filter can remove them.
     ...RESPONSE_LINES,
     ...script.frontend,
-    // A body that trickles in must not hold an endpoint. One without a length may be a stream.
+    // Wait for the start of the body, so that a slow upload does not occupy an endpoint. A body
+    // without a Content-Length may be a stream, and is not waited for.
     'http-request wait-for-body time 20s at-least 16k if { req.fhdr(content-length) -m found }',
     USE_SLOT,
     'default_backend not-found',
@@ -171,7 +179,7 @@ const RESPONSE_LINES = [
   'http-response add-header date %[date,http_date] unless { res.fhdr(date) -m found }',
 ];
 
-/** The headers that a backend takes for facts from the proxy. */
+/** The headers that the proxy sets, and that a backend therefore trusts. */
 const OWN_HEADERS =
   'x-(real-ip|scheme|request-id|(original-)?forwarded-(for|host|port|proto|scheme|prefix))|ssl-client-.*';
 
@@ -190,7 +198,10 @@ const DROP_LINES = [
   'http-request del-header proxy',
 ];
 
-/** 421 if the host belongs to another server name than the connection's, and that one is strict. */
+/**
+ * Lines that answer 421 (Misdirected Request) if the request's host belongs to a different server
+ * name than the connection's SNI, and the SNI's server name is strict.
+ */
 function misdirectedLines(port: number): string[] {
   const scope = scopeOf('sni', port);
   const ifOther = (line: string) => line.replace(' unless { ', ' if { var(req.sni) -m found } !{ ');

@@ -25,7 +25,9 @@ export class Grace {
     return true;
   }
 
-  /** Forgets the keys that were not asked for: they are in use again, or gone. */
+  /**
+   * Forgets the keys that were not passed to `keeps` in this round: they are in use again, or gone.
+   */
   endRound(): void {
     this.#sinceMs = this.#asked;
     this.#asked = new Map();

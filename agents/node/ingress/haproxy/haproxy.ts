@@ -45,7 +45,10 @@ export type HaproxyOptions = {
 type Wanted = Pick<ProxyState, 'addresses' | 'listeners'>;
 
 const CANDIDATE_FILE = 'candidate.cfg';
-/** After this time without a change, a reload is unlikely to delay the next. */
+/**
+ * After this time without a change, HAProxy may be reloaded to renew the spare slots: the reload is
+ * then unlikely to delay another change.
+ */
 const QUIET_MS = 5000;
 const NOTHING: ProxyState = { addresses: [], listeners: [], endpointsOf: () => [] };
 
@@ -57,7 +60,7 @@ export class Haproxy implements IngressProxy {
   readonly #grace: Grace;
   #trials = new CertificateTrials();
   #scripts: ReadonlyMap<string, string> | undefined;
-  /** Equals the files; undefined if they must be read. */
+  /** The state that the files on disk hold; undefined if they must be read again. */
   #image: Image | undefined;
   #last: (Wanted & { readonly compiled: Compiled }) | undefined;
   #changedAtMs = 0;
@@ -133,7 +136,10 @@ export class Haproxy implements IngressProxy {
     return { ports: after.layout.ports, refused };
   }
 
-  /** Without files that it can start from, HAProxy starts empty: it has to try the certificates. */
+  /**
+   * Starts or adopts HAProxy. If it cannot start from the existing files, it is started with an
+   * empty configuration, because new certificates can only be tried on a running HAProxy.
+   */
   async #start(): Promise<Worker> {
     if (!this.isRunning) this.#image = this.#last = undefined;
     const known = await this.#read();
@@ -197,7 +203,8 @@ export class Haproxy implements IngressProxy {
   }
 
   async #reload(before: Image, after: Image): Promise<void> {
-    // The certificates have been tried, and would take most of the time of the check.
+    // Check the configuration without its certificates. They have already been tried, and loading
+    // them would take most of the check's time.
     const candidate = textOf(after.files, CONFIG_FILE).replace(/(?<=crt-list )\S+/g, TRIAL_LIST);
     try {
       await this.#run(this.#store.saveParts(before.files, after.files));
@@ -213,8 +220,9 @@ export class Haproxy implements IngressProxy {
   }
 
   /**
-   * A server is deleted when it is found draining for the second time: HAProxy 2.6 overlooks some
-   * references to it, which end with the clients' idle connections.
+   * Deletes the servers that were also draining at the previous check, at least GRACE_MS ago.
+   * Deleting earlier is not safe: HAProxy 2.6 overlooks some references to a server, which end only
+   * with the clients' idle connections.
    */
   async #deleteDrained({ api }: Worker): Promise<void> {
     const { clock } = this.#components;

@@ -28,7 +28,7 @@ type CompiledHost = {
 
 type Pool = Pick<SlotPool, 'slotOf'>;
 
-/** Ends the keys of a listener's hosts, or of its server names. */
+/** The suffix of the map keys for a listener's hosts (`host`) or server names (`sni`). */
 export const scopeOf = (kind: 'host' | 'sni', port: number): string => `:${kind}${port}`;
 
 /** Takes the tables of unchanged hosts from `earlier`. */
@@ -77,7 +77,10 @@ function addName(maps: Maps, pattern: HostPattern, [scope, value]: [string, stri
   (isSuffix ? maps.suffixes : maps.names).push(`${key} ${value}`);
 }
 
-/** Also tells the pool that the host's slots are still in use. */
+/**
+ * True if the compiled host is still valid for `rules`. As a side effect, it tells the pool that
+ * the host's slots are still in use.
+ */
 function isCurrent(
   host: CompiledHost | undefined,
   rules: readonly Rule[],
@@ -102,5 +105,5 @@ function* compileHost(rules: readonly Rule[], pool: Pool, clientPort: number): S
   return { rules, slots, table: yield* hostTable(rules, { slotOf, clientPort }) };
 }
 
-/** The order of the suffixes' map, of whose lines the first that matches applies. */
+/** The sort order of the suffixes map, in which the first matching line applies. */
 export const longestKeyFirst = (a: string, b: string): number => b.indexOf(' ') - a.indexOf(' ');

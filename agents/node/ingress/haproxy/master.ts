@@ -16,12 +16,18 @@ export type Worker = Disposable & { readonly pid: number; readonly api: RuntimeA
 
 type Status = { readonly reloads: number; readonly failed: number; readonly workerPid: number };
 
-/** A thread's own pools hold few of our large buffers; the others would go through malloc. */
+/**
+ * Makes HAProxy's threads share their memory pools. A thread's own pool holds only a few of our
+ * large buffers, and the rest would go through malloc.
+ */
 const SHARED_POOLS = '-dMglobal';
 /** HAProxy raises no event when it is ready. */
 const POLL_MS = 15;
 const READY_MS = 60_000;
-/** Longer than the supervisor takes to start the program again. */
+/**
+ * Give up after this many polls without a HAProxy process. That is longer than the supervisor takes
+ * to restart the program.
+ */
 const ABSENT_POLLS_MAX = 200;
 
 export class Master {
@@ -101,7 +107,10 @@ export class Master {
     return undefined;
   }
 
-  /** Undefined if HAProxy exits. One that is only slow may be serving, which is an error. */
+  /**
+   * Polls `probe` until it has a result. Resolves with undefined if HAProxy exits. A timeout
+   * rejects instead, because a HAProxy that is only slow may still be serving.
+   */
   async #poll<T>(probe: () => Promise<T | undefined>): Promise<T | undefined> {
     const deadline = AbortSignal.timeout(READY_MS);
     let firstPid: number | undefined;

@@ -24,7 +24,7 @@ export const AUTHORITIES = 'authorities/';
 export const REVOCATIONS = 'revocations/';
 export const CRT_LISTS = 'lists/';
 export const SCRIPTS = 'scripts/';
-/** The root directory of workers, who can read nothing else. */
+/** The chroot of HAProxy's workers, which can read nothing outside it. */
 export const JAIL = 'jail/';
 export const RULES = `${JAIL}rules/`;
 
@@ -37,11 +37,14 @@ export const crtListOf = (name: number | string): string => `${CRT_LISTS}${name}
 /** The file of a bundle of CAs. */
 export const authoritiesFileOf = (pem: string): string => `${AUTHORITIES}${digest(pem)}.pem`;
 
-/** The file of a certificate, with its key, that backends are shown. */
+/** The file of the client certificate, with its key, that the proxy presents to backends. */
 export const clientCertificateFileOf = (pem: string): string =>
   `${CERTIFICATES}client-${digest(pem)}.pem`;
 
-/** 128 bits in hexadecimal, so that no tenant can make content with the name of another's. */
+/**
+ * A hash of 128 bits in hexadecimal: long enough that no tenant can craft content that gets the
+ * same name as another tenant's.
+ */
 export const digest = (content: string | Uint8Array): string =>
   hash('sha256', content, 'hex').slice(0, 32);
 

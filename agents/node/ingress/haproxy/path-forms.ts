@@ -1,17 +1,23 @@
 /**
- * Reads the common regular expressions of Ingress paths, such as `(?i)^/api(/|$)(.*)`, as texts that
- * a path begins with. The statements hold for paths of visible ASCII.
+ * Reduces the common regular expressions of Ingress paths, such as `(?i)^/api(/|$)(.*)`, to literal
+ * prefixes. The results are valid for paths that consist of visible ASCII characters.
  */
 
-/** The paths that begin with `text` in any case, or equal it if it is whole. */
+/** The set of paths that begin with `text`, or equal it if `isWhole` is set. Case is ignored. */
 export type PathForm = {
   readonly text: string;
   readonly isWhole?: boolean;
-  /** From group 1 on. Absent if the expression need not match these paths. */
+  /**
+   * The capture groups, from group 1 on. Absent if it is not certain that the expression matches
+   * all of these paths.
+   */
   readonly groups?: readonly Group[];
 };
 
-/** A text, which the part of the path behind the form may follow. */
+/**
+ * The value of a capture group: `text`, followed by the rest of the path after the form's text if
+ * `hasRest` is set.
+ */
 export type Group = { readonly text: string; readonly hasRest?: boolean };
 
 const START = '(?i)^';
@@ -23,7 +29,10 @@ const NOTHING: Group = { text: '' };
 const SLASH: Group = { text: '/' };
 const REST: Group = { text: '', hasRest: true };
 
-/** By the end of an expression: its forms behind the literal start, the preferred one first. */
+/**
+ * For each known ending of an expression, the forms that follow its literal start, the preferred
+ * form first.
+ */
 const ENDINGS: Readonly<Record<string, readonly PathForm[]>> = {
   '': [{ text: '', groups: [] }],
   $: [{ text: '', isWhole: true, groups: [] }],
@@ -46,7 +55,8 @@ export function formsOf(regex: string): readonly PathForm[] {
   if (source === undefined || source.replaceAll(SEGMENT_END, '').includes('|'))
     return [{ text: '' }];
   const [literal = ''] = LITERAL.exec(source) ?? [];
-  // A quantifier behind the literal applies to its last character, also after flags or an empty quote.
+  // A quantifier after the literal can make its last character optional, so that character is
+  // dropped. Flags or an empty `\Q\E` may stand between the two, and are treated the same.
   const isOptional = /^(?:[?*{]|\(\?|\\Q)/.test(source.slice(literal.length));
   const start = isOptional ? literal.replace(/\\?.$/, '') : literal;
   const ending = source.slice(start.length).replace(/(?<=\.\*\)?)\$$/, '');

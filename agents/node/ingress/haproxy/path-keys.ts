@@ -1,6 +1,6 @@
 /**
  * Turns "the first rule that matches" into "the longest key that the request begins with", which
- * HAProxy looks up in a tree. A request is the hexadecimal path followed by `$`.
+ * HAProxy can look up in a tree. A request's key is its path in hexadecimal, followed by `$`.
  */
 
 import { appendTo } from '../../../../src/lib/append-to.ts';
@@ -10,7 +10,10 @@ import { hex } from './names.ts';
 
 /** Requests with a longer path get 414, as from nginx. */
 export const PATH_BYTES_MAX = 8192;
-/** Candidates for each rule of a host, on average, beyond which the host is not split by keys. */
+/**
+ * If a host's keys would have more candidates than this per rule, the host's rules are not split by
+ * keys.
+ */
 const CANDIDATES_PER_RULE_MAX = 32;
 
 /** A quote, a class, a character other than visible ASCII, or an escape of RE2 or of URLs. */
@@ -20,9 +23,9 @@ const REGEX_PIECE =
 type Ranked = { readonly rank: number; readonly rule: Rule };
 
 /**
- * Returns for each key the rules, in order, that may apply to a request whose longest key it is.
- * A regex is a candidate under every key, so the sum can grow with the square of the rules. Then
- * the result is undefined.
+ * For each key, returns the rules, in order, that may apply to a request whose longest matching key
+ * it is. A regex rule is a candidate under every key, so the total can grow with the square of the
+ * number of rules. Returns undefined if the total exceeds CANDIDATES_PER_RULE_MAX per rule.
  */
 export function* candidatesByKey(rules: readonly Rule[]): Steps<Map<string, Rule[]> | undefined> {
   const own = new Map<string, Ranked[]>();
@@ -33,7 +36,7 @@ export function* candidatesByKey(rules: readonly Rule[]): Steps<Map<string, Rule
   const result = new Map<string, Rule[]>();
   const ancestors: { key: string; candidates: Ranked[] }[] = [];
   let budget = rules.length * CANDIDATES_PER_RULE_MAX;
-  // In this order every key follows the keys that it begins with.
+  // In sorted order, every key comes after the keys that are its prefixes.
   for (const key of [...own.keys()].sort()) {
     while (!key.startsWith(ancestors.at(-1)?.key ?? '')) ancestors.pop();
     const inherited = ancestors.at(-1)?.candidates ?? [];
@@ -50,7 +53,10 @@ export function* candidatesByKey(rules: readonly Rule[]): Steps<Map<string, Rule
   return result;
 }
 
-/** Spells a rule's path as `paths.normal` of paths.lua spells the paths of requests. */
+/**
+ * Normalizes a rule's path in the same way as `paths.normal` in paths.lua normalizes the paths of
+ * requests.
+ */
 export function withNormalPath(rule: Rule): Rule {
   const { type, value } = rule.path;
   if (!/[^!-~]|%|\/\//.test(value)) return rule;
@@ -68,7 +74,7 @@ function spell(text: string): string {
     .replace(/[^!-~]+/g, (raw) => hex(raw).replace(/../g, '%$&'));
 }
 
-/** Classes and quotes stay as they are. */
+/** Normalizes one REGEX_PIECE. Character classes and `\Q...\E` quotes stay as they are. */
 function spellInRegex(piece: string): string {
   if (/^(\[|\\[!-~])/.test(piece)) return piece;
   const spelled = spell(piece.replace(/^\\/, ''));

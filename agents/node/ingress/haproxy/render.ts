@@ -52,14 +52,14 @@ export type Compiled = {
   readonly layout: Layout;
   /** By the name of their slot. */
   readonly backends: ReadonlyMap<string, Backend>;
-  /** True if the run-time interface cannot lead here from the layout before. */
+  /** True if the run-time interface cannot get from the previous layout to this one. */
   readonly needsReload: boolean;
   readonly refused: SyncResult['refused'];
 };
 
 export type CompileOptions = {
   readonly before: Layout;
-  /** Of the last compilation, if any. */
+  /** The maps of the last compilation, if any. */
   readonly earlierMaps: Maps | undefined;
   /** A reload is due for another reason. */
   readonly mustReload: boolean;
@@ -71,11 +71,21 @@ export type CompileOptions = {
 };
 
 const NO_LAYOUT: Layout = { frame: '', addresses: [], ports: [], slots: [] };
-/** For rules files and servers. It outlasts the idle connections of an old worker. */
+/**
+ * How long unused rules files and servers are kept. It outlasts the idle connections of an old
+ * worker.
+ */
 export const GRACE_MS = 120_000;
-/** For tables: a request looks its table up right after its host. */
+/**
+ * How long unused tables are kept. It can be short, since a request looks its table up right after
+ * its host.
+ */
 const TABLE_GRACE_MS = 1000;
-/** A reload takes seconds with many certificates. A burst of new backends pays for it, not the next single one. */
+/**
+ * If spare slots are running low and a change adds at least this many backends, reload now. A
+ * reload takes seconds with many certificates, and should delay a burst of new backends rather than
+ * the next single one.
+ */
 const BURST_SLOTS = 8;
 
 /** The first half of the work, whose result holds until listeners or addresses change. */
@@ -162,8 +172,8 @@ export type RenderOptions = Pick<ProxyState, 'endpointsOf'> & {
 };
 
 /**
- * Adds the endpoints, and the parts of the image before that requests under way may need. Returns
- * `before` itself if nothing can have changed.
+ * The second half of the work. Adds the endpoints, and keeps the parts of the previous image that
+ * requests in flight may need. Returns `before` itself if nothing can have changed.
  */
 export function* render(compiled: Compiled, options: RenderOptions): Steps<Image> {
   const { before, grace } = options;
@@ -200,7 +210,10 @@ export function imageOf(files: Files): Image {
   return { files, layout: text === '' ? NO_LAYOUT : (JSON.parse(text) as Layout) };
 }
 
-/** A slot without a change stays the same object, which later steps pass over. */
+/**
+ * Gives each slot its endpoints' addresses. An unchanged slot stays the same object, so that later
+ * steps can skip it.
+ */
 function* filledSlots(compiled: Compiled, options: RenderOptions): Steps<Slot[]> {
   const earlier = new Map(options.before.layout.slots.map((slot) => [slot.name, slot]));
   const slots: Slot[] = [];

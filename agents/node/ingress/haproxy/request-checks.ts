@@ -2,15 +2,21 @@
 
 import { PATH_BYTES_MAX } from './path-keys.ts';
 
-/** After `Content-Length : 9`, HAProxy would take the body for the next request. */
+/**
+ * Also closes the connection: after a malformed header such as `Content-Length : 9`, HAProxy would
+ * read the body as the next request.
+ */
 const REFUSE_AND_CLOSE = String.raw`http-request return status 400 hdr connection close content-type text/plain string "400 Bad Request\n"`;
 
 /**
- * HAProxy takes bytes other than ASCII in a target only by an option that also lets through a
- * malformed version or header, a fragment, and a URL of another host than the Host header's.
- * These lines refuse those again. No rule sees the names of trailers, or the `RTSP` of `RTSP/1.0`.
- * The lines define two ACLs: `unusual` for a path that may not be in normal form, and `odd_names`
- * for a header whose name has more than letters, digits and hyphens.
+ * HAProxy accepts non-ASCII bytes in a request target only with the option
+ * `accept-invalid-http-request`. That option also lets through a malformed version or header, a
+ * fragment, and a URL whose host differs from the Host header. These lines refuse those requests
+ * again. They cannot check the names of trailers, or the `RTSP` of `RTSP/1.0`, which no HAProxy
+ * rule sees.
+ *
+ * The lines also define two ACLs: `unusual` for a path that may not be in normal form, and
+ * `odd_names` for a header whose name has characters other than letters, digits and hyphens.
  */
 export const CHECK_LINES = [
   'option accept-invalid-http-request',

@@ -1,4 +1,4 @@
-/** Finds the ports and certificates over which HAProxy would refuse a whole configuration. */
+/** Finds the ports and certificates that would make HAProxy refuse a whole configuration. */
 
 import { createServer } from 'node:net';
 import type { Certificate, Filter, Target } from '../../../common/routing/model.ts';
@@ -12,7 +12,10 @@ type Refused = SyncResult['refused'][number];
 
 const TRIAL_FILE = 'trial.pem';
 
-/** Leaves out the listeners whose port another program has. HAProxy has those of `own` already. */
+/**
+ * Leaves out the listeners whose port another program uses. The addresses and ports in `own` are
+ * not checked, since HAProxy itself listens there.
+ */
 export async function screenPorts(
   { addresses, listeners }: ProxyState,
   own: Pick<Layout, 'addresses' | 'ports'>,
@@ -41,12 +44,16 @@ async function isTaken(host: string, port: number): Promise<boolean> {
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code));
     server.listen({ host, port, ipv6Only: true }, () => server.close(resolve));
   });
-  // An address that is on no device yet conflicts with listeners on all addresses.
+  // An address that is on no device yet cannot be bound here. It would still conflict with a
+  // listener on the wildcard address, so test that instead.
   const any = host.includes(':') ? '::' : '0.0.0.0';
   return code === 'EADDRNOTAVAIL' && host !== any ? isTaken(any, port) : code === 'EADDRINUSE';
 }
 
-/** HAProxy's verdicts on certificates: its OpenSSL and that one's policy are not Node's. */
+/**
+ * Finds out whether HAProxy accepts certificates by loading them into it. Node.js cannot tell,
+ * because HAProxy has a different OpenSSL with a different security policy.
+ */
 export class CertificateTrials {
   /** By certificate id: the reason for a refusal, or undefined. */
   #verdicts = new Map<string, string | undefined>();
@@ -72,7 +79,7 @@ export class CertificateTrials {
     return [...refused.values()];
   }
 
-  /** Of the certificates that were screened last. */
+  /** False if the last `screen` found that HAProxy refuses the certificate. */
   isUsable({ id }: Certificate): boolean {
     return this.#verdicts.get(id) === undefined;
   }
@@ -80,7 +87,7 @@ export class CertificateTrials {
 
 const knownCertificates = new WeakMap<Listener, readonly Certificate[]>();
 
-/** Those for clients, and those for backends. */
+/** All certificates of a listener: those presented to clients, and those presented to backends. */
 function certificatesOf(listener: Listener): readonly Certificate[] {
   const known = knownCertificates.get(listener);
   if (known !== undefined) return known;
@@ -112,13 +119,19 @@ const certificateTexts = (files: Files): Set<unknown> =>
     [...files].flatMap(([name, content]) => (name.startsWith(CERTIFICATES) ? [content] : [])),
   );
 
-/** HAProxy loads one certificate at a time, and a process that was killed may have begun one. */
+/**
+ * Aborts an open certificate transaction. HAProxy allows only one at a time, and a node process
+ * that was killed may have left one open.
+ */
 async function abortTransaction(api: RuntimeApi): Promise<void> {
   const [, name] = /^\*(\S+)/m.exec(await api.ask('show ssl cert')) ?? [];
   if (name !== undefined) await api.ask(`abort ssl cert ${name}`);
 }
 
-/** A weak key or signature shows only when the certificate is put on a list. */
+/**
+ * Tries a certificate, and returns why HAProxy refuses it, if it does. The certificate is added to
+ * the trial crt-list, because HAProxy notices a weak key or signature only then.
+ */
 async function whyRefused(pem: string, api: RuntimeApi): Promise<string | undefined> {
   if (Buffer.byteLength(pem) > PAYLOAD_BYTES_MAX) {
     return `with its chain and key it is longer than ${PAYLOAD_BYTES_MAX} bytes`;

@@ -15,16 +15,24 @@ import type {
 import { base64, hex, ROUTES_MAP } from './names.ts';
 import { formsOf, type PathForm } from './path-forms.ts';
 
-/** The path becomes `put`, followed by the part behind `strip` if that is given. */
+/**
+ * The path becomes `put`. If `strip` is given, the rest of the path after that prefix is appended.
+ */
 type Rewrite = { readonly put: string; readonly strip?: string };
 
-/** The value for requests that the script gets. */
+/** The map value that means "no shortcut": the request goes to the Lua script. */
 const SCRIPT = '|';
-/** The script escapes other characters, and refuses some paths with `..`. */
+/**
+ * The texts that a shortcut may contain. The script escapes other characters, and refuses some
+ * paths with `..`, which a shortcut cannot do.
+ */
 const PLAIN_TEXT = /^(?!.*\.\.|.*\.$)[\w/.~:@=,&-]{0,128}$/;
 const TIMEOUT_MS_MAX = 24 * 3600 * 1000;
 
-/** For a request with `txn.rules`: if it has a shortcut, these replace that by `txn.backend`. */
+/**
+ * For a request with `txn.rules`: if it has a shortcut, these lines set `txn.backend` and unset
+ * `txn.rules`, so that the script is skipped.
+ */
 export const SHORTCUT_LINES = [
   'acl odd var(req.unusual) -m found',
   'acl odd path -m sub ..',
@@ -41,15 +49,16 @@ export const SHORTCUT_LINES = [
   'http-request set-var(txn.timeout,ifnotempty) var(req.shortcut),field(4,|) if direct',
   'acl rewritten var(req.rewrite) -m found',
   'http-request set-var(req.path) path if rewritten',
-  // HAProxy 2.6 cannot cut a variable number of bytes. The subject is `put [strip ]path`.
+  // HAProxy 2.6 cannot cut a variable number of bytes, so a regex removes the prefix. The regex is
+  // applied to the text `put [strip ]path`.
   String.raw`http-request set-path '%[var(req.rewrite),concat(,req.path),regsub("^(\S*+) (?:(\S*+) \2|.*)","\1",i)]' if rewritten`,
   'http-request unset-var(txn.rules) if direct',
 ];
 
 /**
- * Returns values by the start of a request's key: the hexadecimal path in lower case, and `$`. A value
- * is `slot|source|rewrite|timeout|body limit`, with its texts in base64. The paths of `candidates`
- * that are no regexes must match for certain.
+ * Returns the shortcuts by key prefix. A request's key is its lower-case path in hexadecimal,
+ * followed by `$`. A value is `slot|source|rewrite|timeout|body limit`, with its texts in base64.
+ * The caller must ensure that every path in `candidates` that is not a regex matches the request.
  */
 export function* shortcutsOf(
   candidates: readonly Rule[],
@@ -118,7 +127,10 @@ function shortcutOf(rule: Rule, form: PathForm, slotOf: (backend: Backend) => st
   return [slotOf(backend), base64(rule.source), base64(rewrite), timeoutMs, bodyBytes].join('|');
 }
 
-/** As `path_of` of changes.lua. */
+/**
+ * Computes the rewrite of a path in the same way as `path_of` in changes.lua. Undefined if it has
+ * to be left to the script.
+ */
 function rewriteOf(change: PathChange, path: PathMatch, form: PathForm): Rewrite | undefined {
   if (change.type === 'prefix' && path.type !== 'prefix') return undefined;
   const { put, strip } =
@@ -126,7 +138,8 @@ function rewriteOf(change: PathChange, path: PathMatch, form: PathForm): Rewrite
       ? expand(change.value, form)
       : replacePrefix(change.value.replace(/\/$/, ''), form)) ?? {};
   if (put === undefined) return undefined;
-  // The result gets a slash if it has none. No rest has one if the form ends with one.
+  // The result gets a leading slash if it lacks one. With an empty `put` that depends on the rest
+  // of the path, which is known not to start with a slash only if `strip` ends with one.
   if (put === '' && strip?.endsWith('/') === false) return undefined;
   return { put: put.startsWith('/') ? put : `/${put}`, ...(strip !== undefined && { strip }) };
 }

@@ -1,7 +1,7 @@
 /**
- * Slots: HAProxy's backends. They cannot be made at run time, so the configuration has spare ones.
- * A slot serves one backend of the model for ever: a request that has learnt a slot's name cannot
- * reach another tenant by it, however long it takes.
+ * Slots are HAProxy's backends. They cannot be created at run time, so the configuration has spare
+ * ones. A slot is never reused for another backend of the model. A request that has looked up a
+ * slot's name therefore cannot reach another tenant through it, however long the request takes.
  */
 
 import { type Backend, RETRY_STATUSES } from '../../../common/routing/model.ts';
@@ -54,7 +54,7 @@ export function lacksSpares(slots: readonly Slot[]): boolean {
 export class SlotPool {
   /** The backends that were asked for, by the name of their slot. */
   readonly used = new Map<string, Backend>();
-  /** The number of those that had no slot. */
+  /** How many of the `used` backends had no slot yet. */
   added = 0;
   readonly #slots: Map<string, Slot>;
   readonly #byKey = new Map<string, Slot>();
@@ -71,7 +71,7 @@ export class SlotPool {
     }
   }
 
-  /** More than were given if the spares have not sufficed. */
+  /** All slots. There are more than the constructor got if the spares did not suffice. */
   get slots(): Slot[] {
     return [...this.#slots.values()];
   }
@@ -173,7 +173,8 @@ function ownerOf(backend: Backend, mode: Mode, profile: string): Owner {
     .join('');
   // A resumed TLS session is not verified again, so server names do not share a slot.
   const facts = [namespace, service, port, tls?.serverName, profile, serverOptions];
-  // A slot keeps its endpoints until DNS answers, which must not be those of another name.
+  // The key includes the external name. A slot keeps its endpoints until DNS answers, and those
+  // must not be the endpoints of a different name.
   const key = digest(JSON.stringify(external ? [...facts, external] : facts));
   const files = { ...(file && { authorities: file }), ...(certificate && { certificate }) };
   return { namespace, service, port, key, serverOptions, ...files };

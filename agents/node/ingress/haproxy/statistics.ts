@@ -78,7 +78,7 @@ export function* metricsText(statistics: Statistics, slots: readonly Slot[]): St
   return pieces.join('');
 }
 
-/** From the answer to SHOW_SERVERS: those that are out of service, as `<backend>/<name>`. */
+/** Parses the answer to SHOW_SERVERS, and returns the disabled servers as `<backend>/<name>`. */
 export function* drainingServers(text: string): Steps<string[]> {
   const rows = yield* rowsOf(text);
   return rows

@@ -25,8 +25,9 @@ type Entry = readonly [key: string, route: string];
 export const DRAW_DIGITS = 4;
 
 /**
- * The keys are those of path-keys.ts, whose route is `slot|source in base64` or `||rules file`, and
- * for each rules file those of shortcuts.ts, behind its name and a colon.
+ * Builds a host's table, which has two kinds of entries:
+ * - The keys of path-keys.ts. Their route is `slot|source in base64`, or `||rules file`.
+ * - For each rules file, the keys of shortcuts.ts, prefixed with the file's name and a colon.
  */
 export function* hostTable(
   hostRules: readonly Rule[],
@@ -58,7 +59,10 @@ export function* hostTable(
   return tableOf(entries, rulesFiles);
 }
 
-/** Gives each target its share of the draws. A route is `slot|SNI in base64`. */
+/**
+ * Builds the table of a stream, which gives each target a share of the random numbers (draws) by
+ * its weight. A route is `slot|SNI in base64`.
+ */
 export function streamTable(targets: readonly Target[], slotOf: SlotOf): Table {
   const total = targets.reduce((sum, { weight }) => sum + weight, 0);
   const drawAt = (weight: number) => Math.round((weight / total) * 10 ** DRAW_DIGITS);

@@ -75,8 +75,9 @@ function* serverCommands(before: Layout, after: Layout): Steps<Phases> {
 }
 
 /**
- * A request looks up its exact name, then its wildcard, then its suffixes. If a host moves from one
- * of these to another, the request could miss both. So for a moment the maps hold both.
+ * The commands that update the maps. A request looks up its exact name, then its wildcard, then its
+ * suffixes. If a host moves from one of these entries to another during those lookups, the request
+ * could miss both. So the maps hold the old and the new entries for a moment.
  */
 function mapCommands(before: Files, after: Files): Command[] {
   const changed = (name: string) => textOf(before, name) !== textOf(after, name);

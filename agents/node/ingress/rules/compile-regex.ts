@@ -33,7 +33,8 @@ const FOLD_CASE = 1;
 /** Takes a `Regex` of the model; throws if it is not in RE2 syntax. Indexes begin at 1. */
 export function compileRegex(source: string): Data {
   const { start, inst } = programOf(source);
-  // `\pL{100}` has one set of several hundred ranges, not a hundred of them.
+  // Equal character sets are stored once: `\pL{100}` would otherwise repeat a set of several
+  // hundred ranges a hundred times.
   const indexes = new Map<string, number>();
   const sets: (readonly number[])[] = [];
   const indexOfSet = (instruction: Instruction): number => {
@@ -58,7 +59,8 @@ function rangesOf({ runes, arg }: Instruction): readonly number[] {
   const [rune = 0] = runes;
   if (runes.length !== 1) return [...runes];
   if ((arg & FOLD_CASE) === 0) return [rune, rune];
-  // The library writes out the cases of a class; NUL keeps this one from becoming a literal.
+  // To get all cases of the character, compile it as a case-insensitive class, whose cases re2js
+  // lists. The added NUL keeps the class from being simplified to a literal, and is cut off again.
   const { start, inst } = programOf(`(?i)[\\x00\\x{${rune.toString(16)}}]`);
   return [...(inst[start]?.runes ?? [])].slice(2);
 }

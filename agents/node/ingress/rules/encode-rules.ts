@@ -108,9 +108,10 @@ function encodeFilter(filter: Filter, source: string, context: RulesContext): Da
       return [{ ...filter, backend: encodeBackend(filter.backend, context) }];
     case 'rate-limit': {
       const { rates, connections } = filter;
-      // The numbers of a bucket have no meaning at another rate.
+      // The key includes the rates, because a bucket's counters have no meaning at another rate.
       const key = digest(JSON.stringify([source, rates]));
-      // The later steps see the stick table entry that the first has asked for.
+      // The limit is split into steps, because HAProxy creates the stick table entry only after the
+      // first step has asked for it. The later steps use that entry.
       return [
         { type: 'rate-limit', key, rates, exempt: filter.exempt.map(spanOf) },
         ...(rates.length === 0 ? [] : [{ type: 'rate-ticket' }]),

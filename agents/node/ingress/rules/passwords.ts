@@ -99,7 +99,10 @@ function totalCostMs(hashes: Iterable<string>): number {
   return [...hashes].reduce((sum, hash) => sum + (cryptCostMs(hash) ?? 0), 0);
 }
 
-/** Undefined unless the whole text is a hash, which leaves no character for configuration. */
+/**
+ * The estimated CPU time of checking a crypt(3) hash. Undefined unless the whole text is a valid
+ * hash, so that no text can inject configuration.
+ */
 function cryptCostMs(hash: string): number | undefined {
   const bcrypt = BCRYPT.exec(hash);
   if (bcrypt !== null) return 2 ** Number(bcrypt[1]) / 16;

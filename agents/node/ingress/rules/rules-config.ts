@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 
-/** Without spaces or quotes. */
+/** The paths must contain no spaces or quotes. */
 export type RulesPaths = {
   /** Holds the files of `readScripts`. */
   readonly scriptDirectory: string;
@@ -12,7 +12,10 @@ export type RulesPaths = {
   readonly chroot?: string;
   /** Holds the files of `rulesEncoder`; `txn.rules` is a name in it. */
   readonly rulesDirectory: string;
-  /** HAProxy binds it. A process that can connect to it reaches every backend. */
+  /**
+   * The Unix socket of the relay frontend, which HAProxy binds. A process that can connect to it
+   * reaches every backend.
+   */
   readonly relaySocket: string;
   /** The user that HAProxy runs as. Default: the one that starts it. */
   readonly user?: string;
@@ -22,7 +25,9 @@ export type RulesConfig = {
   readonly global: readonly string[];
   /** For HTTP frontends, after `req.table` is set: sets `req.key` under the ACL `unusual`. */
   readonly screenPath: readonly string[];
-  /** After those: removes the headers of the ACL `odd_names` from a request for an Ingress. */
+  /**
+   * After `screenPath`: removes the headers of the ACL `odd_names` from a request for an Ingress.
+   */
   readonly screenHeaderNames: readonly string[];
   /** For HTTP frontends, between setting `txn.rules` and `use_backend %[var(txn.backend)]`. */
   readonly frontend: readonly string[];
@@ -58,9 +63,12 @@ const SCRIPTS = [
 
 /** The variables that relay.lua passes as headers. */
 const RELAYED = ['backend', 'sni', 'timeout', 'server', 'cookie', 'cookie_attributes'];
-/** Pairs of a client and a rule; the oldest is dropped. */
+/**
+ * The size of the rate limits' stick table, which has an entry for each pair of a client and a
+ * rule. When it is full, the oldest entry is dropped.
+ */
 const LIMITED_CLIENTS_MAX = '100k';
-/** The other side of the relay has the timeouts that count. */
+/** Practically no timeout. The timeouts that matter apply on the other side of the relay. */
 const NO_TIMEOUT = '23d';
 
 const isSet = (name: string) => `{ var(txn.${name}) -m found }`;
@@ -91,7 +99,8 @@ export function rulesConfig(paths: RulesPaths): RulesConfig {
       `http-request sc-set-gpt(0,1) var(txn.origin1) if ${isSet('origin1')}`,
       `http-request sc-set-gpt(1,1) var(txn.origin2) if ${isSet('origin2')}`,
       `http-request lua.rules_request if ${isSet('limit_key')}`,
-      // HAProxy goes on after a script that failed or ran out of time.
+      // HAProxy continues after a script that failed or ran out of time, so refuse any request that
+      // the script has not admitted.
       `http-request return status 500 if ${isSet('rules')} !${isSet('admitted')}`,
       `http-response lua.rules_response if ${isSet('unedited')}`,
       `http-response return status 500 if ${isSet('unedited')}`,
@@ -105,7 +114,8 @@ export function rulesConfig(paths: RulesPaths): RulesConfig {
     ],
     sections: [
       ...section('backend rules_limits', [
-        // Binary keys are padded. Two threads of HAProxy 3.0 can create the same string key twice.
+        // The keys are binary, and so padded to a fixed length. With string keys, two threads of
+        // HAProxy 3.0 can create the same key twice.
         `stick-table type binary len 64 size ${LIMITED_CLIENTS_MAX} expire 3h store gpt(2),gpc(2),conn_cur`,
       ]),
       ...bodyBackend(paths),
@@ -121,7 +131,10 @@ function screenLines(step: string, acl: string): string[] {
   ];
 }
 
-/** A Lua filter costs every request of its proxy, so only bodies that need one come here. */
+/**
+ * The backend that inspects request bodies. A Lua filter slows down every request of the section
+ * that it is in, so only the requests that need the filter are sent here.
+ */
 function bodyBackend({ relaySocket }: RulesPaths): string[] {
   return section('backend rules_body', [
     'mode http',
@@ -132,7 +145,8 @@ function bodyBackend({ relaySocket }: RulesPaths): string[] {
     'option http-server-close',
     `timeout server ${NO_TIMEOUT}`,
     `timeout tunnel ${NO_TIMEOUT}`,
-    // A filter can only fail a request, which is a 400.
+    // A filter can only fail a request, which gives 400. Turn that into 413 if the body was too
+    // large.
     'http-error status 400',
     `http-after-response set-status 413 if ${isSet('too_large')}`,
     // The hop speaks the backend's protocol. HTTP/1.1 would break gRPC's responses without a
@@ -147,7 +161,8 @@ function relayFrontend({ chroot = '', relaySocket, user }: RulesPaths): string[]
   return section('frontend rules_relay', [
     'mode http',
     `bind unix@${chroot}${relaySocket} mode 600${user === undefined ? '' : ` user ${user}`}`,
-    // For targets other than ASCII. Its requests have passed the checks of a frontend.
+    // Needed for request targets that are not ASCII. The relay's requests have already passed the
+    // checks of another frontend.
     'option accept-invalid-http-request',
     'no log',
     `timeout client ${NO_TIMEOUT}`,
