@@ -14,15 +14,24 @@ const PROGRAMS = [
   { program: 'kustomize', verb: 'build' },
   { program: 'kubectl', verb: 'kustomize' },
 ];
-/** Time for the other files of a copy to arrive. */
+/** How long a build waits, so that the remaining files can arrive when a folder is being copied. */
 const SETTLE_MS = 2000;
 const DEADLINE_MS = 100_000;
-/** The program may get installed, or a remote base become reachable. */
+/**
+ * A failed build is retried, since the program may get installed, or a remote base become
+ * reachable.
+ */
 const BACKOFF = { initialMs: 5000, maxMs: 300_000 };
-/** Where kustomize quotes its input, which may be that of a Secret. */
+/**
+ * Matches an error message from the point where kustomize quotes its input. That part is cut off,
+ * since it may contain a Secret's data.
+ */
 const QUOTED_INPUT =
   /(literal sources?|invalid utf8 bytes|from \[|map\[|\{\\?"|with config(?!: `\s*path:)|SliceFromPatches|env source file(?=:)).*/s;
-/** What kustomize 2, in Debian 12's kubectl, says of newer fields and of a base in `resources`. */
+/**
+ * The errors that kustomize 2, which is in Debian 12's kubectl, gives for newer fields and for a
+ * base in `resources`.
+ */
 const TOO_OLD = /Error: json: |rawResources .* must be a file/;
 
 /** Builds one kustomization at a time. The keys are the names of Manifests. */
@@ -43,7 +52,10 @@ export class Builder {
     });
   }
 
-  /** The result for inputs with this checksum. While there is none, a call of `onBuilt` follows. */
+  /**
+   * Returns the build's result for the inputs with this checksum. If there is none yet, returns
+   * undefined, and `onBuilt` is called when the build has finished.
+   */
   outputOf(name: string, directory: string, checksum: string): Buffer | Error | undefined {
     const known = this.#builds.get(name);
     if (known?.checksum === checksum && known.directory === directory) return known.output;
@@ -96,7 +108,8 @@ export async function kustomize(directory: string, signal: AbortSignal): Promise
 /** The program's complaint in one line, fit for a status and for alerts. */
 export function describeFailure(complaint: string): string {
   const text = complaint
-    // Without deprecation warnings, and without the time, which would be written at each retry.
+    // Remove deprecation warnings, and timestamps, which would cause a new status write at each
+    // retry.
     .replace(/# Warning:.*\n|\bE\d{4} [\d:.]+ +\d+ \S+\] /g, '')
     .replace(QUOTED_INPUT, '$1 ... (run that command for the rest)')
     .replace(/\s+/g, ' ');

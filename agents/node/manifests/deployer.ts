@@ -50,17 +50,23 @@ type Loaded = {
 type Outcome = Pick<ManifestStatus, 'objects' | 'obsolete'> & {
   readonly errors: readonly string[];
   readonly warnings?: readonly string[];
-  /** True if the one error is a wait for a hook or wave. */
+  /** True if the only error says that the apply is waiting for a hook or a sync wave. */
   readonly isWaiting?: boolean;
   readonly next: ReconcileResult;
 };
 
-/** Time to finish writing a file, or to move an object to another one. */
+/**
+ * Pruning waits this long after a change, which leaves time to finish writing the file, or to move
+ * an object to another file.
+ */
 const PRUNE_DELAY_MS = 5000;
 const BACKOFF = { initialMs: 200, maxMs: 15_000 };
 const MESSAGE_CHARACTERS_MAX = 2000;
 const DONE = { kind: 'done' } as const;
-/** The objects of a held removal are not watched, and may be deleted by hand. */
+/**
+ * While a large removal waits for its confirmation, check again periodically: its objects are not
+ * watched, and may be deleted by hand.
+ */
 const RECHECK = { kind: 'again', afterMs: 15_000 } as const;
 const PENDING = { state: 'Pending', message: '', node: '', checksum: '' } as const;
 
@@ -128,7 +134,8 @@ export class Deployer {
     const outcome = await this.#deploy(announced, file, signal);
     signal.throwIfAborted();
     if (outcome === 'building') return DONE;
-    // Other nodes may have reported their copies meanwhile; the list of objects must not get lost.
+    // Read the Manifest again, since other nodes may have reported their copies meanwhile. A write
+    // that failed with a conflict would lose the list of applied objects.
     const current = manifests.get({ name }) ?? announced;
     const status = statusAfter(current.status, chosen, outcome);
     await this.#write(current, status);
@@ -138,7 +145,10 @@ export class Deployer {
     return outcome.next;
   }
 
-  /** Undefined also for a file that is applied only by way of a kustomization. */
+  /**
+   * The file of a Manifest. Undefined if this node lacks it, or if it is applied only as part of a
+   * kustomization.
+   */
   #fileOf(name: string): FolderFile | undefined {
     const file = this.#files.get(name);
     if (file === undefined || KUSTOMIZATION.test(file.path)) return file;
@@ -158,7 +168,7 @@ export class Deployer {
     };
   }
 
-  /** Never changes or removes an annotation. */
+  /** Adds the annotations that the Manifest lacks. Never changes or removes an existing one. */
   async #annotate(manifest: Manifest, file: FolderFile): Promise<Manifest> {
     const { metadata } = manifest;
     const annotations = { ...this.#annotationsOf(file), ...metadata.annotations };
@@ -166,7 +176,10 @@ export class Deployer {
     return this.#store('update', { ...manifest, metadata: { ...metadata, annotations } });
   }
 
-  /** Sorted by node, so that all nodes choose alike. */
+  /**
+   * Replaces this node's entry in `copies`, and drops those of former members. The result is sorted
+   * by node, so that all nodes choose the same copy.
+   */
   #withOwnCopy(copies: readonly ManifestCopy[], file: FolderFile | undefined): ManifestCopy[] {
     const node = this.#nodeName;
     const { members } = this.#components;
@@ -215,7 +228,10 @@ export class Deployer {
     return { objects, obsolete: [...kept, ...left], errors: pruned.errors, warnings, next };
   }
 
-  /** The message for a content that must not be applied without a confirmation. */
+  /**
+   * If applying would remove so much that it needs a confirmation, and has none, returns the
+   * message that says so.
+   */
   async #whyHeld({ metadata, status }: Manifest, applier: Applier): Promise<string | undefined> {
     const after = await applier.byKey();
     if (status.objects.every((key) => after.has(key))) return undefined;
@@ -267,7 +283,7 @@ export class Deployer {
     return this.#store('create', { metadata: { name, annotations }, status });
   }
 
-  /** Deletes a Manifest that has neither copies nor objects. */
+  /** Writes the status, or deletes the Manifest if it has neither copies nor objects. */
   async #write(manifest: Manifest, status: ManifestStatus): Promise<Manifest> {
     const { name, resourceVersion = '' } = manifest.metadata;
     if (status.copies.length + status.objects.length + status.obsolete.length === 0) {
@@ -296,11 +312,13 @@ function watches(client: Client, inputsOf: (path: string) => string[]): Reconcil
   return [
     {
       kind: MANIFEST_KIND,
-      // An error whose text differs each time must not defeat the backoff.
+      // Ignore changes of the message alone: an error whose text differs each time would otherwise
+      // requeue the file at once, and defeat the backoff.
       filter: (event) =>
         event.type !== 'modified' ||
         !isDeepStrictEqual(summary(event.object), summary(event.previous)),
-      // The changed file may have brought what others lack, or have taken over their objects.
+      // Also requeue the failed and removed files: the changed file may have created what they
+      // lack, or have taken over their objects.
       keys: (manifest) => [
         ...[manifest, ...dependents()].map(({ metadata }) => metadata.name),
         ...inputsOf(manifest.status.file),
@@ -328,7 +346,7 @@ function statusAfter(
 ): ManifestStatus {
   const older = status.copies.filter((copy) => copy.checksum !== checksum).map((copy) => copy.node);
   const notes = [...errors];
-  // The command that confirms a removal ends its message.
+  // Add no note to a held removal, whose message must end with the command that confirms it.
   if (older.length > 0 && next !== RECHECK)
     notes.push(`an older copy on ${older.join(', ')} is ignored`);
   if (errors.length === 0 && obsolete.length > 0) {

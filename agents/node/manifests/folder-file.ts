@@ -11,13 +11,16 @@ export type FolderFile = {
   readonly checksum: string;
   /** RFC 3339, with milliseconds. */
   readonly modified: string;
-  /** True beside a file `<path>.skip`. */
+  /** True if a file `<path>.skip` exists. */
   readonly skipped: boolean;
   /** The content, the directory to build it from, or the reason why it cannot be read. */
   readonly content: Buffer | { readonly directory: string } | Error;
   /** The path of a kustomization that uses or contains this one. */
   readonly partOf?: string;
-  /** The paths of all kustomizations that use or contain it. A kustomization is among its own. */
+  /**
+   * The paths of all kustomizations that use or contain this file. A kustomization lists itself
+   * too.
+   */
   readonly inputOf?: readonly string[];
 };
 

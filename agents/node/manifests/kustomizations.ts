@@ -1,6 +1,6 @@
 /**
  * Finds the kustomizations of the folder and their inputs, which kustomize cannot list. Absolute
- * paths here have no links in them, since kustomize resolves those before it follows a `..`.
+ * paths here contain no symlinks, since kustomize resolves symlinks before it follows a `..`.
  */
 
 import { createHash } from 'node:crypto';
@@ -18,7 +18,7 @@ import {
 
 export type Kustomizations = {
   readonly kustomizations: readonly Omit<FolderFile, 'skipped'>[];
-  /** The manifests that they use or contain. */
+  /** The manifest files that the kustomizations use or contain. */
   readonly inputs: readonly Omit<FolderFile, 'skipped'>[];
   /** The files that belong to no kustomization. */
   readonly others: readonly WatchedFile[];
@@ -26,7 +26,7 @@ export type Kustomizations = {
 };
 
 type Inputs = {
-  /** Its own and those of its bases. */
+  /** The kustomization's own directory, and those of its bases. */
   readonly directories: Set<string>;
   readonly files: Map<string, FileContent>;
   /** All paths that its kustomization files name, whether they exist or not. */
@@ -42,7 +42,7 @@ const PATH_FIELDS: ReadonlySet<string> = new Set([
   ...['validators', 'patches', 'patchesStrategicMerge', 'path', 'files', 'envs', 'env'],
 ]);
 const COMPONENT = /^kind: *["']?Component\b/m;
-/** The parser would hold the event loop for a larger file. */
+/** A larger kustomization file is not parsed, since the parser would block the event loop. */
 const PARSED_BYTES_MAX = 64 * 1024;
 const PATHS_MAX = 4096;
 const SPACE = 0x20;
@@ -76,7 +76,8 @@ export async function findKustomizations(
     buildable.filter((one) => owns(one, real, path)).map((one) => one.path);
   const kustomizations = buildable.map((one) => {
     const { path } = one;
-    // Those of a cycle are built, so that kustomize reports it.
+    // Kustomizations that use each other do not count as parts of each other. They are built, so
+    // that kustomize reports the cycle.
     const user = all.find((other) => covers(other, one) && !covers(one, other));
     const inputOf = ownersOf(fileOf(one), path);
     return { path, inputOf, ...summarize(one, placed), ...(user && { partOf: user.path }) };
@@ -98,7 +99,10 @@ export async function findKustomizations(
 
 const fileOf = ({ directory, path }: Found): string => resolve(directory, basename(path));
 
-/** All that is named, and all other files in those folders: a transformer may name them in turn. */
+/**
+ * The inputs of a kustomization: every path that it or its bases name, and all other files in their
+ * folders, since a transformer may in turn name those.
+ */
 async function inputsOf(
   directory: string,
   placed: ReadonlyMap<string, WatchedFile>,
@@ -127,7 +131,10 @@ async function inputsOf(
   return inputs;
 }
 
-/** A file that cannot be parsed still shows its bases, which must not be applied in its place. */
+/**
+ * The paths that a kustomization file names. If it cannot be parsed, the paths of its bases are
+ * guessed from the text, so that the bases are not applied in its place.
+ */
 export function pathsIn(content: Buffer | Error): string[] {
   if (content instanceof Error) return [];
   const guessed = () => content.toString().match(/\.\.\/[^\s"',\]]+/g) ?? [];
@@ -159,7 +166,8 @@ function summarize({ directory, files, named }: Found, placed: ReadonlyMap<strin
       content = new Error(
         `${name}.skip cannot pause a part of a kustomization; remove it, or pause the whole`,
       );
-    // A full disk leaves such a file. kustomize would accept it, and its objects would be pruned.
+    // A full disk can leave an empty file. kustomize would accept it, and the file's objects would
+    // be pruned.
     const isEmpty = Buffer.isBuffer(file.content) && file.content.every((byte) => byte <= SPACE);
     if (isEmpty && MANIFEST.test(path))
       content = new Error(`${name} is empty; to delete its objects, leave a comment in it`);

@@ -7,7 +7,10 @@ import type { Deployer, DeployerPorts } from './deployer.ts';
 import { watchManifests } from './folder.ts';
 import type { FolderFile } from './folder-file.ts';
 
-/** The manager is that of the Manifests; the objects of the files have `skein-manifests`. */
+/**
+ * `manager` is the field manager of the Manifest objects. The objects in the files have the field
+ * manager `skein-manifests`.
+ */
 const AGENT = { name: 'manifests', manager: 'skein', account: MANIFESTS };
 
 /** Creates the agent for the folder `directory`. When it stops, the objects stay. */
@@ -26,7 +29,8 @@ export function createManifestsAgent(
       deployer = new Deployer({ ...context, members, objectApi }, files ?? []);
     };
     const maybeLoad = (): void => {
-      // Before the first scan this node would withdraw its copies.
+      // Wait for the first scan of the folder. Without it, the deployer would conclude that this
+      // node has no files, and remove its copies from the Manifests.
       if (deployer !== undefined || files === undefined || context.signal.aborted) return;
       if (files.length > 0 || !manifests.keys().next().done) context.background(load());
     };

@@ -9,14 +9,16 @@ import { claims } from '../../common/manifests/claims.ts';
 import { type FolderFile, KUSTOMIZATION } from './folder-file.ts';
 
 /**
- * The annotation of a kustomization that another has used. It stays, so that a base is not applied
- * by itself once its overlay is misspelt or deleted.
+ * Marks the Manifest of a kustomization that another kustomization has used. The annotation is
+ * never removed, so that a base is not applied by itself when its overlay is deleted or misspells
+ * the base's path.
  */
 export const PART_OF = 'skein.io/part-of';
 
 /**
- * The annotation of a kustomization whose files are not applied singly. A Manifest from Skein 0.3
- * gets it with the first build: the node may lack a program for that, and must keep its objects.
+ * Marks the Manifest of a kustomization whose files are not applied one by one. A Manifest from
+ * Skein 0.3 gets the annotation only with its first successful build: the node may have no program
+ * to build it, and the objects of the single files must be kept until then.
  */
 export const KUSTOMIZED = 'skein.io/kustomized';
 
@@ -35,8 +37,9 @@ export function manifestName(path: string): string {
 }
 
 /**
- * The copy to apply: the content that was modified last, on a ready node if one has it. An older
- * content never stands in for a node that is down. Undefined without copies, or if one is skipped.
+ * Chooses the copy to apply: the content that was modified last, on a ready node if one has it. An
+ * older content is never used just because the node with the newest is down. Undefined if there is
+ * no copy, or if any copy is skipped.
  */
 export function chooseCopy(
   copies: readonly ManifestCopy[],
@@ -79,7 +82,10 @@ export function inactiveStatus(
   return { ...status, objects, node: '', state: 'Removed', message };
 }
 
-/** The file whose Manifest has this name. Of two files with an object, the first to apply it keeps it. */
+/**
+ * Describes the file of the Manifest `name` as an owner of objects. If two files contain the same
+ * object, the first to apply it keeps it.
+ */
 export function ownerOf(name: string, manifests: Informer<Manifest>): Owner {
   return {
     noun: 'file',

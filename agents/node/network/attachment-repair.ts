@@ -54,7 +54,7 @@ export async function startAttachmentRepair(
     // The directory must exist to be watched.
     await mkdir(directory, { recursive: true });
     const watcher = watch(directory, { persistent: false }, (_, name) => {
-      // Not the plugin's other files, or its lock.
+      // Only files named by an IP are reservations. Ignore the plugin's lock and other files.
       if (name === null || isIP(name) !== 0) repairs.addAfter('reservations', BATCH_MS);
     });
     watcher.on('error', () => watcher.close());
@@ -75,8 +75,8 @@ async function repairLinks(
   { attached, links, log }: AttachmentRepairDeps,
   seen: Map<string, string>,
 ): Promise<void> {
-  // Attachments before links: a pod that is deleted in between has no link, and nothing is
-  // restored.
+  // Read the attachments before the links. A pod that is deleted between the two reads then has no
+  // link, and nothing is restored for it.
   const attachments = await attached();
   for (const id of seen.keys()) if (!attachments.has(id)) seen.delete(id);
   if (attachments.size === 0) return;

@@ -11,7 +11,7 @@ import type { CniResult } from './cni-runner.ts';
 
 export type Attachment = {
   readonly config: CniConfig;
-  /** None while ADD is under way. */
+  /** The pod's IPs; empty while ADD is in progress. */
   readonly ips: readonly string[];
   readonly hostPorts: readonly HostPort[];
   readonly args: Readonly<Record<string, string>>;
@@ -20,7 +20,7 @@ export type Attachment = {
 };
 
 const SUFFIX = '.json';
-/** The name comes from a CNI plugin and ends up in commands. */
+/** The valid link names. A link's name comes from a CNI plugin and ends up in commands. */
 const LINK_NAME = /^[a-z][\w.-]{0,14}$/i;
 
 const UNREADABLE: Attachment = {

@@ -143,7 +143,7 @@ function parseResult(type: string, text: string): CniResult {
   throw new SkeinError('network-failed', `CNI plugin ${type} answered no result: ${output}`);
 }
 
-/** The message of a CNI error object, or '' if the text is none. */
+/** The message of a CNI error object, or '' if the output is not such an object. */
 function reportedBy(output: string): string {
   const { msg, details } = (jsonOrUndefined(output) ?? {}) as { msg?: unknown; details?: unknown };
   return [msg, details].filter((part) => typeof part === 'string' && part !== '').join(': ');
@@ -180,7 +180,8 @@ class PluginRun {
       };
       const end = (error: SkeinError): void => {
         child.kill();
-        // Not awaited: a helper that left the group may hold the pipes open for as long as it likes.
+        // Close the pipes instead of waiting for their end: a helper that has left the process
+        // group may keep them open indefinitely.
         child.stdout.destroy();
         child.stderr.destroy();
         settle(() => reject(error));

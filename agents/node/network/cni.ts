@@ -84,9 +84,10 @@ async function readConfigFile(path: string): Promise<CniConfig> {
 }
 
 /**
- * True for a network of Podman, CRI-O or containerd. Like nerdctl they put these into the same
- * directory, with one subnet for every machine: pods of two nodes would get one IP. A default
- * network whose subnet was changed is the administrator's.
+ * True for a network configuration of Podman, CRI-O or containerd. Like nerdctl, they install their
+ * configurations into the CNI directory, with the same subnet on every machine, so pods of two
+ * nodes would get the same IP. An engine's default network whose subnet was changed counts as the
+ * administrator's configuration.
  */
 function isOfEngine({ name, plugins }: CniConfig): boolean {
   const hasStockSubnet = /"10\.8[58]\.0\.0\/16"/.test(JSON.stringify(plugins));

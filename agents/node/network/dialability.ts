@@ -17,13 +17,17 @@ export type Evidence = {
 const KEY = 'self';
 /** Changes of links within this time are read together. */
 const BATCH_MS = 200;
-/** A relay may connect two nodes before the one that can has dialled the other. */
+/**
+ * A link counts as evidence only after it has been relayed for this long. A relay may connect two
+ * nodes before the node that is able to dial the other has done so.
+ */
 const RELAYED_FOR_MS = 10_000;
 
 /**
- * The value of UNDIALABLE_ANNOTATION for `self`. It stays until a link proves it wrong, so neither a
- * cut nor a restart moves pod traffic. Only replicas cause it: witnesses run no pods, and a worker must
- * not be able to move the traffic of other nodes. Pure.
+ * Decides the value of UNDIALABLE_ANNOTATION for `self`: the name of a node that cannot dial it, or
+ * undefined. An existing value stays until a link proves it wrong, so neither a partition nor a
+ * restart moves pod traffic. Only links with replicas count as evidence: witnesses run no pods, and
+ * a worker must not be able to move the traffic of other nodes. Pure.
  */
 export function decideUndialable(self: Node, evidence: Evidence): string | undefined {
   const { links, onlyRelayed, nodeOf } = evidence;
@@ -42,12 +46,15 @@ export function decideUndialable(self: Node, evidence: Evidence): string | undef
     .map(({ node }) => node);
   const present = markOf(self);
   if (present !== undefined && nodeOf(present) && !open.includes(present)) return present;
-  // A worker has a lasting link with its home only. One on the same network is behind the same router.
+  // A worker has a lasting link only with its home replica, and so little evidence of its own. If
+  // there is no NAT between the two, they are behind the same router, and the worker copies the
+  // replica's annotation.
   const inherited = (isWorker(self) ? direct : [])
     .filter(({ behindNat, peerBehindNat }) => !behindNat && !peerBehindNat)
     .map(({ node }) => markOf(nodeOf(node)))
     .find((mark) => mark !== undefined);
-  // A node that is dialled from another site is not the cause of a relayed link.
+  // If a node at another site can dial this one, then the cause of a relayed link is at its other
+  // end.
   const isDialledFromOutside = links.some((link) => link.peerBehindNat && link.canDialUs);
   return refusing ?? inherited ?? (isDialledFromOutside ? undefined : onlyRelayed.find(isReplica));
 }
@@ -59,14 +66,19 @@ export function followDialability(
   const { client, clock, log, members, nodeName } = agent;
   const nodes = client.informer('Node');
   const nodeOf = (name: string) => nodes.get({ name });
-  /** A cable that is cut between two nodes does not put them behind NAT. */
+  /**
+   * The nodes with which this one has ever had a direct link. A relayed link with such a node is no
+   * evidence of NAT: the connection between the two may just be broken.
+   */
   const onceDirect = new Set<string>();
   let relayedSinceMs = new Map<string, number>();
 
   async function reconcile(): Promise<ReconcileResult> {
     const [self, links, nowMs] = [nodeOf(nodeName), members.links(), clock.monotonicMs()];
     for (const { node, isRelayed } of links) if (node && !isRelayed) onceDirect.add(node);
-    // Replicas dial each other. A worker's link has been tried only from the end that wanted it.
+    // Replicas dial each other, so a relayed link between two has failed in both directions. A
+    // worker's link has been tried only by the end that opened it, and counts only if that was the
+    // peer.
     const relayed = links
       .filter(({ dialledBy }) => dialledBy === 'peer' || (self && !isWorker(self)))
       .flatMap(({ node }) => (node && !onceDirect.has(node) ? node : []));

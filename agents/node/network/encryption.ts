@@ -38,12 +38,18 @@ export interface Encryption {
 
 /** UDP ports of `skein.wg0` and `skein.wg1`: above the ephemeral range, and not a VPN's 51820. */
 export const WIREGUARD_PORTS = [61820, 61821] as const;
-/** The local UDP port of the pings that find paths through NAT. On the network they use the above. */
+/**
+ * The local UDP port of the pings that find paths through NAT. On the network, the pings use
+ * WIREGUARD_PORTS.
+ */
 export const PING_PORT = 61822;
 /** On a Node: its signed public keys. */
 export const KEYS_ANNOTATION = 'skein.io/wireguard-keys';
 /** On any Node: a new value rotates the keys of all nodes. */
 export const ROTATE_ANNOTATION = 'skein.io/rotate-wireguard-keys';
 
-/** The node's WireGuard private keys. While a device or rule exists, so does this file. */
+/**
+ * The file with the node's WireGuard private keys. It exists as long as any WireGuard device or
+ * rule does, so it shows whether there is something to clean up.
+ */
 export const keyFileOf = (stateDir: string): string => `${stateDir}/wireguard-keys.json`;

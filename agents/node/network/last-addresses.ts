@@ -7,7 +7,7 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 
-/** Twice the pods of a full node; the oldest are forgotten. */
+/** The most pods to remember: twice the pods of a full node. The oldest are forgotten first. */
 const PODS_MAX = 256;
 
 export class LastAddresses {

@@ -11,12 +11,12 @@ import type { NodeAgentContext } from '../common/node-agent.ts';
 import { syncQueue } from '../common/sync-queue.ts';
 
 /**
- * Each gets a line, or undefined if some may have been missed: at the start, after a restart of
- * `ip monitor`, or after an overrun.
+ * Each listener gets a line of `ip monitor`, or undefined if lines may have been missed: at the
+ * start, after a restart of `ip monitor`, or after an overrun.
  */
 export type LinkListeners = {
   readonly lost: (line: string | undefined) => void;
-  /** Gets additions too. Default: none. */
+  /** Gets every line, not only those about losses. Default: none. */
   readonly seen?: (line: string | undefined) => void;
 };
 
@@ -48,12 +48,13 @@ export function monitorLinks(agent: NodeAgentContext, { lost, seen }: LinkListen
     async run() {
       program = startProgram('setpriv', [...WITH_PARENT, ...MONITOR], { endsWithOutput: true });
       createInterface({ input: program.stdout }).on('line', report);
-      // It reports a netlink overrun on standard error.
+      // `ip monitor` reports a netlink overrun on standard error.
       program.stderr.on('data', () => report());
       program.stdin.on('error', () => {});
       program.stdin.end();
       void program.ended.then(() => starts.request(RESTART_MS));
-      // The listeners now read the whole state, and must get every change after that.
+      // Wait until `ip monitor` has subscribed. `report()` makes the listeners read the whole
+      // state, and they must get every change after that.
       for (let poll = 0; poll < START_POLLS_MAX && (await isStarting(program.pid)); poll++) {
         await sleep(START_POLL_MS, agent.clock, agent.signal);
       }

@@ -46,8 +46,9 @@ export const hostLinks: HostLinks = {
 };
 
 /**
- * The link and the source address of the tunnels of a node that advertises `address`. Behind 1:1 NAT
- * no interface has that address: they are then those of the route to it, which leads to the router.
+ * Finds the link and the source address for the tunnels of a node that advertises `address`. Behind
+ * 1:1 NAT no interface has that address. The link and source of the route to the address are then
+ * used, since that route leads to the router.
  */
 export async function findUplink(
   interfaces: readonly Interface[],
@@ -60,7 +61,7 @@ export async function findUplink(
   const outer = interfaces.find(({ ifname }) => ifname === route?.dev);
   if (!outer || outer.ifname.startsWith(DEVICE_PREFIX))
     return { local: address, mtu: ETHERNET_MTU };
-  // A cloud's jumbo frames end at its router.
+  // Behind NAT, limit the MTU to 1500: a cloud's jumbo frames do not pass its router.
   const mtu = Math.min(outer.mtu, ETHERNET_MTU);
   return { name: outer.ifname, local: route?.prefsrc ?? address, mtu };
 }
@@ -163,8 +164,8 @@ async function applyFdb({ peers }: VxlanPlan, keepUnknown: boolean): Promise<voi
   type Entry = { readonly mac: string; readonly dst?: string };
   const entries = await show<Entry>('bridge', ['fdb', 'show', 'dev', VXLAN_DEVICE]);
   const wanted = new Map(peers.map(({ mac, address }) => [mac, address]));
-  // The entry of a known node with another address is always stale; an unknown node may not have
-  // synced yet.
+  // An entry that leads a known node's MAC address to another IP is always stale. The entry of an
+  // unknown node is kept with `keepUnknown`, since the informer may not have that Node yet.
   const stale = entries.filter(
     ({ mac, dst }) => dst && wanted.get(mac) !== dst && (wanted.has(mac) || !keepUnknown),
   );
@@ -192,7 +193,10 @@ const isInPlace = (wanted: RoutePlan, route: RoutePlan | undefined): boolean =>
   route.mtu === wanted.mtu &&
   (wanted.dev ? route.dev === wanted.dev : !route.dev?.startsWith(DEVICE_PREFIX));
 
-/** The main table. Only `table all` lists both families at once. */
+/**
+ * Reads the routes of the main table. It lists `table all` and filters, because only that lists
+ * both IP families at once.
+ */
 async function readRoutes(filter: readonly string[]): Promise<readonly RoutePlan[]> {
   type Route = RoutePlan & {
     readonly table?: string;

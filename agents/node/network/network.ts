@@ -58,7 +58,10 @@ export interface NetworkAgent extends NodeAgent {
   readonly pods: PodNetworkAgent;
   /** Why pods of this node do not reach those of others, with the remedy. */
   problem(): string | undefined;
-  /** The path of pod traffic to each other node; none with another CNI plugin, or while it is down. */
+  /**
+   * The path of pod traffic to each other node. Empty with another CNI plugin, or while this agent
+   * is down.
+   */
   podPaths(): Promise<readonly PodPath[]>;
 }
 

@@ -90,8 +90,9 @@ export function nodeNetwork(node: Node, families: readonly IpFamily[]): NodeNetw
 }
 
 /**
- * The nodes that `self` needs routes to: all with podCIDRs other than its own. A podCIDR that holds
- * an address of `self` gets none, since it would take the place of the route to the local network.
+ * The nodes that `self` needs routes to: all whose podCIDRs differ from its own. A node whose
+ * podCIDR contains an address of `self` is left out, since its route would replace the route to the
+ * local network.
  */
 export function remoteNodes(self: NodeNetwork, all: readonly NodeNetwork[]): NodeNetwork[] {
   const holdsSelf = (cidr: string) => self.addresses.some((own) => cidrContains(cidr, own));
@@ -156,7 +157,10 @@ function macOf({ podCidrs: [cidr = ''] }: NodeNetwork): string {
   return bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
 }
 
-/** An IPv6 gateway only names a neighbour entry; a link-local one needs no route of its own. */
+/**
+ * A link-local IPv6 address made from a MAC address, for use as a gateway. The gateway only serves
+ * to name a neighbour entry, and a link-local one needs no route of its own.
+ */
 function linkLocalOf(mac: string): string {
   return formatIp('IPv6', (0xfe80n << 112n) | BigInt(`0x${mac.replaceAll(':', '')}`));
 }

@@ -124,7 +124,8 @@ class CniPodNetwork implements PodNetworkAgent {
   }
 
   async attached(): Promise<ReadonlyMap<string, Attachment>> {
-    // A DEL may end after its file has been read, and before the others have.
+    // Note the running DELs before reading the files: a DEL may finish after its own file has been
+    // read, but before the other files have.
     const wasReleasing = new Set(this.#releasing);
     const found = [...(await this.#files.all())].map(([containerId, attachment]) => {
       const isLeaving = wasReleasing.has(containerId) || this.#releasing.has(containerId);
@@ -140,7 +141,7 @@ class CniPodNetwork implements PodNetworkAgent {
       await this.#attaching.get(containerId)?.catch(() => {});
       const known = await this.#files.read(containerId);
       if (!known) {
-        // Its IP is released as an orphaned reservation.
+        // The file is corrupt, so DEL is impossible. The IP is released as an orphaned reservation.
         await this.#files.remove(containerId);
         continue;
       }
@@ -151,7 +152,10 @@ class CniPodNetwork implements PodNetworkAgent {
     if (failure !== undefined) throw failure;
   }
 
-  /** The pod's former addresses if it had any here and they are still free, otherwise any. */
+  /**
+   * Runs ADD, and requests the addresses that the pod last had on this node. If it had none, or
+   * they are taken, the pod gets any free addresses.
+   */
   async #addWithFormerAddress(
     target: PodNetworkTarget,
     config: CniConfig,
@@ -182,7 +186,8 @@ class CniPodNetwork implements PodNetworkAgent {
       const result = await this.#deps.cni.add(config, containerOf(target, { args }), signal);
       return { ips: addressesOf(config, result), args, result };
     } catch (error) {
-      // Not the caller's signal: its abort may be the cause.
+      // Undo the failed ADD with a signal of its own: the caller's signal may have fired, and be
+      // the reason for the failure.
       const late = AbortSignal.timeout(RELEASE_DEADLINE_MS);
       await this.#release(target, begun, late).catch(() => {});
       throw error;

@@ -95,7 +95,7 @@ export async function repairReservations(
   }
 }
 
-/** Plugins hold it for milliseconds. */
+/** Acquires the plugin's lock. It retries, since plugins hold the lock only for milliseconds. */
 async function lockOf(directory: string): Promise<FileLock> {
   for (let attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
     const outcome = await lockFile(join(directory, LOCK));
@@ -110,7 +110,7 @@ async function readReservations(directory: string): Promise<readonly Reservation
   return Promise.all(
     addresses.map(async (address) => {
       const text = await readFile(join(directory, address), 'utf8').catch(() => '');
-      // Some file systems leave zeros where text should have been.
+      // After a power failure, some file systems leave zero bytes where the text should be.
       const [owner = ''] = text.replaceAll('\0', '').trim().split(/\s/);
       return { address, owner };
     }),

@@ -45,7 +45,10 @@ import { describePaths } from './pod-paths.ts';
 import { applyServiceRoutes } from './service-routes.ts';
 import { enableForwarding } from './sysctls.ts';
 
-/** Our routes, our device, our settings, or a link that may have had routes of ours. */
+/**
+ * Matches the lines of `ip monitor` about our routes, devices or sysctls, or about a link going
+ * down, which may have had routes of ours.
+ */
 const OURS_LOST = new RegExp(
   `proto ${ROUTE_PROTOCOL}|${DEVICE_PREFIX}|state DOWN|forwarding|rp_filter`,
 );
@@ -83,7 +86,7 @@ export class NodeRoutes {
   readonly #podRanges: () => readonly string[];
   readonly #queue: SyncQueue;
   #encryption: Encryption | undefined;
-  /** The last one that the mesh has told. */
+  /** This node's address outside its NAT, as the mesh last reported it. */
   #outerAddress: string | undefined;
   /** The MTU for new pods; undefined until they may send. */
   #mtu: number | undefined;
@@ -225,7 +228,10 @@ export class NodeRoutes {
     return { self, nodes, podRanges, synced, interfaces, uplink, undialable, outerAddress };
   }
 
-  /** The fields that a reconcile reads: Nodes report their status often. */
+  /**
+   * The fields of a Node that a reconcile reads. Other changes are ignored, because Nodes report
+   * their status often.
+   */
   #inputOf(node: Node): string {
     const { annotations = {} } = node.metadata;
     const keys = [annotations[KEYS_ANNOTATION], annotations[ROTATE_ANNOTATION]];

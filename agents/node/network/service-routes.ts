@@ -15,7 +15,10 @@ import { batch, DEVICE_PREFIX, ROUTE_PROTOCOL, show } from './links.ts';
 
 type Link = { readonly ifindex: number; readonly ifname?: string };
 
-/** IPv4 has such a rule from the start, IPv6 does not. */
+/**
+ * The priority of the rule that consults the table `default`. The kernel creates such a rule for
+ * IPv4, but not for IPv6.
+ */
 const RULE_PRIORITY = '32767';
 const RULE = ['priority', RULE_PRIORITY, 'protocol', ROUTE_PROTOCOL];
 
@@ -36,7 +39,7 @@ export async function applyServiceRoutes(
         cidrs.map((cidr) => `route ${verb} ${cidr} dev ${ifname} table default metric ${ifindex}`),
       );
   const gone = former.filter((cidr) => !serviceCidrs.includes(cidr));
-  // A route that is gone already could not be deleted.
+  // Deleting a route that no longer exists would fail, so each obsolete route is replaced first.
   await batch('ip', [...linesOf('replace', [...serviceCidrs, ...gone]), ...linesOf('del', gone)]);
   const ipv6 = serviceCidrs.filter((cidr) => familyOf(cidr) === 'IPv6');
   if (ipv6.length > 0) await applyRules(ipv6);

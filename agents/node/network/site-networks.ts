@@ -5,7 +5,7 @@ import { cidrsOverlap, hostCidr, parseIp, parseRange } from '../../../src/lib/ip
 import { DEVICE_PREFIX, ROUTE_PROTOCOL, show } from './links.ts';
 
 export type SiteNetwork = {
-  /** A single machine has the longest prefix. */
+  /** A single machine is written as a /32 or /128. */
   readonly cidr: string;
   readonly kind: 'network' | 'route' | 'address' | 'gateway' | 'name server';
   readonly device?: string | undefined;
@@ -20,9 +20,15 @@ export type HostRoute = {
   readonly protocol?: string;
 };
 
-/** Shorter prefixes replace the default route, as those of VPNs do. */
+/**
+ * Routes with shorter prefixes are ignored: they stand in for the default route, as those of VPNs
+ * do.
+ */
 const NETWORK_BITS_MIN = 8;
-/** A host that resolves the cluster's names lists `kube-dns`, which has this offset. */
+/**
+ * The offset of `kube-dns` in the Service range. A host that resolves the cluster's names lists
+ * that address as a name server.
+ */
 const CLUSTER_DNS_OFFSET = 10n;
 
 /** Reads the routes of all tables, and the host's name servers. Rejects with command-failed. */
@@ -51,8 +57,9 @@ export function siteNetworksOf(
 }
 
 /**
- * Those of `networks` that share addresses with a range of a running cluster. A route to exactly the
- * range, or its DNS address as a name server, was set up for the cluster. Pure.
+ * The `networks` that share addresses with a range of a running cluster. A route to exactly that
+ * range, or the range's DNS address as a name server, was set up for the cluster and does not
+ * count. Pure.
  */
 export function overlapping(networks: readonly SiteNetwork[], range: string): SiteNetwork[] {
   const dns = (parseRange(range)?.first ?? 0n) + CLUSTER_DNS_OFFSET;
@@ -84,7 +91,10 @@ export function concernsRanges(line: string, ranges: readonly string[]): boolean
 
 const blockOf = (text: string): string => (parseIp(text) === undefined ? text : hostCidr(text));
 
-/** A pod's link has only single addresses: the pod's, and its gateway's. */
+/**
+ * True for a route of the pod network. A pod's veth link has only routes to single addresses: the
+ * pod's, and its gateway's.
+ */
 const isOurs = ({ dst, dev = '', protocol }: HostRoute): boolean =>
   protocol === ROUTE_PROTOCOL ||
   dev.startsWith(DEVICE_PREFIX) ||

@@ -1,4 +1,4 @@
-/** Keeps up with the host's networks that overlap the cluster's ranges, and warns once of each. */
+/** Tracks the host's networks that overlap the cluster's ranges, and warns once about each. */
 
 import { serviceRangesOf } from '../../../src/contracts/cluster-addresses.ts';
 import { currentPodCidrs, POD_RANGE_KIND } from '../../common/pod-ranges.ts';
@@ -27,7 +27,10 @@ export type SiteOptions = { readonly clusterCidrs: readonly string[]; readonly c
 const KEY = 'all';
 /** Changes within this time are read together. */
 const BATCH_MS = 100;
-/** A change of name servers causes no message of the kernel. */
+/**
+ * The host's networks are also polled, because `ip monitor` does not report a change of name
+ * servers.
+ */
 const REREAD_MS = 300_000;
 
 /** Returns the function that takes each line of `ip monitor`, or undefined if some were missed. */
@@ -51,7 +54,8 @@ export function followSite(
     timeoutMs: 'none',
     async reconcile() {
       const added = currentPodCidrs(client, clusterCidrs).slice(clusterCidrs.length);
-      // Another CNI plugin routes pods its own way.
+      // With another CNI plugin the added pod ranges are not checked: that plugin routes pods its
+      // own way.
       const isOurs = added.length > 0 && !(await hasOwnCni(confDir));
       read = serviceRanges();
       const further = read.slice(clusterCidrs.length);
@@ -70,7 +74,8 @@ export function followSite(
   );
   deps.defer(client.informer(POD_RANGE_KIND).subscribe(() => reads.add(KEY)));
   deps.defer(
-    // A node that has just joined has no Node yet.
+    // A node that has just joined has no Node object to attach an event to, so warn when the Node
+    // appears.
     nodes.subscribe(({ type, key }) => {
       if (type === 'added' && key.name === nodeName) warnOfOverlaps();
     }),

@@ -27,7 +27,10 @@ const SYSCTLS: Readonly<Record<IpFamily, Sysctls>> = {
   },
 };
 
-/** Templates, and links to containers, which must not become the host's router. */
+/**
+ * Entries of /proc/sys/net/ipv6/conf that must not get accept_ra=2: `all`, `default` and `lo`, and
+ * the links to containers, which must not become the host's router.
+ */
 const NOT_AN_UPLINK = /^(?:all|default|lo|br-[0-9a-f]{12})$|^(?:veth|docker|cni|skein\.)/;
 
 /** Kinds of links whose owners (Docker, VPNs, virtual machines) may need forwarding as well. */

@@ -26,7 +26,10 @@ export type CheckDeps = {
   readonly clock: Clock;
   /** The port of a node's API; undefined if the node is no member. */
   readonly apiPortOf: (node: string) => number | undefined;
-  /** Has a node run `probeBack`. Rejects with remote-failed if its release cannot; has a deadline. */
+  /**
+   * Asks a node over the mesh to run `probeBack`. Rejects with remote-failed if the node's release
+   * does not support that. Has a deadline.
+   */
   readonly ask: (node: string, signal: AbortSignal) => Promise<PeerView>;
 };
 
@@ -34,7 +37,10 @@ export type CheckDeps = {
 const ATTEMPTS = 10;
 const ATTEMPTS_BACK = 4;
 const ATTEMPT_INTERVAL_MS = 500;
-/** The peer's attempts then end with the last of this node. */
+/**
+ * When to ask the peer to probe back, so that its attempts end together with this node's last
+ * attempt.
+ */
 const ASK_AFTER_MS = (ATTEMPTS - ATTEMPTS_BACK) * ATTEMPT_INTERVAL_MS;
 
 /** The network of this process. */
@@ -80,7 +86,8 @@ async function gatherEvidence(deps: CheckDeps, peer: Peer, signal: AbortSignal):
     deps.network.sourceFor(peer.address),
   ]);
   if (view === 'silent') return { kind: 'silent', peer };
-  // Its SYN and our answer have both passed the tunnel: only the peer's own ports are closed.
+  // The peer's SYN and our answer have both passed through the tunnel. So the tunnel works, and our
+  // probes failed only because the peer's own ports are closed.
   if (view?.reachesTunnel) return { kind: 'reached', peer };
   return { kind: 'failed', peer, view, answersOutside, source };
 }
@@ -117,7 +124,10 @@ export function reachesTunnel(
   return untilAnswered(deps.clock, attempt, limits);
 }
 
-/** Virtual machines behind NAT all have the same address, at which each would reach itself. */
+/**
+ * True if the peer's own address, outside the tunnel, answers. False without a probe if this host
+ * has the same address, as virtual machines behind NAT do: each would only reach itself.
+ */
 async function reachesAddress(
   deps: CheckDeps,
   { name, address, isUndialable }: Peer,
@@ -128,7 +138,10 @@ async function reachesAddress(
   return untilAnswered(deps.clock, () => deps.network.answers(address, port), limits);
 }
 
-/** Attempts overlap, so that a slow link has the whole deadline of each. */
+/**
+ * Repeats `attempt` until one is answered. A new attempt does not cancel the earlier ones, so that
+ * on a slow link each has its whole deadline.
+ */
 async function untilAnswered(
   clock: Clock,
   attempt: (index: number) => Promise<boolean>,

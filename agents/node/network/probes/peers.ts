@@ -16,11 +16,14 @@ export type Peer = {
   readonly tunnel: string;
   /** Neither cordoned nor tainted, except for its pod network. */
   readonly takesPods: boolean;
-  /** Its address is not expected to answer. Default false. */
+  /**
+   * True if other nodes cannot dial the node, so its address is not expected to answer. Default
+   * false.
+   */
   readonly isUndialable?: boolean;
 };
 
-/** The peers of one round, whatever the cluster's size. */
+/** The most peers probed in one round, whatever the cluster's size. */
 const PEERS_MAX = 3;
 const OWN_TAINT = 'node.kubernetes.io/network-unavailable';
 
@@ -55,9 +58,10 @@ export function ringOf(nodes: readonly Node[], self: string): Node[] {
 }
 
 /**
- * The nodes of a round: the one that is `likely` to answer, so that a node with a working tunnel does not
- * take itself for isolated, and others in turn, so that every pair is probed in time. The first round
- * has both neighbours by name, of which one is probably at the same site.
+ * Chooses the nodes to probe in a round. The node that is `likely` to answer is always included, so
+ * that a node with a working tunnel does not conclude that it is isolated. The others take turns,
+ * so that every pair is probed eventually. The first round has both neighbours by name, of which
+ * one is probably at the same site.
  */
 export function choosePeers(ring: readonly Node[], round: number, likely?: string): Node[] {
   const start = (round * (PEERS_MAX - 1) - 1) % ring.length;

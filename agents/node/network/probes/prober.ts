@@ -29,16 +29,22 @@ export type ProberDeps = CheckDeps &
   };
 
 export type ProberOptions = TunnelSettings & {
-  /** The cluster's, the primary one first. */
+  /** The cluster's IP families, the primary one first. */
   readonly families: readonly IpFamily[];
 };
 
 const ROUND_INTERVAL_MS = 10_000;
-/** Before a round from or to a metered node, by whether all peers of the last one have answered. */
+/**
+ * The pause before a round from or to a metered node. It depends on whether all peers answered in
+ * the last round.
+ */
 const METERED_INTERVAL_MS = { answered: 300_000, unanswered: 60_000 };
 /** Gives routes time to appear. */
 const FIRST_ROUND_DELAY_MS = 1000;
-/** Before the round that confirms a failure, so that a short outage does not span both. */
+/**
+ * The pause before the round that confirms a failure. It is long enough that a short outage does
+ * not span both rounds.
+ */
 const CONFIRMATION_DELAY_MS = 5000;
 
 /** Probes until the agent ends. */
@@ -48,7 +54,7 @@ export class Prober {
   readonly #nodes: Informer<Node>;
   readonly #verdicts: Verdicts;
   #rounds = 0;
-  /** Of the last round. */
+  /** The results of the last round. */
   #results: readonly Result[] = [];
   /** True while no round is scheduled, because there is no peer. */
   #isAlone = false;
@@ -80,7 +86,10 @@ export class Prober {
     return this.#verdicts.problem;
   }
 
-  /** Serves the node `name`, which does not reach this one. Rejects with network-failed if it is unknown. */
+  /**
+   * Probes back for the node `name`, which cannot reach this node's tunnel. Rejects with
+   * network-failed if that node is unknown.
+   */
   async answer(name: string, signal: AbortSignal): Promise<PeerView> {
     const asker = this.#peer(name);
     if (asker === undefined)
@@ -137,7 +146,8 @@ export class Prober {
     const present = findCondition(node, NETWORK_UNAVAILABLE);
     const { status, reason = '', message } = present ?? WORKS;
     if (status === verdict.status && message === verdict.message) return true;
-    // Another program's condition is replaced only by worse news.
+    // A condition that another program has written is replaced only if it is not True, and our
+    // probes have found a fault.
     if (!OWN_REASONS.includes(reason) && (status === 'True' || verdict === WORKS)) return true;
     const condition = { type: NETWORK_UNAVAILABLE, ...verdict };
     return writeCondition(this.#deps, node, { condition, isWarning: verdict !== WORKS });

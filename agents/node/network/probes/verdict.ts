@@ -36,7 +36,7 @@ export const WORKS: ConditionState = {
   reason: 'PodNetworkWorks',
   message: 'no probe of the pod network fails',
 };
-/** Any other reason is another program's. */
+/** The reasons that the probes write. A condition with any other reason is another program's. */
 export const OWN_REASONS = [
   WORKS.reason,
   'AddressUnreachable',
@@ -44,7 +44,10 @@ export const OWN_REASONS = [
   'SomeNodesUnreachable',
 ];
 
-/** One more than for an isolated node, so that this has reported itself before its peers do. */
+/**
+ * The failed rounds after which a single unreachable peer is reported. An isolated node needs one
+ * round fewer, so it reports itself before its peers report it.
+ */
 const BROKEN_PAIR_ROUNDS = 3;
 const NAMES_SHOWN_MAX = 3;
 const NAT_REMEDY = `install wireguard-tools on all nodes, let UDP ${WIREGUARD_PORTS.join(', ')} out of each site and into one node that can be dialled, and see "skein status --paths"`;
@@ -85,7 +88,7 @@ export class Verdicts {
     const previous = this.#suspicion;
     this.#suspicion = undefined;
     if (reached.length > 0 || results.length === 0) {
-      // A peer that reaches nobody reports that itself.
+      // Ignore a peer that reaches no other node either: it reports its isolation itself.
       const pairs = failures.filter((one) => one.view === undefined || reachesOthers(one));
       for (const { kind, peer } of results) {
         if (kind !== 'silent' && !pairs.some((one) => one.peer === peer))
@@ -94,7 +97,8 @@ export class Verdicts {
       this.#evaluatePairs(self, pairs);
     } else if (!failures.every(hasWrongAddress)) {
       const found = isolation(self, failures, this.#settings);
-      // The first wording stays: the suggested address may differ from peer to peer.
+      // When a finding is confirmed, keep its first message: the suggested address may differ from
+      // peer to peer.
       const isConfirmed = previous?.status === found.status && previous.reason === found.reason;
       this.#suspicion = isConfirmed ? previous : found;
       if (isConfirmed) this.#verdict = previous;
@@ -123,8 +127,9 @@ export class Verdicts {
 }
 
 /**
- * The node that the next round has to include: one that has answered, or else one that a peer reaches.
- * Without the latter, a node would be blamed for a few peers whose firewalls drop probes.
+ * The node that the next round has to include: one that has answered, or else one that a peer
+ * reaches. Without the second choice, this node would be blamed just because the firewalls of a few
+ * peers drop probes.
  */
 export function likelyToAnswer(results: readonly Result[]): string | undefined {
   const reached = results.find(({ kind }) => kind === 'reached')?.peer.name;
@@ -138,7 +143,10 @@ const reachesOthers = ({ view }: Failure): boolean => Boolean(view?.reachedNodes
 const hasWrongAddress = ({ view, answersOutside }: Failure): boolean =>
   !answersOutside && view?.reachesAddress === true;
 
-/** The condition of a node that reaches none of its live peers. It names none, since they change by round. */
+/**
+ * The condition of a node that reaches none of its live peers. The message names no peers, since
+ * they change from round to round.
+ */
 function isolation(
   self: Peer,
   failures: readonly Failure[],

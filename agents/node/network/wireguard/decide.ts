@@ -19,16 +19,19 @@ export type Peer = {
 /** The path to a peer's device, where one end is behind NAT. */
 export type Way = {
   readonly endpoint: string | undefined;
-  /** True once an endpoint has answered, and while it was the last ping that it answered. */
+  /**
+   * `isFound` is true once an endpoint has answered. `isConfirmed` is true while that endpoint has
+   * answered the last ping.
+   */
   readonly isFound: boolean;
   readonly isConfirmed: boolean;
-  /** True a few seconds after it was found. */
+  /** True from a few seconds after the endpoint was found. */
   readonly isSettled: boolean;
   /** Default: that of the device. */
   readonly mtu?: number;
 };
 
-/** What `nat/` knows. */
+/** The paths through NAT that the code in `nat/` has found. */
 export interface Detours {
   /** Undefined if the two nodes can dial each other. */
   wayTo(peer: Peer, generation: number): Way | undefined;
@@ -39,7 +42,7 @@ export interface Detours {
 export type PeerPlan = {
   readonly publicKey: string;
   readonly endpoint: string | undefined;
-  /** An endpoint that the device has learned stays. Default false. */
+  /** If true, an endpoint that the device has already learned is kept. Default false. */
   readonly roams?: boolean;
   readonly allowedIps: readonly string[];
   /** Turning it on starts the handshake, also after a reboot that the peer has not noticed. */
@@ -82,8 +85,9 @@ export const portOf = (generation: number): number => WIREGUARD_PORTS[generation
 export const deviceOf = (generation: number): string => `${WIREGUARD_PREFIX}${generation % 2}`;
 
 /**
- * True if the key is too old, or a rotation was requested since it was made. Also if the clock has
- * gone back before it: peers take a handshake with an earlier time than the key's last for a replay.
+ * True if the key must be rotated: it is too old, or a rotation was requested since it was made.
+ * Also true if the clock has been set back to before the key was made, because peers reject a
+ * handshake as a replay if its time is earlier than that of the key's last handshake.
  */
 export function isDue(key: OwnKey, { nowMs, keyAgeMsMax, request }: RotationPolicy): boolean {
   const ageMs = nowMs - key.createdAtMs;
@@ -102,7 +106,8 @@ export function decideKeys(
   policy: RotationPolicy,
 ): readonly OwnKey[] {
   const [latest] = held;
-  // With a predecessor still held, its device may have routes: it cannot take the next key yet.
+  // Do not rotate while the previous key is still held. The next key would use that key's device,
+  // which may still have routes.
   const rotates =
     latest &&
     held.length === 1 &&
@@ -163,7 +168,8 @@ function planDevice(key: OwnKey, all: readonly Peer[], detours: Detours): Device
       if (way === undefined) {
         return { publicKey, endpoint: joinHostPort(peer.address, port), allowedIps, keepalive };
       }
-      // Both ends find a path at the same moment, and their handshakes must not cross.
+      // Both ends find a path at the same moment, and two crossing handshakes cancel each other. So
+      // the end with the smaller key starts, and the other waits until the path has settled.
       const isTurn = way.isSettled || (way.isFound && key.publicKey < publicKey);
       const { endpoint, isConfirmed } = way;
       return {

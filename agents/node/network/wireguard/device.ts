@@ -21,7 +21,10 @@ export type LinkPlan = {
   readonly addresses: readonly string[];
   /** One more address, which only routes that name it use as a source. Default: none. */
   readonly transitAddress?: string | undefined;
-  /** Only stored for a restart of wireguard-go; the caller adds them. */
+  /**
+   * These routes are only stored, for a restart of wireguard-go. The caller adds them to the
+   * kernel.
+   */
   readonly routes: readonly RoutePlan[];
 };
 
@@ -79,7 +82,8 @@ export class WireguardDevice {
     const whole = changesOf(plan, UNCONFIGURED, this.#keyFile);
     await writeSecretFile(`${directory}/wg-set`, whole.join(' '));
     await writeSecretFile(`${directory}/ip-batch`, `${restore.join('\n')}\n`);
-    // Up first: wireguard-go reports a port that is taken only while the device is up.
+    // Bring the device up first: wireguard-go reports that a port is in use only while the device
+    // is up.
     await hostLinks.change(linkLines(name, link, present));
     await this.#set(changesOf(plan, state, KEY_PIPE), plan.key.privateKey);
   }
@@ -153,7 +157,8 @@ function changesOf(
     ...(state.port === port ? [] : ['listen-port', String(port)]),
     ...peers.flatMap((peer) => {
       const has = present.get(peer.publicKey);
-      // A new process knows no path yet, and must not stop what keeps the old one open.
+      // A restarted node process knows no path yet. Keep the device's endpoint and its keep-alives,
+      // which hold the existing path open.
       const wanted =
         peer.roams && has?.endpoint
           ? { ...peer, endpoint: has.endpoint, keepalive: peer.keepalive || has.keepalive }
@@ -170,7 +175,8 @@ function changesOf(
 function linkLines(name: string, link: LinkPlan, present: Interface | undefined): string[] {
   const transit = link.transitAddress && hostCidr(link.transitAddress);
   const isMissing = transit && !(present && addressesOn(present).includes(transit));
-  // IPv6 picks no deprecated address as a source, and IPv4 picks the first.
+  // The transit address must not become the default source. IPv6 avoids it because it is deprecated
+  // (`preferred_lft 0`), and IPv4 because it is not the device's first address.
   const lines = isMissing ? [`${addressLine(transit, name)} preferred_lft 0`] : [];
   return [...deviceLines(name, link, present), ...lines];
 }

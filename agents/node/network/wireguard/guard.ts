@@ -15,7 +15,10 @@ const ENCRYPTED = `"${WIREGUARD_PREFIX}*"`;
 
 const PORTS = anyOf(WIREGUARD_PORTS.map(String));
 
-/** A relayed path has a smaller MTU than the pods, and clients outside may not hear ICMP. */
+/**
+ * Clamps the TCP MSS to the route's MTU. A relayed path has a smaller MTU than the pods, and
+ * clients outside the cluster may not receive ICMP.
+ */
 const SEGMENT_SIZE: NftChain = {
   name: 'segment-size',
   hook: 'type filter hook forward priority mangle',
@@ -72,7 +75,8 @@ export function guardRules(
     ),
   };
   const hasNat = undialable.size > 0;
-  // What this node relays keeps its source: the receiver's device answers to it.
+  // Exempt the WireGuard packets that this node relays from source NAT: the receiver's device sends
+  // its answers to the packet's source.
   const relayed = (hasNat ? podRanges : []).map(
     (cidr) =>
       `${isRemotePod(cidr, 'saddr')} ${isRemotePod(cidr, 'daddr')} udp sport ${PORTS} udp dport ${PORTS} accept`,
@@ -91,8 +95,9 @@ export function guardRules(
 }
 
 /**
- * Peers accept only sources in the node's podCIDR. These rules also preempt the service proxy's
- * `masquerade`, whose connections the kernel drops when a rotation moves them to another device.
+ * Source NAT for packets that enter a tunnel, since peers accept only sources in this node's
+ * podCIDR. These rules also preempt the service proxy's `masquerade`, because the kernel drops
+ * masqueraded connections when a key rotation moves them to another device.
  */
 function sourceNatRules(podCidr: string): readonly string[] {
   const header = headerOf(podCidr);

@@ -7,11 +7,11 @@ import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { KEYS_ANNOTATION } from '../encryption.ts';
 import { isKey } from './keys.ts';
 
-/** Of a node that cannot be dialled. */
+/** The fields that only the record of an undialable node has. */
 export type NatRecord = {
-  /** Nodes that can be dialled, and that it reaches directly. */
+  /** The nodes that can be dialled, and that this node reaches directly. */
   readonly relays?: readonly string[];
-  /** While there are none: its address as the mesh's peers see it. */
+  /** The node's address as its mesh peers see it. Only set while it has no relays. */
   readonly outerAddress?: string;
 };
 

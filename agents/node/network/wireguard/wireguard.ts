@@ -69,7 +69,10 @@ export type WireguardOptions = {
   readonly stateDir: string;
 };
 
-/** Joins and rotations pass through states that are reported only if they last this long. */
+/**
+ * A problem is reported only if it lasts this long, since joins and key rotations briefly pass
+ * through states that look like problems.
+ */
 const WARN_AFTER_MS = 30_000;
 const WARN_INTERVAL_MS = 600_000;
 
@@ -104,7 +107,10 @@ class Wireguard implements Encryption {
   /** By reason: when a lasting problem is reported next. */
   readonly #warnAtMs = new Map<string, number>();
   #keys: readonly OwnKey[];
-  /** Of the last `apply` that wanted tunnels: the peers that have routes, and what NAT needs. */
+  /**
+   * As of the last `apply` that wanted tunnels: its view, and the peers that got routes over
+   * WireGuard.
+   */
   #routed: { readonly view: NetworkView; readonly peers: readonly Peer[] } | undefined;
   #nat: NatTraversal | undefined;
   #guarding: Promise<unknown> = Promise.resolve();
@@ -160,7 +166,8 @@ class Wireguard implements Encryption {
       await this.#table.verify();
       return this.#table.apply(new Map([['guard', guardRules(view, mode)]]));
     });
-    // Another node's NAT must not keep this one's pods from starting. The Node shows the refusal.
+    // With encryption off, WireGuard is only needed for NAT, and another node's NAT must not keep
+    // this node's pods from starting. The Node's condition still shows the refusal.
     if ((await applied) || mode === 'off') return;
     const text = `nftables refused table ${GUARD_TABLE.name}; the node's log has the cause`;
     throw new SkeinError('network-failed', text, { retryable: true });
@@ -174,7 +181,8 @@ class Wireguard implements Encryption {
       this.#report('WireGuardFailed', false);
     } catch (error) {
       if (!this.#deps.signal.aborted) this.#report('WireGuardFailed', messageOf(error), 0);
-      // Nobody has asked for WireGuard here, so the program may be missing for long: repairs look again.
+      // With encryption off, nobody has asked for WireGuard on this node, so its program may be
+      // missing for a long time. Do not retry at once; the periodic repair tries again.
       if (this.#options.mode !== 'off' || !hasCode(error, 'prerequisite-missing')) throw error;
     }
   }
@@ -191,7 +199,8 @@ class Wireguard implements Encryption {
   }
 
   async #encrypt(view: NetworkView, plaintext: NetworkPlan): Promise<void> {
-    // Stale records would replace keys that work.
+    // Leave the previous process's devices alone until the informer has synced: stale records would
+    // replace keys that work.
     const isRunning = this.#devices.some(({ name }) => linkOf(view, name));
     if (this.#phase === 'inherited' && isRunning && !view.synced) return;
     this.#phase = 'managed';
@@ -199,7 +208,8 @@ class Wireguard implements Encryption {
     const { peers } = known;
     const failures: unknown[] = [];
     const failed = (error: unknown): void => void failures.push(error);
-    // Each step runs whatever failed before it: a removed node must lose its access.
+    // Each step runs even if an earlier one has failed, because a removed node must lose its
+    // access.
     if (view.synced) await this.#updateKeys(peers).catch(failed);
     await this.#traverse({ ...known, view, keys: this.#keys, mtu: this.mtu(view) }).catch(failed);
     const plan = planTunnels(this.#keys, peers, this.#nat);
@@ -242,7 +252,10 @@ class Wireguard implements Encryption {
     await this.#nat.update(situation);
   }
 
-  /** Stops sending, then withdraws the keys, and receives until every peer has noticed. */
+  /**
+   * Turns WireGuard off without losing packets: it stops sending, then withdraws this node's keys,
+   * and keeps receiving until no peer accepts them any more.
+   */
   async #withdraw(view: NetworkView, plaintext: NetworkPlan): Promise<void> {
     this.#routed = undefined;
     await applyRoutes(view, plaintext);

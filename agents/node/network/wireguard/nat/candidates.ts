@@ -3,7 +3,7 @@
  * Pure: monotonic time is passed with each call.
  */
 
-/** The best first. */
+/** The kinds of candidates, the most preferred first. */
 const KINDS = ['advertised', 'observed', 'relayed'] as const;
 
 export type CandidateKind = (typeof KINDS)[number];
@@ -12,7 +12,12 @@ export type Ping = { readonly endpoint: string; readonly nonce: string };
 
 /** The endpoint in use. It stays while none answers: the peer's process may be down. */
 export type Choice = Offer & {
-  /** `confirmed`: its last ping was answered. `silent`: nor were the repetitions. */
+  /**
+   * - `confirmed`: the last ping was answered.
+   * - `asked`: a ping is unanswered so far, and is being repeated.
+   * - `silent`: the repetitions were not answered either.
+   * - `lost`: nor was a later ping.
+   */
   readonly state: 'confirmed' | 'asked' | 'silent' | 'lost';
   /** False in the first seconds after it was chosen. */
   readonly isSettled: boolean;
@@ -21,27 +26,34 @@ export type Choice = Offer & {
 
 type Candidate = Offer & {
   works: boolean;
-  /** The pings since its last answer. */
+  /** The number of pings sent since the candidate's last answer. */
   unanswered: number;
-  /** By nonce, when the last of them were sent. */
+  /** The send times of the latest unanswered pings, by nonce. */
   readonly sent: Map<string, number>;
   sentMs: number;
   dueMs: number;
   roundTripMs: number;
 };
 
-/** Between the pings of a working endpoint, and of all while none works. */
+/** The ping interval of a working endpoint, and of all candidates while none works. */
 const INTERVAL_MS = 5000;
-/** Between the pings of a better one. A router keeps an unanswered mapping for 30 s. */
+/**
+ * The ping interval of a candidate that would be better than the endpoint in use. It is below the
+ * 30 s for which a router keeps an unanswered mapping.
+ */
 const SEARCH_INTERVAL_MS = 20_000;
-/** With a node that pays for its traffic, both are this many times as long. */
+/** If either node is metered, both intervals are multiplied by this. */
 const METERED_FACTOR = 12;
 /** A ping is repeated after two round trips of the endpoint in use, within these bounds. */
 const RETRY_MS_MIN = 400;
 const RETRY_MS_MAX = 4000;
 /** With 2 % loss each way, seven pings in a row fail once in 6 billion. */
 const RETRIES = 6;
-/** Packets on their way over the former path can make WireGuard return to it. */
+/**
+ * After a switch, the new endpoint is confirmed by this many further pings, CONFIRMATION_MS apart,
+ * and the device is configured again each time. Packets still in flight on the former path can make
+ * WireGuard return to that path.
+ */
 const CONFIRMATIONS = 3;
 const CONFIRMATION_MS = 700;
 const HEARD_MAX = 2;
@@ -50,7 +62,10 @@ const NONCES_MAX = 8;
 export class Candidates {
   isMetered = false;
   #all = new Map<string, Candidate>();
-  /** From Nodes and key records, from the peer's pings, and the sources of those pings. */
+  /**
+   * The candidates by source: `known` from Nodes and key records, `told` from the content of the
+   * peer's pings, and `heard` from the source addresses of those pings.
+   */
   readonly #offers: Record<'known' | 'told' | 'heard', readonly Offer[]> = {
     known: [],
     told: [],
@@ -59,7 +74,7 @@ export class Candidates {
   #chosen: Candidate | undefined;
   #confirmations = 0;
   #lastHeard: string | undefined;
-  /** Until then all are probed, whatever works. */
+  /** Until this time all candidates are pinged, even if the chosen one works. */
   #searchUntilMs = 0;
 
   /** Undefined until an endpoint has answered. */
@@ -88,7 +103,10 @@ export class Candidates {
     this.#all = all;
   }
 
-  /** A ping of the peer has come from `endpoint`, which is therefore worth one of ours. */
+  /**
+   * Records that a ping of the peer has come from `endpoint`, which makes that endpoint worth
+   * pinging.
+   */
   hear(endpoint: string): void {
     if (!this.#all.has(endpoint)) {
       const offer = { endpoint, kind: 'observed' } as const;
@@ -96,12 +114,16 @@ export class Candidates {
     }
     const candidate = this.#all.get(endpoint);
     if (candidate && !candidate.works) this.#hurry(candidate);
-    // The peer has moved, or it doubts the path in use.
+    // A ping from another source than last time means that the peer has moved, or doubts the path
+    // in use. Check that path soon.
     if (this.#chosen && endpoint !== this.#lastHeard) this.#hurry(this.#chosen);
     this.#lastHeard = endpoint;
   }
 
-  /** Our own outer address has changed: all are tried anew, which tells the peer of it. */
+  /**
+   * Call when our own outer address has changed. All candidates are pinged again, which tells the
+   * peer the new address.
+   */
   search(nowMs: number): void {
     this.#searchUntilMs = nowMs + 2 * this.#retryMs;
     for (const candidate of this.#all.values()) {
@@ -114,7 +136,8 @@ export class Candidates {
   takePings(nowMs: number, newNonce: () => string): { pings: Ping[]; nextMs: number } {
     const pings: Ping[] = [];
     let nextMs = Number.POSITIVE_INFINITY;
-    // The chosen one first: its silence makes the others wanted.
+    // Handle the chosen candidate first: whether it is silent decides whether the others are
+    // pinged.
     for (const candidate of new Set([this.#chosen ?? [], [...this.#all.values()]].flat())) {
       if (!this.#isWanted(candidate, nowMs)) {
         Object.assign(candidate, { works: false, unanswered: 0, dueMs: 0 });
@@ -183,7 +206,11 @@ export class Candidates {
     candidate.dueMs = Math.min(candidate.dueMs, candidate.sentMs + this.#retryMs);
   }
 
-  /** A repetition makes the peer ping too: if all pings were repeated, neither would ever rest. */
+  /**
+   * The time until an unanswered ping is repeated. It grows with the round trip, because a
+   * repetition makes the peer ping too: if every ping on a slow link were repeated, neither end
+   * would ever pause.
+   */
   get #retryMs(): number {
     return Math.min(Math.max(2 * (this.#chosen?.roundTripMs ?? 0), RETRY_MS_MIN), RETRY_MS_MAX);
   }

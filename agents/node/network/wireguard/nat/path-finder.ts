@@ -21,12 +21,12 @@ export type Target = {
   readonly own: OwnKey;
   readonly publicKey: string;
   readonly known: readonly Offer[];
-  /** True if it can be dialled, so that it sees this node from outside. */
+  /** True if the peer can be dialled, so that it sees this node's address from outside the NAT. */
   readonly isOutside: boolean;
   readonly isMetered: boolean;
   /** The name of the node that a relayed endpoint leads through. */
   readonly via: string | undefined;
-  /** What this node's own link allows. */
+  /** The largest MTU that this node's own link allows, for each kind of path. */
   readonly mtuMax: { readonly direct: number; readonly relayed: number };
 };
 
@@ -93,7 +93,10 @@ export class PathFinder {
     return this.#sessions.get(idOf(name, generation))?.candidates;
   }
 
-  /** Of the endpoint in use; until that is measured, an estimate. Undefined without an endpoint. */
+  /**
+   * The MTU of the endpoint in use; an estimate until it has been measured. Undefined without an
+   * endpoint.
+   */
   mtuOf(name: string, generation: number): number | undefined {
     const session = this.#sessions.get(idOf(name, generation));
     const path = session && pathOf(session);
@@ -109,7 +112,7 @@ export class PathFinder {
     }
   }
 
-  /** Ignores all that no target has sent. */
+  /** Handles a received datagram. Ignores any that is not from a target. */
   receive(datagram: Buffer, from: string): void {
     const session = this.#byTag.get(senderOf(datagram));
     const message = session && decodePing(session.keys, datagram);
@@ -147,7 +150,9 @@ export class PathFinder {
     if (known.includes(seenAs)) return;
     const others = known.filter((one) => one !== before);
     this.#outer.set(generation, [seenAs, ...others].slice(0, OUTER_ENDPOINTS_MAX));
-    // Behind symmetric NAT each further peer sees another port, which is no news.
+    // Search only if this is our first outer endpoint, or this peer saw a different one before.
+    // Behind symmetric NAT each further peer sees another port, which does not mean that our
+    // address has changed.
     if (before !== undefined || known.length === 0) this.search();
   }
 
@@ -194,7 +199,10 @@ function pathOf({ candidates: { choice }, target }: Session): Path | undefined {
     : { id: choice.endpoint, mtuMax: mtuMax.direct, isMetered };
 }
 
-/** A session lasts as long as both keys. Undefined if they are unusable. */
+/**
+ * Returns the former session if both keys are unchanged, and otherwise a new one. Undefined if the
+ * keys are unusable.
+ */
 function renewed(former: Session | undefined, target: Target): Session | undefined {
   const isSame =
     former?.target.publicKey === target.publicKey &&

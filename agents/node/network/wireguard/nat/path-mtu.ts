@@ -15,7 +15,7 @@ export type Path = {
 export type Probe = { readonly nonce: string; readonly mtu: number };
 
 type Search = {
-  /** The largest size that was answered, and the largest that still may be. */
+  /** `low` is the largest size that was answered, and `high` the largest that may still work. */
   low: number;
   high: number;
   /** The size on trial. */
@@ -27,14 +27,17 @@ type Search = {
 
 /** WireGuard pads a packet to a multiple of this, but not beyond the MTU of its device. */
 const PADDING_BYTES = 16;
-/** Every IPv4 host takes this much, so it is not tried. */
+/** Every IPv4 host accepts packets of this size, so it is not probed. */
 const MTU_MIN = 576;
 const ROUND_MS = 150;
 /** With 2 % loss each way, a size that fits is missed this often once in 250 million trials. */
 const MISSES = 6;
-/** After these rounds without a verdict the path is down, and the search is put off. */
+/** After this many rounds without a result the path counts as down, and the search is postponed. */
 const ROUNDS_MAX = 24;
-/** A new result is checked this soon: the two legs of a relay are measured at the same time. */
+/**
+ * A changed result is checked again after this short time, because the two legs of a relay are
+ * measured at the same time as the relayed path.
+ */
 const SOON_MS = 15_000;
 const INTERVAL_MS = 600_000;
 const METERED_INTERVAL_MS = 7_200_000;
@@ -48,7 +51,10 @@ export class PathMtu {
   #search: Search | undefined;
   #dueMs = 0;
 
-  /** The result of the last search, be it of a former path. Undefined until one has ended. */
+  /**
+   * The result of the last search, even if that was for a former path. Undefined until a search has
+   * ended.
+   */
   get mtu(): number | undefined {
     return this.#mtu;
   }

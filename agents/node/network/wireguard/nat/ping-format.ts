@@ -16,7 +16,7 @@ export type PingMessage =
   | { readonly probe: string; readonly mtu: number }
   | { readonly echo: string; readonly mtu: number };
 
-/** Of one direction between two keys. */
+/** The sender's tag and the HMAC key for one direction between two WireGuard keys. */
 type Direction = { readonly tag: Buffer; readonly key: Buffer };
 export type PingKeys = { readonly sending: Direction; readonly receiving: Direction };
 
@@ -50,7 +50,9 @@ export function encodePing({ sending }: PingKeys, device: number, message: PingM
   return Buffer.concat([signed, macOf(sending, signed)]);
 }
 
-/** Equals `tagOf` the keys with which the datagram can be decoded. */
+/**
+ * The sender's tag in a datagram. It equals the `tagOf` of the keys that can decode the datagram.
+ */
 export const senderOf = (datagram: Buffer): string =>
   datagram.toString('hex', TAG_AT, TAG_AT + TAG_BYTES);
 

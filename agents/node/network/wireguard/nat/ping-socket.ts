@@ -1,6 +1,7 @@
 /**
- * The socket of the pings. A router maps each port separately, so they have to use WireGuard's own:
- * nftables changes the port of datagrams that begin with PING_MAGIC, on the way out and in.
+ * The socket of the pings. A NAT router maps each port separately, so the pings have to use
+ * WireGuard's own port, which this socket cannot bind. Therefore nftables rewrites the port of
+ * datagrams that begin with PING_MAGIC, on the way out and in.
  */
 
 import { createSocket, type Socket } from 'node:dgram';
@@ -31,7 +32,8 @@ export const PING_CHAINS: readonly NftChain[] = [
     rules: [`${IS_PING} udp dport set ${PING_PORT}`],
   },
   {
-    // A kernel that has learned the path's MTU fragments a larger probe, and Node.js cannot forbid it.
+    // Drop fragmented probes, which would make a size look as if it fits. A kernel that has learned
+    // the path's MTU fragments a larger probe, and Node.js cannot forbid that.
     name: 'fragmented-probes',
     // Before reassembly, which has priority -400.
     hook: 'type filter hook prerouting priority -450',
@@ -88,5 +90,7 @@ export class PingSocket {
   }
 }
 
-/** A datagram without a route is one more that is not answered. */
+/**
+ * Ignores a socket error. A datagram that cannot be sent is treated like any other unanswered one.
+ */
 function lost(): void {}

@@ -8,7 +8,7 @@ import type { Choice } from './candidates.ts';
 
 /** One end of a pair. */
 export type End = Pick<Peer, 'name' | 'isUndialable'> & {
-  /** As it has published them. */
+  /** The relays that this end has published in its key record. */
   readonly relays: readonly string[] | undefined;
 };
 
@@ -31,8 +31,9 @@ export function rankRelays(others: readonly Peer[]): readonly Peer[] {
 }
 
 /**
- * The relays for this node's record: the best that it reaches directly. One stays until it is lost,
- * and all stay while the node is cut off, so that neither a restart nor a cut is written.
+ * Chooses the relays for this node's record: the best-ranked ones that it reaches directly. A
+ * published relay stays until it is lost, and all stay while the node is cut off, so that neither a
+ * restart nor a partition changes the record.
  */
 export function decideRelays(
   ranked: readonly Peer[],
@@ -53,9 +54,12 @@ export function decideRelays(
 }
 
 /**
- * The relay of a pair. Both ends have to name the same, since each accepts the other's packets from
- * that node only. If they reach none in common it is the first: its process may merely be down.
- * There is none where one end is a relay of the other: it has to pass that node's transit packets on.
+ * Chooses the relay of a pair. Both ends have to choose the same one, since each accepts the
+ * other's packets from that node only. If they reach no relay in common, the best-ranked one is
+ * chosen: its process may merely be down.
+ *
+ * There is no relay if one end is itself a relay of the other. That end has to forward transit
+ * packets to the other directly, and cannot also route them through a third node.
  */
 export function relayBetween(ranked: readonly Peer[], ends: readonly End[]): Peer | undefined {
   if (ends.some(({ relays }) => ends.some(({ name }) => relays?.includes(name)))) return undefined;
@@ -65,7 +69,10 @@ export function relayBetween(ranked: readonly Peer[], ends: readonly End[]): Pee
   return third.find(({ name }) => ends.every((end) => reaches(end, name))) ?? third[0];
 }
 
-/** The route to a peer's transit address: that of the relay's pods, if there is one. */
+/**
+ * The route to a peer's transit address, which copies the route to the relay's pods. Undefined if
+ * there is no such route.
+ */
 export function transitRoute(
   { from, to }: { readonly from: string; readonly to: string },
   relay: Peer | undefined,
@@ -77,9 +84,9 @@ export function transitRoute(
 }
 
 /**
- * Drops the host's own datagrams to these transit addresses, which have no relay. A device that still
- * has one as an endpoint would send its packets into that same tunnel, again and again. ICMP
- * passes: a relay whose link has a smaller MTU has to tell the sender.
+ * Drops the host's own datagrams to these transit addresses, which have no relay. A device that
+ * still has one of them as an endpoint would send its packets into that same tunnel, in a loop.
+ * ICMP passes, because a relay whose link has a smaller MTU has to tell the sender.
  */
 export function loopRules(addresses: readonly string[]): Fragment {
   const rules = Object.entries({ ip: 'IPv4', ip6: 'IPv6' }).flatMap(([header, family]) => {

@@ -44,9 +44,9 @@ export type Situation = {
   readonly published: KeyRecord | undefined;
   /** All other nodes that have a record. */
   readonly others: readonly Peer[];
-  /** Those of them that have a tunnel with this node. */
+  /** The subset of `others` that has a tunnel with this node. */
   readonly peers: readonly Peer[];
-  /** Of the devices. */
+  /** The MTU of the WireGuard devices. */
   readonly mtu: number;
 };
 
@@ -142,7 +142,7 @@ export class NatTraversal implements Detours {
   /** Adds the routes to the peers' transit addresses, ahead of those that need them. */
   withTransit(plan: NetworkPlan): NetworkPlan {
     const routes = new Map(plan.routes.map((route) => [route.dst, route]));
-    // A tunnel that is relayed itself carries no other: it could lead back here.
+    // Do not relay through a tunnel that is itself relayed: the path could loop back to this node.
     for (const { peer } of this.#pairs.values()) {
       for (const { generation } of this.#situation.keys) {
         if (this.#finder.candidatesOf(peer.name, generation)?.choice?.kind !== 'relayed') continue;
@@ -172,7 +172,8 @@ export class NatTraversal implements Detours {
     const choiceOf = (relay: Peer) => this.#pathOf(relay).choice;
     const relays = decideRelays(rankRelays(others), published?.relays ?? [], choiceOf);
     if (relays.length > 0) return { relays };
-    // Otherwise pings carry the address, and its changes are not written.
+    // Publish the outer address only if there is no relay. With a relay, the pings carry the
+    // address, and its changes need no write to the cluster.
     const outerAddress = view.outerAddress ?? published?.outerAddress;
     return outerAddress === undefined ? {} : { outerAddress };
   }
@@ -197,7 +198,7 @@ export class NatTraversal implements Detours {
     return { node, transport: 'wireguard', ...where, roundTripMs, ...(mtu && { mtu }) };
   }
 
-  /** Of the newest device that has found a path. */
+  /** The path to a peer, from the newest device that has found one. */
   #pathOf({ name }: Peer): Found {
     const all = this.#situation.keys.flatMap(({ generation }): Found | [] => {
       const found = this.#finder.candidatesOf(name, generation);
@@ -222,7 +223,7 @@ export class NatTraversal implements Detours {
       if (view.undialable.has(view.self.name)) {
         direct.push({ endpoint: at(address), kind: 'advertised' });
       }
-      // Most routers keep the port, if it is free.
+      // Guess that the outer port equals the inner one: most routers keep the port if it is free.
       if (record.outerAddress) direct.push({ endpoint: at(record.outerAddress), kind: 'observed' });
       const known = direct.filter(({ endpoint }) => isUsable(endpoint, view));
       if (relay) known.push({ endpoint: at(transitAddress(peer)), kind: 'relayed' });
