@@ -48,7 +48,8 @@ function duplex(socket: Socket, signal: AbortSignal): ByteDuplex {
   const onAbort = () => socket.destroy();
   signal.addEventListener('abort', onAbort, { once: true });
   socket.once('close', () => signal.removeEventListener('abort', onAbort));
-  socket.on('error', () => {}); // The reader sees the end, the writer its rejected write.
+  // Errors need no handling here: the reader's stream ends, and a pending write rejects.
+  socket.on('error', () => {});
   return {
     write: (data) =>
       new Promise((resolve, reject) => {

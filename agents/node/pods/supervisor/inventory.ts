@@ -16,7 +16,10 @@ export type RuntimeListener = (problem: string | undefined) => void;
 
 const RELIST_MS = 30_000;
 const RELIST_RETRY_MS = 1_000;
-/** The failures of other nodes, which an untrusted one can feign, cause no more lists than this. */
+/**
+ * The minimum pause before a relist that another node's failure triggers. An untrusted node could
+ * fake failures, and must not be able to cause a flood of lists.
+ */
 const RELIST_PAUSE_MS_MIN = 5_000;
 /** Startup waits this long for the informers, then runs the pods from their checkpoints. */
 const SYNC_WAIT_MS = 3_000;
@@ -126,7 +129,7 @@ export function orphanedPod({ podUid, podName, podNamespace }: Owned): Pod {
 
 /** A stand-in for a finished pod that was deleted; its phase keeps it from starting. */
 export function deletedPod(pod: Pod): Pod {
-  // Its labels and owners go with the kept logs.
+  // Keep the rest of the metadata: the pod's labels and owners are stored with its retained logs.
   const { deletionTimestamp: _, deletionGracePeriodSeconds: __, ...metadata } = pod.metadata;
   return { metadata, spec: { containers: [] }, status: { phase: 'Failed' } };
 }
@@ -145,7 +148,10 @@ export async function cleanUpOrphanedPodDirs(
   }
 }
 
-/** Unlike a relist, it may be answered late: no pod starts meanwhile, so it is not outdated. */
+/**
+ * The first list of containers. Unlike a relist, it may take longer than the usual timeout: no pod
+ * starts in the meantime, so a late answer is still current.
+ */
 async function firstList(
   services: PodServices,
   onRuntime: RuntimeListener,

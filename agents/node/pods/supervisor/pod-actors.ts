@@ -42,7 +42,7 @@ export class PodActors {
   readonly #bound: BoundPods;
   readonly #actors = new Map<string, PodActor>();
   readonly #tombstones = new Set<string>();
-  /** Pods to admit, and pods to remove: neither wait for the others. */
+  /** Separate backlogs for pods to admit and pods to remove, so that neither delays the other. */
   readonly #arrivals = new Backlog();
   readonly #leftovers = new Backlog();
 
@@ -139,7 +139,10 @@ export class PodActors {
     return this.#tombstones.delete(uid);
   }
 
-  /** True if the pod keeps its slot until its actor ends: it is not one that was admitted to run. */
+  /**
+   * Starts the actor of a pod from a backlog. Returns true if the pod keeps its slot until its
+   * actor ends, which is the case unless it was admitted to run or got no actor.
+   */
   #spawnWaiting({ uid, containers, standIn }: WaitingPod): boolean {
     const pod = standIn ?? this.#bound.get(uid);
     if (pod === undefined || !this.spawn(pod, containers)) return false;

@@ -79,8 +79,9 @@ export function apiPodSource(
 }
 
 /**
- * What broke one node's runtime, such as an update, may have broken all. That node's pods are evicted
- * only while another is Ready, so this one must not wait for its next relist to find out.
+ * Calls `listener` when any node turns Ready=False. Whatever broke that node's runtime, such as an
+ * update, may have broken this node's too. A failed node's pods are evicted only while another node
+ * is Ready, so this node must check its runtime now and not at its next relist.
  */
 function onNodeFailure(client: PodServices['client'], listener: () => void): () => void {
   const readyOf = (node: Node) => findCondition(node, 'Ready')?.status;

@@ -53,7 +53,10 @@ export type SupervisorStart = PodSource & {
   readonly onRuntime: RuntimeListener;
 };
 
-/** No pod runs until the inventory and the manifests are in. The three arrive in any order. */
+/**
+ * No pod runs until the inventory is taken and the manifests are read. These two and the informers'
+ * sync can arrive in any order.
+ */
 type Starting = {
   readonly kind: 'starting';
   readonly inventory: Inventory | undefined;
@@ -79,7 +82,6 @@ const REFERENCE = {
   PersistentVolumeClaim: 'claims',
 } as const;
 
-/** The behaviour of the supervisor. */
 export function supervisorBehaviour(
   services: PodServices,
   start: SupervisorStart,
@@ -283,7 +285,7 @@ export class Supervisor {
       this.#start.onStatic(nameKey(pod));
     }
     for (const pod of start) {
-      // A restored manifest has the same uid.
+      // A manifest that was removed and put back has the same uid, so clear its tombstone.
       this.#actors.revive(uidOf(pod));
       this.#spawn(pod, undefined);
     }
@@ -327,7 +329,8 @@ export class Supervisor {
     for (const { uid, key, stage } of bound.unfinished()) {
       if (this.#actors.byUid.has(uid)) continue;
       const containers = byUid.get(uid) ?? [];
-      // A pod that has run must not lose its resources to a new one.
+      // A pod that already has containers skips the backlog, so that a new pod cannot take its
+      // resources.
       const started = stage === 'active' && containers.length > 0 ? bound.get(uid) : undefined;
       if (started) this.#spawn(started, containers);
       else this.#actors.enqueue({ uid, namespace: key.namespace ?? 'default', containers });
@@ -432,7 +435,8 @@ export class Supervisor {
       const pod = latest ?? child.pod;
       this.#context.startTimer(`respawn/${uid}`, RESPAWN_MS, { kind: 'respawn', pod });
     } else if (latest) {
-      // A deletion that came while the actor stopped was lost with its mailbox.
+      // A deletion that arrived while the actor was stopping was lost with its mailbox, so process
+      // the latest version again.
       this.#onPodSeen(latest);
     } else this.#removeFinished(child.pod);
   }

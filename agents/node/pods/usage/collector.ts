@@ -124,7 +124,7 @@ export class UsageCollector {
       };
       return { id, namespace, pod, name, ...parseCgroup(texts) };
     } catch {
-      // A restarted container keeps its id and may have another group.
+      // Drop the cached paths: a restarted container keeps its id but may have another cgroup.
       this.#files.delete(id);
       return undefined;
     }

@@ -193,7 +193,7 @@ export class DetailsCollector {
         .filter((name) => !name.startsWith('.'))
         .map((name) => ({ name, path: join(place, name) })),
     );
-    // An emptyDir in memory is mounted among those on the disk.
+    // Compare devices, because a memory-backed emptyDir is mounted among the volumes on disk.
     return Promise.all(
       all.map(async (one) => ({ ...one, onDisk: (await stat(one.path)).dev === disk })),
     );

@@ -44,7 +44,7 @@ export function processOf(
   bootedAtMs: number,
   bytesPerPage: number = pageBytes(),
 ): Omit<NodeDetails['system'][number], 'name'> {
-  // The name of the program may hold anything, closing brackets too.
+  // The program's name may contain any character, including `)`, so search for the last one.
   const fields = text
     .slice(text.lastIndexOf(')') + 2)
     .split(' ')

@@ -11,13 +11,13 @@ import {
 } from '../../common/volume-directory.ts';
 
 export type FoundVolumes = {
-  /** Their files have to be counted. */
+  /** Plain directories, whose usage must be measured by walking their files. */
   readonly directories: readonly VolumePath[];
   /** Replicated volumes, and local ones whose size is enforced. */
   readonly mounted: readonly VolumePath[];
 };
 
-/** The volumes below `root`. It touches none that is mounted. */
+/** Lists the volumes below `root` without accessing any mounted volume. */
 export async function findVolumes(root: string | undefined): Promise<FoundVolumes> {
   const real = root && (await realpath(root).catch(() => undefined));
   if (!real) return { directories: [], mounted: [] };

@@ -39,7 +39,7 @@ export async function writeAtomically(directory: string, payload: Payload): Prom
   const current = await readlink(join(directory, DATA)).catch(() => undefined);
   const same = current !== undefined && (await isSame(join(directory, current), payload));
   const shown = same ? current : await swap(directory, payload);
-  // Even if nothing changed: the previous write may have been interrupted.
+  // Update the links even if nothing changed: the previous write may have been interrupted.
   await linkNames(directory, payload, shown);
   return !same;
 }
@@ -86,7 +86,7 @@ async function linkNames(directory: string, payload: Payload, shown: string): Pr
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     const { name } = entry;
     if (name === DATA || name === shown || wanted.has(name)) continue;
-    // A real directory is a subPath that was created before its key existed.
+    // Keep real directories: such a directory is a subPath created before its key existed.
     if (!name.startsWith('..') && !entry.isSymbolicLink()) continue;
     await rm(join(directory, name), { recursive: true, force: true });
   }

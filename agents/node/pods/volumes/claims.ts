@@ -131,7 +131,7 @@ function wrongMode(pod: Pod, name: string, volume: PersistentVolume): string | u
   return undefined;
 }
 
-/** The names that containers of any role refer to. */
+/** The volume names that containers of any role mount or map as a device. */
 function usesOf(pod: Pod): Uses {
   const mounted = new Set<string>();
   const mapped = new Set<string>();

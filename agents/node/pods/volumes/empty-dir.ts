@@ -85,7 +85,7 @@ function memoryVolumeBytes(
   return limit > 0 ? Math.min(limit, ceiling) : ceiling;
 }
 
-/** The pod's memory limit; undefined if neither it nor every container has one. */
+/** The pod's memory limit; undefined unless the pod or every container has one. */
 function podMemoryBytes({ spec }: Pod): number | undefined {
   const own = memoryBytes(spec, 'limits');
   if (own) return own;

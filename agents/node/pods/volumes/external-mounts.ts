@@ -62,7 +62,10 @@ function partsOf(path: string): string[] {
   return path.split('/').filter((part) => part !== '' && part !== '.');
 }
 
-/** The server in `server:/path` or `//server/path`: its shares fail together. */
+/**
+ * The server in `server:/path` or `//server/path`, else the mount's source. Shares are grouped by
+ * server because they fail together.
+ */
 function serverOf({ source, point }: Mount): string {
   return /^(.+):\/|^\/\/([^/]+)/.exec(source)?.slice(1).find(Boolean) ?? (source || point);
 }

@@ -136,7 +136,7 @@ export async function performInSubprocess(
   const text = await runCommand(process.execPath, [WORKER], {
     input: JSON.stringify(work),
     signal: AbortSignal.any([signal, late]),
-    // Never reached: the signal aborts first, for a better error message.
+    // This deadline is never reached: `late` aborts first, which gives a better error message.
     deadlineMs: 2 * deadlineMs,
     ownGroup: true,
   }).catch((error: unknown) => {

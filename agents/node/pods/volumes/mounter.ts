@@ -67,8 +67,9 @@ export const systemMounter: Mounter = {
     const args = ['-t', 'tmpfs', '-o', options.join(','), 'tmpfs', path];
     await runCommand('mount', args, { deadlineMs: MOUNT_DEADLINE_MS });
     if (!existsSync('/sys/fs/selinux/enforce')) return;
-    // Directories inherit this type, which a confined Docker may search and a container may not read.
-    // A policy that lacks the type does not confine Docker.
+    // Directories on the tmpfs inherit this SELinux type. A confined Docker may search it, and
+    // containers may not read it. Errors are ignored, because a policy that lacks the type does not
+    // confine Docker.
     await runCommand('chcon', ['--type=container_var_lib_t', '--', path]).catch(() => {});
   },
 

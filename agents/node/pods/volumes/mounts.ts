@@ -93,7 +93,7 @@ function notMounted(volume: string): MountsResult {
 }
 
 /**
- * The submounts of `path`, which a read-only bind mount leaves writable. Later ones do not
+ * The submounts of `path`, which a read-only bind mount leaves writable. Mounts made later do not
  * propagate into the container.
  */
 async function mountsBelow(path: string, signal: AbortSignal): Promise<string[]> {

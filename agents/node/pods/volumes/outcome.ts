@@ -11,7 +11,7 @@ export type MountedVolume = {
   readonly shared?: boolean;
   /** A supplemental GID for the pod, from the PersistentVolume's annotation. */
   readonly gid?: number;
-  /** The name of the PersistentVolume, if it is one that gets the SELinux label of its pod. */
+  /** The PersistentVolume's name, if its files are to get the pod's SELinux label. */
   readonly relabelled?: string;
 };
 

@@ -15,13 +15,16 @@ const READ = 0o440;
 const EXECUTE = 0o110;
 const SETGID = 0o2000;
 const PERMISSIONS = 0o7777;
-/** Each level holds a descriptor open, and users control the depth. */
+/** Limits recursion: each level holds a descriptor open, and users control the depth. */
 const DEPTH_MAX = 500;
 /** Directory entries processed concurrently. */
 const BATCH = 64;
-/** chown(2) leaves the owner unchanged. */
+/** The uid that tells chown(2) to leave the owner unchanged. */
 const SAME_OWNER = -1;
-/** From NFS with root_squash or ID mapping, read-only snapshot directories, and FUSE. */
+/**
+ * Errors of file systems that refuse the change: NFS with root_squash or ID mapping, read-only
+ * snapshot directories, and FUSE.
+ */
 const REFUSALS = ['EPERM', 'EACCES', 'EINVAL', 'EROFS', 'ENOTSUP', 'ENOSYS'];
 
 type Change = { readonly gid: number; readonly readOnly: boolean; readonly signal: AbortSignal };
@@ -99,12 +102,12 @@ async function changeEntry(path: string, stats: Stats, how: Change): Promise<voi
   }
 }
 
-/** As with the kubelet, the pod starts although an entry keeps its group or mode. */
+/** As with the kubelet, the pod starts even if an entry's group or mode cannot be changed. */
 function ignoreRefusal(error: NodeJS.ErrnoException): void {
   if (!REFUSALS.includes(error.code ?? '')) throw error;
 }
 
-/** Removed, or replaced by something of another type. */
+/** Ignores errors that mean the entry was removed, or replaced by one of another type. */
 function ignoreGone(error: NodeJS.ErrnoException): undefined {
   if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR' && error.code !== 'ELOOP') throw error;
 }

@@ -86,7 +86,8 @@ export function payloadOf(context: PayloadContext, volume: Volume): PayloadResul
       missing ??= addProjected(context, files, { ...source, credential }, projected?.defaultMode);
     }
   }
-  // Release 0.4.0 stored the paths of trust bundles and certificates unchecked.
+  // Check paths here too: release 0.4.0 stored pods without validating the paths of trust bundles
+  // and certificates.
   missing ??= files.keys().map(badPath).find(Boolean);
   if (missing !== undefined) return { kind: 'missing', message: missing };
   return { kind: 'built', payload: withFsGroup(files, context.fields.pod) };

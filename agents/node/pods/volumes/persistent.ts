@@ -108,7 +108,10 @@ export class PersistentVolumes {
     await removeMountPoints(pod, 1);
   }
 
-  /** Undefined if the volume has no driver, or the node none. */
+  /**
+   * Sets up a CSI or replicated volume. Undefined if the volume is neither, or if this node has no
+   * support for its kind.
+   */
   async #setUpByDriver(
     use: { readonly pod: Pod; readonly volume: Volume; readonly persistent: PersistentVolume },
     signal: AbortSignal,
@@ -159,7 +162,10 @@ export class PersistentVolumes {
     return undefined;
   }
 
-  /** A pod's volumes with the same claim share one publication, which is writable if any of them is. */
+  /**
+   * True if all of the pod's volumes with this claim are read-only. They share one CSI publication,
+   * which must be writable if any of them is.
+   */
   #isOnlyRead(pod: Pod, volume: Volume): boolean {
     return usedVolumes(pod)
       .filter((other) => claimNameOf(pod, other) === claimNameOf(pod, volume))

@@ -1,6 +1,6 @@
 /**
- * Sets the SELinux labels of files. Every step is a subprocess, so neither a large volume nor a dead
- * server holds the node. chcon(1) follows no symlink, and walks by descriptors.
+ * Sets the SELinux labels of files. Every step is a subprocess, so neither a large volume nor a
+ * dead server blocks the node. chcon(1) follows no symlink, and walks by descriptors.
  */
 
 import { abortableWait } from '../../../../src/lib/async.ts';
@@ -8,10 +8,10 @@ import { SkeinError } from '../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 
 const LARGE_VOLUME_MS = 6 * 3_600_000;
-/** With a container's label on these, the machine would stop working. */
+/** Giving these directories a container's label would break the machine. */
 const SYSTEM_DIRECTORY =
   /^\/((bin|boot|dev|etc|lib|lib64|proc|sbin|sys|usr)(\/.*)?|home|opt|root|run|srv|tmp|var(\/lib|\/log)?)?$/;
-/** Those below a system directory that hold only data. */
+/** Exceptions: paths below a system directory that hold only data. */
 const DATA_DIRECTORY = /^\/(dev\/shm|usr\/local)\/./;
 
 /** Labels the files, and all below the directories. Rejects with command-failed. */
@@ -26,8 +26,9 @@ export async function labelFiles(
 }
 
 /**
- * As `labelFiles`, for a volume that may be large or on any file system. Does nothing if its root
- * has the label, which chcon sets last, or if its mount takes none. Rejects for a system directory.
+ * Like `labelFiles`, for a volume that may be large or on any file system. Does nothing if the
+ * volume's root already has the label (chcon labels the root last), or if its mount does not
+ * support labels. Rejects for a system directory.
  */
 export async function relabelVolume(
   path: string,
@@ -36,7 +37,7 @@ export async function relabelVolume(
 ): Promise<void> {
   const ask = async (program: string, ...args: string[]) =>
     (await abortableWait(runCommand(program, args, { signal }), signal)).slice(0, -1);
-  // It fails for a file without a label.
+  // stat fails for a file without a label.
   const present = await ask('stat', '--dereference', '--format=%C', '--', path).catch(() => '');
   if (present === label) return;
   const root = await ask('realpath', '-e', '--', path);
@@ -50,13 +51,17 @@ export async function relabelVolume(
   try {
     await labelFiles([root], label, signal);
   } catch (error) {
-    // chcon goes on after an error, and a labelled root would make the next attempt skip the volume.
+    // Restore the root's old label. chcon continues after an error, and a root with the new label
+    // would make the next attempt skip the volume.
     if (present !== '') await ask('chcon', '--', present, root).catch(() => '');
     throw error;
   }
 }
 
-/** NFS 4.2 has labels too, but the pods of other nodes use the same files. */
+/**
+ * True if the mount's files can be relabelled. NFS is excluded although 4.2 supports labels,
+ * because pods on other nodes use the same files.
+ */
 function takesLabels(typeAndOptions: string): boolean {
   const [type = '', ...options] = typeAndOptions.trim().split(/[\s,]+/);
   return !type.startsWith('nfs') && options.includes('seclabel') && !options.includes('ro');

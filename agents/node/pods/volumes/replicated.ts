@@ -21,8 +21,8 @@ export type ReplicatedHost = {
 type PodVolume = { readonly podUid: string; readonly volume: string };
 
 /**
- * The mount that a pod was given. A container that holds a dead mount keeps its loop device in use,
- * so the next mount has another one.
+ * The mount that a pod was given. The device tells a dead mount from its successor: a container
+ * that holds the dead mount keeps its loop device in use, so the next mount gets another device.
  */
 type Given = { readonly path: string; readonly device: string };
 
@@ -42,7 +42,10 @@ export class ReplicatedVolumes {
     host.signal.addEventListener('abort', stop);
   }
 
-  /** Idempotent. Only the first call for a mount applies `group`; no other touches the volume. */
+  /**
+   * Idempotent. Only the first call for a mount applies `group`; later calls do not access the
+   * volume.
+   */
   async setUp(
     use: PodVolume & { readonly name: string; readonly group: FsGroup | undefined },
     signal: AbortSignal,
@@ -69,12 +72,12 @@ export class ReplicatedVolumes {
       if (problem !== undefined) return setUpFailed(name, problem);
     }
     await mkdir(join(this.#root, podUid), { recursive: true });
-    // symlink(2) is atomic.
+    // Store the record as a symlink's target, because symlink(2) is atomic.
     await symlink(JSON.stringify({ path, device } satisfies Given), this.#linkOf(use));
     return mountedAt(path);
   }
 
-  /** No container holds the lost mount any more: the next `setUp` asks for a new one. */
+  /** Forgets a lost mount once no container holds it, so that the next `setUp` gets a new one. */
   forget(use: PodVolume): Promise<void> {
     return rm(this.#linkOf(use), { force: true });
   }

@@ -22,7 +22,7 @@ import { ifMissing } from '../../../../src/lib/missing-files.ts';
  */
 const O_PATH = 0o10000000;
 const PERMISSIONS = 0o7777;
-/** Of one path, with those of its symlinks. Each may hold a descriptor. */
+/** The most components of one path, including those of its symlinks. Each may hold a descriptor. */
 const COMPONENTS_MAX = 255;
 
 /** The path escapes its volume, or was swapped while it was being opened. */
@@ -38,8 +38,9 @@ export async function openInside(root: string, path: string): Promise<FileHandle
 }
 
 /**
- * Opens `path` as if `root` were `/`: `..` and symlinks end there, so no system call sees anything
- * outside. Rejects with system errors. The caller uses the handle as that of `openInside`.
+ * Opens `path` as if `root` were `/`: `..` and symlinks cannot leave `root`, so no system call sees
+ * anything outside. Rejects with system errors. The caller uses the handle through `pathOfOpened`
+ * and closes it.
  */
 export async function openAsRoot(root: string, path: string): Promise<FileHandle> {
   let at = await openDirectory(root);

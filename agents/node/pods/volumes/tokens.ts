@@ -50,7 +50,7 @@ export class TokenManager {
     return found;
   }
 
-  /** One token of the pod. A renewal that fails falls back to one still valid. */
+  /** One token of the pod. If a renewal fails, returns the cached token as long as it is valid. */
   async tokenFor(pod: Pod, wanted: WantedToken, signal: AbortSignal): Promise<CachedToken> {
     const { key, audience, expirationSeconds = EXPIRATION_SECONDS } = wanted;
     const cache = this.#ofPod(pod);
@@ -91,7 +91,8 @@ export class TokenManager {
 
   #fresh({ issuedAtMs, expiresAtMs }: CachedToken): boolean {
     const ageMs = this.#clock.nowMs() - issuedAtMs;
-    // Issued in the future: the clock was ahead, and the token may be older than it seems.
+    // A negative age means that the clock was ahead when the token was issued. The token may be
+    // older than it seems, so renew it.
     return ageMs >= 0 && ageMs < Math.min(RENEW_AFTER_MS, (expiresAtMs - issuedAtMs) * RENEW_SHARE);
   }
 }

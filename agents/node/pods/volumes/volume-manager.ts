@@ -60,7 +60,7 @@ export class VolumeManager {
   readonly #holders: Holders;
   /** Mounted volumes by pod uid and name. */
   readonly #mounted = new Map<string, Map<string, MountedVolume>>();
-  /** Changes of a ConfigMap may come faster than its files are written. */
+  /** Serializes work on each volume: a ConfigMap may change faster than its files are written. */
   readonly #mutex = new KeyedMutex();
   /** Loaded for the first pod that needs it. */
   #certificates: PodCertificates | undefined;
@@ -106,7 +106,7 @@ export class VolumeManager {
     return isReady ? { kind: 'ready' } : { kind: 'failed', messages };
   }
 
-  /** Lets go of a lost mount and its subPaths, once no container holds it. Idempotent. */
+  /** Releases a lost mount and its subPaths, once no container holds the mount. Idempotent. */
   async forget(pod: Pod, volume: string): Promise<void> {
     const { uid: podUid = '' } = pod.metadata;
     this.#mounted.get(podUid)?.delete(volume);
@@ -197,7 +197,8 @@ export class VolumeManager {
       const mounted = this.mountedVolume(uid, volume.name);
       if (mounted === undefined || !mounts(spec) || !isRelabelled(volume, mounted)) continue;
       const { path, relabelled, shared } = mounted;
-      // A refresh during the walk would leave files with the old label; pods of one claim take turns.
+      // Lock the volume. A refresh during the walk would leave files with the old label, and pods
+      // that share a claim must not relabel it at the same time.
       const end = await this.#mutex.take(relabelled ?? `${uid}/${volume.name}`, signal);
       try {
         const isShared = shared || (!labels.isChosen && this.#isUsedByOthers(uid, relabelled));
@@ -299,7 +300,8 @@ export class VolumeManager {
     if (volume.csi && this.csi)
       return this.csi.setUp({ pod, inline: volume, readOnly: false }, signal);
     if (nfs) return this.#persistent.setUpNfs(pod, volume, nfs, signal);
-    // Its files come with the first container's start, so that a failed pull shows in its status.
+    // An image volume is extracted later, when the first container that mounts it starts, so that a
+    // failed pull shows in that container's status.
     const extracted = volume.image && this.#deps.imageVolumes?.pathOf(uid, name);
     if (extracted) return mountedAt(extracted, { readOnly: true, shared: true });
     const kind = Object.keys(volume).find((key) => key !== 'name') ?? 'unknown';
@@ -344,7 +346,10 @@ export class VolumeManager {
   }
 }
 
-/** Never hostPath and NFS, whose files belong to the machine or to a server. */
+/**
+ * True if the volume gets SELinux labels. hostPath and NFS volumes never do, because their files
+ * belong to the machine or to a server.
+ */
 function isRelabelled(volume: Volume, { relabelled, readOnly }: MountedVolume): boolean {
   const { emptyDir, gitRepo, image, csi } = volume;
   return Boolean(

@@ -82,7 +82,10 @@ export function scheduleVolumeRefresh({ services, context, record }: VolumesScop
   context.startTimer('refresh', REFRESH_MS + jitterMs, { kind: 'volumes-refresh-due' });
 }
 
-/** Also for a container that has died of the loss before it could be killed. */
+/**
+ * Records VolumeLost for every container that mounts the volume, including any that crashed from
+ * the loss before it could be killed.
+ */
 function recordLoss(events: EventRecorder, pod: Pod, volume: string): void {
   for (const { spec } of containersOf(pod)) {
     if (!spec.volumeMounts?.some(({ name }) => name === volume)) continue;

@@ -16,12 +16,13 @@ type VolumesStep = Step<'volumes' | 'mountFailures' | 'lostVolumes', VolumesActi
 const MOUNT_BACKOFF = { initialMs: 500, maxMs: 120_000 };
 
 /**
- * Mounts the volumes once the backoff allows it. True when they are mounted. No container may hold
- * a lost volume any more.
+ * Mounts the volumes once the backoff allows it. True when they are mounted. Call it only when no
+ * container holds a lost volume any more.
  */
 export function ensureVolumes(step: VolumesStep): boolean {
   const { volumes, lostVolumes: lost } = step.record;
-  // A lost volume skips the backoff: its subPaths keep it from being mounted again.
+  // A lost volume skips the backoff, because its subPath mounts must be released before the volume
+  // can be mounted again.
   const isDue = lost
     ? volumes.kind !== 'mounting'
     : volumes.kind === 'absent' && step.isDue(volumes.notBeforeMs);
@@ -49,7 +50,7 @@ export function reduceVolumes(step: VolumesStep, message: VolumesMessage): void 
       else step.update({ volumes: { kind: 'ready' }, mountFailures: 0 });
       break;
     case 'volume-mounted':
-      // A pod that is ready checks that this is the mount which it has.
+      // If the volumes are ready, set them up again to check that the pod has this very mount.
       if (step.record.volumes.kind !== 'ready') onVolumeSourcesChanged(step);
       else step.update({ volumes: { kind: 'absent', notBeforeMs: 0 } });
       break;

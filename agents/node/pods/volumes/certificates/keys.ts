@@ -15,7 +15,7 @@ export type PodKey = {
 
 const RSA = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256', publicExponent: Uint8Array.of(1, 0, 1) };
 
-/** For generating and for signing. */
+/** WebCrypto parameters by key type, used both to generate the key and to sign. */
 const ALGORITHMS = {
   RSA3072: { ...RSA, modulusLength: 3072 },
   RSA4096: { ...RSA, modulusLength: 4096 },
@@ -25,7 +25,10 @@ const ALGORITHMS = {
   ED25519: { name: 'Ed25519' },
 } satisfies Record<KeyType, object>;
 
-/** Makes one RSA key at a time, and beside it one of the others, which take a millisecond. */
+/**
+ * Generates keys in two queues, each one key at a time: one for RSA, which is slow, and one for the
+ * other types, which take a millisecond.
+ */
 export class KeyMaker {
   readonly #turns = new KeyedMutex();
 
@@ -33,7 +36,7 @@ export class KeyMaker {
   async make(keyType: string, namespace: string, signal: AbortSignal): Promise<PodKey> {
     if (!Object.hasOwn(ALGORITHMS, keyType)) throw new Error(`unknown keyType "${keyType}"`);
     const queue = keyType.startsWith('RSA') ? 'slow' : 'fast';
-    // A namespace has one place in the queue.
+    // Each namespace may have only one waiter in the queue, so that namespaces take turns.
     const leave = await this.#turns.take(`${queue}/${namespace}`, signal);
     try {
       const end = await this.#turns.take(queue, signal);

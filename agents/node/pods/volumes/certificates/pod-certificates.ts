@@ -145,7 +145,8 @@ export class PodCertificates {
     await rename(`${recordPath}.next`, recordPath);
     holder.credential = credential;
     holder.failures = 0;
-    // With this node's clock far ahead, every certificate is due at once.
+    // Pause even after a success. If this node's clock is far ahead, every new certificate is due
+    // for renewal at once.
     holder.nextAttemptMs = this.#host.clock.monotonicMs() + AFTER_REFUSAL.initialMs;
   }
 

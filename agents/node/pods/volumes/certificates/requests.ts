@@ -51,7 +51,10 @@ export function createRequest(
   });
 }
 
-/** Resolves with the request once it is answered. Outlasts an outage; rejects if it is deleted. */
+/**
+ * Polls until the signer has answered the request. Keeps polling through an API outage; rejects if
+ * the request is deleted.
+ */
 export async function untilAnswered(
   caller: Caller,
   { metadata: { namespace, name, uid } }: PodCertificateRequest,
@@ -64,7 +67,7 @@ export async function untilAnswered(
       if (!isTransient(error) && !hasCode(error, 'deadline-exceeded')) throw error;
     });
     if (found === undefined) continue;
-    // Its certificate would be for another key.
+    // A replaced request's certificate would be for another key.
     if (found.metadata.uid !== uid) throw new Error(`PodCertificateRequest "${name}" was replaced`);
     if (answerOf(found) !== undefined) return found;
   }

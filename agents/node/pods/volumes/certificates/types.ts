@@ -4,7 +4,7 @@ import type { Client } from '../../../../../src/client/types.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
 import type { EventRecorder } from '../../common/events.ts';
 
-/** What the pod agent gives its `VolumeManager` for them. */
+/** What the pod agent gives its `VolumeManager` for pod certificates. */
 export type CertificateHost = {
   readonly client: Client;
   readonly events: EventRecorder;

@@ -41,7 +41,10 @@ import { type CsiMount, mountOf, whyUnsupported } from './requests.ts';
 import { VolumeStats } from './stats.ts';
 import type { CsiDeps, CsiUse } from './types.ts';
 
-/** A publication has no state between a restart and the next word of its pod. */
+/**
+ * What a publication (a volume published for one pod) is needed for. After a restart it has no
+ * state until its pod sets the volume up again or releases it.
+ */
 type PublicationState =
   | { readonly kind: 'used'; readonly mount: CsiMount; publishedAtMs: number }
   | { readonly kind: 'released' };
@@ -51,14 +54,14 @@ type Waiting = {
   readonly uid: string;
   readonly name: string;
   readonly sinceMs: number;
-  /** Ends an fsGroup change, which may outlast the attempt that began it. */
+  /** Aborts an fsGroup change when the pod is released. The change may outlast its attempt. */
   readonly released: AbortController;
 };
 
 /** An attachment may take this long before its pod gets a FailedMount event. */
 const ATTACH_PATIENCE_MS = 15_000;
 const REPUBLISH_MS = 60_000;
-/** Volumes of a driver that hangs must leave workers for the others. */
+/** High concurrency, so that the volumes of a hanging driver leave workers for other volumes. */
 const QUEUE = { concurrency: 32, timeoutMs: 600_000, backoff: { initialMs: 500, maxMs: 120_000 } };
 
 export class CsiManager {
@@ -85,7 +88,7 @@ export class CsiManager {
     this.#deps = deps;
     this.#objects = new NodeObjects(deps);
     this.#stats = new VolumeStats({ ...deps, mountsOf: (name) => this.#mountsOf(name) });
-    // Watches would hold the queue until the informers have synced, which needs a quorum.
+    // No `watches`: they would hold the queue until the informers sync, which needs a quorum.
     this.#queue = runReconciler({
       ...{ ...deps, ...QUEUE, name: 'csi-volumes', logger, random: entropyRandom(), watches: [] },
       reconcile: (name, inner) => this.#locked(name, inner, () => this.#reconcile(name)),
@@ -233,7 +236,10 @@ export class CsiManager {
     return this.#expandAtMount(record, mount);
   }
 
-  /** Containers start with the new size, so a failure fails the mount. */
+  /**
+   * Expands the volume if due. Containers must start with the new size, so a failure fails the
+   * mount.
+   */
   async #expandAtMount(record: VolumeRecord, mount: CsiMount): Promise<Outcome | undefined> {
     try {
       await this.#expand(record, mount);
@@ -305,7 +311,8 @@ export class CsiManager {
     }
     if (state?.kind !== 'used') return false;
     const repeats = driverObjectOf(deps, state.mount)?.spec.requiresRepublish === true;
-    // Half the period, because a volume has one timer for all its pods.
+    // Republish after half the period already. A volume has one timer for all its pods, so a pod
+    // that is not quite due would otherwise wait almost two periods.
     if (repeats && deps.clock.monotonicMs() - state.publishedAtMs >= REPUBLISH_MS / 2) {
       await republish(deps, record, state.mount).catch(warn('FailedMount', 'MountVolume.SetUp'));
       state.publishedAtMs = deps.clock.monotonicMs();
@@ -322,7 +329,10 @@ export class CsiManager {
       if (added.includes(name)) this.#deps.wake(uid);
   }
 
-  /** The node's own reports of an expansion do not count: they would defeat the backoff. */
+  /**
+   * Queues a volume when its claim needs expansion or changes capacity. This node's own progress
+   * reports in the claim are ignored, because they would bypass the retry backoff.
+   */
   #onClaim(event: InformerEvent<PersistentVolumeClaim>): void {
     const read = (claim: PersistentVolumeClaim) => [awaitsNode(claim), claim.status?.capacity];
     if (event.type !== 'modified' || sameJson(read(event.object), read(event.previous))) return;
@@ -349,7 +359,8 @@ export class CsiManager {
 
   /** True while a pod retries its setup: a slow NodeStageVolume must not be undone between attempts. */
   #isAwaited(record: VolumeRecord): boolean {
-    // After a forced detach another node may have written to it: the staged mount is stale.
+    // After a forced detach another node may have written to the volume, so the staged mount is
+    // stale and must be undone.
     if (record.attachable && !this.#isAttached(record)) return false;
     const name = uniqueVolumeName(record);
     return [...this.#waiting.values()].some((one) => one.name === name);

@@ -26,7 +26,7 @@ const CALL_TIMEOUT_MS = 120_000;
 const INT32_MAX = 2 ** 31 - 1;
 /** From the CSI specification. The name becomes part of paths. */
 const DRIVER_NAME = /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/i;
-/** After these the driver may still be at work. */
+/** After an error with one of these codes, the driver may still be running the operation. */
 const UNCERTAIN: readonly Code[] = [
   Code.Canceled,
   Code.DeadlineExceeded,

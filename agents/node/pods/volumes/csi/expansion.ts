@@ -24,7 +24,7 @@ const RESIZE_CONDITIONS = [
   'ControllerResizeError',
   'NodeResizeError',
 ];
-/** A retry with the same size cannot succeed. */
+/** After an error with one of these codes, a retry with the same size cannot succeed. */
 const INFEASIBLE: readonly Code[] = [Code.InvalidArgument, Code.OutOfRange, Code.NotFound];
 
 /** True if the resizer has handed over to a node. Older resizers only set the condition. */
@@ -60,8 +60,9 @@ export function claimOf(
 }
 
 /**
- * Expands a published volume if that is due. The caller holds its lock, and retries a rejection.
- * `in-use`: the driver cannot expand it now; the next attempt belongs to the next mount.
+ * Expands a published volume if that is due. The caller holds the volume's lock, and retries if
+ * this rejects. Returns `in-use` if the driver cannot expand a volume that is in use; the next
+ * attempt is then made at the next mount.
  */
 export async function maybeExpand(
   deps: OperationDeps,
@@ -119,7 +120,7 @@ class Progress {
   async fail(error: unknown): Promise<void> {
     const message = `MountVolume.NodeExpandVolume failed for volume "${this.#mount.name}" : ${grpcMessageOf(error)}`;
     this.#tell({ type: 'Warning', reason: 'VolumeResizeFailed', message });
-    // An older resizer would never clear these fields.
+    // An older resizer (no allocatedResourceStatuses) would never clear the fields set below.
     if (!isFinalError(error) || this.#state() === undefined) return;
     const type = 'NodeResizeError';
     const earlier = findCondition(this.#claim, type);

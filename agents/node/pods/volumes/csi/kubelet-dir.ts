@@ -14,15 +14,21 @@ import type { CsiDeps } from './types.ts';
 type Directories = Pick<CsiDeps, 'kubeletDir' | 'root' | 'log'>;
 
 const VOLUME_DATA = 'vol_data.json';
-/** In the agent's directory: the boot in which this node mounted the kubelet directory onto itself. */
+/**
+ * A file in the agent's directory. It holds the id of the boot in which this node bind-mounted the
+ * kubelet directory onto itself.
+ */
 const BOUND_MARKER = 'kubelet-dir-bound';
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
-/** Every kubelet writes this file: the directory is then not ours to clear. */
+/** Every real kubelet writes this file. If it exists, Skein must not clear the directory. */
 const KUBELET_FILE = 'cpu_manager_state';
 /** Sockets lie at `plugins/<driver>/`, empty staging directories a few levels deeper. */
 const SWEEP_DEPTH = 6;
 
-/** Volumes share parent directories: one must not prune what another is creating. */
+/**
+ * Volumes share parent directories, so one volume's cleanup must not remove a directory that
+ * another volume is creating.
+ */
 const mutex = new KeyedMutex();
 
 async function locked(kubeletDir: string, work: () => Promise<void>): Promise<void> {
@@ -70,7 +76,7 @@ export function removePath(kubeletDir: string, path: string): Promise<void> {
       if (error.code !== 'ENOTEMPTY') throw error;
     });
     await rm(join(dirname(path), VOLUME_DATA), { force: true });
-    // Drivers mount the directories above these.
+    // Stop removing empty parents at these directories, because drivers mount them.
     const tops = ['pods', 'plugins/kubernetes.io/csi/volumeDevices'].map((top) =>
       join(kubeletDir, top, '/'),
     );

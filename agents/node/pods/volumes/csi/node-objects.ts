@@ -28,7 +28,10 @@ export class NodeObjects {
   readonly #deps: Deps;
   readonly #mutex = new KeyedMutex();
   readonly #reconciler: Reconciler;
-  /** Its keys are names of drivers. Apart, so that a driver that hangs delays no other report. */
+  /**
+   * Refreshes each driver's volume limit, keyed by driver name. It is a separate reconciler, so
+   * that a hanging driver delays no other update.
+   */
   readonly #limits: Reconciler;
 
   constructor(deps: Deps) {
@@ -83,9 +86,10 @@ export class NodeObjects {
   }
 
   /**
-   * Reports a recorded volume in use. True if it is attached after that: from then on the
-   * attach/detach controller waits for this node. The read needs a quorum, because a node that was
-   * away may have lost the volume to another.
+   * Adds a recorded volume to the Node's volumesInUse. Returns true if the volume is still attached
+   * afterwards. From then on the attach/detach controller waits for this node before it detaches
+   * the volume. The Node is read with a quorum, because a node that was cut off may have lost the
+   * volume to another node.
    */
   async claimAttached(name: string): Promise<boolean> {
     await this.#syncInUse();
@@ -147,7 +151,8 @@ export class NodeObjects {
       return await write([...others, entry]);
     } catch (error) {
       if (!(present && error instanceof ApiError && error.reason === 'Invalid')) throw error;
-      // Only the limit of an entry is mutable, and with a replica of 0.4.0 not even that.
+      // Only an entry's volume limit is mutable, and on a replica that runs 0.4.0 not even that. So
+      // remove the entry and add it again.
       object = await write(others);
       return write([...others, entry]);
     }
@@ -167,7 +172,10 @@ export class NodeObjects {
     });
   }
 
-  /** Runs one at a time. Without a Node nothing is done: its creation queues all keys. */
+  /**
+   * Runs `work` with the Node, one call at a time. Does nothing if there is no Node yet; the Node's
+   * creation queues all keys again.
+   */
   async #withNode(work: (node: Node) => Promise<void>): Promise<void> {
     const { client, nodeName: name, signal } = this.#deps;
     const unlock = await this.#mutex.take(name, signal);

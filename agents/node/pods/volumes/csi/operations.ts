@@ -73,7 +73,7 @@ export async function publish(
 ): Promise<void> {
   const { targetPath, pod } = mount;
   const send = await preparePublish(deps, record, mount);
-  // A pod that was released meanwhile must not get a publication that nobody undoes.
+  // If the pod was released meanwhile, stop here: nothing would undo a new publication.
   signal.throwIfAborted();
   const earlier = record.publications.find((one) => one.targetPath === targetPath);
   const { namespace = '', name } = pod.metadata;
@@ -200,7 +200,8 @@ async function applyFsGroup(
   const work = { kind: 'local-volume', path: mount.targetPath, group } as const;
   const problem = await deps.files.work(work, signal).catch((error: unknown) => {
     if (!mount.persistent || !hasCode(error, 'deadline-exceeded')) throw error;
-    // A large volume would time out at every attempt. It goes on outside the queue of its server.
+    // A large volume would time out at every attempt. Continue with a long deadline, outside the
+    // per-server queue of `UserFiles`.
     const backend = mount.source.driver;
     return performInSubprocess(work, { backend, deadlineMs: LARGE_VOLUME_MS, signal });
   });

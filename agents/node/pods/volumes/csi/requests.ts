@@ -22,7 +22,7 @@ import type { CsiUse } from './types.ts';
 /** A `CsiUse` in one form for both kinds of volume. */
 export type CsiMount = {
   readonly pod: Pod;
-  /** Of the PersistentVolume, or of the inline volume. */
+  /** The name of the PersistentVolume, or of the inline volume. */
   readonly name: string;
   readonly source: CSIPersistentVolumeSource;
   readonly persistent: PersistentVolume | undefined;
@@ -95,7 +95,10 @@ export function lifecycleModeOf({ persistent }: CsiMount): 'Persistent' | 'Ephem
   return persistent ? 'Persistent' : 'Ephemeral';
 }
 
-/** Why the driver may not serve the volume. Inline volumes need its consent: any pod can ask for one. */
+/**
+ * Why the driver may not serve the volume, if so. A driver must opt in to inline volumes, because
+ * any pod can ask for one.
+ */
 export function whyUnsupported(mount: CsiMount, object: CSIDriver | undefined): string | undefined {
   const mode = lifecycleModeOf(mount);
   const modes = object?.spec.volumeLifecycleModes ?? ['Persistent'];
@@ -130,7 +133,10 @@ function accessModeOf(mode: string | undefined, driver: Abilities): MODE {
     : MODE.SINGLE_NODE_MULTI_WRITER;
 }
 
-/** The volume_context of NodePublishVolume, without tokens. A pod's attributes cannot replace its identity. */
+/**
+ * The volume_context of NodePublishVolume, without tokens. The pod info comes last, so that
+ * volumeAttributes cannot forge the pod's identity.
+ */
 export function volumeContextOf(
   { pod, source, persistent }: CsiMount,
   object: CSIDriver | undefined,
