@@ -120,10 +120,8 @@ function tlsHandshake(stream: Duplex): Duplex {
 function redirectsToRoot({ request, response, link = '' }: Exchange, path: ResourcePath): boolean {
   const isRead = request.method === 'GET' || request.method === 'HEAD';
   if (path.rest !== undefined || !isRead) return false;
-  const [where = '', query] = (request.url ?? '').split('?');
-  response.writeHead(301, {
-    Location: `${link}${where}/${query === undefined ? '' : `?${query}`}`,
-  });
+  const [where = '', ...query] = (request.url ?? '').split('?');
+  response.writeHead(301, { Location: [`${link}${where}/`, ...query].join('?') });
   response.end();
   return true;
 }

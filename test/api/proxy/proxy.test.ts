@@ -132,9 +132,9 @@ t.test(
   'proxy: the root redirects to a trailing slash, and redirects stay in the proxy',
   async (t) => {
     const api = await withPod(t);
-    t.match(await api.ask(`${POD}/proxy?a=1`), {
+    t.match(await api.ask(`${POD}/proxy?a=1?b`), {
       code: 301,
-      headers: { location: `${POD}/proxy/?a=1` },
+      headers: { location: `${POD}/proxy/?a=1?b` },
     });
     t.match((await api.ask(`${POD}/proxy`, { method: 'POST', body: '{}' })).body, { url: '/' });
     t.match(await api.ask(`${POD}/proxy/moved`), {
