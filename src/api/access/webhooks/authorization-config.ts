@@ -36,7 +36,7 @@ const TTL_MS = { granted: 5 * 60_000, refused: 30_000 };
 const DURATION = 'must be a duration like 3s or 5m';
 const durationMs = v.pipe(
   v.string(DURATION),
-  v.transform((text) => (text === '0' ? 0 : goDurationMs(text))),
+  v.transform(goDurationMs),
   v.number(DURATION),
   v.minValue(0, 'must not be negative'),
 );
