@@ -357,7 +357,7 @@ function newIncarnation<S>(): Incarnation<S> {
   };
 }
 
-/** Names are segments of paths. */
+/** Throws unless `name` is valid as a segment of an actor's path. */
 export function checkName(name: string): void {
   if (!/^[A-Za-z0-9][A-Za-z0-9._:-]*$/.test(name)) {
     throw new Error(`an actor's name has letters, digits, dots, colons and dashes, not ${name}`);

@@ -1,8 +1,9 @@
 /**
  * A bounded mailbox. When it is full, the overflow policy of the message decides: reject it, drop
  * the oldest, or replace a queued message with the same key. Urgent messages (timers, results of
- * piped work, deaths) do not count towards the bound, as their own number is limited, and overtake
- * the rest: an actor that restarts its timer must not lose it to a flood.
+ * piped work, notices that a watched actor has stopped) do not count towards the bound, as their
+ * own number is limited, and overtake the rest: an actor that restarts its timer must not lose it
+ * to a flood.
  */
 
 import { BoundedQueue } from '../lib/bounded-queue.ts';

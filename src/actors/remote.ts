@@ -27,7 +27,7 @@ const PROTOCOL = '/skein/actors/1';
 const TELL = 0;
 const NO_REPLY = 0;
 const OPEN_DEADLINE_MS = 5000;
-/** The mesh's default. */
+/** Equal to the mesh's default limit for a frame. */
 const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 const QUEUED_FRAMES_MAX = 4096;
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;

@@ -192,12 +192,14 @@ class Host implements SingletonHost {
     const registrations = this.#registrations;
     const supervisor = this.#options.system.spawn<Registration, null>(
       {
-        // All at once they would hold up the heartbeats and requests of a new leader.
+        // Start the singletons within a time budget. Starting all of them in one turn of the event
+        // loop would delay the heartbeats and requests of a new leader.
         init: async (context) => {
           const timeBudget = new TimeBudget(this.#options.clock);
           for (const registration of registrations) {
             spawnSingleton(context, registration, scope);
-            // It begins in a microtask of its own.
+            // The new actor's `init` runs in its own microtask. Let it run before checking the
+            // budget.
             await undefined;
             if (timeBudget.isSpent) await timeBudget.yieldNow();
           }

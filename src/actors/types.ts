@@ -12,7 +12,10 @@ export type AskResult<R> =
   | { readonly kind: 'answered'; readonly value: R }
   | { readonly kind: 'failed'; readonly reason: AskFailure };
 
-/** `unreachable`: the actor is on another node; src/extension/orders gets an answer from there. */
+/**
+ * `unreachable`: the actor is on another node, and `ask` works only locally. To get an answer from
+ * another node, use src/extension/orders.
+ */
 export type AskFailure = 'timeout' | 'rejected' | 'dead' | 'unreachable' | 'aborted';
 
 export type AskOptions = { readonly deadlineMs: number; readonly signal?: AbortSignal };

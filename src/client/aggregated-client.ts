@@ -67,8 +67,9 @@ export function deletableResources(backends: readonly Backend[]): readonly Aggre
 }
 
 /**
- * False for servers of metrics, and for those that were uninstalled without their APIService:
- * upstream lets either block the deletion of every namespace.
+ * Whether an aggregated API server may hold namespaced objects that can be deleted. False for a
+ * metrics server, and for a server that was uninstalled while its APIService stayed. In upstream
+ * Kubernetes, either of them blocks the deletion of every namespace while it is unavailable.
  */
 export function keepsObjects(client: Client, { group, version, condition }: Backend): boolean {
   if (condition?.reason === 'ServiceNotFound') return false;
@@ -86,7 +87,10 @@ export class AggregatedClient {
     this.#resource = resource;
   }
 
-  /** NotFound only if the backend names the object: a 404 for the path says nothing about it. */
+  /**
+   * Returns the object's metadata. Rejects with NotFound only if the backend's Status names the
+   * object, because a 404 for an unknown path does not prove that the object is gone.
+   */
   async get(key: ObjectKey): Promise<KubeObject> {
     try {
       return metadataOf(await this.#ask('GET', this.#pathOf(key)));

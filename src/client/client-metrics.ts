@@ -48,7 +48,7 @@ const LONGEST = queueMetric(
   'Age of the oldest work.',
 );
 
-/** Upstream's names of the queues whose reconcilers are called otherwise here. */
+/** Upstream's workqueue name for each reconciler that has a different name here. */
 const QUEUE_NAMES: Readonly<Record<string, string>> = {
   autoscaler: 'horizontalpodautoscaler',
   certificates: 'certificate',

@@ -6,7 +6,10 @@
 import type { Key, StoredObject, StoreEvent } from '../store/types.ts';
 
 const NONE: ReadonlySet<Key> = new Set();
-/** More objects would push each other, and all others, out of the cache. */
+/**
+ * Most objects of one read that are put into the parse cache. More would evict each other, and
+ * everything else, from the cache.
+ */
 const KEPT_MAX = 4096;
 
 export type Reading<T> = {
@@ -91,13 +94,16 @@ export function readerOf<T>(reading: Reading<T>, count: number): (item: StoredOb
 export class TextPrefilter {
   readonly #texts: readonly Buffer[] | undefined;
 
-  /** @param texts as they stand between quotes. Default: every object matches. */
+  /**
+   * @param texts field names or string values, without their JSON quotes. Default: every object
+   * matches.
+   */
   constructor(texts?: readonly string[]) {
     // Unpooled, or each would keep 64 KiB of Node's pool in memory.
     this.#texts = texts?.map((text) => Buffer.from(new TextEncoder().encode(`"${text}"`).buffer));
   }
 
-  /** False if `item` contains none of them. */
+  /** False if the object's JSON contains none of the texts. */
   anyIn({ bytes }: Pick<StoredObject, 'bytes'>): boolean {
     return this.#texts === undefined || this.#texts.some((text) => bytes.includes(text));
   }

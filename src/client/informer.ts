@@ -44,10 +44,10 @@ export type InformerComponents = {
 type Listener<T> = (event: InformerEvent<T>) => void;
 type Extract<T> = (object: T) => readonly string[];
 
-/** Receives every object once, then every change. */
+/** An index or a listener: receives every existing object once, then every change. */
 type Follower = {
   readonly handle: (event: StoreEvent) => void;
-  /** `object` parses it. */
+  /** Receives an existing object during a pass. Calling `object` parses it. */
   readonly meet: (item: StoredObject, object: () => unknown) => void;
   /** Objects that do not match are skipped, and not parsed. */
   readonly prefilter: TextPrefilter;
@@ -282,8 +282,8 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
   }
 
   /**
-   * Uses the slices shared by all informers: separate ones would add up to a long turn of the event
-   * loop.
+   * Runs the pass within the time budget that all informers share. Separate budgets would add up to
+   * a long turn of the event loop.
    */
   async #walk(): Promise<void> {
     const timeBudget = TimeBudget.shared(this.#components.clock, 'readers');
@@ -326,7 +326,7 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
     }
   }
 
-  /** Passes all objects that it has not seen to one follower. */
+  /** Gives `follower` all the objects that it has not seen yet, at once. */
   #catchUp(follower: Follower): void {
     const after = follower.seen === 'pass' ? this.#pass : undefined;
     for (const item of this.#items(this.#prefix, after)) {

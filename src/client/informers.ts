@@ -48,8 +48,8 @@ export class InformerSet {
   }
 
   /**
-   * Custom resources are named by their definition, whose name contains the prefix:
-   * `crontabs.example.com`.
+   * Returns the store's key prefix of a kind. A custom resource is named after its
+   * CustomResourceDefinition, such as `crontabs.example.com`, which gives the plural and the group.
    */
   #prefixOf(name: string): string {
     const [plural = '', ...group] = name.split('.');

@@ -1,4 +1,4 @@
-/** The way into the client for code that handles any kind, such as the garbage collector. */
+/** Lets code that handles any kind, such as the garbage collector, call the typed client. */
 
 import type { KindName } from './types.ts';
 

@@ -112,7 +112,7 @@ class InProcessClient implements LocalClient {
   readonly #user: UserInfo;
   /** Informers that this client is authorized to use. */
   readonly #informers = new Map<string, Informer<unknown>>();
-  /** True once it was authorized to watch CustomResourceDefinitions. */
+  /** True once this client was authorized to watch CustomResourceDefinitions. */
   #seesDefinitions = false;
 
   constructor(shared: Shared, role: Role) {
@@ -298,7 +298,8 @@ class InProcessClient implements LocalClient {
   }
 
   /**
-   * The name of a custom resource's definition contains group and plural, whether it exists or not.
+   * Returns the group and plural of a kind. For a custom resource they are parsed from the name of
+   * its CustomResourceDefinition, so the definition need not exist.
    */
   #resourceOf(name: string): Resource {
     const kind = this.#shared.kinds.get(name);

@@ -35,8 +35,8 @@ export type WatchOf<K extends KindName> = {
    */
   readonly keys: typeof OWN_KEY | ((object: KindMap[K]) => readonly string[]);
   /**
-   * 'now': objects that exist at the start enqueue no keys, since the objects of these keys enqueue
-   * themselves. Default: they do.
+   * With 'now', objects of this kind that exist at the start enqueue no keys. Use it where another
+   * watch enqueues all of those keys at the start anyway. Default: existing objects enqueue keys.
    */
   readonly since?: 'now';
   /**
@@ -67,7 +67,7 @@ export type ReconcilerOptions = {
    */
   readonly timeoutMs?: number | 'none';
   readonly backoff?: BackoffOptions;
-  /** Whose time budget it shares. Default: that of the controllers. */
+  /** The time budget that this reconciler shares. Default: the budget of the controllers. */
   readonly timeBudget?: 'nodeAgents';
   reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult>;
 };
@@ -169,7 +169,8 @@ async function work(
       return;
     }
     try {
-      // Events of the same write join this key first: one reconcile serves all.
+      // Wait a microtask, so that other events of the same write enqueue this key before the work
+      // begins, and one reconcile covers them all.
       await undefined;
       while (timeBudget.isSpent) await timeBudget.yieldNow();
       if (signal.aborted) return;

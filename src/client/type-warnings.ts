@@ -1,4 +1,7 @@
-/** The type check of a policy, for its controller: a long one must not hold the event loop. */
+/**
+ * Type-checks a ValidatingAdmissionPolicy for its controller. A long check moves to a worker
+ * thread, so that it does not block the event loop.
+ */
 
 import { attempt } from '../api/evaluation/evaluate.ts';
 import { asFailed, evaluationThread } from '../api/evaluation/thread.ts';

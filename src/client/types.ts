@@ -80,7 +80,10 @@ export interface Client {
   delete<K extends KindName>(kind: K, key: ObjectKey, options?: ClientDeleteOptions): Promise<void>;
   /** POST to pods/binding: sets spec.nodeName. */
   bind(pod: ObjectKey, node: string, uid?: string): Promise<void>;
-  /** POST to pods/eviction: deletes the pod with this uid, or rejects with 429 for its budget. */
+  /**
+   * POST to pods/eviction: deletes the pod with this uid, or rejects with 429 if a
+   * PodDisruptionBudget forbids that.
+   */
   evict(pod: ObjectKey, uid: string): Promise<void>;
   /**
    * PUT to namespaces/finalize: replaces spec.finalizers; without finalizers the namespace is
@@ -131,15 +134,15 @@ export interface Informer<T> {
   get(key: ObjectKey): T | undefined;
   list(namespace?: string): readonly T[];
   /**
-   * As `list`, for more objects than one turn of the event loop may parse: they are those of this
-   * moment, and each is parsed when the iteration reaches it.
+   * Like `list`, for more objects than can be parsed in one turn of the event loop. The set of
+   * objects is fixed at the call, and each is parsed when the iteration reaches it.
    */
   scan(namespace?: string): IteratorObject<T>;
   /** As `scan`, but only the keys, for which nothing is parsed. */
   keys(namespace?: string): IteratorObject<ObjectKey>;
   /** Returns the objects for which `extract` of a registered index returned `value`. */
   byIndex(index: string, value: string): readonly T[];
-  /** As `byIndex`, in the manner of `scan`. */
+  /** Like `byIndex`, but parses each object only when the iteration reaches it, as `scan` does. */
   scanIndex(index: string, value: string): IteratorObject<T>;
   /**
    * Returns the approximate number of objects of `byIndex`, cheaply: a caller that may choose among
@@ -158,7 +161,7 @@ export interface Informer<T> {
   ): void;
   /**
    * Calls the listener with 'added' for every existing object, then for every change. Returns an
-   * unsubscribe function. With `prefilter`, events of objects that contain none of them may be
+   * unsubscribe function. With `prefilter`, events of objects that contain none of its texts may be
    * omitted, except deletions.
    */
   subscribe(

@@ -2,10 +2,10 @@
  * The workqueue of a reconciler. It holds keys, not events, so its length is bounded by the number
  * of objects, and many changes of one object are reconciled once.
  *
- * Laws (each is a test): a key is queued at most once; a key that is being processed is never
- * handed out again; a key added meanwhile is processed once more afterwards; keys come out in the
- * order they were added; a delayed add keeps the earliest time; failures of a key delay its requeue
- * exponentially until `forget`.
+ * Guarantees (each has a test): a key is queued at most once; a key that is being processed is
+ * never handed out again; a key added meanwhile is processed once more afterwards; keys come out in
+ * the order they were added; a delayed add keeps the earliest time; failures of a key delay its
+ * requeue exponentially until `forget`.
  */
 
 import { abortError } from '../lib/async.ts';
@@ -37,7 +37,7 @@ export const RETRY_BACKOFF: Required<BackoffOptions> = {
   jitter: 0.2,
 };
 
-/** Every so many keys one is taken from the low-priority queue. */
+/** One in this many keys is taken from the low-priority queue. */
 const LATER_EVERY = 8;
 
 type Delayed = { readonly dueMs: number; readonly timer: Timer };
@@ -147,7 +147,10 @@ export class WorkQueue {
     return this.#failures.get(key) ?? 0;
   }
 
-  /** Marks the start of the work on `key`: it covers adds since `take`. */
+  /**
+   * Marks the start of the work on `key`. Adds of the key since `take` are covered by this work, so
+   * they do not queue it again.
+   */
   begin(key: string): void {
     this.#observer?.onBegun(key);
     this.#again.delete(key);

@@ -69,8 +69,8 @@ type OperationEncryptor = {
 
 const FORMAT_VERSION = 1;
 /**
- * Written only for commands with encrypted values, which exist only where every member can read
- * them.
+ * The format of commands with encrypted values. Values are encrypted only once every member can
+ * read this format.
  */
 const FORMAT_VERSION_ENCRYPTED = 2;
 const KIND_TRANSACTION = 0;

@@ -55,9 +55,10 @@ export function digestOf(image: StateImage<SortedReader<StoredObject>>): string 
 }
 
 /**
- * Returns `<revision>-<number of objects>-<checksum>` of `objects` with the versions in `former` in
- * their place. The bytes are read anew, so that damage in memory shows. Replicas of different releases
- * compare this text, so it must never change.
+ * Returns `<revision>-<number of objects>-<checksum>` of `objects`. For a key in `former`, the
+ * version given there counts instead (undefined: the object did not exist). The bytes are read
+ * anew, so that corruption in memory is detected. Replicas of different releases compare this text,
+ * so its format must never change.
  */
 export function* checksumOf(
   revision: number,

@@ -25,8 +25,9 @@ export const ENCRYPTION_RECORD_KEY = internalKey('sealing', 'record');
 const INTERNAL_PREFIXES = ['/skein/join-tokens/'];
 
 /**
- * Encrypted like those, but a plain value is applied too: 0.3.0 accepts both, and what a replica
- * refuses must be the same in every release.
+ * These keys are encrypted like `INTERNAL_PREFIXES`, but a command with an unencrypted value is
+ * applied too. Release 0.3.0 accepts both forms, and replicas of all releases must refuse the same
+ * commands.
  */
 const UNENFORCED_PREFIXES = ['/skein.io/bundles/', '/skein.io/bundlerevisions/'];
 
@@ -152,9 +153,9 @@ export class Encryption {
   }
 
   /**
-   * The newest log index that may hold a value encrypted otherwise: the record's own, or that of a
-   * command that came too late. Later entries, and a snapshot at or after it, are encrypted by the
-   * record.
+   * The newest log index that may hold a value which is not encrypted as the current record
+   * demands. That is the index of the record itself, or of a later command that was refused for a
+   * stale key. Later entries, and a snapshot at or after this index, follow the record.
    */
   get since(): number {
     return this.#since;
@@ -211,12 +212,12 @@ export class Encryption {
     this.#moved(index);
   }
 
-  /** Returns the part of a snapshot; undefined if nothing was ever encrypted. */
+  /** Returns the encryption state for a snapshot; undefined if nothing was ever encrypted. */
   image(): EncryptionImage | undefined {
     return this.#inForce && { inForce: this.#inForce, since: this.#since };
   }
 
-  /** Restores the part of a snapshot. */
+  /** Restores the encryption state from a snapshot. */
   restore(image: EncryptionImage | undefined): void {
     this.#inForce = image?.inForce;
     this.#moved(image?.since ?? 0);
@@ -231,8 +232,8 @@ export class Encryption {
 const objectPlace = (key: Key, revision: Revision): string => `object ${revision} ${key}`;
 
 /**
- * Unique, because a client never reuses a number; a key begins with a slash, so the parts are
- * unambiguous.
+ * The authenticated data of a value in a command. It is unique, because a client never reuses a
+ * sequence number. A key begins with a slash, so the parts are unambiguous.
  */
 const commandPlace = ({ client, sequence }: CommandOrigin, at: number, key: Key): string =>
   `command ${client} ${sequence} ${at} ${key}`;

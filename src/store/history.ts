@@ -35,12 +35,15 @@ const SCAN_MAX = 10_000;
 
 /** All events up to `revision` were present at `ms`. */
 type Mark = { readonly revision: Revision; readonly ms: number };
-/** Only the sum of the changes between the two revisions is known. */
+/**
+ * A gap in the window, left by installing a snapshot. Only the net difference between the two
+ * revisions is known, not the changes in between.
+ */
 type Jump = { readonly from: Revision; readonly to: Revision };
 
 /**
- * The last page: a thousand watches at the same revision make the same request, one after the
- * other.
+ * The last request and its page, cached because many watches at the same revision make the same
+ * request one after the other.
  */
 type Asked = {
   readonly from: Revision;
@@ -87,7 +90,7 @@ export class History {
     return this.#bytes;
   }
 
-  /** Lists of earlier revisions are impossible: that state is not known. */
+  /** The oldest revision that can be listed. The exact state at earlier revisions is not known. */
   get exactSince(): Revision {
     return Math.max(this.#oldest, this.#exactSince) as Revision;
   }
@@ -132,10 +135,11 @@ export class History {
   }
 
   /**
-   * Undefined if a watch at `from` can resume; otherwise a revision from which one can. Within a
-   * jump it cannot: 1. a key is created at 60 and deleted at 90; 2. a replica jumps from 50 to 100,
-   * and has neither event; 3. a watch that saw the creation on another replica and resumed here
-   * would keep the key for ever.
+   * Returns undefined if a watch at `from` can resume; otherwise a revision from which one can.
+   *
+   * A watch cannot resume inside a jump. Suppose that a key is created at revision 60 and deleted
+   * at 90, and that this replica jumps from 50 to 100, so it has neither event. A watch that saw
+   * the creation on another replica and resumed here would never learn of the deletion.
    */
   unableToResume(from: Revision): Revision | undefined {
     if (from < this.#oldest) return this.#oldest;
@@ -216,7 +220,7 @@ export class History {
     this.#oldest = revision;
   }
 
-  /** Returns the jump that contains the revision after `revision`, if one began before. */
+  /** Returns the jump that has `revision` strictly between its two ends, if any. */
   #jumpAt(revision: Revision): Jump | undefined {
     return this.#jumps.find(({ from, to }) => from < revision && revision < to);
   }

@@ -33,7 +33,9 @@ export class KeyIndex {
     this.#options = options;
   }
 
-  /** Builds the index with pauses, so that the other methods need not. */
+  /**
+   * Builds the index, yielding to the event loop, so that `keysOf` need not build it all at once.
+   */
   async whenIndexed(clock: Clock): Promise<void> {
     const timeBudget = new TimeBudget(clock);
     while (this.#indexNext()) if (timeBudget.isSpent) await timeBudget.yieldNow();
@@ -67,7 +69,7 @@ export class KeyIndex {
     this.#unindexed ??= this.#follow();
     const next = this.#unindexed.next();
     if (next.done) return false;
-    // It may have changed since the first use.
+    // Read the object again: it may have changed since the view was taken.
     const object = this.#store.get(next.value.key);
     if (object) this.#add(object.key, this.#options.valuesOf(object));
     return true;
@@ -122,5 +124,8 @@ export function stringsAfter(lead: string): (object: StoredObject) => string[] {
   };
 }
 
-/** The values of all fields `nodeName`. The opening quote is too frequent to search for. */
+/**
+ * The values of all fields `nodeName`. The pattern omits the field's opening quote, because a first
+ * byte that frequent makes the search slow.
+ */
 export const nodesNamedIn = stringsAfter('nodeName":"');

@@ -197,8 +197,9 @@ class Writer {
   }
 
   /**
-   * Acknowledging everything before the oldest pending command also fences off a command that ended
-   * as unknown: once a later one is applied, the lost one can no longer be.
+   * Encodes a command that acknowledges every sequence before the oldest pending command. This also
+   * invalidates a command that ended with an unknown outcome: once a later command has acknowledged
+   * its sequence, apply refuses it.
    */
   #encode(body: CommandBody, sequence: number): Buffer {
     const [oldest = sequence] = this.#outstanding.keys();

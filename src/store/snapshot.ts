@@ -34,7 +34,10 @@ export type StateImage<Objects extends SortedReader<StoredObject>> = {
 
 const FORMAT = 'skein-store';
 const FORMAT_VERSION = 1;
-/** Written only with an encryption record, which exists only where every member can read it. */
+/**
+ * The format of snapshots with an encryption record. A cluster gets such a record only once every
+ * member can read this format.
+ */
 const FORMAT_VERSION_ENCRYPTED = 2;
 /** Size of the length and checksum before a frame's payload. */
 const HEAD_BYTES = 8;
@@ -110,7 +113,10 @@ export type SnapshotSurvey = {
   readonly revision: Revision;
   readonly appliedIndex: number;
   readonly objects: number;
-  /** Number of encrypted objects, which are not decrypted here. `skein verify` prints this key. */
+  /**
+   * Number of encrypted objects, which are not decrypted here. `skein verify` prints this field's
+   * name.
+   */
   readonly sealed: number;
 };
 

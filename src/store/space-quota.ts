@@ -36,8 +36,8 @@ export class SpaceQuota implements WriteGate {
     if (growth <= 0) return undefined;
     const { bytes } = this.#state.usage();
     const limit = essential ? this.quotaBytes * (1 + RESERVE_SHARE) : this.quotaBytes;
-    // The revision's digits are added at apply: a few bytes, less than concurrent writes may exceed
-    // the quota by.
+    // `growth` omits the revision's digits, which are added at apply. Those few bytes are less than
+    // the amount by which concurrent writes may exceed the quota anyway.
     if (bytes + growth <= limit) return undefined;
     return new SkeinError('store-full', this.#explain(bytes), { retryable: true });
   }

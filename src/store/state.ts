@@ -123,8 +123,9 @@ export class StoreState implements StateMachine, StoreReader {
   }
 
   /**
-   * Returns the steps to the checksum of all objects at `revision`, or at the present one if that is
-   * lower. Later writes do not affect them. Undefined if the history does not reach back so far.
+   * Returns a stepwise computation of the checksum of all objects at `revision`, or at the current
+   * revision if that is lower. Later writes do not affect the result. Undefined if the history does
+   * not reach back that far.
    */
   checksumAt(revision: Revision): Steps<string> | undefined {
     const objects = this.#objects.view().values('/');
@@ -377,7 +378,10 @@ export class StoreState implements StateMachine, StoreReader {
     };
   }
 
-  /** Saves watches of an idle resource, which often resume, a search through the window. */
+  /**
+   * True if the resource of `prefix` has not changed after `from`. Watches of idle resources resume
+   * often, and this saves them a search through the window.
+   */
   #unchangedSince(prefix: string, from: Revision): boolean {
     const resource = resourcePrefixOf(prefix);
     const whole = resource.endsWith('/') && resource.indexOf('/', 1) < resource.length - 1;

@@ -57,8 +57,8 @@ export class WatchHub {
   }
 
   /**
-   * Delivers the collected events. A sink may open and close watches meanwhile; a new one has seen
-   * these events.
+   * Delivers the collected events. A sink may open and close watches meanwhile; a watch opened
+   * during the flush is not sent these events, because it starts after them.
    */
   flush(revision: Revision): void {
     const touched = this.#touched;

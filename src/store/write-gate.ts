@@ -34,7 +34,7 @@ const ESSENTIAL_BYTES_MAX = 64 * 1024;
 const SMALL_UPDATE_BYTES = 4 * 1024;
 const ESSENTIAL_PREFIXES = [INTERNAL_PREFIX, '/core/nodes/', '/coordination.k8s.io/leases/'];
 
-/** Returns the growth of the state that `get` reads by `transaction`. */
+/** Returns how much `transaction` would grow the state. `get` reads the current objects. */
 export function growthOf(
   transaction: Transaction,
   get: (key: Key) => StoredObject | undefined,
