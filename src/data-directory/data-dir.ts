@@ -26,9 +26,14 @@ export type MemberRecord = {
   readonly addresses: readonly string[];
   /** Address of its API server, host and port. */
   readonly api: string;
-  /** Of a node with two families, whose mesh may use only one. Release 0.2.0 ignores it. */
+  /**
+   * The IP addresses of a dual-stack node, whose mesh may use only one family. Release 0.2.0
+   * ignores this field.
+   */
   readonly nodeAddresses?: readonly string[];
-  /** Its newest start: the number, and the incarnation in the mesh. */
+  /**
+   * The member's newest start: its number, and the id of that process in the mesh (`incarnation`).
+   */
   readonly start?: number;
   readonly incarnation?: string;
 };
@@ -43,7 +48,10 @@ export type WitnessRecord = Omit<MemberRecord, 'api' | 'nodeAddresses'> & {
 export type ClusterFile = ClusterSettings &
   ClusterKeys & {
     readonly role?: undefined;
-    /** Of a promoted worker, whose files on disk keep their key. */
+    /**
+     * Set on a replica that was promoted from a worker: the key that its local files were encrypted
+     * with as a worker, and still are.
+     */
     readonly localKey?: string;
     readonly node: string;
     readonly peer: string;
@@ -65,7 +73,8 @@ export type ClusterFile = ClusterSettings &
     /** True once the node was removed from the cluster: it cannot return with this identity. */
     readonly removed?: boolean;
     /**
-     * The cluster that a survivor recovered without this node: it cannot return with this identity.
+     * The id of the new cluster, if `skein recover` on another member continued without this node.
+     * The node cannot return with this identity.
      */
     readonly supersededBy?: string;
     /**
@@ -79,9 +88,15 @@ export type ClusterFile = ClusterSettings &
 export type WorkerFile = ClusterSettings &
   Pick<ClusterFile, 'node' | 'peer' | 'members' | 'removed' | 'supersededBy'> & {
     readonly role: 'worker';
-    /** As in its record, at its last session. Release 0.4.0 ignores it. */
+    /**
+     * The worker's API address (host and port) when it last connected to a replica. Release 0.4.0
+     * ignores this field.
+     */
     readonly api?: string;
-    /** Encrypts its files; made on this machine, in the form of a cluster key. */
+    /**
+     * The key that encrypts the worker's local files. Generated on this machine, in the format of a
+     * cluster key.
+     */
     readonly localKey: string;
   };
 
@@ -117,7 +132,7 @@ export type DataPaths = {
   readonly machine: string;
 };
 
-/** The entries that outlast a cluster: `skein reset --keep-pods` keeps them. */
+/** The entries of the data directory that `skein reset --keep-pods` keeps. */
 export const KEPT_WITH_PODS: readonly string[] = [
   'pods',
   'images',
@@ -236,7 +251,8 @@ export function unusable(root: string, failure: unknown): unknown {
 }
 
 /**
- * System calls that fail because of a disk; others have the same error codes, but other remedies.
+ * System calls whose failure points to the disk. Other calls have the same error codes, but need
+ * other remedies.
  */
 const FILE_CALLS =
   /^(open|write|writev|mkdir|rename|f?sync|fdatasync|ftruncate|f?chmod|unlink|rmdir)$/;

@@ -14,14 +14,20 @@ import {
 } from './data-dir.ts';
 import { findRefusal } from './lasting-refusal.ts';
 
-/** In `replaced-<time>` until that log has been compared with the cluster's state. */
+/**
+ * This file stays in `replaced-<time>` until the former log there has been compared with the
+ * cluster's state, to find writes that only this node had (src/recovery/returning).
+ */
 export const FORK_FILE = 'fork.json';
 
 /** True for an entry of the data directory `root` with a former log that has yet to be compared. */
 export const awaitsSearch = (root: string, name: string): boolean =>
   name.startsWith('replaced-') && existsSync(`${root}/${name}/${FORK_FILE}`);
 
-/** True for an entry that may hold the only copy of writes. It outlasts a cluster, as volumes do. */
+/**
+ * True for an entry of the data directory that may hold the only copy of some writes. Like volumes,
+ * it is kept when the node leaves its cluster.
+ */
 export const holdsLostWrites = (root: string, name: string): boolean =>
   name.startsWith('lost-writes-') || awaitsSearch(root, name);
 
@@ -29,7 +35,10 @@ export const holdsLostWrites = (root: string, name: string): boolean =>
 export const replacedDirectory = (root: string, atMs: number): string =>
   `${root}/replaced-${new Date(atMs).toISOString().replaceAll(/[:.]/g, '-')}`;
 
-/** Copies the node's key and `former` to `kept`. Can be repeated. */
+/**
+ * Copies the node's identity key and its `former` cluster.json into the directory `kept`.
+ * Idempotent.
+ */
 export async function keepKeys(paths: DataPaths, kept: string, former: ClusterFile): Promise<void> {
   await mkdir(kept, { recursive: true, mode: 0o700 });
   await writePrivateFile(dataPaths(kept).identity, await readFile(paths.identity));
@@ -38,8 +47,8 @@ export async function keepKeys(paths: DataPaths, kept: string, former: ClusterFi
 }
 
 /**
- * Moves the log beside its keys, to be searched for lost writes. `fork` is null if nobody has
- * recorded where the histories part. Can be repeated.
+ * Moves the former log into `kept`, next to its keys, to be searched for lost writes. `fork` says
+ * where the two histories diverged, and is null if that was not recorded. Idempotent.
  */
 export async function keepLog(paths: DataPaths, kept: string, fork: object | null): Promise<void> {
   const former = await readNodeFile(dataPaths(kept).cluster);
@@ -52,7 +61,10 @@ export async function keepLog(paths: DataPaths, kept: string, fork: object | nul
   await syncDirectory(paths.root);
 }
 
-/** Before a reset: keeps both for a replica that was refused. The caller holds the directory's lock. */
+/**
+ * Called before a reset. If this replica was refused (see refusal-file.ts), sets its keys and its
+ * log aside, to be searched for lost writes. The caller holds the directory's lock.
+ */
 export async function maybeKeepRefusedLog(paths: DataPaths): Promise<void> {
   const refusal = await findRefusal(paths.root);
   const file = refusal && (await readNodeFile(paths.cluster));

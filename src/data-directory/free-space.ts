@@ -28,9 +28,12 @@ export type FreeSpaceOptions = {
 /** Free space that is below the reserve. */
 export type DiskShortage = { readonly freeMib: number; readonly reserveMib: number };
 
-/** Interval of the checks while the store is written, and at most while it is not. */
+/**
+ * Interval of the checks while the store is being written, and the longest interval while it is
+ * idle.
+ */
 const INTERVAL_MS = { written: 2_000, idle: 30_000 };
-/** Other programs may fill the disk this fast, so one that is nearly full is checked often. */
+/** Other programs may fill the disk this fast, so a disk that is nearly full is checked often. */
 const FILL_BYTES_PER_MS = 100_000;
 /** Interval of reminders during a shortage. */
 const REMIND_MS = 60_000;

@@ -1,4 +1,8 @@
-/** A node's own side of a refusal: it is saved before the process ends, and ends every later start. */
+/**
+ * A node is refused when its data turns out to be an older copy, or to have diverged from the
+ * cluster's. This file saves the refusal before the process ends, so that every later start fails
+ * too.
+ */
 
 import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
@@ -13,7 +17,7 @@ export const rejoinRemedy = (root: string): string =>
 
 /** Returns the refusal of the node in data directory `root`; undefined if there is none. */
 export async function findRefusal(root: string): Promise<RefusalFile | undefined> {
-  // The start reports a file that cannot be read.
+  // Ignore an unreadable cluster.json here: the node's start reports it.
   const file = await readNodeFile(dataPaths(root).cluster).catch(() => undefined);
   return file && readRefusal(root, file);
 }
@@ -25,8 +29,9 @@ export async function requireNoRefusal(root: string): Promise<void> {
 }
 
 /**
- * Returns the error of a directory that knows fewer starts than the machine's record of the same
- * node. It needs no saving, since every start finds it again.
+ * Returns an error if the data directory has counted fewer starts than the machine's record of the
+ * same node, which shows that the directory is an older copy. This refusal need not be saved, since
+ * every start detects it again.
  */
 export function olderCopyError(
   root: string,

@@ -2,8 +2,8 @@
  * The machine's record of its node outside the data directory: the node's identity, and its number
  * of starts. The directory alone cannot show that it was wiped (or its disk is not mounted), that
  * it belongs to another machine, or that it is an older copy of itself; a comparison with this
- * record can. The record is next to the directory, so that it is on another disk if that is
- * mounted: `/var/lib/skein-machine` for `/var/lib/skein`.
+ * record can. The record is next to the directory, so that it is on another disk if the directory
+ * is a mount point: `/var/lib/skein-machine` for `/var/lib/skein`.
  */
 
 import { mkdir, readFile, rmdir } from 'node:fs/promises';

@@ -1,7 +1,10 @@
 /**
- * `refusal.json`: why this data must never again be used with its identity. Those who knew may be
- * away at the next start, or have forgotten it. The file ends with the identity or with the cluster:
- * by `skein reset`, by `skein recover`, or when the newest directory is put back.
+ * `refusal.json` records why this data must never again be used with its identity. It is saved
+ * because the peers that detected the problem may be offline at the next start, or may have
+ * forgotten it.
+ *
+ * The refusal applies to one identity in one cluster. It ends with `skein reset`, with `skein
+ * recover`, or when the newest copy of the directory is put back.
  */
 
 import { readFile } from 'node:fs/promises';

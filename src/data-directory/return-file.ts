@@ -1,4 +1,8 @@
-/** `return.json`: present from the moment that a node accepts an offer to return until it has joined. */
+/**
+ * After `skein recover` on one of two members, the other member is offered to rejoin ("return"; see
+ * src/recovery/returning). `return.json` exists from the moment that a node accepts this offer
+ * until it has joined.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';

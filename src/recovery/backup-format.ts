@@ -32,7 +32,9 @@ export type BackupHeader = {
   readonly objects: number;
   /** Names of the nodes of the cluster. */
   readonly members: readonly string[];
-  /** False: the state of one node, which may have lagged. */
+  /**
+   * False if the backup has the local state of one node, which may have lagged behind the cluster.
+   */
   readonly linearizable: boolean;
   /** True if the cluster's keys are included, encrypted with a passphrase. */
   readonly keys: boolean;
@@ -51,7 +53,7 @@ export type BackupFrame = { readonly kind: FrameKind; readonly payload: Buffer }
 
 type End = { readonly frames: number; readonly dataBytes: number; readonly sha256: string };
 
-/** Encodes a backup. `data` is read as the result is. */
+/** Encodes a backup. `data` is read only as fast as the result is consumed. */
 export async function* encodeBackup(
   header: BackupHeader,
   keys: Uint8Array | undefined,

@@ -15,7 +15,10 @@ import { promisify } from 'node:util';
 import type { keysOf } from '../encryption/key-set.ts';
 import { SkeinError } from '../lib/errors.ts';
 
-/** Always with the cluster key, also where a node derives it from the CA's. */
+/**
+ * The keys in a backup. They always include the cluster key, even where a node derives it from the
+ * CA's key.
+ */
 export type BackupKeys = ReturnType<typeof keysOf>;
 
 export type EncryptKeysOptions = {
@@ -27,7 +30,9 @@ export type EncryptKeysOptions = {
 };
 
 const COST_LOG2_DEFAULT = 17;
-/** A higher cost is no valid backup, and would only exhaust the machine. */
+/**
+ * A backup that claims a higher cost is invalid, and deriving its key would exhaust the machine.
+ */
 const COST_LOG2_MAX = 20;
 const SALT_BYTES = 16;
 const NONCE_BYTES = 12;
@@ -37,7 +42,10 @@ const VERSION = 1;
 const HEAD_BYTES = 2;
 /** Minimum length of a passphrase. */
 const PASSPHRASE_LENGTH_MIN = 12;
-/** A passphrase in this form may be the result of scrypt for one file. */
+/**
+ * A passphrase in this form may be the key that scrypt derived for one backup; see
+ * `stretchedPassphrase`.
+ */
 const STRETCHED = /^stretched:([0-9a-f]{64})$/;
 
 const stretch = promisify(scrypt) as (
@@ -84,7 +92,11 @@ export async function decryptKeys(
   return (await unlock(encrypted, passphrases)).keys;
 }
 
-/** A passphrase that opens only these keys, and hides the one that fits. Throws as `decryptKeys`. */
+/**
+ * Returns the key that scrypt derives from the matching passphrase, in a form that is accepted as a
+ * passphrase. It opens only this backup's keys, and does not reveal the real passphrase. Throws
+ * like `decryptKeys`.
+ */
 export async function stretchedPassphrase(
   encrypted: Buffer,
   passphrases: readonly string[],

@@ -53,8 +53,8 @@ export class Backups {
   }
 
   /**
-   * Starts a backup. Rejects with no-leader when there is no quorum and `local` is false, with
-   * overloaded.
+   * Starts a backup. Rejects with no-leader when there is no quorum and `local` is false, and with
+   * overloaded when too many backups are running.
    */
   async begin(request: BackupRequest): Promise<ControlStream> {
     const { store, state, keyring } = this.#components;
@@ -68,7 +68,8 @@ export class Backups {
       if (!local) await store.readBarrier();
       let keys: Buffer | undefined;
       let held: ClusterKeys | undefined;
-      // Again if they were rotated meanwhile: the keys must open the state that is streamed.
+      // Repeat if the keys were rotated during the encryption: the keys in the backup must decrypt
+      // the state that is streamed.
       while (passphrase !== undefined && held !== keyring.keys) {
         held = keyring.keys;
         keys = await encryptKeys(keysOf(held), passphrase, this.#options);

@@ -18,8 +18,8 @@ import type { Operation } from '../store/types.ts';
 
 /**
  * Increment of a rebuilt state's revision. Clients may have seen revisions that it lacks, which
- * must never be reused for other states. More than any cluster writes between two backups;
- * revisions suffice for nine million such increments.
+ * must never be reused for other states. More than any cluster writes between two backups; the
+ * range of safe integers allows nine million such increments.
  */
 export const REVISION_JUMP = 1_000_000_000;
 

@@ -1,4 +1,7 @@
-/** Tells the hub of a fleet that its state may lack revocations. */
+/**
+ * Marks the hub of a fleet as restored, because a restored or recovered state may lack recent
+ * revocations.
+ */
 
 import { encodeObject } from '../api/objects/encode.ts';
 import { HUB_KEY, HUB_RESTORED } from '../membership/hub-key.ts';

@@ -43,13 +43,16 @@ export type OfflineNode = {
   readonly cluster: ClusterFile | undefined;
   /** The peer id of the key file. */
   readonly peer: string | undefined;
-  /** The keys of `cluster`; its log may hold later ones. */
+  /** The keys in cluster.json. The log may hold a later generation. */
   readonly keyring: Keyring | undefined;
   readonly storage: StorageReport;
   readonly faults: readonly IdentityFault[];
 };
 
-/** Entries applied in one turn of the event loop: a node that has returned reads its former log. */
+/**
+ * Most entries applied in one turn of the event loop. A running node also uses this code, to read
+ * its former log after it has rejoined (see returning/), and must not be blocked.
+ */
 const PAGE_ENTRIES = 100;
 
 /**

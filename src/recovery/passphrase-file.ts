@@ -7,15 +7,21 @@
 import { decodeText, isDecoded } from '../lib/decode-text.ts';
 
 export type Passphrase = {
-  /** Empty if the first line is. */
+  /** The decoded first line of the file; may be empty. */
   readonly text: string;
   /** False if the file is binary or in a legacy encoding: nobody can type `text`. */
   readonly isTypeable: boolean;
-  /** What earlier releases made of this file, or of `text` as Windows saves it. */
+  /**
+   * The passphrases that releases up to 0.3.0 would have read from this file, or from `text` saved
+   * in the encodings that Windows uses (UTF-16, Latin-1).
+   */
   readonly misreadings: readonly string[];
 };
 
-/** Takes the file's content. A file of random bytes is a passphrase too, read as it always was. */
+/**
+ * Takes the file's content. A file of random bytes is a passphrase too, and is read as UTF-8, as in
+ * all releases.
+ */
 export function readPassphrase(bytes: Buffer): Passphrase {
   const decoded = decodeText(bytes);
   const text = isDecoded(decoded) ? firstLine(decoded) : asUtf8(bytes);

@@ -9,8 +9,9 @@
  * there are any.
  *
  * The old group is fenced off: the new one has another cluster id and no other member, and keeps
- * the ids of the former ones, so that a returning one gets the reason of its refusal and ends. The other
- * of two machines is offered to return instead (returning/README.md).
+ * the ids of the former ones, so that a former member that reconnects is told why it is refused,
+ * and stops. If the cluster had exactly two members, the other member is offered to rejoin instead
+ * (returning/README.md).
  */
 
 import { randomUUID } from 'node:crypto';
@@ -68,7 +69,7 @@ export type RecoveryPlan = {
   readonly isHub: boolean;
   /** Members that the new cluster will not include. The `api` of a witness is its mesh's port. */
   readonly others: readonly (MemberRecord & { readonly votes: boolean; readonly witness?: true })[];
-  /** Their names. They follow the survivor by themselves. */
+  /** The names of the workers. They join the new cluster by themselves. */
   readonly workers: readonly string[];
   /** The node that may return by itself: the only other member, if there was no witness. */
   readonly partner?: string;
@@ -98,7 +99,7 @@ type Survivor = OfflineNode & {
   readonly standing: LogStanding;
   /** All current and former members of the group. */
   readonly former: readonly string[];
-  /** The current ones. */
+  /** The current members of the group. */
   readonly group: readonly string[];
 };
 
@@ -161,7 +162,8 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
       log,
       members: own,
       membersRevision: 0,
-      // An older copy may have learnt of its later starts from the log.
+      // If this directory is an older copy, its log may record later starts of this node than its
+      // cluster.json does.
       starts: Math.max(cluster.starts ?? 0, own[0]?.start ?? 0),
       settled: true,
     };
@@ -229,7 +231,11 @@ function asOther(record: WitnessRecord): MemberRecord & { readonly witness: true
   return { ...record, api: port ? joinHostPort(host, Number(port)) : '', witness: true };
 }
 
-/** The other of exactly two. One whose removal has begun has its record still, but left the group. */
+/**
+ * Returns the other member if the cluster had exactly two. The Raft configuration is checked as
+ * well as the records, because a member whose removal has begun still has its record, but has left
+ * the group.
+ */
 function partnerOf({ cluster, group }: Survivor, state: StoreState): MemberRecord | undefined {
   const [other, third] = othersOf(state, cluster);
   if (other === undefined || third !== undefined) return undefined;
@@ -248,7 +254,7 @@ function offerToPartner(survivor: Survivor, state: StoreState): Operation[] {
   return [offerReturn(partner, { clusterId, index, term, revision, committedRevision })];
 }
 
-/** Those of an earlier recovery. */
+/** Withdraws the offers to rejoin that an earlier recovery made. */
 const withdrawOffers = (state: StoreState): Operation[] =>
   readReturnTokens(state).map(({ former }) => withdrawOffer(former.node));
 
@@ -259,8 +265,9 @@ function othersOf(state: StoreState, cluster: ClusterFile): readonly MemberRecor
 }
 
 /**
- * Nodes and pods stay: nodes that rejoin find theirs, and pods of the others are evicted as from
- * any dead node.
+ * Returns the operations that replace the other members' and the witnesses' records by `superseded`
+ * records. Node objects and pods stay: a node that rejoins finds its pods, and the pods of the
+ * other nodes are evicted as from any dead node.
  */
 function supersedeMembers(state: StoreState, cluster: ClusterFile, clusterId: string): Operation[] {
   const own = cluster.members.find(({ peer }) => peer === cluster.peer);

@@ -76,7 +76,8 @@ export type RestoreOptions = {
   /** Tried after the passphrase; see passphrase-file.ts. Default: none. */
   readonly misreadings?: readonly string[];
   /**
-   * Called when everything except cluster.json is written, which activates it. Default: nothing.
+   * Called just before cluster.json is written, which activates the restored cluster. Everything
+   * else is written by then. Default: nothing.
    */
   readonly onCommit?: () => void;
   /** Generate new keys although the backup contains the old ones. Default false. */
@@ -114,7 +115,10 @@ export type Restored = {
 
 const PODS_PREFIX = '/core/pods/';
 const NODES_PREFIX = '/core/nodes/';
-/** Orders for the old machines. Resumed, they would install a package, prune runs or empty a volume. */
+/**
+ * One-time operations that were meant for the old machines, and are deleted on restore. If they
+ * resumed, they would install a package, prune backup runs or empty a volume.
+ */
 const ONE_TIME_PREFIXES = ['/skein.io/upgrades/', '/skein.io/backupruns/', '/skein.io/restores/'];
 /** What an "empty" directory may contain: remains of an interrupted restore, or of a reset. */
 const HARMLESS: readonly string[] = [
@@ -150,7 +154,8 @@ export async function restoreOpened(
     const fault = levelFault(header.level, OUR_LEVELS, VERSION);
     if (fault) throw fault;
     const opened = await keysFor(name, backup, options);
-    // New keys cannot open the envelope of the old cluster's last rotation, and need not.
+    // A Keyring would try to open the envelope of the old cluster's last key rotation. Newly
+    // generated keys cannot open it and do not need it, so they use only the cluster key.
     const clusterKey = opened.kept ? new Keyring(opened.keys) : clusterKeyOf(opened.keys);
     const state = new StoreState({ clusterKey });
     await state.restore(backup.data);
@@ -270,7 +275,10 @@ async function keysFor(
   return { keys: fresh, kept: false };
 }
 
-/** Numbers new keys as the state's newest generation, so that no node looks for those. */
+/**
+ * Gives newly generated keys the generation number of the envelope in the restored state, so that
+ * no node tries to open that envelope for the old cluster's keys.
+ */
 function succeeding(keys: BackupKeys, state: StoreState): BackupKeys {
   const generation = state.encryption.inForce?.record.envelope?.generation;
   if (generation === undefined) return keys;

@@ -1,6 +1,7 @@
 /**
- * The recovered cluster's side while a return token exists: deletes it once its name is in use, and
- * until then looks whether the former member was recovered too. Then neither would ever dial the other.
+ * Runs in the recovered cluster while a former member has a token with which to rejoin (a return
+ * token). Deletes the token once a member has that node name again. Until then it checks whether
+ * the former member was recovered too, because in that case neither side would ever dial the other.
  */
 
 import type { Logger } from '../../lib/logger.ts';
@@ -24,14 +25,17 @@ export type AwaitComponents = Pick<KeepComponents, 'event'> & {
   readonly log: Logger;
 };
 
-/** Looks once. Resolves with true while there are tokens. Rejects without a quorum. */
+/**
+ * Checks each return token once. Resolves with true while tokens remain. Rejects without a quorum.
+ */
 export async function checkAwaited(components: AwaitComponents): Promise<boolean> {
   const { store } = components;
   await store.readBarrier();
   for (const token of readReturnTokens(store)) {
     const holder = memberOfNode(store, token.former.node);
     if (holder === undefined) await maybeRecordRival(components, token);
-    // A replica that has announced no start may have crashed before it saved its grant.
+    // Keep the token while the new replica has not announced a start: it may have crashed before it
+    // saved its join grant, and would need the token again.
     else if (holder.start !== undefined || !memberOfPeer(store, holder.peer)) {
       await revokeToken(store, token.id);
     }

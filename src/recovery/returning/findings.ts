@@ -1,4 +1,7 @@
-/** What every replica says about returns, from the store: lost writes, and a second recovery. */
+/**
+ * What `skein status` reports about former members after a recovery: writes that only they had, and
+ * a former member that was recovered too. Read from the store, so every replica reports it.
+ */
 
 import { awaitedReturns, type ReturnToken } from '../../membership/return-offer.ts';
 import { internalKey, listNewest } from '../../store/keys.ts';
@@ -9,9 +12,9 @@ export type LostWritesRecord = {
   readonly node: string;
   /** The file on that node; with `error`, the directory of its former log. */
   readonly path: string;
-  /** Without routine writes. */
+  /** The number of lost writes, without those that the cluster makes again by itself. */
   readonly count: number;
-  /** The first few of them. */
+  /** Descriptions of the first few lost writes. */
   readonly names: readonly string[];
   /** Why the former log could not be compared. */
   readonly error?: string;

@@ -1,4 +1,7 @@
-/** After a return: compares the former log with the cluster's state, and keeps and names the rest. */
+/**
+ * After a former member has rejoined, compares its former log with the cluster's state. The writes
+ * that only the former log has are saved to a file and reported.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
@@ -31,8 +34,9 @@ export type KeepComponents = {
 const NAMES_SHOWN_MAX = 5;
 
 /**
- * Does so for the former files of `node` in the directory `kept`. Rejects without a quorum, or when the
- * file cannot be written; it can be repeated then.
+ * Saves and reports the lost writes in the former files of `node`, which are in the directory
+ * `kept`. Rejects without a quorum, or when the file cannot be written; the call can then be
+ * repeated.
  */
 export async function keepLostWrites(
   components: KeepComponents,

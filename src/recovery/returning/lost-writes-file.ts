@@ -43,7 +43,7 @@ export function writeLostWrites(
     if (encrypts(key) || ALWAYS_ENCRYPTED.some((prefix) => key.startsWith(prefix))) {
       return JSON.stringify({ ...head, encrypted: cipher.encrypt(key, bytes).toString('base64') });
     }
-    // The stored bytes, in which integers of 64 bits are exact.
+    // Insert the stored bytes as they are, so that 64-bit integers stay exact.
     return `${JSON.stringify(head).slice(0, -1)},"object":${bytes.toString('utf8')}}`;
   };
   return writePrivateFile(

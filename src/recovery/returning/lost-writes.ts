@@ -17,7 +17,7 @@ export type LostWrite = {
   readonly object: StoredObject;
 };
 
-/** The fields that decide; an internal record has none of them. */
+/** The fields of an object that the comparison reads. An internal record has none of them. */
 export type Manifest = {
   readonly kind?: string;
   readonly metadata?: {
@@ -40,7 +40,7 @@ const ROUTINE_RESOURCES = [
   '/coordination.k8s.io/leases/',
   '/networking.k8s.io/ipaddresses/',
 ];
-/** Made in every namespace, or for the API itself. */
+/** Objects that the cluster creates by itself, in every namespace or for the API server. */
 const ROUTINE_KEYS =
   /^\/core\/(configmaps\/[^/]+\/kube-root-ca\.crt|serviceaccounts\/[^/]+\/default)$|\/endpoint(slice)?s\/default\/kubernetes$/;
 /** The internal records that an operator's command writes. */
@@ -60,8 +60,9 @@ export function commonRevision(fork: Fork, log: readonly Position[]): number {
 }
 
 /**
- * The same without a recorded fork, where both histories have used the same revisions: that of the
- * newest creation which both have. No uid is made twice.
+ * Like `commonRevision`, for when no fork was recorded and both histories have used the same
+ * revision numbers. Returns the revision of the newest creation that both states have. Equal uids
+ * show that it is the same creation, since no uid is generated twice.
  */
 export function* sharedRevision({ former, current }: States): Steps<number> {
   const uidOf = (object: StoredObject) => (object.glance() as Manifest).metadata?.uid;

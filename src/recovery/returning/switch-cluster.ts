@@ -36,8 +36,9 @@ export type PendingReturn = {
   /** The key file with which the mesh must start. */
   readonly identity: string;
   /**
-   * Joins by `join`, as often as the survivor does not answer, and makes the result this node's
-   * membership. Rejects with not-admitted and the remedy when it is refused, and with aborted.
+   * Calls `join`, again and again while the survivor does not answer, and saves the result as this
+   * node's membership. Rejects with not-admitted and the remedy when the join is refused, and with
+   * aborted.
    */
   complete(join: (token: string) => Promise<ClusterFile>): Promise<void>;
 };
@@ -63,7 +64,7 @@ export async function resumeReturn(
 ): Promise<PendingReturn | undefined> {
   const { paths } = components;
   const cluster = await readClusterFile(paths.cluster);
-  // The start reports a directory without it.
+  // The node's start reports a data directory without cluster.json.
   if (cluster === undefined) return undefined;
   const offer = parseOffer(file.offer);
   if (offer === undefined) {
@@ -88,7 +89,7 @@ async function complete(
   const joined = await joinPatiently(self, join);
   onStep?.('keep');
   await keepKeys(paths, kept, former);
-  // With the record of the former identity the next start would be refused.
+  // The machine's record names the former identity, so the next start would be refused.
   await clearMachineRecord(paths.machine);
   onStep?.('commit');
   const { localKey } = former;
@@ -121,7 +122,7 @@ async function joinPatiently(
   }
 }
 
-/** Each of these steps can be repeated. */
+/** Completes a return after cluster.json has been replaced. Each step can be repeated. */
 async function finish({ paths, kept, offer, onStep }: Return): Promise<void> {
   onStep?.('finish');
   if (existsSync(nextIdentity(paths))) await rename(nextIdentity(paths), paths.identity);
@@ -130,7 +131,10 @@ async function finish({ paths, kept, offer, onStep }: Return): Promise<void> {
   await syncDirectory(paths.root);
 }
 
-/** This node was recovered itself before it had joined. `kept` holds copies only. */
+/**
+ * Gives up the return, because `skein recover` was run on this node before it had joined. `kept`
+ * holds only copies, so it can be deleted.
+ */
 async function abandon({ paths, kept }: Return): Promise<void> {
   await rm(kept, { recursive: true, force: true });
   await removePrivateFile(nextIdentity(paths));

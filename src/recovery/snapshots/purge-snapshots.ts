@@ -39,7 +39,8 @@ export async function purgeFormerReplica(
   }
   if (!(await exists(paths.snapshotPassphrase))) return;
   try {
-    // The replica may have had another name. Only a folder elsewhere is shared with other nodes.
+    // The replica may have had another node name, so delete all snapshots in the default folder. A
+    // configured folder may be shared with other nodes, so delete only this node's there.
     const files = await filesOf(paths.snapshots);
     if (snapshotDir) files.push(...(await filesOf(snapshotDir, nodeName)));
     for (const path of files) await rm(path, { force: true });
@@ -47,7 +48,8 @@ export async function purgeFormerReplica(
   } catch (error) {
     log.warn({ error: messageOf(error) }, 'snapshots of the former replica are left; delete them');
   }
-  // Last, so that a start after a crash continues. Without it no file that is left yields a key.
+  // Delete the passphrase last: while it exists, a start after a crash repeats this cleanup.
+  // Without the passphrase, the keys in any remaining snapshot cannot be decrypted.
   await rm(paths.snapshotPassphrase);
   await syncDirectory(paths.root);
 }

@@ -11,18 +11,18 @@ export type SnapshotFile = {
   readonly node: string;
   /** Counts the snapshots of that node. */
   readonly number: number;
-  /** By the wall clock of its time. */
+  /** When the snapshot was taken, by the wall clock at that time. */
   readonly takenMs: number;
 };
 
 export type SnapshotAge = {
   /** By the wall clock; Infinity without a snapshot. */
   readonly wallMs: number;
-  /** Monotonic time since this process took it, or else since the process started. */
+  /** Monotonic time since this process took the snapshot, or else since the process started. */
   readonly atLeastMs: number;
 };
 
-/** Without colons, which FAT and scp do not take. */
+/** The file name of a snapshot. Its time has no colons, which FAT and scp do not accept. */
 const NAME = /^(.+)-(\d{6,15})-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d)Z\.backup$/;
 const UNVERIFIED_NAME = /^\.(.+)_unverified/;
 /** A smaller difference between the two clocks is no jump. */

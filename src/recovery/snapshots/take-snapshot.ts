@@ -29,10 +29,16 @@ export type SnapshotOptions = {
   readonly reserveBytes: number;
 };
 
-/** Of the free space above the reserve. So no number of snapshots fills the disk. */
+/**
+ * The share of the free space above the reserve that one snapshot may take. So no number of
+ * snapshots fills the disk.
+ */
 const ROOM_SHARE = 0.1;
 const GENERATED = /^[0-9a-f]{64}$/;
-/** 256 random bits need no stretching, which would take 128 MiB of a small machine. */
+/**
+ * A low scrypt cost for generated passphrases. Their 256 random bits need no key stretching, which
+ * would take 128 MiB of memory on a small machine.
+ */
 const UNSTRETCHED = { costLog2: 10 };
 
 /**
@@ -72,7 +78,10 @@ export async function takeSnapshot(
   }
 }
 
-/** As `skein restore --passphrase-file` reads it. */
+/**
+ * Returns the passphrase in `path`, read as `skein restore --passphrase-file` reads it. Generates
+ * the file if it is missing.
+ */
 async function passphraseAt(path: string): Promise<string> {
   if (!(await exists(path))) await writePrivateFile(path, `${randomBytes(32).toString('hex')}\n`);
   return readPassphrase(await readFile(path)).text;
@@ -83,7 +92,8 @@ async function beginBackup(
   passphrase: string,
 ): Promise<ControlStream> {
   const backups = new Backups(components, GENERATED.test(passphrase) ? UNSTRETCHED : {});
-  // Without a quorum this replica's state is the best there is. Any other error recurs.
+  // Without a quorum, fall back to this replica's local state. Any other error occurs again in the
+  // second attempt, and is reported then.
   return backups.begin({ passphrase }).catch(() => backups.begin({ passphrase, local: true }));
 }
 
@@ -104,7 +114,10 @@ async function* limited(
   }
 }
 
-/** The files that are older than the newest `count` intact ones: a damaged one displaces none. */
+/**
+ * Returns the files that are older than the newest `count` intact ones. A damaged file does not
+ * count, so it never causes an intact one to be deleted.
+ */
 async function beyond(count: number, files: readonly SnapshotFile[]): Promise<SnapshotFile[]> {
   const rest = [...files];
   for (let wanted = count; wanted > 0 && rest.length > 0; ) {
