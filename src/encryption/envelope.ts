@@ -1,8 +1,9 @@
 /**
- * An envelope: a generation of keys, encrypted for the members' identities, and for no key of the
- * cluster. The content is encrypted with a random key, and that key once for each member, with the
- * secret of an X25519 exchange between a key used only here and the member's identity
- * (src/mesh/identity-keys.ts). Opening is synchronous, since apply needs it.
+ * An envelope holds a new generation of the cluster's keys, encrypted for the members' identity
+ * keys. No earlier key of the cluster opens it. The content is encrypted with a random key, and
+ * that key once for each member, with the secret of an X25519 exchange between a key used only here
+ * and the member's identity (src/mesh/identity-keys.ts). Opening is synchronous, since apply needs
+ * it.
  */
 
 import {
@@ -32,7 +33,10 @@ export type Recipient = { readonly peer: string; readonly publicKey: Uint8Array 
 /** A member with the 32 bytes of its private X25519 key. */
 export type EnvelopeOpener = { readonly peer: string; readonly privateKey: Uint8Array };
 
-/** An X25519 key in PKCS #8, up to its 32 bytes (RFC 8410, 7). */
+/**
+ * The PKCS #8 encoding of an X25519 private key, without the 32 key bytes that end it (RFC 8410,
+ * section 7).
+ */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const CONTENT = 'envelope content';
 

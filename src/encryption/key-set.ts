@@ -11,7 +11,10 @@ export type SigningKeys = {
   readonly caCertificatePem: string;
   readonly caKeyPem: string;
   readonly tokenKeyPem: string;
-  /** This CA as signed by the one before it, that one by its predecessor, and so on. */
+  /**
+   * Cross-signed certificates: this CA signed by the previous CA, the previous CA signed by its
+   * predecessor, and so on.
+   */
   readonly crossCertificatePems?: readonly string[];
 };
 
@@ -31,7 +34,10 @@ export type RotationState = Stage & {
 
 /** The newest generation of keys. */
 export type ClusterKeys = SigningKeys & {
-  /** The cluster key as text. Absent in files and grants of versions without one: then derived. */
+  /**
+   * The cluster key as text. Absent in files and join grants of releases without a cluster key; it
+   * is then derived from the CA's key.
+   */
   readonly secretsKey?: string;
   /** Absent until the first rotation. */
   readonly rotation?: RotationState;

@@ -20,7 +20,9 @@ import {
 } from './key-set.ts';
 import type { ValueCipher } from './value-cipher.ts';
 
-/** What a replica needs to decrypt its state. A ClusterKey is one that never changes. */
+/**
+ * What a replica needs to decrypt its state. A ClusterKey is a KeySource whose key never changes.
+ */
 export interface KeySource {
   unwrap(key: WrappedKey): DataKey;
   receive?(envelope: Envelope): void;
@@ -106,7 +108,10 @@ export class Keyring implements KeySource {
     if (keys !== this.keys) this.#change(keys);
   }
 
-  /** Returns a cipher for local files: it encrypts with the current cluster key, and reads all. */
+  /**
+   * Returns a cipher for local files: it encrypts with the current cluster key, and decrypts with
+   * the current or any former one.
+   */
   localCipher(purpose: string): Pick<ValueCipher, 'encrypt' | 'decrypt'> {
     const ciphers = new WeakMap<ClusterKey, ValueCipher>();
     const cipherOf = (key: ClusterKey): ValueCipher => {

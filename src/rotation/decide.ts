@@ -10,7 +10,7 @@ export type Answer = 'confirmed' | 'working' | 'unreachable';
 export type Observation = {
   /** The names of all members. */
   readonly nodes: readonly string[];
-  /** Of the pending nodes; one without an answer is unreachable. */
+  /** The answers of the pending nodes, by name. A node without an answer counts as unreachable. */
   readonly answers: ReadonlyMap<string, Answer>;
   readonly nowMs: number;
 };
@@ -49,7 +49,8 @@ export function decide(record: RotationRecord, seen: Observation): Decision {
   );
   if (pending.length < record.pending.length) return write({ ...record, pending });
   if (record.phase === 'drop') return { kind: pending.length === 0 ? 'complete' : 'wait' };
-  // Otherwise a step of the clock would end the grace at once, or never.
+  // Restart the phase's time after a jump of the wall clock. Otherwise the grace period would end
+  // at once, or never.
   if (hasClockStepped(record.sinceMs, nowMs)) return write({ ...record, sinceMs: nowMs });
   const untilMs = phaseEndMs(record);
   if (nowMs < untilMs) return { kind: 'wait', untilMs };

@@ -1,7 +1,7 @@
 /**
  * `skein rotate` on one node: its commands, this node's answer to the leader and, while it leads,
- * the loop that carries a rotation on and renews a CA that is about to end. All state is in the
- * rotation record. Without a rotation nothing runs here.
+ * the loop that advances a rotation and renews a CA certificate that is about to expire. All state
+ * is in the rotation record. Without a rotation nothing runs here.
  */
 
 import { authorityEndMs } from '../api/auth/pki.ts';
@@ -45,14 +45,17 @@ export type KeyRotationComponents = BeginComponents & {
 const KEYS_METHOD = 'node.keys';
 const ASK_DEADLINE_MS = 5_000;
 const ASK_AGAIN = { initialMs: 200, maxMs: 60_000 };
-/** Timers do not notice adjustments of the wall clock. */
+/** The longest sleep between steps, because timers do not notice adjustments of the wall clock. */
 const SLEEP_MS_MAX = 3_600_000;
-/** Longer than a kubeconfig lasts: none holds the ending certificate when it ends. */
+/**
+ * How long before its expiry the CA certificate is renewed. Longer than a kubeconfig is valid, so
+ * that no valid kubeconfig still holds the old certificate when it expires.
+ */
 const RENEW_BEFORE_MS = 400 * 86_400_000;
 /** Each conflict means that a node joined or was removed, or that the rotation moved on. */
 const CONFLICTS_MAX = 10;
 
-/** Starts at once. */
+/** Key rotation on one node. The constructor starts it. */
 export class KeyRotation {
   readonly #components: KeyRotationComponents;
   readonly #shutdown = new AbortController();

@@ -6,7 +6,9 @@ import { createTokenKey } from '../api/auth/service-account-tokens.ts';
 import { ClusterKey } from '../encryption/cluster-key.ts';
 import { type ClusterKeys, keysOf, signingKeysOf, stageOf } from '../encryption/key-set.ts';
 
-/** Every TLS handshake carries them. */
+/**
+ * Most cross-signed CA certificates that are kept, since every TLS handshake carries all of them.
+ */
 const CROSS_CERTIFICATES_MAX = 4;
 
 /** Returns new random keys. In the phase `trust` the present ones stay trusted beside them. */
@@ -16,7 +18,8 @@ export async function replacedKeys(
 ): Promise<ClusterKeys> {
   const generation = stageOf(present).generation + 1;
   const [authority, tokenKeyPem] = await Promise.all([
-    // A name of its own: OpenSSL takes a certificate whose issuer is its subject for a root.
+    // Each generation's CA has its own name. Otherwise the cross-signed certificate would have
+    // equal issuer and subject, and OpenSSL would treat it as a root.
     createAuthority({ commonName: `skein-ca-${generation}` }),
     createTokenKey(),
   ]);
@@ -38,7 +41,7 @@ export async function replacedKeys(
   };
 }
 
-/** Returns the same keys with a CA certificate that does not end. */
+/** Returns the same keys with a CA certificate that does not expire. */
 export async function renewedKeys(present: ClusterKeys): Promise<ClusterKeys> {
   const authority = { certificatePem: present.caCertificatePem, keyPem: present.caKeyPem };
   return {

@@ -158,7 +158,8 @@ export class SecretsAtRest {
   }
 
   async #progress(): Promise<Progress> {
-    // In this order: the progress belongs to the record that was read first.
+    // Read the record's revision first. If the record changed between the two reads, the other
+    // order would report the purge for the old record as complete for the new one.
     const record = this.#recordRevision();
     const left = (await this.#purge.left()) ?? (await this.#components.outdatedSnapshots?.())?.[0];
     return left === undefined ? { record } : { record, left };
@@ -194,7 +195,10 @@ export class SecretsAtRest {
     };
   }
 
-  /** Refuses encryption while a member does not support it, which could not follow. */
+  /**
+   * Refuses to enable encryption while a member does not support it, because that member could no
+   * longer apply the log.
+   */
   #requireAbleMembers(): void {
     const { consensus, encryption, store } = this.#components;
     const { level, members } = consensus.levels();

@@ -1,7 +1,8 @@
 /**
- * The keys with which replicas encrypt for witnesses: one derived from each cluster key. A survivor
- * must read what a witness has, however far it is behind, so a new cluster key is used only once
- * every member has confirmed it.
+ * The keys with which replicas encrypt for witnesses: one derived from each cluster key. A
+ * surviving replica may have to catch up from a witness, and must be able to decrypt its log
+ * however far behind that replica is. So a new cluster key is used only once every member has
+ * confirmed it.
  */
 
 import type { ClusterKey } from '../encryption/cluster-key.ts';

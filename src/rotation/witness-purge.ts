@@ -1,6 +1,7 @@
 /**
- * Has the witnesses delete what purge.ts deletes on a replica. A witness cannot read the encryption
- * record, so the leader tells it the record's position, and repeats that until its disk shows it done.
+ * Makes the witnesses delete data from before the current data key, as purge.ts does on a replica.
+ * A witness cannot read the encryption record, so the leader tells it the record's log index, and
+ * repeats that until the witness reports nothing older on its disk.
  */
 
 import type { LogIndex } from '../../raft/types.ts';
@@ -48,7 +49,10 @@ export class WitnessPurge {
     ];
   }
 
-  /** Tells each witness what to delete, and returns what it still holds. None rejects. */
+  /**
+   * Tells each witness what to delete, and returns what it still holds. None of the promises
+   * rejects.
+   */
   askAll(): Promise<SecretsNodeStatus>[] {
     return readWitnesses(this.#components.store).map((witness) => this.#ask(witness));
   }

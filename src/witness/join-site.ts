@@ -1,4 +1,7 @@
-/** The join of one site: this witness dials the cluster, or a member dials it. */
+/**
+ * Joins this witness to one cluster (a "site"): the witness dials the cluster, or a member dials
+ * the witness.
+ */
 
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -17,7 +20,7 @@ export type JoinOptions = {
   readonly token: JoinToken;
   readonly settings: SiteSettings;
   readonly signal: AbortSignal;
-  /** It listens, and a member may dial it from now on. */
+  /** Called once the witness listens. A member may dial it from then on. */
   readonly onListening: (own: { peer: string; addresses: readonly string[] }) => void;
   /** No member can be dialled: only `skein witness add` completes the join. */
   readonly onUnreachable: (why: string) => void;
@@ -27,7 +30,10 @@ const DIAL_DEADLINE_MS = 10_000;
 const EXCHANGE_DEADLINE_MS = 30_000;
 const INVITATION_MINUTES = 30;
 
-/** Joins, and writes `site.json`. After a failure, which is the cluster's refusal, nothing is left. */
+/**
+ * Joins, and writes `site.json`. After a failure, such as the cluster's refusal, the site's
+ * directory is deleted.
+ */
 export async function joinSite(
   components: MeshComponents,
   options: JoinOptions,

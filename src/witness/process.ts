@@ -98,7 +98,7 @@ function routesOf(sites: Sites, onJoined: () => void): ControlRoutes {
 async function refuseForeign(root: string): Promise<void> {
   const found = await stat(root).catch(() => undefined);
   if (found === undefined) return;
-  // Files that root wrote there could not be read by the service afterwards.
+  // Refuse to run as another user, such as root: the service could not read the files afterwards.
   if (found.uid !== process.getuid?.()) {
     const text = `--data-dir: ${root} belongs to user ${found.uid}; run the witness as that user (the service: systemctl start skein-witness), or name another directory`;
     throw new SkeinError('config-invalid', text);

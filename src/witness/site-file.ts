@@ -1,4 +1,4 @@
-/** The files of one site, and the settings that are saved with it. */
+/** The files of one site (a cluster in which this witness votes), and the site's saved settings. */
 
 import { readFile } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -19,21 +19,21 @@ export const SITE_SETTING_KEYS = [
   'link',
 ] as const;
 
-/** Those that were set explicitly. */
+/** The settings that were set explicitly. */
 export type GivenSettings = Partial<Pick<NodeConfig, (typeof SITE_SETTING_KEYS)[number]>>;
 export type SiteSettings = GivenSettings & Pick<NodeConfig, 'nodeName' | 'meshPort'>;
 
 /** `site.json`. */
 export type SiteFile = WitnessGrant & {
   readonly peer: string;
-  /** The id of the token with which it joined, which is no secret. */
+  /** The id of the token with which the witness joined, which is no secret. */
   readonly tokenId: string;
   readonly settings: SiteSettings;
   /** Number of its starts that reached a leader; see `nextStart`. */
   readonly starts: number;
-  /** True once it has a log: from then on an empty one is a lost one. */
+  /** True once the site has a log. From then on an empty log means that the log was lost. */
   readonly settled: boolean;
-  /** Why it must never start again. */
+  /** Why the site must never start again. */
   readonly ended?: string;
 };
 

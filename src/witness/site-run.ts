@@ -31,13 +31,13 @@ import { GUARD_RUNTIME_DIR } from './service-paths.ts';
 import { meshOptionsOf, type SavedSite, sitePaths } from './site-file.ts';
 
 export type SiteComponents = MeshComponents & {
-  /** Those of the features; each is called at every start of a site. */
+  /** The hooks that features have registered; each is called at every start of a site. */
   readonly siteHooks: readonly ((site: WitnessSite) => void)[];
 };
 
 export type SiteEnd =
   | { readonly kind: 'removed' }
-  /** It must never start again. */
+  /** The site must never start again. */
   | { readonly kind: 'refused'; readonly why: string }
   | { readonly kind: 'failed'; readonly error: unknown };
 
@@ -158,7 +158,8 @@ export class SiteRun {
         onFatal: (error) => onEnd(endFor(error)),
       },
     );
-    // Before any connection, and so before any promise.
+    // Record that the log exists before any peer is admitted, and so before this witness votes or
+    // acknowledges an entry.
     if (!settled && (await hasLog(log))) await saved.save({ settled: true });
     this.#admit();
     void this.#announce();
@@ -202,7 +203,7 @@ export class SiteRun {
     );
   }
 
-  /** Has its start and addresses recorded; retries while there is no quorum. */
+  /** Asks the cluster to record this start and the addresses; retries while there is no quorum. */
   async #announce(): Promise<void> {
     const { clock, random, logger } = this.#components;
     const { signal } = this.#stopping;
@@ -228,7 +229,11 @@ export class SiteRun {
     await this.#options.saved.save({ starts: this.#start });
   }
 
-  /** The saved list of peers may be of the other history, whose revisions say nothing about ours. */
+  /**
+   * Called when the set of peers whose committed logs differ from ours changes. The saved list of
+   * peers may have come from the other history, whose revisions cannot be compared with ours. So
+   * its revision is reset, and the next list is accepted.
+   */
   #onDiverged(peers: readonly string[]): void {
     const { saved, onEnd } = this.#options;
     this.#diverged = peers;
@@ -261,7 +266,10 @@ export class SiteRun {
   }
 }
 
-/** After a restart, another leader would not know what this one has found. */
+/**
+ * A rolled-back log ends the site for good. After a mere restart, another leader would not know
+ * what this leader has detected. Any other error is a failure, after which the site restarts.
+ */
 function endFor(error: unknown): SiteEnd {
   return hasCode(error, 'rolled-back')
     ? { kind: 'refused', why: messageOf(error) }

@@ -1,4 +1,7 @@
-/** Keeps one site running: its failure must not end the others, so it is restarted in this process. */
+/**
+ * Keeps one site (a cluster in which this witness votes) running. A site's failure must not end the
+ * other sites, so the site is restarted within this process.
+ */
 
 import { EventEmitter } from 'node:events';
 import { rm } from 'node:fs/promises';
@@ -13,7 +16,9 @@ import { type SiteComponents, type SiteEnd, SiteRun } from './site-run.ts';
 const RESTART_BACKOFF = { initialMs: 1000, maxMs: 30_000 };
 /** After a run of this length the backoff begins anew. */
 const STABLE_MS = 10_000;
-/** For the answer to the message of its removal to leave. */
+/**
+ * Pause before an ended site stops, so that the answer to the message about its removal is sent.
+ */
 const FAREWELL_MS = 200;
 const REMOVED = 'it was removed from its cluster';
 
@@ -69,7 +74,7 @@ export class Site {
     this.#interrupt({ kind: 'restart' });
   }
 
-  /** Has the cluster remove this witness. Rejects with the cluster's refusal. */
+  /** Asks the cluster to remove this witness. Rejects with the cluster's refusal. */
   async leave(): Promise<void> {
     try {
       if (this.#run === undefined) throw new SkeinError('peer-unreachable', 'it is not running');
@@ -136,10 +141,13 @@ export class Site {
     await this.#pause(FAREWELL_MS);
   }
 
-  /** An address that was set may belong to no interface, and is never changed. */
+  /**
+   * Restarts the site when the machine's address changes. An explicitly set advertise address is
+   * not watched: it may belong to no interface, and never changes.
+   */
   #watchAddress(): () => void {
     if (this.saved.file.settings.advertiseAddress !== undefined) return () => {};
-    // No process follows the kernel's reports here, so the watch relies on its timer.
+    // A witness does not subscribe to the kernel's link events, so the watch relies on its timer.
     const components = { clock: this.#components.clock, links: new EventEmitter() };
     const onMoved = () => this.#interrupt({ kind: 'restart' });
     return watchAddress(components, defaultAdvertiseAddress(), onMoved);

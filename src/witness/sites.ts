@@ -1,4 +1,7 @@
-/** The sites of one process: those in its data directory, and those that are joining. */
+/**
+ * The sites (clusters in which this witness votes) of one process: those in its data directory, and
+ * those that are joining.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { readdir, rm } from 'node:fs/promises';
@@ -192,7 +195,7 @@ export class Sites {
       report: { id, state: 'joining', node: settings.nodeName, port: settings.meshPort },
       done: joining.finally(() => this.#joins.delete(id)).then((saved) => this.#adopt(id, saved)),
     };
-    // The command that began it may be gone by then.
+    // Log a failure here, because the command that began the join may have exited by then.
     join.done.catch((error: unknown) => {
       this.#components.logger.warn({ site: id, error: messageOf(error) }, 'a join has failed');
     });
@@ -235,7 +238,8 @@ export class Sites {
   async #delete(id: string): Promise<void> {
     await this.#cancelJoin(id);
     await this.#sites.get(id)?.stop();
-    // First the log: with `site.json` alone the site cannot start again.
+    // Delete the log first. If a crash then leaves `site.json` without its log, the site cannot
+    // start again.
     await rm(sitePaths(this.#pathOf(id)).log, { recursive: true, force: true });
     await rm(this.#pathOf(id), { recursive: true, force: true });
     this.#sites.delete(id);
