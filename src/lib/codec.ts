@@ -36,7 +36,10 @@ export function encode(value: unknown): Uint8Array {
   return packr.pack(value);
 }
 
-/** As `encode`, in a buffer of its own that can be transferred. The packer's buffer is used again. */
+/**
+ * Like `encode`, but returns a separate buffer that can be transferred to another thread. The
+ * result of `encode` lies in the packer's own buffer, which is reused.
+ */
 export function encodeApart(value: unknown): Uint8Array<ArrayBuffer> {
   return new Uint8Array(packr.pack(value, RESET_BUFFER_MODE));
 }

@@ -1,7 +1,7 @@
 /**
- * Node's HTTP servers look for slow clients with an interval that runs from `listening` on, also
- * without any connection. Node starts it anew, with the server's current setting, each time its
- * listener for that event is called.
+ * Node's HTTP servers check for slow clients with an interval timer that runs from the `listening`
+ * event on, even without any connection. Each call of Node's own listener for that event restarts
+ * the timer with the server's current `connectionsCheckingInterval`.
  */
 
 import type { Server, Socket } from 'node:net';

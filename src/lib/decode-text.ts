@@ -1,7 +1,8 @@
 /**
- * The decoder of every text that users write and Skein parses: files, and values of Secrets and
- * ConfigMaps. It takes what editors save: UTF-8 or UTF-16, with or without a byte order mark, with
- * LF, CRLF or CR as line end. What is only passed on, such as a volume's files, is not decoded.
+ * Decodes every text that users write and Skein parses: files, and values of Secrets and
+ * ConfigMaps. It accepts what editors save: UTF-8 or UTF-16, with or without a byte order mark, and
+ * with LF, CRLF or CR line ends. Data that Skein only passes on, such as a volume's files, is not
+ * decoded.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -12,8 +13,8 @@ type ConfigMapValues = {
 };
 
 /**
- * Stands for bytes that are no character. Unlike U+FFFD, this lone surrogate occurs in no valid
- * text; it is written as U+FFFD.
+ * The placeholder for bytes that cannot be decoded. Unlike U+FFFD, this lone surrogate occurs in no
+ * valid text. On output it becomes U+FFFD.
  */
 const UNDECODED = '\udfff';
 /** Files that were joined with `cat` have a mark at the start of each part. */
@@ -69,7 +70,10 @@ export function configMapTexts({
   ]);
 }
 
-/** Without a mark, UTF-16 shows by the zero byte of a first character in ASCII (YAML 1.2, 5.2). */
+/**
+ * Detects the encoding. Without a byte order mark, UTF-16 is recognized by the zero byte of an
+ * ASCII first character (YAML 1.2, 5.2).
+ */
 function encodingOf([first, second]: Uint8Array): string {
   if (second === undefined) return 'utf-8';
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';

@@ -1,11 +1,12 @@
-/** Docker's API at a socket that is known. */
+/** Creates clients of Docker's API for a given socket. */
 
 import type { Agent } from 'node:http';
 import Docker from 'dockerode';
 
 /**
- * A client of the daemon at `socketPath`, and of no other: the library would go by DOCKER_HOST, which says where the commands of a person
- * go, and fail over what is wrong in it.
+ * Returns a client of the daemon at `socketPath`. DOCKER_HOST is hidden while the client is
+ * created. That variable is meant for a person's own commands, but the library would follow it, and
+ * would fail if it is malformed.
  */
 export function dockerAt(socketPath: string, { agent }: { readonly agent?: Agent } = {}): Docker {
   const { DOCKER_HOST: before } = process.env;

@@ -91,6 +91,9 @@ function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(ERROR_CODES, code);
 }
 
-/** For a member whose log is unusable. Deleting its data directory would delete its volumes too. */
+/**
+ * The remedy for a member whose log is unusable. It avoids deleting the data directory, which would
+ * delete the member's volumes too.
+ */
 export const REJOIN_REMEDY =
   'remove the member from the cluster, and join it anew (a node after skein reset --yes --keep-pods, which keeps its volumes)';

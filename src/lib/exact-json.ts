@@ -1,7 +1,7 @@
 /**
- * JSON whose 64-bit integers keep every digit, as in Go. An integer is a `number` wherever that is
- * written with the same digits again, and a `bigint` otherwise. Each value so has one form, `===`
- * compares it, and a `number` that was written is read as a `number`.
+ * JSON whose 64-bit integers keep every digit, as in Go. An integer is a `number` if that prints as
+ * the same digits again, and a `bigint` otherwise. So each value has exactly one form, `===`
+ * compares values, and a `number` that was written is read back as a `number`.
  */
 
 import { atOnce, endsStep, type Steps } from './event-loop/time-budget.ts';
@@ -18,9 +18,9 @@ const LONG_DIGITS = 16;
 const LONG_INTEGER = /(?<=(?:^|[\s:,[])-?)\d{16,19}(?=[\s,\]}]|$)/y;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-/** Every integer of so many characters fits into 64 bits. */
+/** Every integer of up to this many characters fits into 64 bits. */
 const FITTING_DIGITS = 18;
-/** Bigints in one step: each costs JSON.stringify about a microsecond. */
+/** The most bigints that one step may write. Each costs JSON.stringify about a microsecond. */
 const BIGINTS_PER_STEP = 5000;
 /** Thrown by the hook below when `bigintsLeft` is used up. */
 const TOO_MANY_BIGINTS = Symbol('too many bigints');
@@ -94,7 +94,10 @@ export function withSortedKeys(_key: string, value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The one form of an integer. Beyond 64 bits it is rounded, as Go then reads a float64. */
+/**
+ * Returns the canonical form of an integer. Beyond 64 bits it is rounded, since Go then reads a
+ * float64.
+ */
 export function toInt64(value: bigint): Int64 {
   const rounded = Number(value);
   if (value > INT64_MAX || value < INT64_MIN) return rounded;
@@ -118,7 +121,7 @@ function* quoteLongIntegers(text: string): Steps<string | undefined> {
   let quoted = '';
   let copied = 0;
   let outside = 0;
-  // Every run of sixteen digits covers one of the sampled characters.
+  // Only every sixteenth character is examined: any run of sixteen digits includes one of those.
   for (let at = LONG_DIGITS - 1; at < text.length; at += LONG_DIGITS) {
     if (!isDigit(text.charCodeAt(at))) continue;
     let start = at;
@@ -139,7 +142,10 @@ function* quoteLongIntegers(text: string): Steps<string | undefined> {
 
 const isDigit = (code: number): boolean => code >= 0x30 && code <= 0x39;
 
-/** The first offset from `target` on that is outside of strings, as `from` is. */
+/**
+ * Returns the first offset at or after `target` that is outside a string. `from` must be outside a
+ * string.
+ */
 function skipStrings(text: string, from: number, target: number): number {
   let at = from;
   for (let inString = false; inString || at < target; at++) {

@@ -143,7 +143,10 @@ export function* familiesText(families: Iterable<Family>): Generator<string> {
   }
 }
 
-/** Multiplies step by step, as Go's client does: the rounding errors are part of `le`. */
+/**
+ * Multiplies step by step, as Go's client does, so that the `le` labels have the same rounding
+ * errors.
+ */
 export function exponentialBuckets(start: number, factor: number, count: number): number[] {
   const bounds: number[] = [];
   for (let bound = start; bounds.length < count; bound *= factor) bounds.push(bound);

@@ -113,7 +113,7 @@ function parseIpv4(text: string): number | undefined {
   if (parts.length !== 4) return undefined;
   let value = 0;
   for (const part of parts) {
-    // A zero in front makes it octal to some programs.
+    // Leading zeros are refused, since some programs read such a number as octal.
     if (!/^(0|[1-9]\d{0,2})$/.test(part) || Number(part) > 255) return undefined;
     value = value * 256 + Number(part);
   }

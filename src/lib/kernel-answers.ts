@@ -13,7 +13,8 @@ export function kernelAnswers(host: string, port: number): Promise<boolean> {
       resolve(answered);
     };
     socket.once('connect', () => end(true));
-    // After a stall of the event loop, timers run before an answer that has long arrived is read.
+    // Wait one more turn: after a stall of the event loop, timers run before an answer that arrived
+    // long ago is read.
     socket.once('timeout', () => setImmediate(end, false));
     socket.on('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED'));
   });

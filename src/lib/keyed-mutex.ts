@@ -31,7 +31,7 @@ export class KeyedMutex {
     try {
       await abortableWait(before, signal);
     } catch (error) {
-      // The waiters behind this one still wait for those before it.
+      // Give up this place in the queue. Later waiters still wait for the earlier ones.
       resolve();
       void mine.then(end);
       throw error;

@@ -2,7 +2,10 @@
 
 type LogRecord = { readonly [key: string]: unknown };
 
-/** Shown in their own place, or of no use to somebody who looks for a cause. */
+/**
+ * Fields that are not listed as facts: they have their own place in the line, or do not help to
+ * find a cause.
+ */
 const NO_FACTS = new Set(['time', 'level', 'msg', 'error', 'node']);
 const FACT_LENGTH_MAX = 80;
 

@@ -1,6 +1,7 @@
 /**
- * Reads the description in a Debian package and in an rpm. A replica takes the packages of all nodes,
- * and has the tools of only one format. Verify the signature first: the sizes in the file are believed.
+ * Reads the metadata of a Debian package and of an rpm. A replica receives the packages of all
+ * nodes, but has the tools for only one format. Verify the signature first, since the sizes in the
+ * file are trusted.
  */
 
 import { open } from 'node:fs/promises';

@@ -1,4 +1,6 @@
-/** What a package of Skein says of itself: a Debian package in its control file, an rpm in its header. */
+/**
+ * Reads the metadata of a Skein package: from a Debian package's control file, or an rpm's header.
+ */
 
 import { SkeinError } from './errors.ts';
 import { isRpm, LEAD_BYTES, readBytes, readDebControl, readRpmHeader } from './package-archives.ts';
@@ -8,12 +10,15 @@ export type PackageFields = {
   readonly version: string;
   /** See package-architectures.ts. */
   readonly architecture: string;
-  /** The feature levels that it understands. */
+  /** The feature levels that this release supports. */
   readonly levels: { readonly min: number; readonly max: number };
   readonly installedBytes: number;
-  /** Pre-Depends and Depends, in the syntax of deb-control(5); may be empty, and is for an rpm. */
+  /**
+   * Pre-Depends and Depends, in the syntax of deb-control(5). May be empty, and always is for an
+   * rpm.
+   */
   readonly depends: string;
-  /** Likewise Conflicts and Breaks. */
+  /** Conflicts and Breaks, in the same form as `depends`. */
   readonly conflicts: string;
 };
 
@@ -21,7 +26,7 @@ type Written = Omit<PackageFields, 'levels'> & { readonly name: string; readonly
 
 /** Its value is a range, such as `1-4`. */
 export const LEVELS_FIELD = 'Skein-Feature-Levels';
-/** An rpm provides it, with that range as its version. */
+/** An rpm provides this capability, with the range of feature levels as its version. */
 export const LEVELS_CAPABILITY = 'skein-feature-levels';
 
 const TAGS = {

@@ -1,10 +1,11 @@
 /**
- * The signature of a package: Ed25519 over the SHA-256 of its other bytes. It has a fixed place and
- * size, so nothing is parsed to verify it, and the package managers ignore it.
+ * The signature of a package: Ed25519 over the SHA-256 of its other bytes. The signature has a
+ * fixed place and size, so nothing is parsed to verify it, and the package managers ignore it.
  *
- * - A Debian package has it in a last member of its ar archive (deb(5)), after the signer's key.
- * - An rpm may have no further bytes. It has it in the unused fields of its lead, with the
- *   fingerprint of the signer's key. rpmsign rewrites the lead, so that comes first.
+ * In a Debian package it is in the last member of the ar archive (deb(5)), after the signer's key.
+ *
+ * An rpm must have no extra bytes. There the signature is in unused fields of the lead, with the
+ * fingerprint of the signer's key. rpmsign rewrites the lead, so it must run first.
  */
 
 import {
@@ -23,7 +24,7 @@ import { isRpm, LEAD_BYTES, readBytes } from './package-archives.ts';
 
 /** Where a file has its signature, or would have it. */
 type Place = {
-  /** It covers the file from `start` to before `end`, after `prefix`. */
+  /** The signed bytes: `prefix`, then the file from `start` up to but excluding `end`. */
   readonly signed: { readonly prefix: Buffer; readonly start: number; readonly end: number };
   /** Absent if the file is not signed. */
   readonly found?: { readonly signer: string; readonly signature: Buffer };
@@ -32,13 +33,16 @@ type Place = {
   readonly encode: (key: Buffer, signature: Buffer) => Buffer;
 };
 
-/** As SubjectPublicKeyInfo in DER. */
+/** The size of a public key, as SubjectPublicKeyInfo in DER. */
 const KEY_BYTES = 44;
 const SIGNATURE_BYTES = 64;
-/** Name, time, owner, group, mode and size. */
+/** The header of the ar member: name, time, owner, group, mode and size. */
 const HEADER = Buffer.from('_skein-ed25519  0           0     0     100644  108       `\n');
 const MEMBER_BYTES = HEADER.length + KEY_BYTES + SIGNATURE_BYTES;
-/** Offsets in the lead of an rpm: its name has room for the signature, and its end is reserved. */
+/**
+ * Offsets in the lead of an rpm. The signature goes into the name field, and the mark and signer
+ * into the reserved bytes at the end.
+ */
 const LEAD = { signature: 10, mark: 80, signer: 88 };
 const LEAD_MARK = 'skein-ed';
 /** Keeps a signature that the key made for another purpose from counting here. */

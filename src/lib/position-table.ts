@@ -1,12 +1,16 @@
 /**
  * The table that maps positions in one file of the built product to lines of the sources. A source
- * map must be parsed and decoded from its start; this is searched as it lies on the disk.
+ * map must be parsed and decoded from its start, whereas this table can be searched as it is
+ * stored.
  *
  * Format, in 32-bit little-endian words: the number of rows; the rows in ascending order, each of
  * line, column, offset of the source's name, and source line; then the names, each ended by a NUL.
  */
 
-/** From this place in the built file on, code is of `sourceLine` in `source`. All count from 1. */
+/**
+ * From this position in the built file on, the code comes from `sourceLine` of `source`. Lines and
+ * columns count from 1.
+ */
 export type PositionRow = {
   readonly line: number;
   readonly column: number;

@@ -41,7 +41,7 @@ const COLLECTED: readonly Collected[] = [
   [gauge('process_heap_bytes', 'Process heap size in bytes.'), memory('VmData')],
   [
     gauge('process_open_fds', 'Number of open file descriptors.'),
-    // One of them reads the directory.
+    // Minus the descriptor that is open to read the directory.
     fromProc(() => readdirSync('/proc/self/fd').length - 1),
   ],
   [

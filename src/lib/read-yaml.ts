@@ -20,8 +20,9 @@ export type YamlOptions = {
    */
   readonly scalars?: 'kubernetes' | 'text';
   /**
-   * Told of each value in a legacy encoding, which then has U+FFFD for its undecoded bytes. For the
-   * files that a node needs to start, which 0.3.0 read that way. Default: such a value is refused.
+   * If set, a value in a legacy encoding is accepted, with U+FFFD for its undecoded bytes, and this
+   * is called for each such value. Meant for the files that a node needs to start, which release
+   * 0.3.0 read that way. Default: such a value is refused.
    */
   readonly onGarbled?: ((problem: string) => void) | undefined;
 };
@@ -47,7 +48,10 @@ const REMEDIES: Partial<Record<ErrorCode, string>> = {
 /** What web pages and word processors put in place of a space. */
 const NO_BREAK_SPACE = /[\u00a0\u2007\u202f]/;
 
-/** Whatever the parser makes of such a line, this is the cause. */
+/**
+ * Signs of text pasted from a web page. If the faulty line has one, it is reported as the cause
+ * instead of the parser's error.
+ */
 const PASTED = [
   [NO_BREAK_SPACE, PLAIN_SPACES],
   [/^```/, 'it is a code fence of Markdown; remove it and the closing one'],
@@ -88,14 +92,15 @@ function checkedDocument({ text, line }: DocumentText, options: YamlOptions): Do
   const { scalars, onGarbled } = options;
   const { document, duplicates, lineAt } = parseYamlDocument(text);
   const refuse = (offset: number, remedy: string): never => {
-    // What is missing at the end of the text is missing in its last line.
+    // An error at the very end of the text is reported on its last non-blank line.
     const at = lineAt(Math.min(offset, text.trimEnd().length));
     const source = text.split('\n')[at - 1] ?? '';
     refuseUndecoded(source, line + at - 1);
     const why = PASTED.find(([sign]) => sign.test(source))?.[1] ?? remedy;
     throw new Error(`line ${line + at - 1}: invalid YAML: ${why}`);
   };
-  // Kubernetes drops an unknown tag; of the password `!secret` that would leave nothing.
+  // With `text`, the parser's warnings are errors too. Kubernetes drops an unknown tag, which would
+  // leave nothing of the password `!secret`.
   const [fault] = [...document.errors, ...(scalars === 'text' ? document.warnings : [])];
   if (fault?.code === 'BAD_ALIAS') refuse(fault.pos[0], UNRESOLVED_ALIAS);
   if (fault !== undefined) refuse(fault.pos[0], REMEDIES[fault.code] ?? INDENT);

@@ -55,7 +55,7 @@ export function expectValid<S extends v.GenericSchema>(
 ): Infer<S> {
   const { issues } = v.safeParse(schema, value, { abortEarly: true });
   if (issues === undefined) return value as Infer<S>;
-  // The sender has chosen the keys, and the message may reach a terminal.
+  // Sanitize the path: the sender has chosen its keys, and the message may reach a terminal.
   const path = v
     .getDotPath(issues[0])
     ?.slice(0, PATH_CHARACTERS_MAX)

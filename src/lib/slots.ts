@@ -13,7 +13,10 @@ export type SlotsOptions = {
   readonly heldMsMax?: number;
 };
 
-/** Work that runs ahead may never end, as with containers that crash at once. */
+/**
+ * How many slots in a row `runAhead` may take while `run` waits. Without a limit `run` could
+ * starve, since work that runs ahead may never stop coming, as with containers that crash at once.
+ */
 const PASSES_MAX = 4;
 
 export class Slots {
@@ -22,7 +25,7 @@ export class Slots {
   readonly #waiting = new Set<() => void>();
   readonly #waitingAhead = new Set<() => void>();
   #free: number;
-  /** How many slots in a row went ahead of a waiter. */
+  /** How many slots in a row went to `runAhead` while `run` was waiting. */
   #passes = 0;
 
   constructor(clock: Clock, options: SlotsOptions = {}) {
@@ -36,7 +39,10 @@ export class Slots {
     return this.#run(this.#waiting, work, signal);
   }
 
-  /** As `run`, for work that finishes what is begun: `run` gets only every fifth contended slot. */
+  /**
+   * Like `run`, but with priority, for work that finishes something already begun. While both kinds
+   * wait, `run` gets only every fifth slot.
+   */
   runAhead<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return this.#run(this.#waitingAhead, work, signal);
   }

@@ -15,12 +15,12 @@ type Tables = ReadonlyMap<string, Buffer | undefined>;
 const ROOT = new URL('../../', import.meta.url).href;
 /** A file of the bundle, by URL or from the root, with line and column. */
 const POSITION = /(?<=^|[\s(])(file:\S{1,4096}\/)?(lib\/[\w-]+\.js):(\d+):(\d+)/g;
-/** Per text: the message of an error may quote a user. */
+/** The most tables read for one text, since an error's message may quote user input. */
 const FILES_MAX = 40;
 const KNOWN_MAX = 1_000;
 const CAUSES_MAX = 10;
 
-/** A failure that repeats reads no table again. */
+/** Caches translated positions, so that a repeated failure reads no table again. */
 const known = new Map<string, string>();
 
 /** Returns `text`, such as a stack, with source positions. Other positions stay. Never throws. */

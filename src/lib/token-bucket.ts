@@ -4,7 +4,10 @@
 export class TokenBucket {
   readonly #everyMs: number;
   readonly #fullMs: number;
-  /** The tokens as the time that earns them, so that whole milliseconds add up without rounding. */
+  /**
+   * The tokens, stored as the time it takes to earn them, so that whole milliseconds add up without
+   * rounding.
+   */
   #creditMs = 0;
   #atMs = -Infinity;
 

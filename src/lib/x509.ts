@@ -58,7 +58,8 @@ export async function createAuthority(options: AuthorityOptions = {}): Promise<K
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerial(),
     name: [{ CN: [commonName] }],
-    // A founder's wrong clock must not lock every client out.
+    // Valid from 1970, so that a wrong clock on the node that creates the cluster cannot lock all
+    // clients out.
     notBefore: new Date(0),
     notAfter: lifetimeMs === undefined ? NO_END : validity(lifetimeMs, options.clock).notAfter,
     signingAlgorithm: SIGNING,

@@ -56,7 +56,10 @@ export function parseYamlDocument(text: string): ParsedDocument {
   return { document, duplicates, lineAt: (offset) => lines.linePos(offset).line };
 }
 
-/** The index of the first alias that follows no anchor of its name. The library's error quotes it. */
+/**
+ * Returns the index of the first alias without an earlier anchor of its name. The library's own
+ * error is not used, since it quotes the alias, which may be a password.
+ */
 export function unresolvedAliasIn(document: Document): number | undefined {
   const anchors = new Set<string | undefined>();
   let offset: number | undefined;

@@ -1,21 +1,24 @@
 /**
- * Ends the rest of a watchdog (loop-watch.ts) without a timer: it looks at the turns
- * that the loop makes anyway.
+ * Wakes a resting watchdog (loop-watch.ts) when there is work. It needs no timer, since it observes
+ * the turns that the event loop makes anyway.
  */
 
 import { onEveryTurn } from './every-turn.ts';
 import { busyMs } from './loop-meter.ts';
 
-/** Work that ends a rest: of one turn, or of the whole process beyond CPU_SHARE of the time. */
+/**
+ * A rest ends when one turn takes this long, or when the process has used this much CPU time beyond
+ * CPU_SHARE of the elapsed time.
+ */
 const WORK_MS = 30;
 const CPU_SHARE = 0.1;
-/** Reading the CPU time is a system call. */
+/** The CPU time is read at most this often, since reading it is a system call. */
 const READ_EVERY_MS = 100;
 
 /**
- * Calls `onWork` once, when a turn was long or any thread has computed for long: the other loop may
- * be stalled, and cannot say so. Returns the function that cancels it, and tells how long the
- * current turn has lasted.
+ * Calls `onWork` when a turn of this loop was long, or when the process has used much CPU time. In
+ * the second case the other loop may be stalled, and cannot report that itself. Returns the
+ * function that cancels the alarm and returns how long the current turn has lasted.
  */
 export function awaitWork(onWork: () => void): () => number {
   let lastBusyMs = busyMs();

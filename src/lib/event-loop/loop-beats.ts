@@ -9,8 +9,9 @@ import { hrtime } from 'node:process';
 export type LoopName = 'api' | 'consensus';
 
 /**
- * Interval of a loop's beats, at which it also checks the other: short while one of them is busy.
- * Waking up is nearly the whole cost of a beat, so idle loops beat seldom, and then rest.
+ * The interval between a loop's beats, at which it also checks the other loop. It is short while
+ * either loop is busy. Waking up is nearly the whole cost of a beat, so idle loops beat less often,
+ * and after REST_AFTER_MS they "rest" at the longest interval.
  */
 export const BEAT_MS = { busy: 50, idle: 250, resting: 5000 };
 /** How long both loops are idle before they rest. */
@@ -66,7 +67,9 @@ export class LoopBeats {
     return nextMs;
   }
 
-  /** Calls `listener` whenever the other loop ends the rest of this one, which must beat then. */
+  /**
+   * Calls `listener` whenever the other loop wakes this one from its rest. The listener must beat.
+   */
   onRoused(listener: () => void): void {
     // Nothing changes the thread id, so only a notification ends the wait.
     const { value } = Atomics.waitAsync(this.#own, THREAD, Atomics.load(this.#own, THREAD));
@@ -105,7 +108,10 @@ export class LoopBeats {
     return BEAT_MS.resting;
   }
 
-  /** Makes the beat of a resting loop due now: if it is stalled, it will be overdue. */
+  /**
+   * Wakes the other loop if it rests, and makes its beat due now. If that loop is stalled, the beat
+   * will then be overdue.
+   */
   #rouseOther(): void {
     const nowMs = this.#now();
     if (((Atomics.load(this.#other, DUE) - nowMs) | 0) <= BEAT_MS.idle) return;

@@ -43,7 +43,8 @@ export class LoopLag {
   });
 
   constructor(instruments: Instruments) {
-    // First on the page, so that it updates the others before they are read.
+    // LATEST is registered first, so that its collector updates the other metrics before they are
+    // read.
     this.#unregister = instruments.collect(LATEST, () => {
       if (this.#lags.count === 0) this.record(this.#latestMs);
       for (const [metric, readUs] of STATISTICS) {

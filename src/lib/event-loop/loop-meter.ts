@@ -1,7 +1,8 @@
 /**
  * Measures how the calling thread spends its time between two calls: on a processor, idle, or
- * runnable without a processor. The last comes from a file of the kernel that costs as much to read
- * as all the rest: it is read once a second, and after a long interval.
+ * runnable but waiting for a processor. The waiting time comes from a kernel file that costs as
+ * much to read as everything else together, so it is read only once a second and after a long
+ * interval.
  */
 
 import { closeSync, openSync, readSync } from 'node:fs';
@@ -19,7 +20,7 @@ export class LoopMeter {
   #last = times();
   #waited = { ms: this.#readWaited(), atMs: this.#last.wallMs };
 
-  /** @param longMs interval from which on the runnable time is read. */
+  /** @param longMs an interval of at least this length always reads the waiting time. */
   constructor(longMs: number) {
     this.#longMs = longMs;
   }
@@ -35,7 +36,7 @@ export class LoopMeter {
       wallMs,
       idleMs: now.idleMs - last.idleMs,
       cpuMs,
-      // Part of it may belong to the second before.
+      // Clamped, since part of the waiting time may belong to the second before this interval.
       waitedMs: Math.max(0, Math.min(this.#waitedSince(now.wallMs, wallMs), wallMs - cpuMs)),
     };
   }

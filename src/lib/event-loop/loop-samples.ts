@@ -23,7 +23,10 @@ const SAMPLES_MAX = 400;
 const OWN_FRAMES = 2;
 const ROOT = new URL('../../../', import.meta.url).href;
 
-/** Loaded in advance: a stall may end while it loads. Node may be built without it. */
+/**
+ * Loaded in advance, since a stall could be over before the module has loaded. Node may be built
+ * without the inspector.
+ */
 const inspector = import('node:inspector');
 inspector.catch(() => {});
 
@@ -58,7 +61,7 @@ function nameOf({ functionName, scriptName, lineNumber, columnNumber }: CallSite
   const file = scriptName.startsWith(ROOT)
     ? scriptName.slice(ROOT.length)
     : scriptName.replace(fileURLToPath(ROOT), '');
-  // A line of the bundle holds many lines of the sources.
+  // Positions in the bundle need the column, since one of its lines holds many source lines.
   const column = file.startsWith('lib/') ? `:${columnNumber}` : '';
   return `${functionName || '(anonymous)'} ${file}:${lineNumber}${column}`;
 }
@@ -99,7 +102,7 @@ export class LoopSampler {
     }
   }
 
-  /** Open sessions delay the end of the process: they last as long as a stall. */
+  /** Call this when the stall is over, since an open session delays the end of the process. */
   close(): void {
     this.#closed = true;
     this.#session?.disconnect();

@@ -43,9 +43,10 @@ export function detectStall(
 ): Stall | undefined {
   const { wallMs, idleMs, cpuMs, waitedMs } = gap;
   const { intervalMs, limitMs, sampled } = options;
-  // A loop that was paused while it waited for events has idle time only: then its delay counts.
+  // A loop that was paused while it waited for events shows only idle time. So the stall is the
+  // greater of the beat's delay and the busy time.
   const stallMs = Math.max(wallMs - intervalMs, wallMs - idleMs);
-  // A loop that ran in time was busy, but not stalled.
+  // If the beat came nearly on time, the loop was busy but not stalled.
   if (stallMs < limitMs || wallMs - intervalMs < limitMs / 2) return undefined;
   // This much CPU time stalls the loop on an idle machine as well.
   if (cpuMs >= limitMs) return { stallMs, cause: 'code' };
@@ -122,7 +123,7 @@ const SAMPLING = { share: 0.01, savedMsMax: 100 };
  * late, and sampling each would take the processor and so cause the next stall.
  */
 export class SamplingBudget {
-  /** The time by which all that was spent is earned. */
+  /** The time at which the budget will have earned back all the CPU time that was spent. */
   #earnedAtMs = Number.NEGATIVE_INFINITY;
 
   allows(nowMs: number): boolean {

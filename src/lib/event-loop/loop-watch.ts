@@ -104,7 +104,7 @@ class Watch implements LoopWatch {
   readonly #log: Logger;
   readonly #name: string;
   readonly #instruments: Instruments;
-  /** Only of the main thread: these metrics have no label for the loop. */
+  /** Only for the main thread, since these metrics have no label for the loop. */
   readonly #lag: LoopLag | undefined;
   readonly #beats: LoopBeats;
   readonly #samples = new LoopSamples();
@@ -155,7 +155,8 @@ class Watch implements LoopWatch {
     this.#cancelAlarm = undefined;
     const gap = this.#meter.read();
     const samples = this.#samples.take();
-    // A beat that ends a rest is late by the turn in which it comes.
+    // A beat that ends a rest comes before its timer. It counts as late only by the length of the
+    // current turn.
     const intervalMs = Math.min(this.#intervalMs, gap.wallMs - turnMs);
     this.#lag?.record(gap.wallMs - intervalMs);
     const busy = cause === 'work' || gap.wallMs - gap.idleMs > gap.wallMs * BUSY_SHARE;
@@ -196,7 +197,7 @@ class Watch implements LoopWatch {
     this.#instruments.of(STALLS, this.#name, cause).observe(stallMs / 1000);
     const unlogged = this.#limiter.admit(stallMs, performance.now());
     if (unlogged === undefined) return;
-    // A thread without a processor may be at any place in the code.
+    // Ignore the samples of a starved thread: it could have been waiting at any place in the code.
     const { heaviest, stack } = summarize(cause === 'starved' ? [] : samples);
     const frames = await resolveSourcePositions([...heaviest, ...stack]);
     const facts: StallFacts = {

@@ -1,8 +1,10 @@
 /**
- * Keeps `process.nextTick` fast, which streams call some twenty times for an HTTP request. It builds
- * its queue entry from a literal with computed keys. When a full garbage collection finds no entry
- * alive, it frees their hidden class, and V8 takes the next one for a second shape: from then on it
- * defines each key by a call into its runtime, and `nextTick` takes seven times as long.
+ * Keeps `process.nextTick` fast, which streams call some twenty times for each HTTP request.
+ *
+ * `nextTick` builds its queue entry from an object literal with computed keys. If a full garbage
+ * collection finds no entry alive, it frees the entries' hidden class. V8 then treats the next
+ * hidden class as a second shape, and from then on defines each key by a call into its runtime,
+ * which makes `nextTick` seven times slower.
  */
 
 import { createHook } from 'node:async_hooks';

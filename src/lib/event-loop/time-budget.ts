@@ -11,7 +11,10 @@ export type Steps<T> = Generator<void, T>;
 
 /** Longest slice, as far as its steps are short. */
 const SLICE_MS = 4;
-/** A slice that one step has made this long has its turn of the event loop to itself. */
+/**
+ * If one long step makes a slice last this long, the next slice waits an extra turn of the event
+ * loop.
+ */
 const OVERRUN_MS = 16;
 const ITEMS_PER_STEP = 256;
 
@@ -71,8 +74,8 @@ export function* collect<T>(all: Iterable<T>, keeps = (_item: T) => true): Steps
 let items = 0;
 
 /**
- * Counts an item that costs less than a `yield`; true when one is due. All callers share the count,
- * so that many short loops of a recursive traversal add up.
+ * For loops whose items cost less than a `yield`: counts one item, and returns true when it is time
+ * to yield. All callers share the count, so that many short loops of a recursive traversal add up.
  */
 export function endsStep(): boolean {
   items = (items + 1) % ITEMS_PER_STEP;
@@ -103,10 +106,12 @@ export class TimeBudget {
   }
 
   /**
-   * The budget of all such users of `clock`, which share its event loop. It has one slice a turn,
-   * from its first use on. Readers (informers that pass through stored objects) have their own, so
-   * that reconcilers do not wait for such passes. So have node agents, so that a leader's rules and
-   * routes do not wait for its controllers.
+   * Returns the budget that all `users` of one kind share on the event loop of `clock`. It allows
+   * one slice in each turn, counted from its first use in that turn.
+   *
+   * Readers (informers that scan stored objects) have their own budget, so that reconcilers do not
+   * wait for such scans. Node agents have their own too, so that a leader's rules and routes do not
+   * wait for its controllers.
    */
   static shared(clock: Turning, users: 'reconcilers' | 'nodeAgents' | 'readers'): TimeBudget {
     let timeBudget = TimeBudget.#shared[users].get(clock);
@@ -120,8 +125,8 @@ export class TimeBudget {
   }
 
   /**
-   * True when a `yieldNow` is due. Checked after each step: an `await` without need would cost more
-   * than most steps.
+   * True when it is time to call `yieldNow`. Check this after each step: an unneeded `await` would
+   * cost more than most steps.
    */
   get isSpent(): boolean {
     const nowMs = this.#clock.monotonicMs();
@@ -133,9 +138,9 @@ export class TimeBudget {
   }
 
   /**
-   * Resolves after the event loop has run. Those with the fewest `slicesUsed` (default 0) resume
-   * first, so that short work does not wait for long work. They may use up the new slice: users of
-   * a shared budget check `isSpent` again.
+   * Resolves after the event loop has run. Callers with the fewest `slicesUsed` (default 0) resume
+   * first, so that short work does not wait for long work. Earlier callers may use up the new
+   * slice, so users of a shared budget must check `isSpent` again.
    */
   yieldNow(slicesUsed = 0): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
@@ -153,7 +158,8 @@ export class TimeBudget {
       for (const { resume } of waiters.sort((a, b) => a.slicesUsed - b.slicesUsed)) resume();
     };
     this.#waiters = waiters;
-    // Called from an I/O callback, `soon` runs before any timer or new I/O.
+    // When called from an I/O callback, `soon` runs before any timer or new I/O. After an overrun,
+    // wait for a second turn so that those run first.
     this.#clock.soon(() => (this.#isOverrun ? this.#clock.soon(begin) : begin()));
     return waiters;
   }

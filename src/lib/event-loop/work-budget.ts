@@ -18,14 +18,14 @@ type Budget = {
   exceeded?: 'out-of-time' | 'too-large';
 };
 
-/** A step is some 50 ns: about 15 ms. */
+/** The largest single operation that may run. A step is about 50 ns, so this is about 15 ms. */
 const OPERATION_STEPS_MAX = 300_000;
 /** Reading the time costs as much as twenty steps. */
 const STEPS_PER_CHECK = 1_000;
-/** Allocated once: work that catches it may get it many times. */
+/** Allocated once, since work that catches the error may have it thrown many times. */
 const EXCEEDED = new Error('the budget on the event loop is exceeded');
 
-/** Of the running work; one inside another has a budget of its own. */
+/** The budget of the work that is running. Nested work has a budget of its own. */
 let running: Budget | undefined;
 
 /**

@@ -3,11 +3,14 @@
 import { existsSync } from 'node:fs';
 import { findProgram } from './find-program.ts';
 
-/** The one that the rpm brings, and Debian's. */
+/** The busybox that Skein's rpm ships, and Debian's. */
 const PATHS = ['/usr/lib/skein/bin/busybox', '/bin/busybox'];
 const PT_INTERP = 3;
 
-/** RHEL and Fedora have it in /usr/sbin. Throws prerequisite-missing. */
+/**
+ * Returns the path of busybox. Falls back to a search, since RHEL and Fedora have it in /usr/sbin.
+ * Throws prerequisite-missing.
+ */
 export function sandboxBusybox(): string {
   return PATHS.find(existsSync) ?? findProgram({ program: 'busybox', package: 'busybox-static' });
 }

@@ -24,7 +24,7 @@ export type CommandOptions = {
 export type CommandOutcome = {
   /** Why the command failed, if it did. */
   readonly error: string | undefined;
-  /** The limit for which it was killed. */
+  /** The limit that the command was killed for exceeding, if any. */
   readonly limit: 'time' | 'output' | undefined;
   readonly stdout: string;
   readonly stderr: string;

@@ -12,7 +12,10 @@ const AT_FDCWD = -100;
 const AT_STATX_FORCE_SYNC = 0x2000;
 const STATX_BASIC_STATS = 0x7ff;
 const STATX_BYTES = 256;
-/** A listed file may have been removed since, or replaced by a link, a socket or a pipe. */
+/**
+ * Errors to ignore: a listed file may have been removed since, or replaced by a link, socket or
+ * pipe.
+ */
 const CHANGED = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENXIO', 'EINVAL'];
 
 const [call, given = ''] = process.argv.slice(2);
@@ -56,7 +59,10 @@ async function callLibc(signature: string, ...args: readonly unknown[]): Promise
   throw Object.assign(new Error(signature), { errno: -koffi.errno() });
 }
 
-/** A name may be any bytes, which latin1 keeps. */
+/**
+ * Syncs the files listed on standard input. Names are read as latin1, which preserves arbitrary
+ * bytes.
+ */
 async function syncListed(): Promise<void> {
   let rest = '';
   for await (const chunk of process.stdin.setEncoding('latin1')) {

@@ -1,8 +1,11 @@
 /**
- * System calls on which data depends, on file systems that may hang. Each runs in a process of its
- * own: a hung thread would be lost to the pool, and would keep this process from exiting. sync(1)
- * and stat(1) do not serve: the Rust coreutils turn `sync FILE` into sync(2), which waits for every
- * disk and reports no error, and lack `stat --cached`; busybox drops the error of syncfs(2).
+ * System calls on which data depends, on file systems that may hang. Each call runs in a process of
+ * its own, since a hung thread would be lost to the thread pool and would keep this process from
+ * exiting.
+ *
+ * sync(1) and stat(1) are not suitable. The Rust coreutils turn `sync FILE` into sync(2), which
+ * waits for every disk and reports no error, and they lack `stat --cached`. busybox drops the error
+ * of syncfs(2).
  */
 
 import { fileURLToPath } from 'node:url';
@@ -13,7 +16,7 @@ export type FileCall = 'fsync' | 'fdatasync' | 'syncfs' | 'statx';
 
 const MAIN = fileURLToPath(new URL('./file-call-main.ts', import.meta.url));
 
-/** The command before its arguments, which are in `file-call-main.ts`. */
+/** The command without its arguments, which `file-call-main.ts` documents. */
 export const FILE_CALL_COMMAND = [process.execPath, MAIN] as const;
 
 /** For the start of a shell script: defines `file_call <call> <path>`. */
@@ -25,7 +28,8 @@ export async function fileCall(
   path: string,
   options: Pick<CommandOptions, 'deadlineMs' | 'signal'> = {},
 ): Promise<void> {
-  // NODE_OPTIONS and the like are meant for the node.
+  // The environment is empty, since NODE_OPTIONS and the like are meant for the Skein node's
+  // process.
   await runCommand(process.execPath, [MAIN, call, path], { ...options, env: {} });
 }
 

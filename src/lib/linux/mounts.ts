@@ -22,7 +22,10 @@ export async function readMounts(): Promise<Mount[]> {
   return parseMounts(await readFile('/proc/self/mountinfo', 'utf8'));
 }
 
-/** `path` as the mount table has it: without links above it. What is mounted there is not asked. */
+/**
+ * Returns `path` as the mount table lists it, with the links in its parent directories resolved.
+ * The file system that is mounted at `path` itself is not accessed.
+ */
 export async function listedPath(path: string): Promise<string> {
   const above = dirname(path);
   return join(await realpath(above).catch(ifMissing(above)), basename(path));

@@ -46,8 +46,8 @@ function descriptorIn(path: string, domain: number): number {
     inside = openSync(path, 'r');
     if (calls.setns(inside, CLONE_NEWNET) !== 0) throw new Error('it cannot be entered');
     const fd = calls.socket(domain, SOCK_STREAM_CLOEXEC, 0);
-    // A node must not continue in a pod's network. This cannot happen, as its own namespace is
-    // open.
+    // Abort rather than continue in a pod's network namespace. This should never happen, since the
+    // original namespace is held open.
     if (calls.setns(own, CLONE_NEWNET) !== 0) process.abort();
     if (fd < 0) throw new Error('it gives no socket');
     return fd;

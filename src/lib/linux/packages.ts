@@ -43,7 +43,10 @@ function ownDistribution(): Distribution {
   }
 }
 
-/** The name of Debian's package `name` on `system`. A remark in brackets concerns Debian alone. */
+/**
+ * The name of Debian's package `name` on `system`. A remark in parentheses after the name is kept
+ * only for Debian.
+ */
 export function packageName(name: string, system: Distribution = ownDistribution()): string {
   if (system === 'debian') return name;
   const [bare = name] = name.split(' (');

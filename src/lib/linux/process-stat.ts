@@ -13,7 +13,10 @@ export type ProcessStat = {
 const FIELDS = { state: 0, group: 2, flags: 6, times: 11, threads: 17, startTime: 19 } as const;
 const PF_EXITING = 0x4;
 
-/** Undefined for an incomplete text, and for a process that has ended and only awaits its parent. */
+/**
+ * Returns undefined for an incomplete text, and for a zombie: a process that has ended but is not
+ * reaped yet.
+ */
 export function parseProcessStat(text: string): ProcessStat | undefined {
   const fields = fieldsOf(text);
   const [state, startTime] = [fields[FIELDS.state], fields[FIELDS.startTime]];

@@ -1,9 +1,12 @@
 /**
- * Starts other programs without stalling the event loop. Node forks, which copies the page tables
- * of the whole process first: a node of 160 MiB stalled for tens of milliseconds at every plugin,
- * mount and `ip` command, a larger one for longer. posix_spawn(3) shares this process's memory with
- * the child until it runs its own program; it is called through koffi. Other systems run only
- * commands and the sandbox, for which Node's own way is good enough.
+ * Starts other programs without stalling the event loop. Node's `spawn` forks, which first copies
+ * the page tables of the whole process. At 160 MiB that stalls a node for tens of milliseconds for
+ * every plugin, mount and `ip` command, and a larger process for longer. posix_spawn(3), called
+ * through koffi, instead shares this process's memory with the child until the child runs its own
+ * program.
+ *
+ * Systems other than Linux run only CLI commands and the sandbox, for which Node's `spawn` is good
+ * enough.
  */
 
 import { Socket } from 'node:net';
@@ -22,9 +25,12 @@ export type ProgramOptions = {
    * false.
    */
   readonly ownGroup?: boolean;
-  /** It leaves its output to nobody, so that its end is that of its output, however long that takes: nothing looks after it meanwhile. Default false. */
+  /**
+   * Set this if no child of the program inherits its output, so that the output closes when the
+   * program ends. The program's exit is then not polled while its output is open. Default false.
+   */
   readonly endsWithOutput?: boolean;
-  /** An open file that it gets as standard input. Default: the pipe `stdin`. */
+  /** An open file descriptor to use as the program's standard input. Default: the pipe `stdin`. */
   readonly inputFd?: number;
 };
 
@@ -41,8 +47,9 @@ export type RunningProgram = {
    */
   readonly ended: Promise<ProgramEnd>;
   /**
-   * Sends SIGKILL, to the whole group if the program leads one. Does nothing after the program has
-   * exited, as its pid may be reused; that of a group is kept as long as a member is left.
+   * Sends SIGKILL, to the whole process group if the program leads one. Without a group it does
+   * nothing after the program has exited, since the pid may have been reused. A group's id is not
+   * reused while any member is left.
    */
   kill(): void;
 };
@@ -143,7 +150,8 @@ function startWithLibc(
   theirs.forEach((fd, position) => {
     libc.actionsDup2(actions, position === 0 ? (inputFd ?? fd) : fd, position);
   });
-  // libnftables opens its netlink socket without CLOEXEC, and daemons would hold it for life.
+  // Close all other descriptors. libnftables opens its netlink socket without CLOEXEC, and a daemon
+  // started here would hold it for its whole life.
   libc.actionsCloseFrom?.(actions, theirs.length);
   libc.attributesInit(attributes);
   libc.setFlags(attributes, FLAG.signalDefaults | FLAG.signalMask | (ownGroup ? FLAG.ownGroup : 0));
@@ -198,7 +206,7 @@ function running(
     let timer: NodeJS.Timeout | undefined;
     const look = () => {
       const status = [0];
-      // Only this code waits for the child, so its pid is not reused before.
+      // Only this code reaps the child, so its pid cannot be reused before this call succeeds.
       if (libc.waitpid(pid, status, NO_HANG) !== 0) {
         isOver = true;
         streams.stdin.destroy();

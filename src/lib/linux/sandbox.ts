@@ -98,7 +98,8 @@ export async function runInSandbox(run: SandboxRun, signal: AbortSignal): Promis
     ? ['sh', '-c', ENTER, 'online']
     : ['--net', 'sh', '-c', ENTER, 'offline'];
   const args = [...WRAPPERS, ...shell, ...Object.entries(programs).flat(), '--', ...command];
-  // Only the pages that are written take memory, and no long copy holds the event loop at the end.
+  // Allocate the maximum up front. Only the pages that are written take memory, and no long copy
+  // blocks the event loop at the end.
   const output = Buffer.allocUnsafeSlow(run.outputBytesMax ?? OUTPUT_BYTES_MAX);
   let length = 0;
   const outcome = await attemptCommand('setpriv', args, {
@@ -137,7 +138,7 @@ function tarOf(files: NonNullable<SandboxRun['files']>): AsyncIterable<Uint8Arra
           typeof file === 'string' || Buffer.isBuffer(file)
             ? tar.entry(header, file, resolve)
             : tar.entry({ ...header, type: 'symlink', linkname: file.linkTo }, resolve);
-        // The program has ended early, and tells why.
+        // An error means that the program has ended early. Its own outcome reports why.
         entry.on('error', resolve);
       });
     }

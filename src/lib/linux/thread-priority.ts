@@ -9,16 +9,17 @@ import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * Three times an ordinary thread's weight. With ten times, a few busy nodes on one machine leave the
- * administrator's `kubectl` almost nothing.
+ * Gives three times an ordinary thread's weight. With ten times the weight, a few busy nodes on one
+ * machine would leave almost no CPU for the administrator's `kubectl`.
  */
 export const PROCESS_NICE = -5;
-/** Ten times that weight. */
+/** Ten times the weight of PROCESS_NICE. */
 const THREAD_NICE = -15;
 
 /**
- * Raises the calling thread above all others of this process: for one with deadlines to other
- * nodes. Threads that it starts inherit it. Returns false if that is not permitted (CAP_SYS_NICE).
+ * Raises the calling thread's priority above all other threads of this process. For a thread that
+ * must meet deadlines towards other nodes. Threads that it starts inherit the priority. Returns
+ * false if that is not permitted (CAP_SYS_NICE).
  */
 export function raiseThreadPriority(): boolean {
   return setNice(0, THREAD_NICE);
@@ -34,8 +35,9 @@ export async function raiseProcessPriority(): Promise<boolean> {
 }
 
 /**
- * Outside of cgroups the kernel may weigh sessions (autogroups) instead of threads. The session of
- * a terminal is left alone: other programs started there would get the same weight.
+ * Raises the priority of this process's session. Outside cgroups the kernel may weigh sessions
+ * (autogroups) instead of threads. A session with a terminal is left alone, since other programs
+ * started there would get the same weight.
  */
 export async function raiseSession(own = '/proc/self'): Promise<void> {
   const stat = await readFile(join(own, 'stat'), 'utf8').catch(() => '');

@@ -1,6 +1,9 @@
 /** Keeps a program that walks an untrusted tree by paths from being led out of it by symbolic links. */
 
-/** The namespace is left at once, since it would keep all volumes mounted. Descriptor 3 keeps this mount. */
+/**
+ * The command leaves the private mount namespace at once, since that namespace would keep all
+ * volumes mounted. File descriptor 3 keeps the one bind mount alive.
+ */
 const SCRIPT = `mount -n --bind -o "$0,nosymfollow,nodev" -- "$1" "$1" && exec 3<"$1" && shift &&
   exec nsenter --mount=/proc/$PPID/ns/mnt env --chdir=/proc/self/fd/3 PWD=/proc/self/cwd "$@"`;
 
