@@ -49,8 +49,9 @@ export class AggregatedKinds {
   }
 
   /**
-   * True while discovery or a cache has not synced, so that dependents may be unknown. The wait is
-   * limited by SYNC_PATIENCE_MS, because a broken backend must not block the collector.
+   * True while discovery or a cache has not synced, so that dependents may be unknown. After a
+   * backend has been discovered, the wait for its caches is limited to SYNC_PATIENCE_MS, because a
+   * broken backend must not block the collector.
    */
   get isSyncing(): boolean {
     const { clock, aggregator } = this.#context;

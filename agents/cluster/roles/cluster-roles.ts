@@ -121,7 +121,7 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
     rules: `
       write multicluster.x-k8s.io serviceexports`,
   },
-  // The rights of `edit` are in ../chaos-definitions/edit-role.ts.
+  // The rights of `edit` are in src/features/chaos/cluster/definitions/edit-role.ts.
   'system:skein:chaos-view': {
     aggregatedTo: `${AGGREGATE}-view`,
     rules: `

@@ -297,7 +297,7 @@ export const NAMESPACED_ROLES: readonly NamespacedRole[] = [
   },
 ];
 
-/** Checks a pod that is missing in the cache before replacing it. */
+/** Lets a controller ask the API for a pod that is missing in the cache, before replacing it. */
 const ASKS_FOR_PODS = 'get core pods';
 
 /**
@@ -348,7 +348,8 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
   // Also maintains the system namespaces.
   'namespace-controller': `
     create core namespaces`,
-  // A pod with a volume on one node is only replaced after it has ended. Node Leases are renewed here.
+  // Claims are read because a pod with a single-node volume is replaced only after it has ended.
+  // This account also renews the node Leases.
   'node-controller': `
     list,watch,create,update coordination.k8s.io leases
     read core persistentvolumeclaims`,

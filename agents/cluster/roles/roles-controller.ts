@@ -29,7 +29,8 @@ export function createRolesController(deps: ControllerDeps, ofFeatures: FeatureR
   return controller(deps, names, (context) => {
     const { client } = context;
     const defaults = defaultsByKey(defaultPolicy(ofFeatures));
-    // While roles are missing, the roles that aggregate them would get too few rules.
+    // The default ClusterRoles that have not been restored yet. Aggregation waits for them, because
+    // aggregated roles would otherwise get too few rules.
     const missing = new Set(
       [...defaults].flatMap(([key, { kind }]) => (kind === 'ClusterRole' ? key : [])),
     );
@@ -43,7 +44,8 @@ export function createRolesController(deps: ControllerDeps, ofFeatures: FeatureR
       name: NAME,
       watches: [
         { kind: 'ClusterRole', keys: () => (missing.size === 0 ? [AGGREGATION] : []) },
-        // Only for the informer: changes by administrators are kept until the next leader.
+        // These watches only start the informers and queue nothing. An administrator's changes are
+        // kept until the next leader starts.
         { kind: 'ClusterRoleBinding', keys: () => [] },
         { kind: 'Role', keys: () => [] },
         { kind: 'RoleBinding', keys: () => [] },

@@ -34,7 +34,7 @@ export type Decision =
       readonly message: string;
       /** Nodes where preemption could help. */
       readonly candidates: readonly string[];
-      /** By node; absent if the reason is not a node's. */
+      /** The refusals by node; absent if the reason does not depend on the node. */
       readonly refused?: ReadonlyMap<string, readonly Refusal[]>;
     };
 
@@ -132,7 +132,7 @@ function refuseAll(cluster: ClusterView, reason: string): Decision {
   return { kind: 'unschedulable', message, candidates: [] };
 }
 
-/** The total of each of `fitting`. */
+/** The total weighted score of each node in `fitting`, in the same order. */
 function scoreNodes(info: PodInfo, cluster: ClusterView, fitting: readonly NodeInfo[]): number[] {
   const totals = fitting.map(() => 0);
   for (const plugin of fitting.length > 1 ? SCORES : []) {
@@ -151,7 +151,10 @@ function scoreNodes(info: PodInfo, cluster: ClusterView, fitting: readonly NodeI
 const highestOf = (values: readonly number[]): number =>
   values.reduce((one, other) => Math.max(one, other));
 
-/** One pass: sorting all nodes for each pod would cost more than some plugins do. */
+/**
+ * The best nodes after `chosen`, found in one pass. Sorting all nodes for each pod would cost more
+ * than some plugins do.
+ */
 function runnersUp(
   fitting: readonly NodeInfo[],
   totals: readonly number[],

@@ -95,7 +95,8 @@ export class SchedulerMetrics {
 
   /** Reports the pending pods until the returned function is called. */
   start(): () => void {
-    // A rate misses the first event of a series that did not start at zero.
+    // Create the series at zero: a rate query misses the first event of a series that did not start
+    // at zero.
     for (const metric of [ATTEMPTS, ATTEMPT_DURATION])
       this.#page.of(metric, this.#profile, 'scheduled');
     for (const metric of [ALGORITHM, POD_ATTEMPTS, PREEMPTIONS, VICTIMS]) this.#page.of(metric);

@@ -6,8 +6,9 @@ import { controllerOf } from '../../common/owners.ts';
 import { amountsOf, type PlacedInfo } from './requests.ts';
 
 /**
- * Which pods to count. Tests with the same key must agree, and nodes keep them: `holds` must not
- * refer to a ClusterView, which would keep former nodes in memory. Without a key nothing is kept.
+ * A test that selects which pods to count. Tests with the same key must give the same results,
+ * because nodes cache a test and its count by key. `holds` must not refer to a ClusterView, since
+ * the cache would then keep old nodes in memory. A test without a key is not cached.
  */
 export type PodTest = {
   readonly key: string | undefined;
@@ -16,7 +17,7 @@ export type PodTest = {
 
 type Tally = { readonly holds: PodTest['holds']; count: number };
 
-/** Each is updated for every pod that comes or goes. */
+/** The most cached counts per node. Each is updated for every pod that is added or removed. */
 const TALLIES_MAX = 16;
 
 export class NodeInfo {
@@ -24,7 +25,10 @@ export class NodeInfo {
   readonly node: Node;
   readonly labels: Readonly<Record<string, string>>;
   readonly allocatable: ReadonlyMap<string, number>;
-  /** Of `allocatable`, for what every decision reads of every node. */
+  /**
+   * These three values are copied from `allocatable`, because every decision reads them for every
+   * node.
+   */
   readonly cpuMax: number;
   readonly memoryMax: number;
   readonly podsMax: number;
@@ -40,7 +44,7 @@ export class NodeInfo {
   readonly ofController = new Map<string, number>();
   scoringCpu = 0;
   scoringMemory = 0;
-  /** By the key of their test, the oldest first. */
+  /** The cached counts by the key of their PodTest, oldest first. */
   readonly #tallies = new Map<string, Tally>();
 
   constructor(node: Node, pods: Iterable<PlacedInfo> = []) {
@@ -85,8 +89,8 @@ export class NodeInfo {
   }
 
   /**
-   * The number of its pods that pass the test. The latest counts are kept up to date, so that the
-   * replicas of a workload do not each look at all pods of the cluster.
+   * The number of the node's pods that pass the test. The most recent counts are cached and kept up
+   * to date, so that not every replica of a workload causes a scan of all pods in the cluster.
    */
   count({ key, holds }: PodTest): number {
     const known = key === undefined ? undefined : this.#tallies.get(key);

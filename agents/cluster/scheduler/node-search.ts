@@ -25,8 +25,9 @@ export class NodeSearch {
 }
 
 /**
- * The number of feasible nodes that are scored: all of 100, 420 of 1,000, 500 of 5,000. A pod without
- * affinity and spread constraints rarely has a favourite among so many, and gets the best of 100.
+ * The number of feasible nodes that are scored: all of 100, 420 of 1,000, 500 of 5,000. For a pod
+ * without affinity and spread constraints it rarely matters which of so many nodes is chosen, so
+ * only 100 are scored.
  */
 export function enoughToScore({ spec }: Pod, nodeCount: number): number {
   if (!spec.affinity && !spec.topologySpreadConstraints?.length) return ENOUGH_MIN;

@@ -21,7 +21,9 @@ export type Refusal = {
 export interface ClusterView {
   readonly nodeCount: number;
   nodes(): readonly NodeInfo[];
-  /** Without the reservations of preemptors, which `nodes` may have. */
+  /**
+   * Pod counts by zone. They exclude the reservations for preemptors, which `nodes` may include.
+   */
   readonly zones: Pick<ZoneCounts, 'ofController' | 'passing'>;
   /** False if no pod on these nodes has required anti-affinity. Default: some may. */
   readonly hasAntiAffinity?: boolean;

@@ -30,7 +30,7 @@ export function decidePreemption(
 ): Preemption {
   if (info.pod.spec.preemptionPolicy === 'Never') return { kind: 'none', message: NOT_ELIGIBLE };
   const isLesser = below(info.priority);
-  // A filter that does not apply with all pods does not with fewer.
+  // Skip the filters that do not apply now. Removing pods cannot make such a filter apply.
   const plugins = FILTERS.filter((plugin) => plugin.begin(info, cluster) !== undefined);
   const names = new Set(candidates);
   const reasons: string[] = [];

@@ -42,7 +42,7 @@ export class SchedulingQueue {
     deciding: new Set<Entry>(),
     binding: new Set<Entry>(),
   };
-  /** The topics of `requeue` that help no pod that waits now. */
+  /** The `requeue` topics that are known to help none of the pods that are waiting now. */
   readonly #useless = new Set<string>();
   #arrivals = 0;
   readonly #backoff: BackoffOptions;
@@ -100,7 +100,7 @@ export class SchedulingQueue {
     this.#entries.delete(uid);
   }
 
-  /** Returns the due pods, by priority, then by waiting time; they are being decided. */
+  /** Returns the due pods, by priority, then by waiting time, and marks them as being decided. */
   take(limit: number, nowMs: number): readonly PodInfo[] {
     const { active, 'backing-off': backingOff } = this.#phases;
     while (backingOff.first && backingOff.first.dueMs <= nowMs)
@@ -116,7 +116,7 @@ export class SchedulingQueue {
     return taken;
   }
 
-  /** The pod has a node, and stays until its binding is visible or has failed. */
+  /** A node was chosen for the pod. It stays in the queue until its binding is visible or fails. */
   bind(uid: string): void {
     const entry = this.#entries.get(uid);
     if (entry) this.#move(entry, 'binding');
@@ -139,7 +139,8 @@ export class SchedulingQueue {
 
   /**
    * Makes the waiting pods that `isHelped` selects due after their backoff. Calls with the same
-   * `topic` (default none) select the same pods, and are not repeated while no further pod waits.
+   * `topic` (default none) must select the same pods, so a repeated call skips the waiting pods
+   * until another pod has started to wait.
    */
   requeue(isHelped: (info: PodInfo) => boolean, nowMs: number, topic?: string): void {
     for (const entry of this.#phases.deciding) entry.helped ||= isHelped(entry.info);

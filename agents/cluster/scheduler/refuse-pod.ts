@@ -73,7 +73,7 @@ async function evict(
       if (!(await deleteIfPresent(client, 'Pod', pod, { disruption: PREEMPTED }))) return;
       const text = `Preempted by pod ${info.uid} on node ${preemption.node}`;
       events.event(subject(pod), 'Normal', 'Preempted', text);
-      // The victim's readers may not be allowed to know the preemptor's name.
+      // Omit the preemptor's name: those who may read the victim may not be allowed to know it.
       journal?.record({
         topic: 'eviction',
         subject: journalSubject('v1', 'Pod', pod.metadata),

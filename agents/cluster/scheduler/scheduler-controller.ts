@@ -220,7 +220,8 @@ class Scheduler implements PodObserver {
 
   #onEvent(event: ClusterEvent): void {
     const isHelped = this.#queue.size === 0 ? undefined : helpedBy(event);
-    // Every status of a pod is such an event, and all help the same pods.
+    // Every status update of a bound pod causes a `pod-placed` event, and all these events help the
+    // same pods. The topic lets the queue skip the repetitions.
     const topic = event.kind === 'pod-placed' ? event.kind : undefined;
     if (isHelped !== undefined) this.#requeue(isHelped, topic);
   }
@@ -345,14 +346,16 @@ class Scheduler implements PodObserver {
         ...(plan && placed ? [this.#volumes.bind(info.uid, placed, plan, signal)] : []),
         ...(typeof claims === 'object' ? [this.#claims?.bind(info.pod, claims)] : []),
       ];
-      // Neither may still be writing when the pod is tried again.
+      // Let both the volume writes and the claim writes settle before failing, so that neither is
+      // still running when the pod is tried again.
       if (writes.length > 0) await Promise.allSettled(writes).then(() => Promise.all(writes));
       await client.bind({ namespace, name }, node, uid);
     } catch (error) {
       this.#snapshot.forget(info);
       throw error;
     } finally {
-      // The node may have reported the space as used while it also counted as promised.
+      // Requeue the pods that need disk space. The node may have reported this plan's space as used
+      // while it also counted as promised, so they may have been refused wrongly.
       if (plan?.bytes) this.#onEvent(roomGained(this.#volumes.view()));
     }
     const text = `Successfully assigned ${namespace}/${name} to ${node}`;

@@ -19,7 +19,10 @@ export class SearchQueue {
     this.#schedule = schedule;
   }
 
-  /** Resolves when the pod is decided, after `waitMs` at the latest; at once if a search is running. */
+  /**
+   * Queues a pod's search, and waits until the queue is empty or `waitMs` has passed. Resolves at
+   * once if a search is already running.
+   */
   async add(info: PodInfo, waitMs: number): Promise<void> {
     if (this.#pods.push(info) > 1) return;
     const { promise: timeout, resolve } = Promise.withResolvers<void>();

@@ -21,12 +21,15 @@ export class Snapshot {
   readonly #reserved = new Map<string, { readonly info: PodInfo; readonly node: string }>();
   /** The pods of nodes that do not exist, by node and uid. */
   readonly #stranded = new Map<string, Map<string, PlacedInfo>>();
-  /** Undefined after a change of a node. */
+  /** The cached result of `nodes`; reset when a node changes. */
   #ordered: readonly NodeInfo[] | undefined;
   /** The number of placed pods with required anti-affinity. */
   #antiAffine = 0;
 
-  /** Nodes in a stable order in which the zones take turns: any part of it has nodes of each. */
+  /**
+   * Nodes in a stable order in which the zones alternate, so that a partial search sees nodes of
+   * each zone.
+   */
   nodes(): readonly NodeInfo[] {
     this.#ordered ??= interleave([
       ...Map.groupBy(this.#nodes.values(), ({ zone }) => zone).values(),
@@ -83,7 +86,7 @@ export class Snapshot {
     this.#assumed.add(info.uid);
   }
 
-  /** Reverts the assumption for this very `info`. A visible binding stays. */
+  /** Reverts the assumption that was made with this same `info` object. A visible binding stays. */
   forget(info: PodInfo): void {
     if (this.#assumed.has(info.uid) && this.#placed.get(info.uid)?.info === info) {
       this.#take(info.uid);

@@ -19,7 +19,10 @@ import { replicatedVolumesOf, STORAGE_KINDS, type VolumeBinder } from './volume-
 /** Events of existing objects help no waiting pod while the queue is empty. */
 export const CHANGES_ONLY = { changesOnly: true };
 
-/** Also tells `volumes` of the claims that it waits for. Returns the functions that unsubscribe. */
+/**
+ * Subscribes to storage changes, and notifies `volumes` when a claim or its volume changes. Returns
+ * the functions that unsubscribe.
+ */
 export function subscribeToStorage(
   client: Client,
   volumes: VolumeBinder,
@@ -62,7 +65,8 @@ export function subscribeToStorage(
     ),
     replicatedVolumesOf(client).subscribe(
       (event) => {
-        // Each attempt lengthens a pod's backoff, so the progress of a catch-up must not cause one.
+        // Requeue only if the set of nodes with a usable copy changed. Each attempt lengthens a
+        // pod's backoff, so mere progress of a copy that is catching up must not cause an attempt.
         const before = event.type === 'modified' ? nodesWithData(event.previous) : [];
         if (sameJson(before, nodesWithData(event.object))) return;
         onEvent(copiesChanged(event.key.name, volumes.view()));
@@ -78,7 +82,10 @@ export function roomGained(storage: StorageView): ClusterEvent {
   return { kind: 'disks-changed', helps: (key) => Boolean(needOfClaim(key, storage)?.bytes) };
 }
 
-/** An unbound claim may match the volume, if it was retained. */
+/**
+ * The event for a change of a replicated volume's usable copies. It helps the claim bound to the
+ * volume, and also unbound replicated claims, which may match the volume if it was retained.
+ */
 function copiesChanged(volume: string, storage: StorageView): ClusterEvent {
   const helps = (key: string) =>
     needOfClaim(key, storage)?.isReplicated ?? replicatedVolumeOfClaim(key, storage) === volume;

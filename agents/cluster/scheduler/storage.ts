@@ -70,7 +70,7 @@ export type VolumePlan = {
   }[];
   /** Claims whose volumes are provisioned there. */
   readonly provisions: readonly PersistentVolumeClaim[];
-  /** The space that they reserve on the node's disk. */
+  /** The space that the provisioned volumes reserve on the node's disk. */
   readonly bytes: number;
   /** Claims that must be bound before the pod can start. */
   readonly awaited: readonly PersistentVolumeClaim[];
@@ -122,14 +122,15 @@ export function planVolumes(
   const provisions: PersistentVolumeClaim[] = [];
   const taken = new Set(storage.chosen);
   let bytes = 0;
-  // Smallest first, so that it does not take the volume that a larger claim needs.
+  // Smallest claim first, so that a small claim does not take the volume that a larger one needs.
   for (const claim of open.toSorted(bySize)) {
     const selected = storage.nodeOf(claim);
     if (selected !== undefined) {
       if (selected !== node.metadata.name) return NO_MATCH;
       continue;
     }
-    // A volume that is reserved for the claim stays, since it rules out a new one.
+    // Drop volumes that have no usable copy on this node. Keep a volume that is reserved for the
+    // claim, since its reservation rules out provisioning a new volume.
     const volumes = storage
       .volumesFor(claim)
       .filter((one) => one.spec.claimRef || !whyNoCopy(one, node, storage));
@@ -150,7 +151,10 @@ export function planVolumes(
   return { bindings, provisions, bytes, awaited: open };
 }
 
-/** Why `node` cannot become the primary of a volume; undefined if it can, or if that is not replicated. */
+/**
+ * Why `node` cannot become the primary of a replicated volume. Undefined if it can, or if the
+ * volume is not replicated.
+ */
 export function whyNoCopy(
   volume: PersistentVolume,
   node: Node,

@@ -188,7 +188,7 @@ export function storageView(
 ): StorageView {
   const claims = client.informer('PersistentVolumeClaim');
   const volumes = client.informer('PersistentVolume');
-  // Every node is compared with the same list.
+  // Cached by class, because every node is compared with the same list.
   const capacities = new Map<string, readonly CSIStorageCapacity[]>();
   const promised = new Map<string, number>();
   for (const { node, bytes } of assumed) promised.set(node, (promised.get(node) ?? 0) + bytes);

@@ -10,16 +10,16 @@ export type ByZone = ReadonlyMap<string, number>;
 type Tally = { readonly holds: PodTest['holds']; readonly counts: Map<string, number> };
 
 const NONE: ByZone = new Map();
-/** Each is updated for every pod that comes or goes. */
+/** The most cached counts. Each is updated for every pod that is added or removed. */
 const TALLIES_MAX = 16;
 
 export class ZoneCounts {
   readonly #nodes: () => Iterable<NodeInfo>;
   readonly #ofController = new Map<string, Map<string, number>>();
-  /** By the key of their test, the oldest first. */
+  /** The cached counts by the key of their PodTest, oldest first. */
   readonly #tallies = new Map<string, Tally>();
 
-  /** @param nodes hold the pods that `count` was told of. */
+  /** @param nodes returns the nodes that hold the pods passed to `count`. */
   constructor(nodes: () => Iterable<NodeInfo>) {
     this.#nodes = nodes;
   }
@@ -29,7 +29,10 @@ export class ZoneCounts {
     return this.#ofController.get(uid) ?? NONE;
   }
 
-  /** The pods that pass the test. As with `NodeInfo.count`, only the first call looks at them. */
+  /**
+   * The number of pods in each zone that pass the test. As with `NodeInfo.count`, the result is
+   * cached and kept up to date, so only the first call scans pods.
+   */
   passing(test: PodTest & { readonly key: string }): ByZone {
     const known = this.#tallies.get(test.key);
     if (known !== undefined) return known.counts;

@@ -23,7 +23,7 @@ export type View = {
   readonly nodes: readonly Node[];
   readonly services: () => Iterable<Service>;
   readonly cluster: ClusterAddresses;
-  /** True once the feature level allows further ranges. */
+  /** True once the feature level allows ranges beyond those of `--service-cidr`. */
   readonly hasLevel: boolean;
 };
 
@@ -31,13 +31,16 @@ type Condition = { readonly status: string; readonly reason: string; readonly me
 
 export type Verdict = {
   readonly ready: Condition;
-  /** The trouble of a range that stays ready. Default none. */
+  /** A problem to report although the range stays ready. Default none. */
   readonly warning?: Condition;
-  /** `keep`: a range that is not ready may still have Services. */
+  /** `keep` leaves the finalizer as it is: a range that is not ready may still have Services. */
   readonly finalizer: 'add' | 'keep' | 'remove';
 };
 
-/** The reason of the Ready condition while some node could not route a further range. */
+/**
+ * The reason of the Ready condition while some node runs a release that cannot route ranges beyond
+ * `--service-cidr`.
+ */
 export const UPGRADE_PENDING = 'UpgradePending';
 
 const READY = { status: 'True', reason: 'Ready', message: 'Kubernetes Service CIDR is ready' };
@@ -56,9 +59,11 @@ export function* decideServiceCidr(range: ServiceCIDR, view: View): Steps<Verdic
     const remedy = 'add the family with "skein network add-family"';
     return notReady('UnsupportedFamily', `the cluster has no addresses of this family; ${remedy}`);
   }
-  // A leader of an earlier release would never remove the finalizer.
+  // Add the finalizer only once the feature level is reached: a leader of an earlier release would
+  // never remove it.
   if (further.length === 0) return { ready: READY, finalizer: hasLevel ? 'add' : 'keep' };
-  // A further address family brings blocks of a ready range into use, so this is checked always.
+  // Check for overlap with the cluster's other ranges even if the range is already ready. When the
+  // cluster gains an address family, blocks that were unused so far come into use.
   for (const cidr of further) {
     const rival = rivalOfServiceRange({ ...view.cluster, nodes: [] }, cidr);
     if (rival) return { ready: overlap(cidr, rival), finalizer: 'keep' };
@@ -66,7 +71,8 @@ export function* decideServiceCidr(range: ServiceCIDR, view: View): Steps<Verdic
   const obstacle = yield* findObstacle(further, view);
   if (obstacle === undefined) return { ready: READY, finalizer: 'add' };
   if (!suppliesAddresses(range)) return { ready: obstacle, finalizer: 'keep' };
-  // Nodes report their addresses and features themselves: none may take a range from the cluster.
+  // A range that is already ready stays ready. Nodes report their addresses and features
+  // themselves, and no node's report may take a range out of service.
   const message = `${READY.message}, but ${obstacle.message}`;
   return { ready: { ...READY, message }, finalizer: 'add', warning: obstacle };
 }
@@ -78,12 +84,15 @@ export function dependsOn(range: ServiceCIDR, service: Service): boolean {
   return addresses.some((ip) => isIn(range.spec?.cidrs ?? [], ip));
 }
 
-/** The feature level does not wait for workers. Those of 0.4.0 declare no features. */
+/**
+ * True for a worker of release 0.4.0, which declares no features. This needs its own check, because
+ * the feature level does not wait for workers.
+ */
 export function isOldWorker(node: Node): boolean {
   return isWorker(node) && !node.status?.declaredFeatures?.length;
 }
 
-/** What keeps a range from becoming ready, but not from staying so. */
+/** Finds an obstacle that keeps a new range from becoming ready. A ready range stays ready. */
 function* findObstacle(further: readonly string[], view: View): Steps<Condition | undefined> {
   for (const cidr of further) {
     const rival = rivalOfServiceRange(view.cluster, cidr) ?? (yield* findExternal(cidr, view));
@@ -122,7 +131,10 @@ function* findUser(blocks: readonly string[], view: View): Steps<string | undefi
   return undefined;
 }
 
-/** Nodes serve no external address that lies in a range of cluster IPs. */
+/**
+ * Describes a Service's external address inside `cidr`, if there is one. Nodes do not serve an
+ * external address that lies in a range of cluster IPs.
+ */
 function* findExternal(cidr: string, view: View): Steps<string | undefined> {
   for (const service of view.services()) {
     const external = externalIpsOf(service).find((ip) => cidrContains(cidr, ip));

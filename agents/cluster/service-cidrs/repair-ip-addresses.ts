@@ -1,6 +1,6 @@
 /**
- * Keeps one IPAddress for each cluster IP. The API writes it with its Service, so this acts only on
- * the Services of earlier releases, and after changes by hand.
+ * Keeps one IPAddress for each cluster IP. The API writes the IPAddress together with its Service,
+ * so repairs are needed only for Services of earlier releases, and after manual changes.
  */
 
 import { runReconciler } from '../../../src/client/reconciler.ts';
@@ -20,7 +20,10 @@ type Repair =
   | { readonly kind: 'delete'; readonly object: IPAddress };
 
 const BY_CLUSTER_IP = 'cluster-ip';
-/** One informer may show a transaction before the other. */
+/**
+ * The delay before a mismatch is repaired. The Service and IPAddress informers may show the same
+ * transaction at different times.
+ */
 const SETTLE_MS = 1_000;
 
 /** Resolves when the context's signal has fired. */
@@ -35,7 +38,7 @@ export function repairIpAddresses(context: ControllerContext): Promise<void> {
       suspects.add(address);
       return { kind: 'again', afterMs: SETTLE_MS };
     }
-    // Brings both informers up to date.
+    // A read through the API brings both informers up to date.
     await getIfPresent(client, 'IPAddress', { name: address });
     const repair = repairOf(client, address);
     if (repair?.kind === 'delete') await deleteIfPresent(client, 'IPAddress', repair.object);

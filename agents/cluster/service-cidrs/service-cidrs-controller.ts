@@ -29,16 +29,19 @@ export type ServiceCidrsOptions = {
   /** The ranges of `--service-cidr`. */
   readonly serviceCidrs: readonly string[];
   readonly clusterAddresses: () => ClusterAddresses;
-  /** Calls `changed` after they have changed. Returns the function that stops it. */
+  /** Calls `changed` after `clusterAddresses` has changed. Returns a function that unsubscribes. */
   readonly followAddresses: (changed: () => void) => () => void;
-  /** True once the feature level allows further ranges. */
+  /** True once the feature level allows ranges beyond those of `--service-cidr`. */
   readonly hasLevel: () => boolean;
 };
 
 const NAME = 'service-cidrs';
-/** No watch tells of the feature level, so ranges are checked again until it is reached. */
+/** The feature level cannot be watched, so ranges are polled until it is reached. */
 const AGAIN_MS = { waiting: 5_000, settled: 60_000 };
-/** Nodes join in bursts, and each check reads all Services. */
+/**
+ * The delay after a change of the nodes' addresses. Nodes join in bursts, and each check reads all
+ * Services.
+ */
 const ADDRESSES_DELAY_MS = 1_000;
 
 /** Creates the controller of ServiceCIDRs and IPAddresses. */
@@ -69,7 +72,8 @@ export function createServiceCidrsController(
 function watchesOf(further: () => readonly ServiceCIDR[]): ReconcilerWatch[] {
   const deleted = () => further().filter(({ metadata }) => metadata.deletionTimestamp);
   return [
-    // A range may take over the Services of a deleted one.
+    // Also queue the ranges being deleted: the changed range may now cover their Services'
+    // addresses.
     { kind: 'ServiceCIDR', keys: (range) => namesOf([range, ...deleted()]) },
     {
       kind: 'Service',

@@ -49,7 +49,8 @@ export async function reconcileClaims(
         await deleteIfPresent(client, 'PersistentVolumeClaim', claim);
         continue;
       }
-      // The set does not adopt such a claim, but lets go of it when the policy becomes Retain.
+      // Do not add the set as the owner of a surplus claim. If whenDeleted is Retain, go on, so
+      // that an existing ownerReference is removed.
       if (whenDeleted === 'Delete') continue;
     }
     const owners = ownersFor(claim, set, ordinal);

@@ -115,7 +115,7 @@ function replicasOf({ set, pods }: StatefulInputs): Replica[] {
   });
 }
 
-/** Pods beyond spec.replicas, the first to be deleted first. */
+/** Pods whose ordinal is outside the wanted range, in order of deletion: the highest first. */
 function excess(set: StatefulSet, pods: readonly Pod[]): Pod[] {
   const start = set.spec.ordinals?.start ?? 0;
   const end = start + (set.spec.replicas ?? 1);

@@ -26,9 +26,9 @@ import { decideSteps, describeSet, type StatefulInputs } from './decide-stateful
 import { ordinalOf, ownerOf, statefulPod } from './identity.ts';
 
 /**
- * A pod stays away for this long before its successor of the same name is created. `kubectl delete
- * pod` reads the pod, then lists it by name and waits for its deletion: if both the deletion and
- * the successor fell between the two requests, it would wait forever.
+ * How long after a pod's deletion its successor of the same name may be created. `kubectl delete
+ * pod` reads the pod, then lists it by name and waits for its deletion. If both the deletion and
+ * the creation of the successor fell between those two requests, kubectl would wait forever.
  */
 const AWAY_MS = 300;
 const CHANGES_ONLY = { changesOnly: true };
@@ -46,7 +46,7 @@ export function createStatefulSetController(deps: ControllerDeps) {
 class StatefulSetController implements PodOwnersWork<StatefulSet> {
   readonly #context: ControllerContext;
   readonly #keeper: PodKeeper;
-  /** When the pods deleted within the last AWAY_MS were gone, by key; the oldest first. */
+  /** The deletion times of the pods deleted within the last AWAY_MS, by key, oldest first. */
   readonly #gone = new Map<string, number>();
   readonly #streaks = new RejectionStreaks(({ metadata }) => metadata.name);
   readonly watches: readonly ReconcilerWatch[] = [
@@ -83,7 +83,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     this.#gone.set(keyOf(pod), nowMs);
   }
 
-  /** For how long the pod must stay away; 0 if it may be created. */
+  /** How much longer the creation of this pod must wait; 0 if it may be created now. */
   #awayMs(pod: Pod): number {
     const goneMs = this.#gone.get(keyOf(pod));
     if (goneMs === undefined) return 0;
@@ -116,7 +116,8 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     const known = revisionsOf(client, owner).find(
       ({ metadata }) => metadata.name === set.status?.currentRevision,
     );
-    // One time for all decisions: a backoff that ended between them would get no reconcile.
+    // All decisions use the same time. If a backoff ended between them, the first would not act on
+    // it and the next would not schedule another reconcile.
     const nowMs = clock.nowMs();
     const inputs = async (): Promise<StatefulInputs> => ({
       set,

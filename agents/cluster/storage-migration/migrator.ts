@@ -77,7 +77,7 @@ class Migration {
   readonly #migration: StorageVersionMigration;
   /** Objects up to this revision have not been written since the migration began. */
   readonly #startVersion: string;
-  /** Why the API has refused an object for good. */
+  /** Why the API has permanently refused an object, if it has. */
   #refusal: string | undefined;
 
   constructor(
@@ -160,7 +160,8 @@ class Migration {
     let found = 0;
     for (let at = 0; at < keys.length && this.#refusal === undefined; at += PAGE_SIZE) {
       context.signal.throwIfAborted();
-      // Not zero: the pass is incomplete.
+      // The migration has ended or was deleted. Return a non-zero count, so that this incomplete
+      // pass is not taken for success.
       if (this.#unfinished() === undefined) return found + 1;
       const page = keys.slice(at, at + PAGE_SIZE).values();
       const present = page.map((key) => objects.get(key)).filter((one) => one !== undefined);
@@ -178,7 +179,7 @@ class Migration {
     try {
       await this.#context.client.named(STORAGE_MIGRATOR).patch(kind, key, { type: 'merge', body });
     } catch (error) {
-      // The next pass sees what has become of it.
+      // The object has changed or is gone; the next pass checks it again.
       if (isConflict(error) || isNotFound(error)) return;
       if (!(error instanceof ApiError) || isTransient(error) || error.reason === 'Fenced')
         throw error;

@@ -9,7 +9,7 @@ const ACCOUNT_UID = 'kubernetes.io/service-account.uid';
 
 export type Step =
   | { readonly kind: 'leave' }
-  /** Its service account is gone, or it has expired. */
+  /** Delete the Secret: its service account is gone, or it is an expired bootstrap token. */
   | { readonly kind: 'delete' }
   | { readonly kind: 'look-again'; readonly atMs: number }
   /** The Secret needs the account's token. */

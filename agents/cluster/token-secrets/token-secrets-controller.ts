@@ -23,14 +23,14 @@ export type TokenSecretsOptions = {
 const NAME = 'token-secrets';
 /** Token Secrets by service account. */
 const ACCOUNT_INDEX = 'token-secrets/account';
-/** The key under which that index has all of them. */
+/** The index key under which all service account token Secrets are listed. */
 const ANY_ACCOUNT = '*';
 /**
  * These tokens are valid as long as their Secret; the format requires an expiry nevertheless: a
  * hundred years.
  */
 const TOKEN_SECONDS = 100 * 365 * 86_400;
-/** Timers do not notice adjustments of the wall clock. */
+/** The longest delay between checks, because timers do not notice wall clock adjustments. */
 const RECHECK_MS = 600_000;
 
 /** Creates the token Secret controller. */

@@ -31,7 +31,10 @@ import {
 import { type DevicePlan, type DevicePlans, type DeviceView, planDevices } from './plan-devices.ts';
 import { poolId } from './pools.ts';
 
-/** Told of a change that may help the waiting pods with claims that `helps` selects. */
+/**
+ * Called after a change that may make waiting pods with claims schedulable. `helps` selects those
+ * pods.
+ */
 type Listener = (helps: (pod: Pod) => boolean) => void;
 
 const BY_DEVICE = 'scheduler/device';
@@ -49,7 +52,7 @@ export class ClaimBinder {
   readonly #onChange: Listener;
   readonly #taints: TaintSources;
   readonly #assumed = new Set<DevicePlan>();
-  /** By claim: pods that share one would otherwise conflict. */
+  /** Serializes the writes to each claim. Pods that share a claim would otherwise conflict. */
   readonly #writes = new KeyedMutex();
 
   /** Follows the informers until the context's signal fires. */
@@ -99,7 +102,7 @@ export class ClaimBinder {
         await this.#reserve(pod, entry).finally(unlock);
       }
     } catch (error) {
-      // Pods that were refused because of the assumption.
+      // Requeue the pods that were refused because this plan's devices were assumed to be taken.
       this.#onChange(EVERY_POD);
       throw error;
     } finally {
@@ -112,7 +115,7 @@ export class ClaimBinder {
     const { client } = this.#context;
     const assumed = new Set([...this.#assumed].flat().map(({ claim }) => claim.metadata.uid));
     for (const claim of claims.filter(({ metadata }) => !assumed.has(metadata.uid))) {
-      // An earlier binding may have succeeded after its timeout.
+      // Stop if the pod is bound: an earlier binding may have succeeded after its timeout.
       if ((await client.get('Pod', pod.metadata)).spec.nodeName) return;
       await client.updateStatus('ResourceClaim', { ...claim, status: {} });
     }

@@ -11,7 +11,10 @@ export type Match = { readonly matches: boolean } | { readonly error: string };
 const UNITS_MAX = { evaluation: 1_000, node: 10_000, pod: 40_000 };
 const UNITS_PER_EVALUATION = 0.25;
 
-/** The work that one pod may cause. Each node has a share, so that one cannot use it up. */
+/**
+ * The work that one pod may cause. Each node has its own limit within that budget, so that a single
+ * node cannot use it all up.
+ */
 class Budget {
   #spent = 0;
   #limit = UNITS_MAX.node;
@@ -31,7 +34,10 @@ class Budget {
 
 type Program = {
   readonly evaluate: ReturnType<typeof compileDeviceSelector>;
-  /** By device id: requests share classes, and nodes share network devices. */
+  /**
+   * Cached results by device id. Several requests may use the same class, and several nodes may
+   * reach the same network-attached device.
+   */
   readonly results: Map<string, Match>;
 };
 

@@ -106,7 +106,10 @@ function excludes({ status }: ResourceClaim, node: Node): boolean {
   return selector !== undefined && !matchesNodeSelector(selector, node);
 }
 
-/** A new pod would keep a shared claim on its tainted device for ever, or be evicted at once. */
+/**
+ * Refuses an allocated claim whose device has an untolerated taint. Otherwise new pods would keep a
+ * shared claim on the tainted device for ever, or would be evicted at once.
+ */
 function taintRefusal(claim: ResourceClaim, view: DeviceView): string | undefined {
   for (const result of claim.status?.allocation?.devices?.results ?? []) {
     const taint = barringTaint(view.taintsOf(result), tolerationsOf(claim, result), view.nowMs);

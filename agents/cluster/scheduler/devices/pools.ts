@@ -57,7 +57,10 @@ export function* devicesOf(node: Node, view: SliceView): Generator<PoolDevice> {
   }
 }
 
-/** An attribute's type and value as a text. Without a domain, a name belongs to the driver's. */
+/**
+ * An attribute's type and value as text. An attribute name without a domain belongs to the driver's
+ * domain.
+ */
 export function attributeOf({ slice, device }: PoolDevice, qualified: string): string | undefined {
   const found = Object.entries(device.attributes ?? {}).find(
     ([name]) => name === qualified || `${slice.driver}/${name}` === qualified,

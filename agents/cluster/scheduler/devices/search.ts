@@ -38,10 +38,13 @@ export type SearchResult =
 
 /** A device that matches a demand, or on which its selectors fail. */
 type Candidate = Choice & {
-  /** Counts only if the search gets to this device. */
+  /** A selector's error. It is reported only if the search reaches this device. */
   readonly error: string | undefined;
   readonly isTaken: boolean;
-  /** It has a taint that the demand does not tolerate. It still counts for the mode All. */
+  /**
+   * Whether the device has a taint that the demand does not tolerate. Such a device still counts
+   * among the devices that the allocation mode All requires.
+   */
   readonly isBarred: boolean;
   /** The device's attribute for each constraint on the demand. */
   readonly values: ReadonlyMap<DeviceConstraint, string | undefined>;
@@ -52,7 +55,7 @@ type Steps = Generator<void, SearchResult>;
 const NONE = { kind: 'none' } as const;
 const TOO_LONG = { kind: 'too-long' } as const;
 const UNITS_PER_CANDIDATE = 0.05;
-/** Devices of one pod; bounds the depth of the recursion. */
+/** The most devices chosen for one pod; bounds the depth of the recursion. */
 const CHOICES_MAX = 512;
 
 /** Runs the search; it may be interrupted at each `yield`. */
@@ -63,7 +66,7 @@ export function searchDevices(input: SearchInput): Steps {
 class Search {
   readonly #input: SearchInput;
   readonly #candidates = new Map<Demand, Candidate[]>();
-  /** Equal for interchangeable devices. */
+  /** A signature per device. Interchangeable devices have equal signatures. */
   readonly #signatures = new Map<PoolDevice, string>();
   readonly #chosen: Candidate[] = [];
 

@@ -20,7 +20,7 @@ import {
 import type { PlacedInfo, PodInfo } from '../requests.ts';
 
 type Labels = Readonly<Record<string, string>>;
-/** The fields of scheduled pods, which whole pods have as well. */
+/** The fields that are kept of a scheduled pod. A complete Pod also satisfies this type. */
 type Placed = PlacedInfo['pod'];
 type Namespaces = Pick<ClusterView, 'namespaceLabels'>;
 type Term = PodTest & { readonly topologyKey: string };
@@ -115,7 +115,10 @@ function compile(owner: Placed, terms: readonly PodAffinityTerm[], cluster: Clus
   return terms.map((term) => termOf(owner, term, term.namespaceSelector && cluster));
 }
 
-/** With `namespaces` it has no key: their labels change without a change of the pods. */
+/**
+ * Compiles an affinity term into a PodTest. With `namespaces` the test gets no key and so is not
+ * cached, because namespace labels can change without any change of the pods.
+ */
 function termOf(owner: Placed, term: PodAffinityTerm, namespaces: Namespaces | undefined): Term {
   const { namespace, labels } = owner.metadata;
   const { matchLabelKeys = [], mismatchLabelKeys = [] } = term;

@@ -162,7 +162,10 @@ function relatedPods(pod: Pod, cluster: ClusterView): Related | undefined {
   return { countOn: (node) => node.count(isRelated), byZone: cluster.zones.passing(isRelated) };
 }
 
-/** By list of nodes, which the snapshot replaces when one changes: the replicas of a workload all ask. */
+/**
+ * Caches the share of nodes that have each image, since all replicas of a workload ask for the same
+ * images. Keyed by the list of nodes, which the snapshot replaces when a node changes.
+ */
 const imageShares = new WeakMap<readonly NodeInfo[], Map<string, number>>();
 const IMAGE_SHARES_MAX = 1000;
 

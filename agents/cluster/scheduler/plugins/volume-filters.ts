@@ -59,8 +59,9 @@ export const volumeBinding: FilterPlugin = {
 };
 
 /**
- * A claim with ReadWriteOncePod can be used by one pod at a time in the whole cluster. One with ReadWriteOnce is not used on another node
- * while a pod on an unreachable node may still write to it.
+ * A claim with ReadWriteOncePod can be used by one pod at a time in the whole cluster. A claim with
+ * ReadWriteOnce is not used on another node while a pod on an unreachable node may still write to
+ * it.
  */
 export const volumeRestrictions: FilterPlugin = {
   name: 'VolumeRestrictions',
@@ -91,8 +92,9 @@ export const volumeRestrictions: FilterPlugin = {
 };
 
 /**
- * A replicated volume is mounted on one node, so a pod joins those that use it. One on a node without
- * a usable copy does not count: it would keep all others out, and cannot run itself.
+ * A replicated volume is mounted on one node, so a pod must go to the node of the pods that already
+ * use the volume. A pod on a node without a usable copy is ignored: it cannot run itself, and would
+ * block all other pods.
  */
 export const replicatedVolumeUsers: FilterPlugin = {
   name: 'ReplicatedVolumeUsers',
