@@ -58,7 +58,8 @@ export function reduceVolumes(step: VolumesStep, message: VolumesMessage): void 
       step.update({ lostVolumes: [...new Set(step.record.lostVolumes).add(message.volume)] });
       break;
     case 'volumes-refresh-due':
-      refresh(step);
+      // The pod's actor can outlive its volumes, and a refresh would write its Secrets again.
+      if (!['releasing', 'released'].includes(step.record.volumes.kind)) refresh(step);
       break;
     case 'volumes-released':
       step.update({ volumes: { kind: 'released' } });

@@ -97,6 +97,17 @@ t.test('reduce: a pod is set up in order and torn down in reverse', async (t) =>
   t.same(send({ kind: 'pod-vanished' }), ['clean-up']);
 });
 
+t.test('reduce: the periodic refresh writes no files into released volumes', async (t) => {
+  const due = { kind: 'volumes-refresh-due' } as const;
+  const { send } = podAfter([...TO_RUNNING, deleted(30)]);
+  t.same(send(due), ['refresh-volumes'], 'a container that is stopping still needs its token');
+  send(hasExited(0));
+  send({ kind: 'sandbox-removed' });
+  t.same(send(due), []);
+  send({ kind: 'volumes-released' });
+  t.same(send(due), []);
+});
+
 t.test('reduce: it is pure, and a second sync returns the same record', async (t) => {
   let record = newRecord(pod(), NOW);
   for (const message of [...TO_RUNNING, died('box'), deleted(30), hasExited(1)]) {
