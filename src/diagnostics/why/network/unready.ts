@@ -20,10 +20,7 @@ import type { PodGroup } from '../common/selected-pods.ts';
 import { sourceOf } from '../common/source.ts';
 import { startupAllowanceMs } from '../common/startup-probes.ts';
 
-/**
- * How long pods may take to start while the Service has no ready pod. Half a minute, which leaves
- * the other half to the fail-over.
- */
+/** How long a pod may start while none serves. It leaves half of a minute to the fail-over. */
 const START_PATIENCE_MS = 30_000;
 
 /** The finding has the reason `PodsStarting` as long as the lack of ready pods is not a problem. */
