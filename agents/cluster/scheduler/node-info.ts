@@ -90,7 +90,7 @@ export class NodeInfo {
 
   /**
    * The number of the node's pods that pass the test. The most recent counts are cached and kept up
-   * to date, so that not every replica of a workload causes a scan of all pods in the cluster.
+   * to date, so that only a workload's first replica causes a scan of all pods in the cluster.
    */
   count({ key, holds }: PodTest): number {
     const known = key === undefined ? undefined : this.#tallies.get(key);
