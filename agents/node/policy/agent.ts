@@ -64,7 +64,7 @@ type Enforcing = {
   readonly unsubscribe: () => void;
 };
 
-/** `unknown`: the kernel may hold a table that this start does not maintain. */
+/** `unknown`: the kernel may hold a table that this run of the agent does not maintain. */
 type Phase = { readonly kind: 'unknown' | 'no-policy' } | Enforcing;
 
 type Check = 'policies' | 'sandboxes' | 'table';
@@ -120,7 +120,7 @@ class Enforcer implements Policies {
       backoff: RETRY,
       run: () => this.#run(),
     });
-    // A reload of the firewall removes the table.
+    // Verify the table periodically, since a reload of the host's firewall removes it.
     this.#verifier = syncQueue(deps, {
       name: 'policy-checks',
       run: async () => {
@@ -143,7 +143,8 @@ class Enforcer implements Policies {
       throw new SkeinError('network-failed', text, { retryable: true });
     }
     if (this.#phase.kind !== 'enforcing') return;
-    // Flows of the pod that had these IPs before would pass as established.
+    // Delete the conntrack entries of the pod that had these IPs before: its flows would pass as
+    // established.
     await flows.deleteStaleUdp(
       ({ from, replyFrom }) => ips.includes(from.ip) || ips.includes(replyFrom.ip),
     );
@@ -164,7 +165,8 @@ class Enforcer implements Policies {
 
   async #run(): Promise<ReconcileResult> {
     const { clock, log, ruleHealth } = this.#deps;
-    // Never in the turn in which the store applies a write.
+    // Yield first, so that the sync never runs in the turn of the event loop in which the store
+    // applies a write.
     await new Promise<void>((resolve) => clock.soon(resolve));
     const isApplied = await this.#apply().catch((error: unknown) => {
       ruleHealth.refused(POLICY_TABLE, messageOf(error));

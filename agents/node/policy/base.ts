@@ -13,10 +13,16 @@ export const SYNTAX = {
   IPv6: { ip: 'ip6', type: 'ipv6_addr', suffix: '6' },
 } as const;
 
-/** A forwarded packet has a lower hop limit, so this opens no path between pods. */
+/**
+ * Accepts IPv6 neighbour discovery. It requires hop limit 255, which no forwarded packet has, so it
+ * opens no path between pods.
+ */
 export const NEIGHBOUR_DISCOVERY = 'icmpv6 type 135-136 ip6 hoplimit 255 accept';
 
-/** Marks the SYN of an ingress proxy between nodes. Of the pool for local use (RFC 2474, 6). */
+/**
+ * The DSCP value that marks the SYN of an ingress proxy between nodes. It is from the pool for
+ * local use (RFC 2474, section 6).
+ */
 export const PROXY_DSCP = '0x07';
 
 const SETS: readonly NftSet[] = [
@@ -59,7 +65,8 @@ export function baseFragment(podCidrs: readonly string[], tunnelPort: number): F
       ...unlessEstablished('check_egress'),
     ]),
     hooked('forward_ingress', 'forward priority -1', unlessEstablished('check_ingress')),
-    // After the check, and before a client is masqueraded to the address that the proxy has too.
+    // Remove the proxy's DSCP mark from forwarded SYNs. This runs after the policy check, and
+    // before a client is masqueraded to the tunnel address, which the proxy uses too.
     hooked('forward_unmark', 'forward priority 0', [...onlySyn, ...unmark]),
     hooked('output_mark', 'output priority 0', [
       ...onlySyn,
@@ -114,7 +121,11 @@ const lookUp = (direction: Direction, field: string): string[] =>
     `${ip} ${field} vmap @${direction}${suffix}`,
   ]);
 
-/** Other ports stay closed: programs of the node that bind all addresses listen on this one too. */
+/**
+ * Lets pods reach the resolver's port if their policies allow DNS. Other ports of the resolver's
+ * address stay closed to isolated pods, because the node's programs that bind all addresses listen
+ * there too.
+ */
 function resolverRules(address: string): string[] {
   const { ip, suffix } = SYNTAX[familyOf(address)];
   const allowed = `th dport ${RESOLVER_PORT} ${ip} saddr . meta l4proto @dns${suffix}`;

@@ -1,6 +1,7 @@
 /**
- * Feeds the model from informers and CNI attachments. A pod of this node has the IPs of its sandbox,
- * since its status is written after its containers start, and outlives the IPs.
+ * Feeds the policy model from informers and CNI attachments. For a pod of this node the IPs come
+ * from its sandbox, not from its status: the status is written only after the containers have
+ * started, and still lists the IPs after they have been released.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -31,7 +32,7 @@ export type Sandbox = {
   readonly namespace: string;
   readonly name: string;
   readonly podUid: string;
-  /** None while it is being attached or detached. */
+  /** Empty while the sandbox is being attached or detached. */
   readonly ips: readonly string[];
   /** The host's end of its veth pair, if the CNI plugin names one. */
   readonly link: string | undefined;
@@ -53,7 +54,7 @@ export type PolicyOptions = {
   readonly limits?: PolicyLimits;
 };
 
-/** With the labels and ports that its Pod had last. */
+/** A sandbox, with the labels and ports that its Pod had last. */
 type HeldSandbox = { readonly sandbox: Sandbox; pod?: Pick<Endpoint, 'labels' | 'ports'> };
 
 const KINDS = ['Namespace', 'Node', 'Pod', 'NetworkPolicy'] as const;
@@ -97,7 +98,8 @@ export class DesiredPolicies {
   subscribe(onChange: () => void): () => void {
     const ends = KINDS.map((kind) => {
       const informer = this.#client.informer(kind);
-      // Initial events arrive over several turns, and a table with some of the policies is open.
+      // Read the existing keys directly. The initial events would arrive over several turns of the
+      // event loop, and a table with only some of the policies would let forbidden traffic through.
       this.#unread.set(kind, informer.keys());
       const dirty = new Set<string>();
       this.#dirty.set(kind, dirty);
@@ -118,8 +120,8 @@ export class DesiredPolicies {
   }
 
   /**
-   * Takes all sandboxes by container id. One that is being detached keeps its rules until it is
-   * gone, or another has its IP.
+   * Replaces all sandboxes, by container id. A sandbox that is being detached keeps its rules until
+   * it is gone, or another sandbox has its IP.
    */
   setSandboxes(sandboxes: ReadonlyMap<string, Sandbox>): void {
     const taken = new Set([...sandboxes.values()].flatMap(({ ips }) => ips));
@@ -138,8 +140,9 @@ export class DesiredPolicies {
   }
 
   /**
-   * The fragments that changed since the last call. Reads until no key is dirty, so that they show
-   * one revision: a policy's deletion never arrives without the replacement created before it.
+   * Returns the fragments that changed since the last call. It reads until no key is dirty, so that
+   * the fragments reflect a single revision: the deletion of a policy is never applied without a
+   * replacement that was created before it.
    */
   *take(): Generator<void, Changes> {
     for (const [kind, keys] of this.#unread) {

@@ -28,7 +28,10 @@ export type Endpoint = {
   readonly local?: { readonly link: string | undefined };
 };
 
-/** An address in packets that users know as another one. See `blockIntervals`. */
+/**
+ * An address that appears in packets, and the other address by which users know it and write it in
+ * an `ipBlock`. See `blockIntervals`.
+ */
 export type Alias = {
   readonly family: IpFamily;
   readonly address: bigint;
@@ -38,7 +41,7 @@ export type Alias = {
 const DNS_PORT = 53;
 const DNS_SERVICE_OFFSET = 10;
 
-/** The node's resolver, as the CoreDNS pod that policies are written for. */
+/** The node's resolver, presented as the CoreDNS pod that policies are written for. */
 export const RESOLVER: Endpoint = {
   namespace: 'kube-system',
   labels: { 'k8s-app': 'kube-dns' },

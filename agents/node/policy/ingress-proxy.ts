@@ -1,8 +1,9 @@
 /**
- * The nodes' ingress proxies, as the controller's pods that policies are written for. Pure.
+ * Presents the nodes' ingress proxies as the ingress controller pods that policies are written for.
+ * Pure.
  *
  * A proxy connects from its node's tunnel address, but so do masqueraded clients of node ports. So
- * the node marks the proxy's SYN with a DSCP, which it takes off all others.
+ * the node marks the proxy's SYN with a DSCP value, and removes that value from all other SYNs.
  */
 
 import { cidrAddress, familyOf, parseCidr } from '../../../src/lib/ip.ts';
@@ -32,7 +33,10 @@ const traefik = (instance: string): Labels => ({
   app: 'traefik',
 });
 
-/** Our own name, then the controllers of k3s, RKE2 and MicroK8s, then those of the charts. */
+/**
+ * The identities that the proxy has: our own name, then the controllers of k3s, RKE2 and MicroK8s,
+ * then those of the Helm charts.
+ */
 const CONTROLLERS: readonly Controller[] = [
   { namespace: 'kube-system', labels: { [NAME]: 'skein-ingress' } },
   { namespace: 'kube-system', labels: traefik('traefik-kube-system') },
@@ -50,8 +54,9 @@ export const CONTROLLER_NAMESPACES: ReadonlySet<string> = new Set(
 );
 
 /**
- * True if a peer asks for one of the controllers by a label's value, or excludes none of them.
- * `namespaces` has the labels of those of CONTROLLER_NAMESPACES that exist.
+ * True if a rule's peers select the proxy. A peer that names a namespace or a label's value must
+ * match one of CONTROLLERS; any other peer must match all of them. `namespaces` has the labels of
+ * those CONTROLLER_NAMESPACES that exist.
  */
 export function selectsProxy(
   peers: readonly PodPeer[],
@@ -69,8 +74,9 @@ export function selectsProxy(
 }
 
 /**
- * The addresses from which a node's marks are believed, and on the node itself the user who gets
- * them. Undefined without a reported user: such a node may pass on its clients' marks.
+ * The set elements for a node's proxy: the tunnel addresses from which the DSCP mark is trusted,
+ * and, on the node itself, the uid whose SYNs get the mark. Undefined if the node reports no uid:
+ * such a node may pass on marks that its clients have set.
  */
 export function proxyFragment(node: Node, isOwn: boolean): Fragment | undefined {
   const uid = proxyUidOf(node);

@@ -4,9 +4,11 @@ import type { Policy } from './policy.ts';
 
 export type PolicyLimits = {
   readonly policiesMax: number;
-  /** Of all specs as JSON. */
+  /** The limit on the total size of all specs, as JSON. */
   readonly specBytesMax: number;
-  /** Pods, summed over the different sets that the namespace's local pods use. */
+  /**
+   * The limit on selected pods, summed over the distinct sets that the namespace's local pods use.
+   */
   readonly membersMax: number;
 };
 
@@ -17,7 +19,10 @@ export const POLICY_LIMITS: PolicyLimits = {
   membersMax: 200_000,
 };
 
-/** Stands in for the policies of a namespace that has too many: their selectors are not kept. */
+/**
+ * The policy that replaces those of a namespace that has too many. It isolates all pods, because
+ * the real policies' selectors are not kept.
+ */
 export function denyAll(namespace: string): Policy {
   return { key: `${namespace}/`, namespace, pods: [], rules: { ingress: [], egress: [] } };
 }

@@ -28,7 +28,7 @@ export type LocalIsolation = {
 /** A policy with its chains, rendered at first use. */
 type HeldPolicy = { readonly policy: Policy; chains: Partial<Record<Direction, PolicyChain>> };
 
-/** One direction of an isolated pod: its chain, and those that this one jumps to. */
+/** One direction of an isolated pod: its chain, and the policies' chains that it jumps to. */
 type Isolation = Chain & { readonly policies: readonly PolicyChain[] };
 
 type LocalPod = { readonly endpoint: Endpoint; readonly isolations: Map<Direction, Isolation> };
@@ -43,7 +43,10 @@ export class PolicyModel {
   readonly #dirtyPods = new Set<string>();
   /** The chains in the table. */
   #chains = new Map<string, Chain>();
-  /** Of the ingress controllers, among which is the resolver's. */
+  /**
+   * The labels of the ingress controllers' namespaces. These include kube-system, which is also the
+   * resolver's namespace.
+   */
   readonly #controllerNamespaces = new Map<string, Labels>();
 
   constructor(options: PeerSetsOptions) {
@@ -115,7 +118,7 @@ export class PolicyModel {
       const candidates = byNamespace.get(endpoint.namespace) ?? [];
       const isolating = candidates.filter(({ policy }) => isolates(policy, endpoint));
       const isolations = yield* this.#isolate(endpoint, isolating, aliases);
-      // One copy for the pods that have the same policies, however many those are.
+      // Pods with the same policies share one Isolation object, to save memory with many policies.
       for (const [direction, isolation] of isolations) {
         const first = shared.get(isolation.name) ?? isolation;
         shared.set(first.name, first);

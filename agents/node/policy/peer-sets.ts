@@ -21,7 +21,10 @@ export type PeerSetsOptions = {
   readonly families: readonly IpFamily[];
   /** See `PolicyLimits`. */
   readonly membersMax: number;
-  /** Called once when sets of a namespace begin to stay empty, with a policy that uses one. */
+  /**
+   * Called once when a namespace exceeds `membersMax`, so that some of its sets stay empty. It gets
+   * a policy that uses such a set.
+   */
   readonly onExceeded: (policyKey: string) => void;
 };
 
@@ -36,7 +39,7 @@ type HeldSet = {
 /** An endpoint with the labels of its namespace. */
 type Candidate = { readonly endpoint: Endpoint; readonly labels: Labels | undefined };
 
-/** A yield costs more than a selector test. */
+/** Yield only after this many selector tests, since a yield costs more than a test. */
 const TESTS_PER_YIELD = 256;
 
 /** Nothing may be set while a generator runs. */
@@ -46,7 +49,7 @@ export class PeerSets {
   readonly #byNamespace = new Map<string, Map<string, Endpoint>>();
   readonly #namespaceLabels = new Map<string, Labels>();
   readonly #sets = new Map<string, HeldSet>();
-  /** Changed endpoints, as they were when the sets were counted. */
+  /** The changed endpoints, each with its state from when the sets were last counted. */
   readonly #dirty = new Map<string, Candidate | undefined>();
   #uses: readonly SetUse[] = [];
   /** The namespaces with sets that are not filled. */

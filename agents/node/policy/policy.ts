@@ -19,7 +19,10 @@ import { type Interval, intervalsContain, mergeIntervals, subtractIntervals } fr
 export const DIRECTIONS = ['ingress', 'egress'] as const;
 export type Direction = (typeof DIRECTIONS)[number];
 
-/** Pods by their labels, in the namespace of that name or in those that match. */
+/**
+ * Selects pods by their labels. `namespaces` is the name of one namespace, or a selector of
+ * namespaces.
+ */
 export type PodPeer = { readonly namespaces: string | Selector; readonly pods: Selector };
 
 export type Block = {
@@ -75,7 +78,10 @@ export function parsePolicy(policy: NetworkPolicy): Policy {
   };
 }
 
-/** True if the policy selects the pod, or might: a pod with unknown labels is isolated by all. */
+/**
+ * True if the policy selects the pod, or might: a pod with unknown labels is isolated by every
+ * policy of its namespace.
+ */
 export function isolates(policy: Policy, { namespace, labels }: Endpoint): boolean {
   if (namespace !== policy.namespace) return false;
   return labels === undefined || matchesSelector(policy.pods, labels);
@@ -114,8 +120,9 @@ export function resolvePorts(names: readonly PortName[], { ports }: Endpoint): N
 }
 
 /**
- * The addresses of one family that the blocks allow. A block whose `cidr` contains the address by
- * which an alias is known treats the alias as that address, `except` included.
+ * The addresses of one family that the `ipBlock`s allow. If a block's `cidr` contains an alias's
+ * `knownAs` address, the alias's real address is treated like `knownAs`: it is allowed, unless
+ * `except` contains `knownAs`.
  */
 export function blockIntervals(
   blocks: readonly Block[],

@@ -1,7 +1,7 @@
 /**
  * Fails closed: while the kernel refuses the policy table, pods that a policy isolates get no new
- * connections in the isolated directions. The tables for that use only what no node works without:
- * the families `ip` and `ip6`, plain sets and conntrack.
+ * connections in the isolated directions. The quarantine's own tables use only features that every
+ * working node has: the families `ip` and `ip6`, plain sets and conntrack.
  */
 
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -39,12 +39,12 @@ export class Quarantine {
     this.#families = clusterCidrs.map(familyOf);
   }
 
-  /** True if the quarantine holds, and the pod with `ips` is known to be outside it. */
+  /** True if the quarantine is in force, and the pod with `ips` is known not to be isolated. */
   spares(ips: readonly string[]): boolean {
     return ips.length > 0 && ips.every((ip) => this.#free.has(canonicalIp(ip)));
   }
 
-  /** Cuts off the isolated ones among all `pods` of this node. */
+  /** Takes all `pods` of this node, and cuts off those that a policy isolates. */
   async impose(pods: readonly LocalIsolation[]): Promise<void> {
     this.#mayExist = true;
     let holds = true;
@@ -59,7 +59,10 @@ export class Quarantine {
     if (holds) this.#free = new Set(free.flatMap(({ ips }) => ips));
   }
 
-  /** Call before each sync: no pod is spared by what an earlier one has found. */
+  /**
+   * Forgets which pods are not isolated. Call it before each sync, so that no pod may start because
+   * of what an earlier sync has found.
+   */
   doubt(): void {
     this.#free = new Set();
   }
@@ -92,7 +95,8 @@ export function quarantineFragment(family: IpFamily, pods: readonly LocalIsolati
         .filter((address) => familyOf(address) === family)
         .map((key) => ({ set: `no_${set}`, key })),
     ),
-    // The link too: no rule checks the source addresses of pods now.
+    // Block the pod's link too. Without the policy table no rule checks source addresses, so the
+    // pod could forge another one.
     ...(link !== undefined && directions.includes('egress') ? [{ set: 'links', key: link }] : []),
   ]);
   const egress = [

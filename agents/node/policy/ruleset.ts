@@ -39,7 +39,10 @@ export type RuleContext = {
   readonly controllerNamespaces: ReadonlyMap<string, Labels>;
 };
 
-/** The kernel allows 255. */
+/**
+ * A longer policy key is shortened in the name of its chain. The kernel allows names of 255
+ * characters.
+ */
 const NAME_CHARACTERS_MAX = 200;
 
 /** The chain that accepts what one direction of a policy allows. */

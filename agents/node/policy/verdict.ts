@@ -61,7 +61,10 @@ export function decideConnection(
   return { kind: 'denied', policies: isolating.map(({ key }) => key) };
 }
 
-/** The connections to the resolver that a policy allows, given the labels of its namespace. */
+/**
+ * The connections from `endpoint` to the resolver that a policy allows. `namespaceLabels` are the
+ * labels of the resolver's namespace.
+ */
 export function allowedQueries(
   endpoint: Endpoint,
   namespaceLabels: Labels | undefined,

@@ -11,7 +11,7 @@ export type Claimant = {
   readonly namespace: string;
   /** The creationTimestamp; an unknown one counts as the newest. */
   readonly since: string | undefined;
-  /** Those of its keys that a load balancer has given it. Default none. */
+  /** The claimant's keys that a load balancer has granted to it. Default none. */
   readonly granted?: ReadonlySet<string>;
 };
 

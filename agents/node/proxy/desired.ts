@@ -90,7 +90,10 @@ export class DesiredRules {
   readonly #udpModels = new Map<string, readonly ServicePortModel[]>();
   /** The nodes of each Service's endpoints; see `placeOf`. */
   readonly #places = new Map<string, readonly string[]>();
-  /** Services with external IPs, which may turn out to be addresses of nodes. */
+  /**
+   * Services with external IPs. They are checked again when the nodes' addresses change, since an
+   * external IP may turn out to be a node's.
+   */
   readonly #external = new Set<string>();
   readonly #hostPorts = new Map<string, HostPorts>();
   /** Sandboxes with findings whose Pod is not known yet: mirror pods are created later. */
@@ -100,7 +103,10 @@ export class DesiredRules {
   readonly #healthChecks = new Map<string, readonly HealthCheck[]>();
   /** The host ports that were allowed, by sandbox. */
   readonly #published = new Map<string, HostPorts>();
-  /** UDP targets before the changes since `takeUdpRoutes`; undefined if no change concerned UDP. */
+  /**
+   * The targets that UDP rules had before the changes since the last `takeUdpRoutes`; undefined if
+   * no change concerned UDP.
+   */
   #formerUdp: Set<string> | undefined;
   #zone: string | undefined;
   /** Read again by `stageChanges`, so that base rules and Services change in one transaction. */
@@ -133,7 +139,8 @@ export class DesiredRules {
       for (const key of keys) dirty.add(key);
       if (keys.length > 0) changed();
     };
-    // Not left to the initial events: the first table may be built before the last of them.
+    // Mark the existing Services now, instead of relying on the initial events: the first table may
+    // be built before the last of those events has arrived.
     mark(services.keys().map(keyText).toArray());
     const ends = [
       client.informer('Node').subscribe(({ key, object }) => {
@@ -238,7 +245,10 @@ export class DesiredRules {
     for (const target of former) this.#formerUdp.add(target);
   }
 
-  /** Also takes keys that become dirty meanwhile, except by endpoints: those may never settle. */
+  /**
+   * Stages the fragments of all dirty keys, including keys that become dirty meanwhile. Changes of
+   * endpoints during the run are left to the next sync, because they may never stop.
+   */
   *#collect(): Generator<void, void> {
     for (const key of this.#dirtyEndpoints) this.#dirty.add(key);
     this.#dirtyEndpoints.clear();
@@ -279,7 +289,8 @@ export class DesiredRules {
     this.#noteUdp(udp, []);
     for (const model of udpBefore) yield this.#noteUdp([model], targetsOf(model));
     setList(this.#udpModels, key, udp);
-    // A change between two slices has not found this Service in the lists above.
+    // Reachability or the zone may have changed while this generator had yielded. That change could
+    // not mark this Service, which was not yet in the lists above.
     if (outOfReach !== this.#outOfReach || zone !== this.#zone) this.#dirty.add(key);
   }
 
@@ -390,7 +401,7 @@ export class DesiredRules {
   }
 }
 
-/** An empty list takes no entry. */
+/** Stores a list, or deletes the key if the list is empty. */
 function setList<T>(lists: Map<string, readonly T[]>, key: string, list: readonly T[]): void {
   if (list.length > 0) lists.set(key, list);
   else lists.delete(key);

@@ -91,13 +91,17 @@ export function claimsOfService(
   return keys;
 }
 
-/** The keys of the addresses in a Service's status, which its author cannot choose. */
+/**
+ * The claim keys of the addresses that a load balancer has written to a Service's status. They take
+ * precedence, since the Service's author cannot choose them.
+ */
 export function grantedClaims(
   service: Service | undefined,
   models: readonly ServicePortModel[],
   context: Pick<ExposureContext, 'cluster' | 'nodeName'>,
 ): ReadonlySet<string> {
-  // Skein's own load balancer grants each port singly.
+  // Skein's own load balancer grants each port separately, which `poolIps` reflects. The addresses
+  // of another load balancer count for all ports.
   const foreign = service && !balancerCondition(service) ? ingressIps(service) : [];
   return new Set(
     models.flatMap((model) =>
@@ -107,8 +111,8 @@ export function grantedClaims(
 }
 
 /**
- * Removes external IPs that others claimed first. Node ports stay: the rules match host ports
- * before them.
+ * Removes the external IPs that others claimed first. A node port that is taken is only reported:
+ * the rules match host ports before node ports anyway.
  */
 export function withoutTakenAddresses(
   models: readonly ServicePortModel[],

@@ -73,7 +73,8 @@ export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): Forward
         const cidrs = podCidrs.filter((cidr) => familyOf(cidr) === family);
         const legacyRules = await admit(cidrs);
         const generation = await nftables.generation?.();
-        // A reading starts iptables, which an idle node must not do at every check.
+        // Read the firewalls only if something has changed. Reading starts iptables, which an idle
+        // node must not do at every check.
         const inputs = `${generation} ${cidrs} ${legacyRules}`;
         if (generation !== undefined && inputs === evaluated) return;
         const refusals = await findRefusals(cidrs);
@@ -104,7 +105,10 @@ function describeRefusal(chains: readonly string[], cidrs: readonly string[]): s
   return `another firewall refuses forwarded packets that it does not know (${chains.join(', ')}): pods on different nodes may not reach each other; admit the pod network ${cidrs.join(', ')} there${command}`;
 }
 
-/** The comment tells a rule's range. The first range has the bare one, as in every release. */
+/**
+ * Makes DOCKER-USER accept exactly `cidrs`. A rule's comment identifies its range. The first range
+ * has the comment without a CIDR, as in every earlier release.
+ */
 async function admitInDockerUser(
   nftables: Nftables,
   ip: string,

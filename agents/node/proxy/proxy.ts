@@ -70,20 +70,25 @@ export interface ProxyAgent extends NodeAgent {
   verify(): Promise<unknown>;
 }
 
-/** What outlives a failure of the agent. */
+/** The state that survives a restart of the agent. */
 type Kept = {
   /** By container id. */
   readonly hostPorts: Map<string, Parameters<ProxyAgent['setHostPorts']>>;
   /** Acts as the node: the proxy's role may read neither pods nor PodRanges. */
   readonly asNode: Client;
-  /** That of the latest start, from the moment at which it has read `hostPorts`. */
+  /**
+   * The DesiredRules of the agent's latest start, set as soon as that start has read `hostPorts`.
+   */
   desired?: DesiredRules;
   /** False until the first sync begins. */
   hasReplica: boolean;
 };
 
 const AGENT = { name: 'proxy', manager: 'skein-network', account: 'system:kube-proxy' };
-/** Changes within this time go into one transaction, and the longest delay of one. */
+/**
+ * Changes within BATCH_MS go into one transaction. After a slow transaction the next batch waits
+ * longer, but at most BATCH_MS_MAX.
+ */
 const BATCH_MS = 1;
 const BATCH_MS_MAX = 200;
 /** Health checks fail after this many refused transactions in a row: the rebuild failed too. */
@@ -133,7 +138,10 @@ class ServiceProxy {
   #hasChecked = false;
   #isVerifyDue = false;
   #failures = 0;
-  /** After a transaction, the next batch waits as long as it took. */
+  /**
+   * No batch starts before this time. After a transaction, the next batch waits as long as the
+   * transaction took.
+   */
   #restUntilMs = 0;
 
   constructor(deps: ProxyDeps & NodeAgentContext, options: ProxyOptions, kept: Kept) {
@@ -183,7 +191,8 @@ class ServiceProxy {
       kept.hasReplica = true;
     });
     const backoff = { initialMs: 1000, maxMs: options.retryMaxMs ?? 30_000 };
-    // The retry may succeed without the Service that has caused the error, and would hide it.
+    // Log every error here. The retry may succeed without the Service that has caused the error,
+    // which would otherwise go unnoticed.
     const run = () =>
       this.#sync().catch((error: unknown) => {
         log.error({ error }, 'syncing service rules failed');
@@ -259,7 +268,9 @@ class ServiceProxy {
     return { kind: 'done' };
   }
 
-  /** Others may have flushed the rules, or a reload of the firewall may have. */
+  /**
+   * The periodic check. Another program, or a reload of the firewall, may have flushed the rules.
+   */
   async #check(): Promise<ReconcileResult> {
     // The first check follows the first sync, which has rebuilt the tables.
     if (this.#hasChecked) {
@@ -273,7 +284,9 @@ class ServiceProxy {
     return { kind: 'again', afterMs: this.#options.verifyMs ?? 30_000 };
   }
 
-  /** Only after `localhost_guard` is in place: see ruleset.ts. */
+  /**
+   * Enables route_localnet, but only once the chain `localhost_guard` is in place; see ruleset.ts.
+   */
   async #openLocalhost(): Promise<void> {
     const { kernel, log } = this.#deps;
     if (!this.#tables.inPlace || !this.#tables.families.includes('IPv4')) return;
@@ -302,8 +315,8 @@ class ServiceProxy {
   }
 
   /**
-   * A finding common to all nodes is recorded by one: the first by name among this node and the
-   * ready ones.
+   * Logs a finding, and records an event. If all nodes have the same finding, only one records the
+   * event: the first by name among this node and the ready ones.
    */
   #report(kind: 'Service' | 'Pod', object: Service | Pod, finding: Finding): void {
     const { client, log, events, nodeName } = this.#deps;

@@ -47,8 +47,9 @@ const NAT_HOOKS = ['prerouting', 'output'];
 export const tableOf = (family: IpFamily): NftTable => ({ family: SYNTAX[family].ip, name: TABLE });
 
 /**
- * The part of the table that no Service changes, for the `podCidrs` of one family. If a Service range
- * `isShared` with machines of the site (default false), only `clusterIpElement`s are refused.
+ * The part of the table that no Service changes, for the `podCidrs` of one family. `isShared`
+ * (default false) means that the site has machines in a Service range. Then only the addresses
+ * added with `clusterIpElement` are refused, not the whole range.
  */
 export function baseFragment(
   podCidrs: readonly string[],
@@ -69,7 +70,7 @@ export function baseFragment(
   return { sets: [...sharedSets(family), ...(isShared ? [clusterIps] : [])], chains, elements: [] };
 }
 
-/** An address that a Service has, in a shared range. */
+/** The element for a Service's cluster IP, in a range that is shared with the site's machines. */
 export const clusterIpElement = (ip: string): NftElement => ({ set: CLUSTER_IPS, key: ip });
 
 /** A pod that reaches itself through DNAT must be masqueraded, or its reply would bypass NAT. */
@@ -95,12 +96,16 @@ function sharedSets(family: IpFamily): NftSet[] {
   return Object.entries(types).map(([name, type]) => ({ name, definition: `{ type ${type}; }` }));
 }
 
-/** The maps `local_*` hold externalTrafficPolicy Local, which binds only clients outside the cluster. */
+/**
+ * The chains that do DNAT. The maps `local_*` implement externalTrafficPolicy Local, which applies
+ * only to clients outside the cluster.
+ */
 function destinationChains(family: IpFamily, pods: string): NftChain[] {
   const { ip, loopback } = SYNTAX[family];
   const addressKey = `${ip} daddr . ${PORT_KEY}`;
   const fromOutside = `${ip} saddr != ${pods} fib saddr type != local`;
-  // A pool's address is local to the node that announces it, yet all its ports are the Service's.
+  // A pool address is local to the node that announces it, but all its ports belong to the Service.
+  // So the nodes' own ports are not exempted there.
   const exemptNodes = `${addressKey} != @pool_ips jump ${NODES_CHAIN}`;
   // IPv6 has no route_localnet: a packet for ::1 cannot leave the host.
   const atLoopback = family === 'IPv4' ? [`ip daddr ${loopback} jump local_host_ports`] : [];
@@ -128,9 +133,10 @@ function destinationChains(family: IpFamily, pods: string): NftChain[] {
       name: 'local_ports',
       rules: [
         `${ip} daddr ${RESOLVER_ADDRESSES[family]} return`,
-        // Other nodes send Ingress traffic to the tunnel address, where a host port would take it.
+        // Other nodes send Ingress traffic to the tunnel address, where a host port must not
+        // capture it.
         `${ip} daddr ${pods} tcp dport ${PROXY_PORTS.first}-${PROXY_PORTS.last} return`,
-        // And that for the Services of other sites.
+        // The same holds for traffic to the gateway for the Services of other sites.
         `${ip} daddr ${pods} ${HAS_PORTS} th dport ${IMPORT_GATEWAY_PORTS.first}-${IMPORT_GATEWAY_PORTS.last} return`,
         ...receiverRules(family, pods),
         'jump local_host_ports',
@@ -149,8 +155,9 @@ function destinationChains(family: IpFamily, pods: string): NftChain[] {
 }
 
 /**
- * The receivers of replicated volumes listen at the tunnel address, the first of a node's podCIDR. No
- * host port takes their traffic, and no pod can keep them busy with handshakes.
+ * Protects the receivers of replicated volumes, which listen at the tunnel address, the first of a
+ * node's podCIDR. No host port can capture their traffic. Pods' packets are dropped, so that no pod
+ * can keep the receivers busy with handshakes.
  */
 function receiverRules(family: IpFamily, pods: string): string[] {
   const { ip } = SYNTAX[family];

@@ -41,9 +41,14 @@ export type ServicePortModel = {
   readonly backends: readonly Backend[];
   /** Backends of external IPs and the node port, for clients outside the cluster. */
   readonly externalBackends: readonly Backend[];
-  /** The same for pods and the node itself, which no traffic policy restricts. */
+  /**
+   * Like `externalBackends`, but for pods and the node itself, which no traffic policy restricts.
+   */
   readonly clusterBackends: readonly Backend[];
-  /** Slots beside the backends' whose packets are dropped. Default 0. */
+  /**
+   * The number of extra slots in the random choice of a backend whose packets are dropped; see
+   * weighted-backends.ts. Default 0.
+   */
   readonly droppedSlots?: number;
   /** externalTrafficPolicy is Local, and the backends have no weights. */
   readonly externalLocal: boolean;
@@ -69,7 +74,10 @@ const ENDPOINTS_MAX = 20_000;
 const ADDRESSES_MAX = 2000;
 const FRONTENDS_MAX = 20_000;
 const RULES_MAX = 500_000;
-/** With session affinity a backend is a chain and a set, not an element. */
+/**
+ * With session affinity a backend counts as this many rules, since it needs a chain and a set
+ * instead of one element.
+ */
 const AFFINITY_WEIGHT = 10;
 
 /** The number of a Service's ports that fit within the limits. Later ones are not routed. */
@@ -89,7 +97,10 @@ function portsMax({ spec, status }: Service, slices: readonly EndpointSlice[]): 
   return ports.length;
 }
 
-/** Usually all slices have all ports. Those of an Ingress's or Gateway's Service have one each. */
+/**
+ * Sums the slices' slots for each port name. Usually all slices have all ports, but the slices of
+ * an Ingress's or Gateway's Service have one port each.
+ */
 function slotsByPortName(slices: readonly EndpointSlice[]): ReadonlyMap<string, number> {
   const sums = new Map<string, number>();
   for (const slice of slices) {
@@ -188,7 +199,10 @@ function backendsOf(
 
 type Port = { readonly port: number; readonly protocol?: string | undefined };
 
-/** Skein's load balancer lists the ports it has granted: a port added later must wait for that. */
+/**
+ * True if Skein's load balancer has granted the port, or lists no ports. A port that is added to
+ * the Service later must wait for its grant.
+ */
 function listsPort(
   granted: readonly Port[] | undefined,
   { port, protocol = 'TCP' }: Port,

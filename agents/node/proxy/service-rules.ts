@@ -32,7 +32,10 @@ type Parts = {
   readonly elements: NftElement[];
 };
 
-/** Interned, so that thousands of fragments hold one copy. At most 12 per number of backends. */
+/**
+ * Pickers are interned, so that thousands of fragments share one copy. There are at most 12 for
+ * each number of backends.
+ */
 const pickers = new Map<string, Picker>();
 
 /** The fragment of a Service port, for the table of its family. Yields for time slicing. */
@@ -47,7 +50,7 @@ export function* serviceFragment(model: ServicePortModel): Generator<void, Fragm
     yield;
   }
   for (const ip of hairpins) parts.elements.push(hairpinElement(ip));
-  // The copies have no spare capacity.
+  // Copy the arrays to save memory: unlike arrays grown by `push`, copies have no spare capacity.
   return { sets: [...parts.sets], chains: [...parts.chains], elements: [...parts.elements] };
 }
 
@@ -71,9 +74,9 @@ function routesOf(model: ServicePortModel): Route[] {
 }
 
 /**
- * Enforces loadBalancerSourceRanges, with a rule per range: ranges may overlap, which sets do not
- * allow. An external IP has an element in every map, if only `continue`, so that of two Services
- * with the same one, the same wins everywhere.
+ * Enforces loadBalancerSourceRanges, with one rule per range: ranges may overlap, which sets do not
+ * allow. An external IP gets an element in every map, even if its value is only `continue`. If two
+ * Services have the same external IP, the same Service then wins in all maps.
  */
 function addExternalIps(model: ServicePortModel, { chains, elements }: Parts): void {
   const { guard, family } = model;
@@ -94,7 +97,8 @@ function addExternalIps(model: ServicePortModel, { chains, elements }: Parts): v
 /** Adds the choice among a route's backends, and returns the verdict that leads there. */
 function addRoute(model: ServicePortModel, route: Route, parts: Parts): string {
   if (model.clusterBackends.length === 0) return 'goto refuse';
-  // Only other nodes have backends: a load balancer may send the retransmission there.
+  // Only other nodes have backends. Drop instead of refusing: a load balancer may send the client's
+  // retransmission to one of those nodes.
   if (route.backends.length === 0) return 'drop';
   if (model.affinitySeconds !== undefined) return addAffinity(model, route, parts);
   const { set, chain, verdict } = pickerOf(model, route);
@@ -121,8 +125,9 @@ function pickerOf(
   const { ip } = SYNTAX[family];
   const frontend = map === 'node_ports' ? PORT_KEY : `${ip} daddr . ${PORT_KEY}`;
   const key = `${frontend} . numgen random mod ${slots}`;
-  // A commit between a packet's two lookups may remove its slot. Dropped, it is sent again; passed
-  // on, it would be refused.
+  // The final `drop` handles a race: a transaction between a packet's two lookups may remove its
+  // slot. If the packet is dropped, the client sends it again; if it passed on, the connection
+  // would be refused.
   const rules = [...MARKING[traffic], `${HAS_PORTS} dnat ${ip} to ${key} map @${name}`, 'drop'];
   const set = { name, definition: `{ typeof ${key} : ${ip} daddr . th dport; }` };
   const picker = { set, chain: { name, rules }, verdict: `goto ${name}` };

@@ -1,6 +1,7 @@
 /**
- * A Service range in which the site has machines. Elsewhere every address of the range without a
- * backend is refused; here that would cut the host off from its neighbours. Pure.
+ * Handles a Service range in which the site has machines of its own. Normally every address of the
+ * range without a backend is refused. In a shared range that would cut the host off from those
+ * machines. Pure.
  */
 
 import { type ClusterAddresses, siteWithin } from '../../../src/contracts/cluster-addresses.ts';
@@ -12,7 +13,7 @@ import type { ServicePortModel } from './service-model.ts';
 /** The site's networks and machines in the Service ranges of each family that has any. */
 export type SharedRanges = ReadonlyMap<IpFamily, readonly string[]>;
 
-/** Empty on most sites. */
+/** Finds the shared ranges. The result is empty at most sites. */
 export function sharedRangesOf(
   cluster: ClusterAddresses,
   serviceCidrs: readonly string[],
@@ -24,8 +25,9 @@ export function sharedRangesOf(
 }
 
 /**
- * Adds the refusal of a Service's other ports to the `fragment` of one port. An address that a known
- * machine has too keeps them: the first of the range is often the site's gateway and name server.
+ * In a shared range, adds to the `fragment` of one port the elements that refuse the Service's
+ * other ports. A cluster IP that a known machine has too is left out, so that the machine's ports
+ * stay reachable: the first address of the range is often the site's gateway and name server.
  */
 export function withRefusal(
   fragment: Fragment,

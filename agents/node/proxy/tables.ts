@@ -80,8 +80,9 @@ export class ProxyTables {
   }
 
   /**
-   * Exempts the nodes' ports in the tables of a previous process, if there are any. Runs before the
-   * informers sync, which they never would with the mesh's port captured. Never rejects.
+   * Exempts the nodes' ports in the tables of a previous process, if there are any. It runs before
+   * the informers sync, because they could never sync if an old rule captured the mesh's port.
+   * Never rejects.
    */
   async protect(cluster: ClusterAddresses, nodeName: string): Promise<void> {
     const { nftables, log } = this.#deps;

@@ -83,7 +83,8 @@ export class UdpRoutes {
     if (to.ip === replyFrom.ip && to.port === replyFrom.port) return false;
     // The DNS agent translates the cluster IP of kube-dns.
     if (isResolver(replyFrom)) return false;
-    // Translated, but no rule matches. Other programs use NAT too: it is stale only if it was ours.
+    // The flow was translated, but no current rule matches. Other programs use NAT too, so it is
+    // stale only if this proxy translated it.
     const { clusterCidrs, serviceCidrs, former } = this.#options;
     return (
       former.has(endText(replyFrom)) ||

@@ -11,7 +11,7 @@ import {
 } from '../common/endpoints.ts';
 
 export type WeightedBackends = {
-  /** Each as often as it has slots. */
+  /** Each backend is repeated once for each of its slots. */
   readonly backends: readonly Backend[];
   /** The slots of slices without a backend. */
   readonly droppedSlots: number;
@@ -26,8 +26,9 @@ export function slotsOf(slice: EndpointSlice): number {
 }
 
 /**
- * Undefined if the port has no weighted slice. The slots of unreachable endpoints go to the others
- * of their slice, so that the shares stay.
+ * The backends of a port by weight; undefined if the port has no weighted slice. The slots of
+ * unreachable endpoints go to the other endpoints of their slice, so that each slice keeps its
+ * share.
  */
 export function weighBackends(
   slices: readonly EndpointSlice[],

@@ -13,7 +13,10 @@ import type { DeletedSpace } from './deleted-space.ts';
 export type DeletedSpaceApi = {
   /** This node's copies of deleted replicated volumes. */
   kept(): Promise<readonly KeptData[]>;
-  /** Records a local or replicated one in the log, and in an event of the Node. */
+  /**
+   * Reports that a deleted volume, local or replicated, was purged early: in the log, and in an
+   * event of the Node.
+   */
   reportGivenUp(volume: KeptData): void;
 };
 
@@ -25,7 +28,7 @@ type Deps = NodeAgentDeps & {
 
 const CHECK_MS = 2_000;
 
-/** Returns the agent. It has no timer while nothing is kept. */
+/** Creates the agent. It runs no timer while the node keeps no deleted volume. */
 export function createDeletedSpaceAgent(deps: Deps): CallableAgent<DeletedSpaceApi> {
   const { space, disk, driver } = deps;
   return nodeAgent(deps, { name: 'deleted-space' }, (context) => {

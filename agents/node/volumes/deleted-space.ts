@@ -8,7 +8,7 @@ import type { GiveUpWhile, KeptData } from '../common/volume-disk.ts';
 
 export type DeletedSpaceSources = {
   readonly kept: () => Promise<readonly KeptData[]>;
-  /** What volumes may reserve while all deleted ones stay. */
+  /** The bytes that volumes may reserve without purging any deleted volume. */
   readonly freeBytes: () => Promise<number>;
   readonly onGivenUp: (volume: KeptData) => void;
   readonly log: Logger;
@@ -16,14 +16,18 @@ export type DeletedSpaceSources = {
 
 export type DeletedSpaceOptions = {
   readonly volumesDir: string;
-  /** The directory of the log. */
+  /** The directory of the Raft log. */
   readonly dataDir: string;
-  /** With less free space there, the node refuses writes. */
+  /** With less free space than this in `dataDir`, the node refuses writes. */
   readonly logReserveBytes: number;
 };
 
 const MIB = 1024 ** 2;
-/** Directory volumes grow unannounced, and no eviction threshold guards a disk of their own. */
+/**
+ * The space to keep free by purging deleted volumes: a share of the disk, up to `bytesMax`. It is
+ * needed because directory volumes grow without reserving space, and no eviction threshold guards a
+ * disk that only holds volumes.
+ */
 const HEADROOM = { share: 0.05, bytesMax: 1024 * MIB };
 
 export class DeletedSpace {
@@ -35,7 +39,10 @@ export class DeletedSpace {
     this.#options = options;
   }
 
-  /** As in VolumeDisk. Nothing is given up for a reservation that cannot succeed anyway. */
+  /**
+   * Implements `VolumeDisk.freeBytes`. Nothing is purged for a reservation that cannot succeed
+   * anyway.
+   */
   async freeBytes(wantedBytes: number | 'spare' = 0): Promise<number> {
     if (wantedBytes === 'spare') return this.#spareBytes();
     const { freeBytes } = this.#sources;
@@ -59,7 +66,10 @@ export class DeletedSpace {
     }
   };
 
-  /** Makes room on disks that are nearly full. Resolves with false if nothing is kept. */
+  /**
+   * Purges deleted volumes on disks that are nearly full. Resolves with false if the node keeps no
+   * deleted volume.
+   */
   async keepHeadroom(): Promise<boolean> {
     const kept = await this.#sources.kept();
     if (kept.length === 0) return false;

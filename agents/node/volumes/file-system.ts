@@ -18,7 +18,7 @@ import {
 } from './formats.ts';
 
 export type FileSystem = {
-  /** The file with its blocks. */
+  /** The file that holds the file system's blocks. */
   readonly image: string;
   readonly mountPoint: string;
   readonly fsType: FileSystemType;
@@ -28,7 +28,10 @@ export type FileSystem = {
 const DEADLINE_MS = 600_000;
 const CAP_SYS_RESOURCE = 24;
 
-/** Neither discards, which would give the reserved space back, nor writes in the background later. */
+/**
+ * The options keep mkfs from discarding blocks, which would give the reserved space back, and from
+ * leaving initialization to be done in the background later.
+ */
 const MKFS = {
   xfs: {
     program: 'mkfs.xfs',
@@ -42,13 +45,16 @@ const MKFS = {
   },
 } as const;
 
-/** A clone has the UUID of its source. */
+/** XFS needs `nouuid`, because a cloned volume has the same UUID as its source. */
 const MOUNT_OPTIONS = { xfs: 'nodev,nouuid', ext4: 'nodev,errors=remount-ro' } as const;
 
 /**
- * Arguments: image, mount point, type, options, and "grow" or not. Detaching a device that is open
- * makes the kernel free it with its last user. Pods get the directory `data`, without lost+found.
- * The script may outlive the node's process, and a second mount of the image would destroy it.
+ * Mounts an image. Arguments: image, mount point, type, options, and "grow" or not.
+ * - The script may outlive the node's process, and a second mount of the image would destroy it. So
+ *   it takes a lock, and fails if a loop device already has the image.
+ * - It detaches the loop device while holding it open, which makes the kernel free the device when
+ *   its last user is gone.
+ * - Pods get the subdirectory `data`, so that they do not see lost+found.
  */
 const MOUNT_SCRIPT = `
 set -e
@@ -78,8 +84,9 @@ export const contentsOf = (mountPoint: string): string => join(mountPoint, 'data
 /** Creates or extends `image`, and reserves all its blocks durably. Rejects if the disk lacks room. */
 export async function allocate(image: string, sizeBytes: number): Promise<void> {
   await writeFile(image, '', { flag: 'a', mode: 0o600 });
-  // A failed fallocate keeps what it has got, which is the rest of the disk. XFS wants room for the
-  // whole range, also for what is allocated already.
+  // A failed fallocate keeps the blocks that it got, which is all the rest of the disk, so the file
+  // is truncated back. Only the new range is allocated if possible, because XFS demands room for
+  // the whole range, even for the part that is already allocated.
   const script = `size=$(stat -c %s "$1")
     from=$(($(stat -c '%b * %B' "$1") < size ? 0 : size))
     [ $from -ge $2 ] || fallocate -o $from -l $(($2 - from)) "$1" || { truncate -s $size "$1"; exit 1; }
@@ -121,7 +128,8 @@ export async function deviceAt(mountPoint: string): Promise<string | undefined> 
 export async function refusesWrites(path: string): Promise<boolean> {
   try {
     await access(path, constants.W_OK);
-    // After an error, newer kernels leave the mount of ext4 `rw`.
+    // After an error, newer kernels still show an ext4 mount as `rw`, so read the file system's own
+    // state.
     const { dev } = await stat(path);
     const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 20) << 8)];
     const device = basename(await readlink(`/sys/dev/block/${major}:${minor}`));
@@ -134,9 +142,10 @@ export async function refusesWrites(path: string): Promise<boolean> {
 }
 
 /**
- * Mounts a file system that is not mounted. With `mayBeSmaller`, ext4 is first checked and grown to
- * the size of its image, but only without the CAP_SYS_RESOURCE for growing it later: this way has
- * no journal.
+ * Mounts a file system that is not mounted. `mayBeSmaller` means that it may be smaller than its
+ * image. ext4 is then checked and grown before the mount, but only if the process lacks
+ * CAP_SYS_RESOURCE, which growing it while mounted needs. Growing it unmounted is the last resort,
+ * because no journal protects that.
  */
 export async function mountFileSystem(
   { image, mountPoint, fsType, mountOptions = [] }: FileSystem,
@@ -167,8 +176,8 @@ export async function growFileSystem(fileSystem: FileSystem, sizeBytes: number):
 }
 
 /**
- * Runs a shell script, which may use `file_call`. It goes to standard input, so that an error quotes
- * only the failed program.
+ * Runs a shell script, which may use `file_call`. The script is passed on standard input, so that
+ * an error message quotes only the failed program, not the whole script.
  */
 export async function runScript(
   what: string,

@@ -1,6 +1,7 @@
 /**
- * The formats of volumes' file systems. Another copy may be on Debian 12, so they are those that
- * Linux 6.1, xfsprogs 6.1 and e2fsprogs 1.47 can use, whatever this node's mkfs prefers. Pure.
+ * The on-disk formats of volumes' file systems. Another copy of a volume may be on Debian 12, so
+ * only features that Linux 6.1, xfsprogs 6.1 and e2fsprogs 1.47 support are used, whatever this
+ * node's mkfs prefers. Pure.
  */
 
 import type { FileSystemType } from '../../../src/resources/storage/replicated/replicated-volume.ts';
@@ -20,10 +21,16 @@ const FEATURE_FIELDS = {
   xfs: { compat: [208, 0], ro_compat: [212, 0xd], incompat: [216, 0xb], log_incompat: [220, 0] },
   ext4: { compat: [1116, 0x3c], incompat: [1120, 0x2c2], ro_compat: [1124, 0x46b] },
 } as const;
-/** A last group that is smaller than this may be left out. */
+/**
+ * A file system may fall short of its image by up to this much, because mkfs and the grow tools may
+ * leave out a small last group.
+ */
 const TAIL_BYTES_MAX = 16 * 1024 ** 2;
 
-/** Arguments that set every feature in the usage text of mkfs.xfs, which refuses unknown names. */
+/**
+ * Arguments that turn each feature in the usage text of mkfs.xfs on or off. The names are taken
+ * from that text because mkfs.xfs refuses names that it does not know.
+ */
 export function xfsFeatureArgs(usage: string): string[] {
   return [...usage.matchAll(/\[(-[min]) ([^\]]*)/g)].flatMap(([, flag = '', options = '']) =>
     [...options.matchAll(/(\w+)=0\|1(?!\|)/g)].flatMap(([, name = '']) => [
@@ -34,8 +41,9 @@ export function xfsFeatureArgs(usage: string): string[] {
 }
 
 /**
- * The extended options of the mke2fs that has printed `version`. The image is zeros, which one before
- * 1.47 (RHEL 9) cannot be told: it writes the tables at once, or the kernel would do so later.
+ * The extended options for the mke2fs that has printed `version`. A new image contains only zeros,
+ * so the inode tables and the journal need no initialization. An mke2fs before 1.47 (RHEL 9) cannot
+ * be told that. It is made to write them at once, or the kernel would do so later.
  */
 export function ext4InitArgs(version: string): string[] {
   const isOld = Number(/^mke2fs 1\.(\d+)/m.exec(version)?.[1]) < 47;
@@ -68,7 +76,7 @@ export function whyUnusable(
   );
 }
 
-/** Reads the output of `xfs_growfs -n` or `dumpe2fs -h`. What it lacks is NaN. */
+/** Parses the output of `xfs_growfs -n` or `dumpe2fs -h`. A missing number becomes NaN. */
 export function parseGeometry(output: string): Geometry {
   return {
     blocks: Number(/^(?:data .* blocks=|Block count: +)(\d+)/m.exec(output)?.[1]),

@@ -11,11 +11,17 @@ import { mountedImages } from '../common/volume-directory.ts';
 import type { VolumeDisk } from '../common/volume-disk.ts';
 
 const MEASURE_MS = 60_000;
-/** File systems refuse writes a little before their last block. */
+/**
+ * A volume with less free space counts as full: file systems refuse writes a little before their
+ * last block is used.
+ */
 const ROOM_BYTES_MIN = 1024 * 1024;
 const KEY = 'all';
 
-/** Measures those below `root` from the first such volume on. Returns a getter of the result. */
+/**
+ * Measures the mounted volumes below `root`, starting when the cluster has its first sized or
+ * replicated volume. Returns a getter of the full ones.
+ */
 export function watchFullVolumes(
   context: NodeAgentContext,
   disk: VolumeDisk,
@@ -46,7 +52,10 @@ export function watchFullVolumes(
   return () => full;
 }
 
-/** It leaves the figures out, so that the Node is written only when a volume crosses a limit. */
+/**
+ * The volumes that are full or almost full. The result has no byte counts, so that the Node is
+ * written only when a volume crosses a limit.
+ */
 export function fullAmong(volumes: readonly PersistentVolumeDetails[]): FullVolume[] {
   return volumes.flatMap(({ name, disk }) => {
     if (!disk) return [];

@@ -21,15 +21,20 @@ import { removeTree, requireUnmounted } from '../remove-tree.ts';
 import { isOwnName, needsData } from './provisioning.ts';
 
 type Deps = NodeAgentContext & { readonly disk: VolumeDisk };
-/** In <name>.json beside the data. `bytes` is absent until they have been counted. */
+/**
+ * The content of <name>.json beside the data. `bytes` is absent until the data has been measured.
+ */
 type Entry = DeletedLocalVolume & { readonly bytes?: number };
 
 /** Ends the name of a directory that is being removed, and must not come back. */
 const PARTIAL = '.partial';
-/** Marks such a directory on a full disk, where even a new name may need a block. It has no other use. */
+/**
+ * A mode that marks a directory as being removed. It replaces the suffix PARTIAL on a full disk,
+ * where even a rename may need a block. The mode has no other use.
+ */
 const PARTIAL_MODE = 0o5700;
 const COUNT_DEADLINE_MS = 60_000;
-/** An operator may remove the data by hand. */
+/** Each deleted volume is checked this often, since an operator may remove its data by hand. */
 const RECHECK_MS = 60_000;
 
 /** The deleted volumes of one parent directory, which may be a disk of its own. */
@@ -47,7 +52,7 @@ export class DeletedVolumes {
     this.#countdown = new Countdown(deps.clock);
   }
 
-  /** Takes up what is on the disk. Idempotent. */
+  /** Starts tracking the deleted volumes that are on the disk. Idempotent. */
   async load(): Promise<void> {
     const files = await readdir(this.#root).catch(ifMissing([]));
     const names = new Set(files.map((file) => file.replace(/\..*/, '')).filter(isOwnName));
@@ -66,7 +71,10 @@ export class DeletedVolumes {
     }));
   }
 
-  /** Takes the data away, unless it is empty or not to be kept, or the disk is full. Idempotent. */
+  /**
+   * Moves the volume's data to deleted/, unless it is empty or not to be kept, or the disk is full.
+   * Idempotent.
+   */
   async maybeKeep(volume: PersistentVolume): Promise<void> {
     const { name } = volume.metadata;
     const deletion = deletionFor(volume, this.#deps.clock.nowMs());
@@ -82,7 +90,9 @@ export class DeletedVolumes {
       await move(home, this.#pathOf(name));
     }).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOSPC') throw error;
-      // The caller now removes it. If that is interrupted, there is room to keep the rest.
+      // The disk is full, so the caller now removes the data. Mark the directory first: if the
+      // removal is interrupted, there is room again, and the next attempt would keep the incomplete
+      // rest.
       await chmod(home, PARTIAL_MODE);
       await syncDirectory(home);
     });
@@ -139,7 +149,10 @@ export class DeletedVolumes {
     return { kind: 'again', afterMs: 0 };
   }
 
-  /** It needs no quorum: no pod has used the data since its deletion. */
+  /**
+   * Removes the kept data, unless a PersistentVolume needs it again. This needs no quorum, since no
+   * pod has used the data since its deletion.
+   */
   async #maybeRemove(name: string): Promise<boolean> {
     const { client, nodeName, signal, log } = this.#deps;
     const path = this.#pathOf(name);
@@ -152,7 +165,7 @@ export class DeletedVolumes {
     return true;
   }
 
-  /** Data whose record is damaged gets the default time anew. */
+  /** Reads a volume's record. If it is damaged, the data is kept for the default time from now. */
   async #read(name: string): Promise<Entry> {
     const text = await readFile(`${this.#pathOf(name)}.json`, 'utf8').catch(ifMissing(undefined));
     const deletion = parseDeletion(text) ?? {
@@ -192,7 +205,10 @@ export async function isEmpty(path: string): Promise<boolean> {
   return !(await directory?.read().finally(() => directory.close()));
 }
 
-/** What cannot be counted in time is not promised to new volumes. */
+/**
+ * The disk space that the data takes. It is 0 if `du` fails or is too slow, so that space that
+ * could not be measured is not promised to new volumes.
+ */
 async function countBytes(path: string, signal: AbortSignal): Promise<number> {
   const options = { deadlineMs: COUNT_DEADLINE_MS, signal };
   const output = await runCommand('du', ['-sxB1', '--', path], options).catch(() => '0');

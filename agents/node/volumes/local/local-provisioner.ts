@@ -52,9 +52,15 @@ type Deps = NodeAgentDeps & { readonly disk: VolumeDisk };
 
 /** Time for the Node's annotation to show the lack of room, before a node is chosen again. */
 const HAND_BACK_MS = 1_000;
-/** A volume does not change when the claim that it is offered to is deleted. */
+/**
+ * A volume that is offered to another claim is polled, because the volume gets no event when that
+ * claim is deleted.
+ */
 const OFFER_RECHECK_MS = 60_000;
-/** The Node names this many problems, and this many deleted volumes: the newest. */
+/**
+ * The Node's annotation lists at most this many problems, and this many of the newest deleted
+ * volumes.
+ */
 const REPORTED_MAX = 100;
 
 const AGENT = {
@@ -192,7 +198,7 @@ class LocalProvisioner {
 
   async #provision(claim: PersistentVolumeClaim): Promise<void> {
     const volumeName = volumeNameOf(claim);
-    // The binder has yet to see it.
+    // The volume exists already, and the binder has not bound it yet.
     if (this.#deps.client.informer('PersistentVolume').get({ name: volumeName })) return;
     const subject = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: claim.metadata };
     const { namespace, name } = claim.metadata;
@@ -285,10 +291,14 @@ class LocalProvisioner {
     return { kind: 'done' };
   }
 
-  /** A released volume that is given to another claim by its uid stays Released until it is bound. */
+  /**
+   * True if the volume's `claimRef` offers it, by uid, to another claim that exists. Such a volume
+   * stays Released until it is bound, and must not be reclaimed meanwhile.
+   */
   async #isOffered({ metadata, spec }: PersistentVolume): Promise<boolean> {
     const { namespace, name = '', uid = '' } = spec.claimRef ?? {};
-    // The first claim's name may have passed to a claim that a worker is not allowed to read.
+    // Do not read the claim if `claimRef` still names the volume's original claim. Its name may now
+    // belong to a claim that a worker is not allowed to read.
     const isOfFirstClaim =
       volumeNameOf({ metadata: { name, uid } }) === metadata.name ||
       metadata.annotations?.[UNDELETED_FOR] === uid;

@@ -86,7 +86,8 @@ export function decideReclaim(
   if (nodeOfLocalVolume(volume) !== node || !isOwnName(volume.metadata.name)) return 'keep';
   const { phase = 'Pending' } = volume.status ?? {};
   const isDeleted = volume.metadata.deletionTimestamp !== undefined;
-  // The phase lags when an administrator offers a released volume to another claim.
+  // Removing the uid from `claimRef` offers a released volume to another claim. The phase may still
+  // say Released then.
   const isOffered = !volume.spec.claimRef?.uid;
   const isReleased = (phase === 'Released' || phase === 'Failed') && !isOffered;
   // A deleted volume stays while it is bound.

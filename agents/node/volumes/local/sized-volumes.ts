@@ -17,11 +17,17 @@ import { type NoRoom, VolumeImages } from './volume-images.ts';
 
 type Deps = NodeAgentContext & {
   readonly disk: VolumeDisk;
-  /** By the name of a volume. Callers of `create`, `keepMounted` and `images` hold it. */
+  /**
+   * Locks by volume name. Callers of `create`, `keepMounted` and `images` must hold the volume's
+   * lock.
+   */
   readonly mutex: KeyedMutex;
 };
 
-/** The node's start waits this long for the mounts. After that, only their pods do. */
+/**
+ * The node's start waits this long for the mounts. After that, only the pods that use those volumes
+ * wait.
+ */
 const RESTORE_WAIT_MS = 5_000;
 const FAILED = 'its file system met an error, and is read-only or shut down';
 
@@ -84,7 +90,10 @@ export class SizedVolumes {
     return { path: this.images.pathOf(name) };
   }
 
-  /** Mounts an image that has appeared, and mounts a failed file system anew once no container has it. */
+  /**
+   * Mounts an image that is not mounted. A file system that has failed is remounted once no
+   * container uses it.
+   */
   async keepMounted(name: string): Promise<void> {
     if (!(await this.images.recordOf(name))) throw new Error('its file volume.json is missing');
     if (!this.#names.has(name)) this.#follow(name);

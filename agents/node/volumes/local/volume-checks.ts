@@ -1,4 +1,7 @@
-/** Checks that each local volume has its data in place, and mends what it can. It never creates data. */
+/**
+ * Checks that each local volume has its data in place, and repairs what it can. It never creates
+ * data.
+ */
 
 import type { ReconcileResult } from '../../../../src/client/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -26,7 +29,10 @@ type Deps = NodeAgentContext & {
 };
 
 const CHECK_MS = { sound: 30_000, failed: 5_000 };
-/** No event tells of data without a PersistentVolume, whose disk may be mounted late. */
+/**
+ * The disk is scanned periodically for data without a PersistentVolume. No event reports such data,
+ * and its disk may be mounted late.
+ */
 const SCAN_MS = 60_000;
 
 /** Starts the checks of the volumes below `root`. Returns their current problems by name. */

@@ -23,7 +23,9 @@ import { isOwnName, storageText } from './provisioning.ts';
 
 /** `sizeBytes` is that of the file system. During an expansion the image is larger. */
 export type ImageRecord = SizedSpec & {
-  /** The claim that it is made for, until its PersistentVolume is known to exist. */
+  /**
+   * The claim that the image was made for. Set only until its PersistentVolume is known to exist.
+   */
   readonly pendingFor?: ObjectKey | undefined;
 };
 
@@ -31,7 +33,10 @@ export type ImageRecord = SizedSpec & {
 export type NoRoom = { readonly noRoom: string };
 
 const RECORD = 'volume.json';
-/** Ends the name of a directory that is being made or removed, and so has nobody's data. */
+/**
+ * The suffix of a directory that is being created or removed, and so holds no data that anyone
+ * needs.
+ */
 const PARTIAL = '.partial';
 
 /** Every method is idempotent. The caller runs one at a time for a name. */
@@ -148,7 +153,10 @@ export class VolumeImages {
     return rm(this.#directoryOf(name) + PARTIAL, { recursive: true, force: true });
   }
 
-  /** One at a time, so that two volumes do not count on the same free space. */
+  /**
+   * Allocates an image's space. Reservations run one at a time, so that two volumes do not count on
+   * the same free space.
+   */
   async #reserve(
     image: string,
     sizeBytes: number,
@@ -175,7 +183,7 @@ export class VolumeImages {
     return writePrivateFile(join(this.#directoryOf(name), RECORD), JSON.stringify(record));
   }
 
-  /** Without symlinks, as the mount table has them. */
+  /** The paths of image and mount point, with symlinks resolved as in the mount table. */
   async #filesOf(name: string): Promise<{ readonly image: string; readonly mountPoint: string }> {
     const directory = await realpath(this.#directoryOf(name));
     return { image: join(directory, 'image'), mountPoint: join(directory, 'mount') };

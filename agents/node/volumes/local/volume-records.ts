@@ -1,6 +1,7 @@
 /**
- * Records each PersistentVolume on the disk until this node reclaims it. Data that has a record and
- * no PersistentVolume is an orphan: the cluster has lost the object, as by a restore.
+ * Keeps a record of each PersistentVolume on the disk until this node reclaims the volume. Data
+ * that has a record and no PersistentVolume is an orphan: the cluster has lost the object, for
+ * example in a restore from a backup.
  */
 
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
@@ -40,7 +41,10 @@ export class VolumeRecords {
     return [...this.#orphans.values()];
   }
 
-  /** The names for which `check` is due. */
+  /**
+   * The volumes that need a `check`: the known orphans, and those with a record but no
+   * PersistentVolume.
+   */
   async suspects(): Promise<readonly string[]> {
     const volumes = this.#deps.client.informer('PersistentVolume');
     const files = await readdir(this.#directory).catch(ifMissing([]));
@@ -48,7 +52,10 @@ export class VolumeRecords {
     return [...names.filter((name) => !volumes.get({ name })), ...this.#orphans.keys()];
   }
 
-  /** Writes the record if it has changed. The volume works without one, as on a full disk. */
+  /**
+   * Writes the record if it has changed. A failure, as on a full disk, is only logged: the volume
+   * works without a record.
+   */
   async maybeSave(volume: PersistentVolume): Promise<void> {
     const { name } = volume.metadata;
     const { local, persistentVolumeReclaimPolicy: policy } = volume.spec;
@@ -60,7 +67,10 @@ export class VolumeRecords {
     }
   }
 
-  /** Precedes the end of the PersistentVolume, so that retained data is never taken for an orphan. */
+  /**
+   * Removes the record. Call it before the PersistentVolume is deleted, so that retained data is
+   * never mistaken for an orphan.
+   */
   async remove(name: string): Promise<void> {
     const path = recordPathOf(this.#root, name);
     if (!(await exists(path))) return;
@@ -68,7 +78,7 @@ export class VolumeRecords {
     await syncDirectory(this.#directory);
   }
 
-  /** Updates the verdict on `name`. Finding a new orphan needs a quorum. */
+  /** Decides again whether `name` is an orphan. Finding a new orphan needs a quorum. */
   async check(name: string): Promise<void> {
     const orphan = await this.#findOrphan(name);
     if (this.#orphans.has(name) === (orphan !== undefined)) return;
