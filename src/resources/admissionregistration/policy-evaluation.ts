@@ -23,7 +23,10 @@ import {
 export type Violation = {
   readonly message: string;
   readonly reason: string;
-  /** Index of the failed entry of `validations`. Absent if the policy could not be evaluated. */
+  /**
+   * Index of the entry of `validations` that the request violates. Absent if the violation comes
+   * from `failurePolicy`, because an expression could not be evaluated.
+   */
   readonly index?: number;
 };
 

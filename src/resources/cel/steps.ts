@@ -43,7 +43,10 @@ export function constantStep(constant: Value): Step {
   return Object.assign(() => constant, { constant });
 }
 
-/** Selects a field or an index. If the operand is an optional value, so is the result. */
+/**
+ * Selects a field or an index. If the operand is an optional value, so is the result, except that
+ * `has()` always yields a bool.
+ */
 export function selectStep(operand: Step, key: Step, mode: ExprOf<'select'>['mode']): Step {
   const field = mode === 'plain' && typeof key.constant === 'string' ? key.constant : undefined;
   return (frame) => {

@@ -31,8 +31,8 @@ const HARMLESS = /^auth-(cache-|keepalive|realm$|signin(-|$)|always-set-cookie$)
 const PROTECTS_HOST = /^(auth-tls-|server-snippet$)/;
 
 /**
- * Pairs of annotations that configure a feature, and the switches that enable that feature. The
- * former matter only if at least one of the switches is on.
+ * In each row, `details` matches the annotations that configure a feature, and `switches` names the
+ * annotations that enable it. The details matter only if at least one of the switches is on.
  */
 const SWITCHES: readonly (readonly [details: RegExp, switches: readonly string[]])[] = [
   [/^cors-/, ['enable-cors']],

@@ -16,6 +16,7 @@ export const IMPORT_GATEWAY_PORTS = { first: 26_000, last: 26_999 } as const;
 export const ASSIGNMENT_CONFIG_MAP = { namespace: 'kube-system', name: 'skein-fleet-services' };
 /**
  * A label on ASSIGNMENT_CONFIG_MAP while the assignment names at least one Service. The nodes' DNS
- * resolvers then answer all queries for CLUSTERSET_DOMAIN themselves.
+ * resolvers then answer all queries for CLUSTERSET_DOMAIN themselves, unless the administrator has
+ * configured a domain or a host in that zone.
  */
 export const OWNS_ZONE_LABEL = 'skein.io/owns-clusterset';

@@ -6,8 +6,8 @@ import type { CSIDriver, Node } from '../generated/kinds.ts';
 export type CsiVolumeId = { readonly driver: string; readonly volumeHandle: string };
 
 /**
- * A volume's name in a Node's `volumesAttached` and `volumesInUse`. Several PersistentVolumes can
- * have the same name here.
+ * A volume's name in a Node's `volumesAttached` and `volumesInUse`. PersistentVolumes with the same
+ * driver and volume handle share this name.
  */
 export function uniqueVolumeName({ driver, volumeHandle }: CsiVolumeId): string {
   return `kubernetes.io/csi/${driver}^${volumeHandle}`;

@@ -14,8 +14,8 @@ export const IMPORT_DATA = 'skein.io/import-data';
 export const HELPER_LABEL = 'skein.io/import-helper';
 
 /**
- * True while only the import's own pods can mount the claim. Until then the claim holds nothing but
- * copied data.
+ * True while only the import's own pods can mount the claim. During that time the claim holds
+ * nothing but copied data.
  */
 export function awaitsImport({ metadata }: Pick<KubeObject, 'metadata'>): boolean {
   return metadata.annotations?.[IMPORT_DATA] === 'copying';

@@ -58,7 +58,7 @@ export function validateDownwardFiles(
 
 /**
  * Validates a `projected` volume. Each source may have only one type, and no two files may have the
- * same path.
+ * same path. For a service account token or a trust bundle, a repeated path only gets a warning.
  */
 export function validateProjected(projected: ProjectedVolumeSource, field: string): FieldError[] {
   const taken = new Set<string>();
@@ -137,8 +137,9 @@ function lifetimeErrors(seconds: number, field: string): FieldError[] {
 }
 
 /**
- * Finds the files of `source` whose paths are already in `taken`, and adds all its paths to
+ * Finds the files of `source` whose paths are already in `taken`, and adds the other paths to
  * `taken`. For each conflict it returns the name of the Secret or ConfigMap, or else the path.
+ * Service account tokens and trust bundles are skipped.
  */
 function conflicts(source: Projection, taken: Set<string>): string[] {
   const isTaken = ({ path = '' }: { readonly path?: string }) => {
