@@ -97,7 +97,7 @@ const newObjects: AdmissionPlugin = {
 };
 
 /**
- * These plugins run whatever plugins are disabled. For example, a Service needs its cluster IP,
+ * These plugins always run and cannot be disabled. For example, a Service needs its cluster IP,
  * roles must not be escalated, and pods must not take the ports on which nodes listen.
  */
 const ALWAYS: readonly AdmissionPlugin[] = [

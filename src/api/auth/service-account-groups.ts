@@ -1,4 +1,4 @@
-/** Separate from service-account-tokens.ts, so that a worker does not load the JWT library. */
+/** Separate from service-account-tokens.ts, so that a worker node does not load the JWT library. */
 
 /** Groups of every service account of a namespace. */
 export function serviceAccountGroups(namespace: string): readonly string[] {

@@ -35,7 +35,10 @@ export type Exchange = {
    * limit.
    */
   readonly underFlowControl: () => void;
-  /** Reports that a watch has finished starting, which releases its flow control seats. */
+  /**
+   * Releases the request's flow control seats early. A watch calls it once it has started, and so
+   * do the long-running requests below /skein/v1.
+   */
   readonly begun?: () => void;
 };
 

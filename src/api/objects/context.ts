@@ -58,8 +58,8 @@ export type VerbsOptions = {
   /** The cluster's feature level. Default: every level is reached. */
   readonly featureLevel?: () => number;
   /**
-   * This cluster's id. A ReplicatedVolume that carries a different id is in doubt. Default: no
-   * volume is in doubt.
+   * This cluster's id. A ReplicatedVolume whose status carries a different id, as after a restore,
+   * is in doubt: an operator has to choose one of its copies. Default: no volume is in doubt.
    */
   readonly clusterId?: string;
   /** True for the name of an untrusted worker. Default: there are none. */

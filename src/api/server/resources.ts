@@ -37,8 +37,8 @@ export type Route = {
   readonly serving: Serving;
   readonly verb: string;
   /**
-   * Rejects with 403 unless the user may create the object. A patch or an update can create a
-   * missing object, and calls this first.
+   * Rejects with 403 unless the user may create the object. A server-side apply, and for some kinds
+   * an update, creates a missing object, and calls this first.
    */
   readonly requireCreate: () => Promise<void>;
 };

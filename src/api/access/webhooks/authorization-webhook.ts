@@ -65,8 +65,8 @@ export function createAuthorizationWebhook(
   });
   // The actual cause names network addresses, and anybody may get this message, so omit it.
   const unanswered = failed('the log of the node has the cause');
-  // An overloaded webhook denies whatever the failure policy is. Otherwise a flood of requests
-  // could bypass a webhook that would deny them.
+  // If the webhook is overloaded, deny the request regardless of the failure policy. Otherwise a
+  // flood of requests could bypass a webhook that would deny them.
   const busy = { ...failed('too many requests wait for it'), denied: true };
 
   async function ask(review: Review, user: string, failures?: Failures): Promise<Decision> {
