@@ -1,6 +1,7 @@
 /**
- * Wires the background work after `skein recover` on one of two machines (src/recovery/returning/). A
- * node without such a history loads none of it, and has no timer for it.
+ * Wires the background work after `skein recover` was run on one of two machines
+ * (src/recovery/returning/). A node whose cluster was never recovered loads none of that code, and
+ * has no timer for it.
  */
 
 import { readdir } from 'node:fs/promises';
@@ -16,7 +17,10 @@ import type { NodeContext } from './context.ts';
 const AGAIN_MS = 10_000;
 const PROBE_DEADLINE_MS = 5000;
 
-/** Keeps the lost writes of a node that has returned, and looks after a member that may return. */
+/**
+ * On a node that has returned to a recovered cluster, finds and keeps the writes that the recovery
+ * lost. On the survivor, keeps checking on the former member while that member may still return.
+ */
 export async function startAfterRecovery(context: NodeContext, client: Client): Promise<void> {
   const { core, config, paths, shared, stops } = context;
   const { store, state, keyring, mesh } = core;
@@ -46,7 +50,8 @@ export async function startAfterRecovery(context: NodeContext, client: Client): 
       await keepLostWrites({ store, keyring, encrypts, event, clock, log }, config.nodeName, kept);
     });
   }
-  // Only `skein recover` writes such a token, so the survivor has it from its start on.
+  // Only `skein recover` writes return tokens, so a survivor has them from its start, and one check
+  // is enough.
   if (readReturnTokens(store).length === 0) return;
   void repeat('the look at the former member', async () => {
     const { checkAwaited } = await import('../recovery/returning/awaited-member.ts');

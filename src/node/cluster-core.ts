@@ -60,7 +60,7 @@ export type ClusterCoreComponents = {
 };
 
 export type ClusterCore = OwnAddresses & {
-  /** As it was at the start: the present keys are in `keyring`. */
+  /** `cluster.json` as it was at the start. The current keys are in `keyring`. */
   readonly cluster: ClusterFile;
   readonly site: SiteOverlaps;
   readonly mesh: JoinableMesh;
@@ -132,7 +132,8 @@ export async function openCluster(
     isLevelHeld: () => options.holdsLevel?.(state) ?? false,
     votersMax: config.votersMax,
   });
-  // Only after the state is restored, which would be a change per object.
+  // Start watching only after the state is restored, because the restore would trigger a change for
+  // every object.
   const unfollowFacts = followMemberFacts(
     { state, clock },
     { facts: introduce, zones: (zones) => thread.tellZones(zones) },

@@ -46,13 +46,16 @@ export interface ConsensusThread {
     stateMachine: StateMachine,
     settings: ConsensusStart & { readonly isLevelHeld?: () => boolean },
   ): Promise<StartedConsensus>;
-  /** Calls `listener` at each change of the peers that it refuses, and at once if there are any. */
+  /**
+   * Calls `listener` whenever the peers that the consensus thread refuses change, and at once if
+   * there are any.
+   */
   followSightings(listener: (sightings: Sightings) => void): void;
   /** Updates the members' zones. */
   tellZones(zones: Zones): void;
   /** Updates the keys for witnesses; see `WitnessKeys`. */
   tellWitnessKeys(keys: readonly Uint8Array[]): void;
-  /** Reads its metrics. */
+  /** Reads the consensus thread's metrics. */
   metrics(): Promise<readonly Family[]>;
   /** Shrinks the heaps of both threads. Never rejects. */
   releaseHeaps(): Promise<void>;
@@ -118,7 +121,10 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
   };
 }
 
-/** Peers connect before there is a store, and so before there is a listener. */
+/**
+ * Collects the refused peers from the start of the thread, because peers connect before the store
+ * exists, and so before there is a listener.
+ */
 function collectSightings(calls: ThreadCalls): ConsensusThread['followSightings'] {
   const olderCopies = new Map<string, number>();
   let diverged: readonly string[] = [];

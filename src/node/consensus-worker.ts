@@ -73,9 +73,9 @@ const metrics = new Registry();
 const calls = new ThreadCalls(threadPort(port), (error, method) => {
   logger.error({ method, error }, 'a message of the other thread could not be handled');
 });
-// Now, before this thread has heartbeats to serve.
+// Write the compile cache now, before this thread has heartbeats to serve.
 flushCompileCache();
-// A missing permission was logged by the main thread.
+// If the permission is missing, the main thread has already logged that.
 raiseThreadPriority();
 keepTickShape();
 watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
@@ -154,7 +154,8 @@ calls.serve('start.consensus', async ([settings]) => {
     throw unusable(root, error);
   }
   relayConsensus(member, calls);
-  // Not earlier: loading code and reading the log delay no heartbeat.
+  // Start measuring event loop turns only now. Loading code and reading the log take long turns,
+  // but delay no heartbeat.
   observeTurns(metrics, 'consensus');
 });
 calls.listen('memory.release', () => void releaseMemory({ clock, log: logger }));
@@ -169,7 +170,8 @@ function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
       { zone, metered: metered.has(peer), links: linkReports?.of(peer) },
     ]),
   );
-  // Without the members' records the directory must stay empty, or all of them would be stale.
+  // Add no witnesses while the members' records are missing. Consensus treats any member that is
+  // absent from a non-empty directory as stale, which would then apply to all replicas.
   if (facts.size === 0) return facts;
   for (const { peer, witness } of started.peers()) {
     if (witness) facts.set(peer, { metered: metered.has(peer), witness });

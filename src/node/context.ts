@@ -30,13 +30,15 @@ export type Shared = {
   readonly priorityProblem: string | undefined;
 };
 
-/** Stands in for all that a replica does to its machine: containers, network and volumes. */
+/**
+ * A replacement for everything that a replica does to its machine: containers, network and volumes.
+ */
 export type Simulation = {
   createAgents(deps: NodeAgentDeps): NodeAgents;
   readonly streamsFor: StreamsFor;
 };
 
-/** The node up to its store, on which the services start. */
+/** The parts of a node up to and including its store. The services are started on top of these. */
 export type NodeContext<Core = ClusterCore> = {
   readonly core: Core;
   readonly config: NodeConfig;
@@ -46,7 +48,7 @@ export type NodeContext<Core = ClusterCore> = {
   readonly stops: StopList;
   /** Fires when the node is stopped during its start. */
   readonly signal: AbortSignal;
-  /** Tells those who wait for the node that a step of its start begins. */
+  /** Records that a step of the start begins, for commands that wait for the node. */
   readonly begin: (step: StartStep) => Promise<void>;
   /** Default: the real node agents. */
   readonly simulation?: Simulation;

@@ -16,12 +16,16 @@ import { listNewest, resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { Zones } from './consensus-worker.ts';
 
-/** Nodes change often, but their zones hardly ever. */
+/**
+ * How long changes of Nodes are batched before the zones are read again. Nodes change often, but
+ * their zones hardly ever.
+ */
 const ZONES_PAUSE_MS = 500;
 
 /**
- * Returns the facts by which hello messages are checked. Before the state is restored the copy in
- * `cluster` is used. `offers` are those for former members that may return, by peer id.
+ * Returns the facts by which hello messages are checked. Before the state is restored, the members
+ * in `cluster` are used. `offers` has the return offer for each former member that may return, by
+ * peer id.
  */
 export function memberFacts(
   state: StoreReader,
@@ -29,7 +33,8 @@ export function memberFacts(
   offers: ReadonlyMap<string, string>,
 ): MemberFacts {
   const witnesses = [...(cluster.witnesses ?? []), ...readWitnesses(state)];
-  // The highest start counts: during the replay of the log the state is older than the copy.
+  // For each member the highest start wins: during the replay of the log, the state is older than
+  // the copy in `cluster`.
   const known = [...cluster.members, ...readMembers(state), ...witnesses].sort(
     (a, b) => (a.start ?? 0) - (b.start ?? 0),
   );

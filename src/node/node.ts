@@ -62,9 +62,12 @@ export interface RunningNode {
 /** Time after which the work of a start is done. */
 const SETTLED_MS = 4000;
 
-/** The settings with the default address in the family that the node used before; see keepFamily. */
+/**
+ * Returns the settings with a default advertise address in the IP family that the node used before;
+ * see keepFamily.
+ */
 export async function withFormerFamily(config: NodeConfig): Promise<NodeConfig> {
-  // The start reports a file that cannot be read.
+  // Ignore an unreadable file here; the start reports it later.
   const file = await readNodeFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
   const former =
     file?.role === 'worker' ? file : file?.members.find(({ peer }) => peer === file.peer);
@@ -78,8 +81,8 @@ export async function withFormerFamily(config: NodeConfig): Promise<NodeConfig> 
 export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode> {
   const { log, signal, role } = options;
   if (!forbidCoreDumps()) log.warn({}, 'a crash may leave a core file, with secrets in it');
-  // Node saves compiled code at an orderly exit only; without it the next start loads TypeScript's
-  // compiler, some 10 MiB for each thread.
+  // Node.js writes its compile cache only at an orderly exit. Without the cache the next start
+  // loads the TypeScript compiler, which costs some 10 MiB for each thread.
   flushCompileCache();
   await fitMemoryProtection(log);
   await checkPrerequisites(config);
@@ -103,7 +106,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   const endAsRemoved = async (): Promise<void> => {
     log.error({ error: removal.signal.reason }, 'the cluster has removed this node');
     await stops.run();
-    // The lock keeps a reset from cleaning up at the same time.
+    // The lock keeps `skein reset` from cleaning up at the same time.
     const lock = await takeDataDir(config.dataDir).catch(() => undefined);
     await cleanUpHost(config, log);
     await lock?.release();
@@ -112,7 +115,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   let ending: Promise<void> | undefined;
   const onFatal = (error: Error): void => {
     ending ??= maybeSaveRefusal(shared, config.dataDir, error).then(failed.resolve);
-    // No agent may start on data that is refused.
+    // Abort a start in progress: no agent may start on data that was refused as an older copy.
     if (hasCode(error, 'rolled-back')) refusal.abort(error);
   };
   let started: Started;
@@ -151,7 +154,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
 function releaseWhenSettled({ clock }: Shared, role: NodeRole): () => Promise<void> {
   let endReleases = () => {};
   const timer = clock.after(SETTLED_MS, () => {
-    // Again, for the modules that agents have loaded since.
+    // Flush again, for the modules that agents have loaded since the first flush.
     flushCompileCache();
     endReleases = releaseAfterStart({ clock, releaseHeaps: role.releaseHeaps });
   });
@@ -192,7 +195,8 @@ async function start(
   );
   stops.add('graceful shutdown', async () => shutdown.stop());
   await clearStep(paths.root);
-  // The first step of a stop: clients are still served, and need not wait for an election.
+  // Added last, so that it is the first step of a stop. Leadership moves while this node still
+  // serves, and clients need not wait for an election.
   stops.add('leadership', parts.transferLeadership);
   return { detectedAddresses, shutdown };
 }

@@ -25,7 +25,10 @@ import { checkApiAddress } from './serving/cluster-names.ts';
 
 const HANDOVER_DEADLINE_MS = 3000;
 
-/** Also the role of a machine that is no member yet. The caller stops `thread` after the node. */
+/**
+ * Returns the role of a replica. A machine that is no member yet starts in this role too. The
+ * caller stops `thread` after the node.
+ */
 export function replicaRole(thread: ConsensusThread): NodeRole {
   const { beats, releaseHeaps } = thread;
   return { beats, releaseHeaps, start: (starting) => startReplica(starting, thread) };
@@ -76,7 +79,8 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   });
   stops.add('membership', () => membership.stop());
   await begin('replay');
-  // Agents that followed the replay would put the cluster's past into the kernel and the proxies.
+  // Wait for the replay of the log. Agents that ran during it would program outdated states of the
+  // cluster into the kernel and the proxies.
   await abortableWait(Promise.race([core.consensus.replayed, thread.failed]), signal);
   const group = { ...core, clock, log, clusterId: core.cluster.clusterId };
   const endWitnesses = serveWitnesses({ ...group, remove: (one) => removeWitness(group, one) });

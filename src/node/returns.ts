@@ -1,6 +1,6 @@
 /**
- * Wires the return of the other of two machines after `skein recover` (src/recovery/returning/). A node
- * without such a history loads none of it.
+ * Wires the return of the second machine after `skein recover` was run on one of two machines
+ * (src/recovery/returning/). A node whose cluster was never recovered loads none of that code.
  */
 
 import { authorityHash } from '../api/auth/pki.ts';

@@ -75,7 +75,7 @@ type AgentParts = {
 
 const NO_LINES = { quotes: [], unasked: [] };
 
-/** Starts the services in order: each is given only earlier ones. */
+/** Starts the services in order. Each service depends only on services started before it. */
 export async function startServices(
   context: NodeContext,
   features: ReplicaFeatures,
@@ -162,10 +162,12 @@ export async function startServices(
   apiServer.resolve(api.server);
   pods.advertisePort(api.kubeletPort);
 
-  // Both mostly wait: one for the disk, the other for the kernel and Docker.
+  // These two run concurrently, since both mostly wait: `keepKeys` for the disk, `startAgents` for
+  // the kernel and Docker.
   const keys = keepKeys(context, { api, client, secrets });
   const running = startAgents(context, { agents, pods, images, client, features: featureParts });
-  // Neither may go on after the other has failed the start.
+  // Wait for both before throwing, so that neither is still running after the other has failed the
+  // start.
   await Promise.allSettled([keys, running]);
   const [rotation] = await Promise.all([keys, running]);
 
@@ -290,7 +292,10 @@ function containerStreams({ core, config }: NodeContext, pods: PodsAgent) {
   };
 }
 
-/** Admits machines that present a join token, and removes members that ask for it. Returns the removal. */
+/**
+ * Admits machines that present a join token, and removes members that ask to leave. Returns the
+ * function that removes a node.
+ */
 export function serveJoining(
   { core, config, shared, stops }: NodeContext,
   client: Client,

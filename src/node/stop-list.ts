@@ -30,7 +30,7 @@ export class StopList {
    */
   add(name: string, stop: () => Promise<void>): void {
     this.#entries.unshift({ name, stop });
-    // Everything else has stopped already.
+    // If the stop is already over, nothing else would stop this part.
     if (this.#ended) void this.#stopAll();
   }
 

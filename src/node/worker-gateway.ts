@@ -31,7 +31,10 @@ type WorkerServers = {
   readonly diagnostics: Pick<Diagnostics, 'checkForWorker'>;
 };
 
-/** One is enough for the exit code, and a worker's link may be metered. */
+/**
+ * The most failing workers listed in the answer to a worker's `skein status --check`. One is enough
+ * to decide the exit code, and the worker's link may be metered.
+ */
 const FAILING_WORKERS_MAX = 16;
 
 /** Admits workers, and serves their sessions. */
@@ -77,7 +80,10 @@ export function watchWorkers(
   return liveness;
 }
 
-/** Serves a worker's `skein status`, its kubelet port, its wish to leave, and the keys after its promotion. */
+/**
+ * Serves a worker's `skein status`, its kubelet port, its request to leave, and the keys after its
+ * promotion.
+ */
 export function serveWorkerRequests(
   { core, config, shared }: NodeContext,
   { gateway, api, diagnostics }: WorkerServers,
@@ -103,7 +109,8 @@ export function serveWorkerRequests(
   mesh.serve(GRANT_METHOD, async (_, from) => {
     await store.readBarrier();
     const member = memberOfPeer(store, from);
-    // One that has run as a replica has made promises, which a new log would forget.
+    // Grant only to a member that has never run as a replica. After a start as a replica it may
+    // have voted or acknowledged writes, which a new, empty log would forget.
     if (member !== undefined && member.start === undefined) return grantReplica(core, from);
     throw new SkeinError('not-admitted', 'the keys are granted once, after a promotion');
   });

@@ -1,4 +1,4 @@
-/** The kinds of which a worker holds objects. The views in `replica/` say which. */
+/** The kinds of which a worker holds objects. The views in `replica/` decide which objects. */
 
 import { POOL_KIND } from '../../agents/common/address-pools.ts';
 import { GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
@@ -35,7 +35,7 @@ export const OF_ALL_WORKERS = {
   VolumeAttachment: storage('volumeattachments'),
 } as const;
 
-/** With the kinds that only the serving view has. */
+/** OF_ALL_WORKERS, plus the kinds that only the serving view (replica/serving-view.ts) has. */
 export const FOLLOWED = {
   ...Object.fromEntries(
     [POOL_KIND, TLS_CERTIFICATE_KIND, ...Object.values(GATEWAY_KINDS)].map(custom),
@@ -57,5 +57,8 @@ export const keyOf = (kind: FollowedKind, name: string, namespace = ''): string 
 
 /** Exists only in workers' copies: `{ id }` of the key that signs service account tokens. */
 export const TOKEN_KEY_ID = internalKey('worker-facts', 'token-key');
-/** Exists only in the copies that have the serving view. */
+/**
+ * A key that exists only in the copies of workers with the serving view. It tells the worker that
+ * it may serve Ingresses and load balancer addresses.
+ */
 export const SERVING_GRANT = internalKey('worker-facts', 'serving');

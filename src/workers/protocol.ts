@@ -1,4 +1,7 @@
-/** What a worker and a replica say to each other. Names that begin with `worker` are open to workers. */
+/**
+ * The protocol between a worker and a replica. The mesh lets workers use the methods and protocols
+ * whose names begin with `worker`.
+ */
 
 import type { StatusObject } from '../api/types.ts';
 import type { NodeStatusReport } from '../control/types.ts';
@@ -7,7 +10,10 @@ import type { Report } from '../membership/liveness/protocol.ts';
 import type { WorkerRecord } from '../membership/worker-records.ts';
 import type { Key } from '../store/types.ts';
 
-/** A worker's stream to its home: the copy goes down, the worker's report goes up. */
+/**
+ * A worker's stream to its home, the replica that it is connected to. The home sends the changes of
+ * the worker's copy of the store, and the worker sends its liveness report.
+ */
 export const SESSION_PROTOCOL = '/skein/worker/session/1';
 /** The bytes of one connection to a worker's kubelet port, which its home serves. */
 export const KUBELET_PROTOCOL = '/skein/worker/kubelet/1';
@@ -16,7 +22,10 @@ export const ATTENDANCE_PROTOCOL = '/skein/attendance/1';
 
 /** A `Call` of the API; answered with a `CallAnswer`. */
 export const CALL_METHOD = 'worker.call';
-/** A read barrier; answered with the number of the batch that has everything before it. */
+/**
+ * A read barrier. The answer is the number of the batch that brings the worker's copy up to date
+ * with all writes before the barrier.
+ */
 export const SYNC_METHOD = 'worker.sync';
 /** Shows that the home's main thread runs, and still has the session. */
 export const PING_METHOD = 'worker.ping';
@@ -29,23 +38,29 @@ export const CHAOS_STOP_METHOD = 'worker.chaos-stop';
 /** Asks for the keys, after a promotion. Not open to workers. */
 export const GRANT_METHOD = 'node.grant';
 
-/** Most keys that a worker may name as held; the others are sent again. */
+/** The most keys that a worker may report as already held. Objects beyond this are sent again. */
 export const HELD_MAX = 100_000;
 
 /** What a worker offers to serve: load balancer addresses, or Ingresses and Gateways as well. */
 export const SERVING_SCOPES = ['addresses', 'routes'] as const;
 export type ServingScope = (typeof SERVING_SCOPES)[number];
 
-/** What a worker says about itself. Its name and peer id are taken from its record. */
+/**
+ * What a worker says about itself. The replica takes the worker's name and peer id from the stored
+ * record instead.
+ */
 export type OwnRecord = Omit<WorkerRecord, 'trusted'> & {
-  /** Not stored. Hollow workers and those of release 0.4.0 offer nothing. */
+  /**
+   * Not stored. Absent for hollow (simulated) workers and for workers of release 0.4.0, which offer
+   * nothing.
+   */
   readonly serves?: ServingScope;
 };
 
-/** The cluster that `skein recover` has made of the worker's, with its replicas. */
+/** The new cluster that `skein recover` has made from the worker's cluster, with its replicas. */
 export type Successor = Pick<WorkerFile, 'clusterId' | 'members'>;
 
-/** A worker of release 0.4.0 names no cluster. */
+/** A worker of release 0.4.0 sends no `clusterId`. */
 export type Hello = {
   readonly kind: 'hello';
   readonly clusterId?: string;
@@ -93,19 +108,31 @@ export type Call = {
   readonly manager: string;
 };
 
-/** `batch` includes the effect of the call. `text` is the result as JSON. */
+/**
+ * `batch` is the number of the batch that includes the effect of the call. `text` is the result as
+ * JSON.
+ */
 export type CallAnswer = { readonly batch: number } & (
   | { readonly text: string }
   | { readonly status: StatusObject }
 );
 
-/** Asks also for `outageCounts`, `home` and some of the workers that fail. Release 0.4.0 ignores it. */
+/**
+ * Extends a status request: the answer also has `outageCounts`, `home` and some of the failing
+ * workers. Release 0.4.0 ignores the question.
+ */
 export type StatusQuestion = { readonly check: true };
 
-/** The home's `skein status`, without the other workers unless they were asked for, and its time. */
+/**
+ * The home's `skein status` report and its wall time. The report lists other workers only in answer
+ * to a `StatusQuestion`.
+ */
 export type WorkerStatus = { readonly report: NodeStatusReport; readonly nowMs: number };
 
-/** A worker with its report, or without one when its session has ended. */
+/**
+ * What a replica tells the leader about a worker: the worker's report, or that its session has
+ * ended after a silence of `silentMs`.
+ */
 export type Attendance =
   | { readonly peer: string; readonly report: Report }
   | { readonly peer: string; readonly silentMs: number };

@@ -8,7 +8,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import type { Logger } from '../../lib/logger.ts';
 
-/** Without a quorum a stop takes this much longer. */
+/** The deadline of the write. Without a quorum, a stop takes this much longer. */
 const DEADLINE_MS = 1000;
 
 /** Annotates the Node `name`. Never rejects. */

@@ -31,17 +31,23 @@ import { serveBlobs } from '../../mesh/blob-stream.ts';
 import type { CommonCore, NodeContext, Shared } from '../context.ts';
 import { FIND, imagesOfReplicas } from './image-sources.ts';
 
-/** Its `id` is the same on all nodes, whatever their image store. */
+/**
+ * An image in a node's list. Its `id` is the config id, which is the same on all nodes, whatever
+ * their image store.
+ */
 type ListedImage = Omit<StoredImage, 'configId'> & Built & { readonly pinned?: boolean };
 
-/** What a removal did on one node; `error` is set if that is unknown. */
+/** The result of a removal on one node; `error` is set if the result is unknown. */
 export type RemovalOnNode =
   | { readonly node: string; readonly removal: Removal }
   | { readonly node: string; readonly error: string };
 
 export type { Taken, TakeOrder };
 
-/** The names that pods use for the images of an archive, and the images that it has for each. */
+/**
+ * The names that pods use for the images of an archive, and for each name the images that the
+ * archive contains.
+ */
 export type LoadedArchive = {
   readonly names: readonly string[];
   readonly images: Readonly<Record<string, readonly LoadedImage[]>>;
@@ -54,14 +60,16 @@ const LIST_DEADLINE_MS = 10_000;
 const REMOVE_DEADLINE_MS = 120_000;
 /** Enough for a large image over a slow link. */
 const TAKE_DEADLINE_MS = 3_600_000;
-/** Gossip topic on which new images are announced: pods that wait for one try again. */
+/**
+ * Gossip topic on which new images are announced, so that pods waiting for such an image try again.
+ */
 const ARRIVED_TOPIC = 'skein/images/1';
 const NAMES_TOLD_MAX = 100;
 const IMAGES_SHOWN_MAX = 5_000;
-/** Under a name and its platform tags. */
+/** The most images that an order may list for one name, counting the name's platform tags. */
 const LOADED_MAX = 8;
 
-/** Names are shown in a terminal. */
+/** Only printable ASCII is accepted, because the names are shown in a terminal. */
 const NAME = matching(/^[!-~]{1,4096}$/);
 const IMAGE_LIST = listOf(
   v.object({ id: NAME, tags: v.array(NAME), digests: v.array(NAME), sizeBytes: finite }),
@@ -92,12 +100,12 @@ export class ClusterImages implements NodeImages {
   readonly nodes: PeerImages;
   /** For the agent of the image folder. */
   readonly loaded: LoadedImages;
-  /** The images that nodes are being made to copy. */
+  /** The pending orders to copy an image: which node is copying which image. */
   readonly spreading = new Set<{ readonly node: string; readonly name: string }>();
   readonly #components: Pick<CommonCore, 'mesh' | 'store'> & Shared;
   readonly #nodeName: string;
   readonly #stopping = new AbortController();
-  /** By id, as of the last list. */
+  /** Caches the architectures by image id, as of the last listing. */
   #architectures: ReadonlyMap<string, string | undefined> = new Map();
   #onArrived: (names: readonly string[]) => void = () => {};
 
@@ -169,7 +177,7 @@ export class ClusterImages implements NodeImages {
     return this.#onEveryNode(async (peer) => ({ removal: await this.removeAt(peer, name) }));
   }
 
-  /** As `remove`, on one node; without a peer on this one. */
+  /** As `remove`, on one node. An undefined `peer` means this node. */
   async removeAt(peer: MemberRecord['peer'] | undefined, name: string): Promise<Removal> {
     if (peer === undefined) return this.#remove(name, AbortSignal.timeout(REMOVE_DEADLINE_MS));
     const options = { deadlineMs: REMOVE_DEADLINE_MS };
@@ -187,7 +195,7 @@ export class ClusterImages implements NodeImages {
     return plainNames(await this.#load(archive, signal));
   }
 
-  /** As `load`, with what `order` needs to copy these very images. */
+  /** As `load`, but also returns the image ids that `order` needs to copy exactly these images. */
   async loadArchive(archive: AsyncIterable<Uint8Array>): Promise<LoadedArchive> {
     const { signal } = this.#stopping;
     const tags = await this.#load(archive, signal);
@@ -199,7 +207,7 @@ export class ClusterImages implements NodeImages {
     return { names: [...images.keys()], images: Object.fromEntries(images) };
   }
 
-  /** Returns the names that the images have got here. */
+  /** Loads the archive, and returns the names that its images have on this node. */
   async #load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]> {
     const { withPlatformTags } = await import(
       '../../../agents/node/pods/images/platform-archive.ts'
@@ -242,14 +250,14 @@ export class ClusterImages implements NodeImages {
   }
 
   /**
-   * Makes a node copy an image from another one: one that it can run, unless `anyArchitecture`.
-   * Rejects with the reason of a failure.
+   * Makes `node` copy an image from another node. It takes only an image that it can run, unless
+   * `anyArchitecture` is set. Rejects with the reason of a failure.
    */
   async spread(name: string, node: string, anyArchitecture = false): Promise<void> {
     await this.order(node, { name, anyArchitecture });
   }
 
-  /** As `spread`, with all that a node can be told. */
+  /** As `spread`, with all the options of a TakeOrder. */
   async order(node: string, take: TakeOrder): Promise<Taken> {
     const { mesh, store } = this.#components;
     const member = memberOfNode(store, node);
@@ -283,7 +291,8 @@ export class ClusterImages implements NodeImages {
     for (const image of all.slice(0, IMAGES_SHOWN_MAX)) {
       const { configId: id, tags, digests, sizeBytes } = image;
       const pinned = isPinned(image);
-      // It takes a call of Docker for each image, and a Bundle needs it only of loaded ones.
+      // Reading the architecture costs a Docker call for each image, and Bundles need it only for
+      // loaded (pinned) images.
       const architecture = pinned
         ? (this.#architectures.get(id) ??
           (await this.imageStore.find(image.id, signal))?.architecture)
@@ -295,7 +304,10 @@ export class ClusterImages implements NodeImages {
     return listed;
   }
 
-  /** Runs `ask` for each member at once, sorted by name; without a peer for this node. */
+  /**
+   * Runs `ask` for all nodes concurrently, and returns the results sorted by node name. For this
+   * node `peer` is undefined.
+   */
   #onEveryNode<T extends object>(
     ask: (peer: MemberRecord['peer'] | undefined) => Promise<T>,
   ): Promise<({ readonly node: string } & (T | { readonly error: string }))[]> {

@@ -1,4 +1,4 @@
-/** Offers a node to the features, in either role. */
+/** Builds the host object through which features use a node, for both replicas and workers. */
 
 import type { NodeAgents } from '../../../agents/node/index.ts';
 import type { ActorSystem } from '../../actors/types.ts';
@@ -11,11 +11,14 @@ import { readBarrierUnless } from './pod-ports.ts';
 type Sources = Pick<NodeHost, 'agentDeps' | 'images' | 'health'> & {
   readonly actors: ActorSystem;
   readonly created: NodeAgents;
-  /** Why this replica has lost its site's network. Absent on a worker. */
+  /**
+   * Returns why this replica is cut off from the other machine of its site, if it is. Absent on a
+   * worker.
+   */
   readonly cutOff?: () => string | undefined;
 };
 
-/** Returns the host, which takes the leader's orders from now on. */
+/** Returns the host, and starts accepting the leader's orders. */
 export function nodeHost<Context extends NodeBasics>(
   context: Context,
   { actors, created, cutOff, ...parts }: Sources,

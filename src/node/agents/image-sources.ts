@@ -10,13 +10,19 @@ import type { StoreReader } from '../../store/types.ts';
 
 type Components = { readonly mesh: Mesh; readonly store: StoreReader; readonly clock: Clock };
 
-/** The request for an offer, by who asks. A worker has to connect first. */
+/**
+ * The request that asks a replica for an image, by the role of the asker. A worker's deadline is
+ * longer because it has to connect first.
+ */
 export const FIND = {
   replica: { method: 'images.find', deadlineMs: 2_000 },
   worker: { method: 'worker.images.find', deadlineMs: 2_500 },
 } as const;
 
-/** A replica asks the connected ones. Each question of a worker connects to all for a while. */
+/**
+ * Returns the replicas as image sources. A replica asks only the replicas that are connected. A
+ * worker asks all replicas, so each of its questions opens connections to all of them for a while.
+ */
 export function imagesOfReplicas(
   { mesh, store, clock }: Components,
   asker: keyof typeof FIND,

@@ -35,11 +35,11 @@ import type { CommonCore } from '../context.ts';
 export type MembersComponents = {
   readonly core: CommonCore;
   readonly hasLeader: () => boolean;
-  /** Of a replica. */
+  /** Set only on a replica. */
   readonly split?: Members['split'];
-  /** Of a worker, which asks other nodes through its home. */
+  /** Set only on a worker, which asks other nodes through the replica that it is connected to. */
   readonly uplink?: Pick<Uplink, 'request'>;
-  /** Of a replica, which asks on behalf of its workers. */
+  /** Set only on a replica, which asks on behalf of its workers. */
   readonly gateway?: Pick<Gateway, 'workerOf'>;
   readonly client: Pick<Client, 'informer'>;
   readonly clock: Clock;
@@ -55,7 +55,8 @@ export function membersPort(
 ): Members {
   const { store, mesh, cluster, nodeAddresses, site } = core;
   const addresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
-  // The mesh takes one handler for a method, and each start of an agent brings a new one.
+  // The current handler of each method. The mesh accepts only one handler per method, but an agent
+  // registers a new handler at each restart.
   const handlers = new Map<string, Parameters<Members['serve']>[1]>();
   const ask = async (node: string, method: string, body: object, options: RequestOptions) => {
     const peer = memberOfNode(store, node)?.peer;
@@ -65,7 +66,8 @@ export function membersPort(
   if (gateway !== undefined) {
     mesh.serve(RELAY_METHOD, async (body, from, signal) => {
       const { node, method } = (body ?? {}) as Record<string, unknown>;
-      // Only the methods of node agents: any other would run with this replica's rights.
+      // Relay only the methods of node agents. Any other method would run with this replica's
+      // rights.
       if (typeof method !== 'string' || !handlers.has(method)) {
         throw new SkeinError('not-admitted', `${method} is not open to workers`);
       }

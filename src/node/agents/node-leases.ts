@@ -26,7 +26,11 @@ type Renewed = { readonly revision: Revision; readonly nextInMs: number };
 
 const RENEW_METHOD = 'node-leases.renew';
 const DEADLINE_MS = 3000;
-/** Until a reader's node looks again, if the leader renews unasked or keeps no Leases. */
+/**
+ * How long a reader's node waits before it asks again. RECHECK_MS applies while the feature level
+ * is so low that the leader renews Leases without being asked; NO_LEASES_MS applies if the leader
+ * keeps no Leases.
+ */
 const RECHECK_MS = 1000;
 const NO_LEASES_MS = 30_000;
 

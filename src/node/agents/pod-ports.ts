@@ -23,7 +23,7 @@ type Parts = {
   readonly vault: Vault;
   /** Returns why this node must not renew fencing leases despite a quorum. Default: it always may. */
   readonly cutOff?: () => string | undefined;
-  /** Gets the client and the log of the pod agent. */
+  /** Creates the token source from the pod agent's client and log. */
   readonly tokens: (client: Client, log: Logger) => ServiceAccountTokens;
 };
 
@@ -37,7 +37,10 @@ type PodTokenComponents = {
 /** The purpose of the key that encrypts a node's checkpoints. */
 export const VAULT = 'pods on disk';
 
-/** The barrier by which leases are renewed. A node that is cut off fails it, also if a witness relays. */
+/**
+ * Returns the read barrier by which fencing leases are renewed. It fails while `cutOff` gives a
+ * reason, even if a witness still relays the node's link to the leader.
+ */
 export function readBarrierUnless(
   cutOff: Parts['cutOff'],
   store: Pick<CommonCore['store'], 'readBarrier'>,
@@ -49,7 +52,10 @@ export function readBarrierUnless(
   };
 }
 
-/** Starts to keep the pods' fencing leases, to which every start of a container is subject. */
+/**
+ * Returns the pod agent's dependencies, and starts maintaining the pods' fencing leases. Every
+ * start of a container is checked against those leases.
+ */
 export async function openPodPorts(
   { core, config, paths, shared, stops }: NodeContext<CommonCore>,
   { images, vault, cutOff, ...api }: Parts,
@@ -93,10 +99,10 @@ export async function openPodPorts(
 }
 
 /**
- * Service account tokens for a replica's pods. They come from the API, which checks that account
- * and pod exist. A partitioned node signs them itself, from its replica: its pods could not restart
- * without tokens. Every replica has the key; account and pod are checked again whenever a token is
- * used.
+ * Service account tokens for a replica's pods. They come from the API, which checks that the
+ * account and the pod exist. A partitioned node signs tokens itself, from its local state, because
+ * its pods could not restart without them. Every replica has the key, and the account and the pod
+ * are checked again whenever a token is used.
  */
 export function podTokens({ client, issuer, log }: PodTokenComponents): ServiceAccountTokens {
   // Started early, so that it has synced when it is needed.

@@ -33,11 +33,19 @@ export type SnapshotsAgentOptions = SnapshotOptions & {
   readonly intervalMs: number | undefined;
 };
 
-/** A start has better uses for the disk, and the clock may not be set yet. */
+/**
+ * The first check waits, because the node's start needs the disk, and the clock may not be set yet.
+ */
 const FIRST_CHECK_MS = 5 * 60_000;
-/** No timer notices a step of the wall clock, or a suspended machine. */
+/**
+ * The longest time between checks. Timers do not notice a jump of the wall clock or a suspended
+ * machine.
+ */
 const RECHECK_MS = 3_600_000;
-/** Short at first, so that the alert of a disk that was full for a moment does not last an hour. */
+/**
+ * Retries begin soon, so that the alert for a disk that was full for a moment does not last an
+ * hour.
+ */
 const RETRY = { initialMs: 30_000, maxMs: RECHECK_MS };
 const FINE = {
   status: 'False',
@@ -159,13 +167,16 @@ class SnapshotKeeper {
     return Math.min(intervalMs, this.#waitMs());
   }
 
-  /** A new snapshot deletes the outdated ones, so the replica is never without any. */
+  /**
+   * Replaces the snapshots from before the last change of encryption. It takes a new snapshot,
+   * which deletes the outdated ones, so the replica is never without a snapshot.
+   */
   async #replaceOutdated(): Promise<ReconcileResult> {
     const { directory } = this.#options;
-    // One that is being taken may have begun before the change.
+    // Wait for a snapshot in progress: it may have begun before the change of encryption.
     const release = await this.#mutex.take(directory, this.#agent.signal);
     const outdated = await outdatedSnapshots(this.#source, directory)
-      // `skein secrets status` has the error.
+      // `skein secrets status` reports this error.
       .catch(() => undefined)
       .finally(release);
     if (outdated?.length === 0) return { kind: 'done' };
@@ -173,7 +184,10 @@ class SnapshotKeeper {
     return { kind: 'again', afterMs: this.#waitMs() };
   }
 
-  /** If the folder cannot be read, the attempt says why. */
+  /**
+   * Returns the newest snapshot. An unreadable folder counts as empty; the attempt to take a
+   * snapshot then reports the error.
+   */
   async #newest(): Promise<SnapshotFile | undefined> {
     const files = listSnapshots(this.#options.directory, this.#source.cluster.node);
     return (await files.catch(() => [])).at(-1);
@@ -189,7 +203,8 @@ class SnapshotKeeper {
     const before = await this.#newest();
     await this.take().catch(async (error: unknown) => {
       if (signal.aborted) return;
-      // If only the clean-up has failed, quick retries would displace the older snapshots.
+      // If the snapshot was saved and only the clean-up failed, use the longest wait. Quick retries
+      // would each save a snapshot, and push the older snapshots out of the retention.
       const isSaved = (await this.#newest())?.path !== before?.path;
       this.#failures = isSaved ? Infinity : this.#failures + 1;
       log.warn({}, messageOf(error));

@@ -1,6 +1,7 @@
 /**
- * Images for workers. They take images from replicas, and no node takes one from them. An untrusted
- * worker gets only the images of its pods, and those that `skein image load` sends it.
+ * Serves images to workers. Workers copy images from replicas, and no node copies an image from a
+ * worker. An untrusted worker gets only the images of its pods, and the images that `skein image
+ * load` sends it.
  */
 
 import { digestTag, imagesOf } from '../../../agents/node/pods/images/names.ts';
@@ -32,7 +33,9 @@ export function serveWorkerImages(components: WorkerImagesComponents): void {
   mesh.serve(FIND.worker.method, async (body, from, signal) => {
     const mayRead = permissionOf(components, from);
     const name = nameIn(body);
-    // A worker of release 0.4.0 asks for no platform tag, and the feature level does not wait for it.
+    // For an image that a Bundle carries, also try the amd64 platform tag. A worker of release
+    // 0.4.0 does not ask for platform tags, and may still be running, since the feature level does
+    // not wait for workers.
     const variant = CARRIED_TAG.test(name) ? platformTag(name, 'amd64') : undefined;
     for (const one of variant === undefined ? [name] : [name, variant]) {
       const offer = await images.nodes.offer(one, signal);
@@ -44,7 +47,8 @@ export function serveWorkerImages(components: WorkerImagesComponents): void {
     async open(request, signal) {
       const mayRead = permissionOf(components, worker);
       const image = await images.imageStore.find(request.image, signal);
-      // The source hands out any blob that it has at hand, whatever the image.
+      // Check that the blob belongs to the image. The source would serve any blob that it has,
+      // whichever image the request names.
       const isPart = image && [image.configId, ...image.layers].includes(request.digest);
       if (isPart && mayRead([...image.tags, ...image.digests])) {
         return images.nodes.own.open(request, signal);
@@ -55,7 +59,10 @@ export function serveWorkerImages(components: WorkerImagesComponents): void {
   serveWorkerBlobs(mesh, sourceFor, clock);
 }
 
-/** Returns the check of an image by its names. Throws not-admitted if `peer` is no worker. */
+/**
+ * Returns a function that says whether the worker may read an image with the given names. Throws
+ * not-admitted if `peer` is no worker.
+ */
 function permissionOf(
   { gateway, images }: WorkerImagesComponents,
   peer: PeerId,
@@ -63,7 +70,7 @@ function permissionOf(
   const { node, trusted } = gateway.workerOf(peer);
   if (trusted) return () => true;
   const sent = [...images.spreading].flatMap((order) => (order.node === node ? order.name : []));
-  // The worker itself makes its mirror pods, with any image that it likes.
+  // Mirror pods do not count: the worker creates them itself, and could name any image in them.
   const pods = gateway
     .podsOf(node)
     .filter((pod) => pod.metadata.annotations?.[MIRROR_ANNOTATION] === undefined);

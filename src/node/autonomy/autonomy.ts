@@ -27,9 +27,15 @@ export type AutonomyComponents = NodeAgentDeps & {
   readonly network?: Pick<ProbeNetwork, 'answers'>;
 };
 
-/** Longer than an election, or a worker's move to another replica. */
+/**
+ * How long there must be no leader before local routing begins. It is longer than an election, or a
+ * worker's move to another replica.
+ */
 const BEGIN_AFTER_MS = 3000;
-/** Longer than the backoff of a pod's status. */
+/**
+ * How long local routing continues after a leader is back. It is longer than the backoff of a pod's
+ * status write.
+ */
 const END_AFTER_MS = 30_000;
 const OBSERVE_MS = 1000;
 const PROBE_MS = 5000;

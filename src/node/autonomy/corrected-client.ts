@@ -9,12 +9,15 @@ import type { KubeObject } from '../../resources/types.ts';
 /** Returns its argument if there is nothing to correct. It must change no indexed value. */
 export type Correction<T> = (stored: T) => T;
 
-/** Shows the objects of an informer through a correction; at first there is none. */
+/**
+ * Wraps an informer so that readers see its objects with a correction applied. At first no
+ * correction is set.
+ */
 export class Corrector<T extends KubeObject> {
   readonly informer: Informer<T>;
   readonly #stored: Informer<T>;
   readonly #listeners = new Set<(event: InformerEvent<T>) => void>();
-  /** The keys of which a reader may have seen a corrected object. */
+  /** The keys for which a reader may have seen a corrected object. */
   readonly #corrected = new Set<string>();
   #correction: Correction<T> | undefined;
 
@@ -34,7 +37,8 @@ export class Corrector<T extends KubeObject> {
       scan: (namespace) => stored.scan(namespace).map(show),
       byIndex: (index, value) => stored.byIndex(index, value).map(show),
       scanIndex: (index, value) => stored.scanIndex(index, value).map(show),
-      // The objects in events are as stored: listeners take keys from them, and read again.
+      // Events carry the stored objects, uncorrected. Listeners only take the keys from them, and
+      // read the objects again.
       subscribe: (listener, ...options) => {
         const unsubscribe = stored.subscribe(listener, ...options);
         this.#listeners.add(listener);
@@ -72,7 +76,7 @@ export function withInformers(
 ): Client {
   return overriding(client, {
     informer(kind) {
-      // It checks the account's right to read the kind.
+      // Always call the real `informer`, which checks the account's right to read the kind.
       const own = client.informer(kind);
       return (informers[kind] as typeof own | undefined) ?? own;
     },
@@ -81,7 +85,10 @@ export function withInformers(
   });
 }
 
-/** Methods are bound to `target`, whose private fields a proxy does not have. */
+/**
+ * Returns a proxy of `target` with `overrides`. Methods are bound to `target`, because its private
+ * fields are not accessible through a proxy.
+ */
 function overriding<T extends object>(target: T, overrides: NoInfer<Partial<T>>): T {
   return new Proxy(target, {
     get(_, name) {

@@ -22,7 +22,10 @@ import type { ProxyReport } from '../../../agents/common/routing/ingress-service
 import type { PodObservation } from '../../../agents/node/pods/state/protocol.ts';
 import { type IpFamily, ofFamily } from '../../lib/ip.ts';
 
-/** What is missing here has not been observed yet, and stays as stored. */
+/**
+ * What this node has observed. Anything missing here has not been observed yet, and stays as
+ * stored.
+ */
 export type Observed = {
   readonly nodeName: string;
   /** By uid. */
@@ -32,7 +35,10 @@ export type Observed = {
 
 const READY = [{ type: 'Ready', status: 'True' }];
 
-/** The slice with this node's pods, or its ingress proxy, as observed. `service` is the slice's. */
+/**
+ * Returns the slice with the endpoints of this node's pods, or of its ingress proxy, as observed.
+ * `service` is the Service that owns the slice.
+ */
 export function correctSlice(
   slice: EndpointSlice,
   service: Service | undefined,
@@ -46,7 +52,10 @@ export function correctSlice(
   return isDeepStrictEqual(endpoints, slice.endpoints ?? []) ? slice : { ...slice, endpoints };
 }
 
-/** The Service with this node's address, if the load balancer would give it to a node that is up. */
+/**
+ * Returns the Service with this node's addresses added to its load balancer status, if the load
+ * balancer controller would assign them to a Ready node.
+ */
 export function correctService(service: Service, nodeName: string, viewOf: () => View): Service {
   const reason = balancerCondition(service)?.reason;
   if (reason !== 'NodeAddresses' && reason !== 'WaitingForNodes') return service;
@@ -73,7 +82,8 @@ function withOwnPods(
     const pod = pods.get(endpoint.targetRef?.uid ?? '');
     if (pod === undefined) return endpoint;
     const ip = ofFamily(pod.ips, addressType as IpFamily);
-    // Its former address may be another pod's now.
+    // Drop the endpoint of a pod without an address. Its former address may belong to another pod
+    // now.
     if (ip === undefined) return [];
     const ready =
       service?.spec.publishNotReadyAddresses === true ||

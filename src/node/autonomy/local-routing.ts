@@ -28,10 +28,10 @@ export type LocalRoutingComponents = Pick<NodeAgentDeps, 'client' | 'clock' | 'n
   readonly onSilent: (nodes: ReadonlySet<string>) => void;
 };
 
-/** In one round; the others follow in turn. */
+/** The most nodes probed in one round. Further nodes are probed in later rounds. */
 const PROBED_MAX = 64;
 const PROBE_ATTEMPTS = 4;
-/** A metered link is probed once in so many passes through all nodes. */
+/** A metered link is probed only once in this many passes through all nodes. */
 const METERED_PASSES = 12;
 
 /** `observe` and `end` must not overlap; `probe` may run beside them. */
@@ -44,7 +44,7 @@ export class LocalRouting {
   #silent: ReadonlySet<string> = new Set();
   #unprobed: Node[] = [];
   #passes = 0;
-  /** The inputs of `unserved`. */
+  /** The inputs from which `unserved` was last computed. */
   #described: unknown;
 
   constructor(components: LocalRoutingComponents) {
@@ -55,7 +55,8 @@ export class LocalRouting {
   /** Renews the corrections and the health check, if anything has changed. */
   async observe(): Promise<void> {
     const { own, nodeName } = this.#components;
-    // An earlier observation of a pod that does not answer is still newer than the stored one.
+    // Keep the earlier observation of a pod that is missing from this one. It is still newer than
+    // the stored state.
     const pods = new Map([...(this.#observed?.pods ?? []), ...(await own.pods())]);
     const observed = { nodeName, pods, proxy: own.proxy() };
     if (!isDeepStrictEqual(observed, this.#observed)) await this.#correct(observed);
@@ -63,7 +64,10 @@ export class LocalRouting {
     if (this.#passes > 0) await this.#describe(observed);
   }
 
-  /** Probes the tunnels of the next nodes: the mesh watches no worker, and on a worker nobody. */
+  /**
+   * Probes the tunnels of the next batch of nodes. The mesh's view is not enough: a replica's mesh
+   * does not watch workers, and a worker's mesh watches no node.
+   */
   async probe(stop: AbortSignal): Promise<void> {
     const { client, members, nodeName, onSilent } = this.#components;
     const deps = { ...this.#components, apiPortOf: (name: string) => members.get(name)?.apiPort };
@@ -89,7 +93,7 @@ export class LocalRouting {
     onSilent(silent);
   }
 
-  /** The agents see the stored state again. */
+  /** Removes the corrections, so that the agents see the stored state again. */
   async end(): Promise<void> {
     const { slices, services, clock, onSilent } = this.#components;
     this.#ended.abort();

@@ -16,9 +16,15 @@ export type HealthSources = {
   readonly pods: Pick<PodsAgent, 'runtimeProblem' | 'isShuttingDown'>;
   /** A refused nftables table fails `skein status`, but the node stays Ready. */
   readonly ruleHealth: Pick<RuleHealth, 'refusals'>;
-  /** Warnings, by the name of their check: the node works without a resolver or a proxy. */
+  /**
+   * Warnings, by the name of their check. They do not fail the check, since a node works without a
+   * resolver or a proxy.
+   */
   readonly problems: Readonly<Record<string, () => string | undefined>>;
-  /** Why a replica gives way to the other of two. Default: it never does. */
+  /**
+   * Returns why this replica, one of two, has given up its addresses to the other after a network
+   * cut. Default: it never does.
+   */
   readonly cutOff?: () => string | undefined;
 };
 

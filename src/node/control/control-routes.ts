@@ -60,7 +60,7 @@ export type ControlComponents = {
 const TTL_SECONDS_MAX = 30 * 86_400;
 /** Members of the first release support a single key of service account tokens only. */
 const TOKEN_KEYS_LEVEL = 2;
-/** Enough to find one member that is up. */
+/** The most addresses in a join token; enough to find one member that is up. */
 const ADDRESSES_MAX = 16;
 
 const withPeer = (address: string, peer: string): string =>
@@ -104,7 +104,8 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
         const text = `--role: expected worker or witness, got "${role}"; without --role the cluster chooses`;
         throw new SkeinError('config-invalid', text);
       }
-      // A member of release 0.3.0 would give the keys for any token.
+      // Require the feature level, because a member of release 0.3.0 ignores a token's role, and
+      // would grant the cluster's keys for any token.
       requireLevel(consensus.levels().level, role === 'worker' ? WORKERS_LEVEL : WITNESS_LEVEL);
       return createToken(components, request, role);
     },
@@ -218,7 +219,8 @@ function networkRoutes({ core, config, client, clock }: ControlComponents): Cont
       name: await addPodRange({ client, consensus, site: await readSiteNetworks() }, String(cidr)),
     }),
     'POST /network/families': async (request) => {
-      // This machine's address of the new family is in no member record yet.
+      // Include this machine's default addresses of both families. Its address in the new family is
+      // in no member record yet.
       const nodeAddresses = [
         ...config.advertiseAddress,
         defaultAddress('IPv4'),

@@ -32,7 +32,8 @@ export class NodeHealthChecks {
   report(): readonly NodeHealth[] {
     const { quota, freeSpace, votersFreeSpace } = this.#core;
     const integrity = this.#core.refusedPeers.problem();
-    // A node without free space still serves reads and deletions.
+    // The space checks are not among `checks`, so they do not affect readiness: a node without free
+    // space still serves reads and deletions.
     return [
       ...this.checks.map(({ name, check }) => ({ check: name, why: check() })),
       { check: 'space', why: quota.problem() },

@@ -32,7 +32,7 @@ const NOT_SERVED =
   'this server does not offer that command through its API; a sandbox, for one, has no replicated volumes, scheduled backups, upgrades or fleet';
 
 const CORE_ACCESS: RemoteAccess = {
-  // The tree of actors names all pods of the node.
+  // Needs `nodes/proxy`, because the tree of actors names all pods of the node.
   'GET /actors': [{ verb: 'get', group: '', resource: 'nodes', subresource: 'proxy' }],
   'GET /images': mayList('nodes'),
   'GET /manifests': mayList('manifests.skein.io'),
@@ -76,7 +76,7 @@ export async function serveRemoteRoute(
   }
 }
 
-/** The body of a POST; of another request, the parameters of its URL. */
+/** Returns the body of a POST, or the URL's query parameters for any other method. */
 async function readFields({ request }: Exchange): Promise<Record<string, unknown>> {
   if (request.method === 'POST') return parseBody(await readBody(request));
   return Object.fromEntries(new URLSearchParams(request.url?.split('?')[1]));

@@ -103,7 +103,7 @@ export function hasQuorum(
   return leader !== undefined && reachable.length * 2 > voters.length;
 }
 
-/** With this node. */
+/** The connected peers, including this node. */
 const connectedPeers = (mesh: Peers): ReadonlySet<string> =>
   new Set([mesh.self, ...mesh.peers().flatMap(({ peer, connected }) => (connected ? peer : []))]);
 
@@ -137,8 +137,8 @@ export function reportRotation(store: StoreReader): RotationStatus | undefined {
 }
 
 /**
- * Omitted for members that are away or have not answered since they connected: they may return with
- * another version.
+ * Returns a member's feature levels and version. They are omitted for a member that is away or has
+ * not answered since it connected, because it may return with another version.
  */
 function levelsOf(known: MemberLevels | undefined): Pick<MemberStatus, 'levels' | 'version'> {
   if (known === undefined) return {};

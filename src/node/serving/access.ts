@@ -35,7 +35,7 @@ export type AccessComponents = {
 
 type FileKey = keyof AccessConfig & `${string}${'File' | 'Config'}`;
 
-/** As upstream's. */
+/** The same timeout as in upstream Kubernetes. */
 const WEBHOOK_TIMEOUT_MS = 30_000;
 const API_AUDIENCES = [DEFAULT_ISSUER];
 
@@ -75,7 +75,10 @@ export function permissionsOf(
   );
 }
 
-/** The same without a store: `create` is given the built-in authorizers and the policies of ABAC. */
+/**
+ * As `permissionsOf`, but without a store: `create` is given the built-in authorizers and the ABAC
+ * policies.
+ */
 export async function authorizersOf<P extends Pick<Permissions, 'setChain'>>(
   components: AccessComponents,
   config: AccessConfig,
@@ -135,8 +138,8 @@ function chainOfFlags(config: AccessConfig): AuthorizationConfig {
 }
 
 /**
- * Returns all that authenticates besides the cluster's certificates, service accounts and console.
- * `clusterPems` are its CAs. Rejects with config-invalid.
+ * Returns all configured authenticators other than the cluster's certificates, service accounts and
+ * console. `clusterPems` are the cluster's CA certificates. Rejects with config-invalid.
  */
 export async function authenticationOf(
   components: AccessComponents & { readonly store: Pick<StoreReader, 'get'> },
@@ -208,12 +211,16 @@ async function tokenWebhookOf(
     audiences: API_AUDIENCES,
   });
   components.followed.add(webhook);
-  // A session that is refused here may still be valid, for other audiences or through the proxy.
+  // Never send a console session token to the webhook. A token that was refused here may still be
+  // valid for other audiences, or through the proxy.
   return async (token, wanted) =>
     token.startsWith(SESSION_TOKEN_PREFIX) ? undefined : webhook.verify(token, wanted);
 }
 
-/** `proxyPems` must be named to clients, or the proxy may not show its certificate. */
+/**
+ * Returns the authenticating proxy and its CAs. The TLS server must list `proxyPems` among its
+ * accepted client CAs, or the proxy may not present its certificate.
+ */
 async function proxyOf(
   components: AccessComponents,
   config: AccessConfig,
@@ -250,7 +257,8 @@ export async function admissionOf(
   config: AccessConfig & Pick<NodeConfig, 'enableAdmissionPlugins' | 'disableAdmissionPlugins'>,
 ): Promise<VerbsOptions> {
   const key = 'admissionControlConfigFile';
-  // Only a list of plugins to disable can contradict the other.
+  // Without a config file, only the plugin lists are validated. They can contradict each other only
+  // if the list of disabled plugins is not empty.
   if (config[key] === '' && config.disableAdmissionPlugins.length === 0) return {};
   const { choosePlugins } = await import('../../api/admission/chain.ts');
   const plugins = choosePlugins(config.enableAdmissionPlugins, config.disableAdmissionPlugins);

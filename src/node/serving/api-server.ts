@@ -130,8 +130,8 @@ export async function startApi(
 }
 
 /**
- * Calls `disconnect` when a key loses its trust: a watch or a stream is authenticated only at its
- * start. Returns the function that stops it.
+ * Calls `disconnect` when a CA key is no longer trusted, because a watch or a stream is
+ * authenticated only at its start. Returns the function that stops it.
  */
 function onDrop(keyring: Keyring, disconnect: () => void): () => void {
   let before = keyring.trusted;

@@ -14,12 +14,18 @@ export type RenewalComponents = {
   readonly renew: () => Promise<void>;
 };
 
-/** A twelfth of their lifetime: many consecutive failures do no harm. */
+/** A twelfth of the certificates' lifetime, so that many consecutive failures do no harm. */
 export const RENEW_AFTER_MS = 30 * 86_400_000;
-/** No timer tells that the clock was set, after which clients may refuse the certificates. */
+/**
+ * The wall clock is polled, because no timer fires when it is set, and clients may refuse the
+ * certificates after such a jump.
+ */
 export const CHECK_MS = 60_000;
 
-/** Both are wall times. After the clock was set back the age is unknown: rather renew too early. */
+/**
+ * Both arguments are wall times. If the clock was set back, the certificate's age is unknown, so it
+ * is renewed to be safe.
+ */
 export const isRenewalDue = (madeAtMs: number, nowMs: number): boolean =>
   nowMs < madeAtMs || nowMs - madeAtMs >= RENEW_AFTER_MS;
 

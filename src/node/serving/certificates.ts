@@ -17,7 +17,10 @@ import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 
 type AuthorityFile = Pick<SigningKeys, 'caCertificatePem' | 'caKeyPem'>;
 
-/** An administrator's certificate cannot be revoked, so even one of an unset clock has an end. */
+/**
+ * The expiry of an administrator's certificate that is issued while the clock is not set. Such a
+ * certificate cannot be revoked, so it needs an expiry even then.
+ */
 const UNSET_CLOCK_ADMIN_END_MS = Date.UTC(2029, 0, 1);
 
 export const authorityOf = (file: AuthorityFile): KeyPair => ({
@@ -26,8 +29,8 @@ export const authorityOf = (file: AuthorityFile): KeyPair => ({
 });
 
 /**
- * Issues a serving certificate, followed by those that link its CA to former ones. Called at every
- * start, so that it matches the node's addresses.
+ * Issues a serving certificate, followed by the cross certificates that link its CA to former CAs.
+ * Called at every start, so that the certificate matches the node's addresses.
  */
 export async function servingCertificate(
   file: ClusterFile,
@@ -70,7 +73,10 @@ export async function adminKubeconfig(
   });
 }
 
-/** A period that includes the real time, whatever `clock` shows: a year, or `ifUnsetMs`. */
+/**
+ * Returns a validity period that includes the real time even if `clock` is wrong. It starts in 1970
+ * and ends a year from now, or `ifUnsetMs` from now if the clock is not set.
+ */
 function validity(clock: Clock, ifUnsetMs: number): IssueOptions {
   return { clock, hasNoStart: true, ...(!isClockSet(clock.nowMs()) && { lifetimeMs: ifUnsetMs }) };
 }

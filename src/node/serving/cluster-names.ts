@@ -62,7 +62,8 @@ export function clusterKubeconfig(
 ): Promise<string> {
   const { clusterName, endpoint } = readApiNames(core.store);
   const host = endpoint ? joinHostPort(endpoint.address, endpoint.port) : apiEndpoint(config);
-  // A worker passes connections on to a replica, whose certificate lacks the worker's address.
+  // A worker passes connections on to a replica, whose certificate lacks the worker's address. So a
+  // kubeconfig for a worker's address verifies the server name `kubernetes` instead.
   const isOfWorker = readWorkers(core.store).some(
     ({ api }) => api === URL.parse(server ?? '')?.host,
   );
@@ -73,16 +74,16 @@ export function clusterKubeconfig(
 }
 
 /**
- * Publishes the names of this node's settings, and writes admin.kubeconfig. Renews that and the
- * serving certificate when names change; when keys change and before they expire, also the
- * contexts in users' files.
+ * Publishes the API names in this node's settings, and writes admin.kubeconfig. When the names
+ * change, it renews admin.kubeconfig and the serving certificate. When the keys change, and before
+ * the certificates expire, it also renews the contexts in users' kubeconfig files.
  */
 export async function keepCertificatesFresh(
   { core, api, client, clock, random, log }: NamesComponents,
   config: NodeConfig,
 ): Promise<FreshCertificates> {
   const { store, keyring } = core;
-  // Names this node itself, so that it also works without a quorum.
+  // admin.kubeconfig points at this node itself, so that it also works without a quorum.
   const writeKubeconfig = async () => {
     const text = await clusterKubeconfig(core, config, `https://${apiEndpoint(config)}`);
     await writePrivateFile(dataPaths(config.dataDir).adminKubeconfig, text);

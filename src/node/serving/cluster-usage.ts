@@ -64,7 +64,10 @@ export function serveUsage(
   };
 }
 
-/** An untrusted worker must not steer the autoscaling of other nodes' pods. Throws if it is malformed. */
+/**
+ * Validates an untrusted worker's usage, and keeps only the pods bound to that worker, so that it
+ * cannot steer the autoscaling of other nodes' pods. Throws if the usage is malformed.
+ */
 function confined(store: StoreReader, node: string, usage: NodeUsage): NodeUsage {
   expectValid(NODE_USAGE, usage, `the usage of ${node}`);
   const pods = usage.pods.filter(({ namespace, pod: name }) => {

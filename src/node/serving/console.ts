@@ -19,7 +19,10 @@ export function maybeConsoleGate(
   return new ConsoleGate({ ...components, servers });
 }
 
-/** The names of the whole cluster come first, since they outlive every node. */
+/**
+ * Returns the origins of the cluster's API. The cluster-wide names come first, since they outlive
+ * every node.
+ */
 export function apiServers(store: StoreReader, apiPort: number): ConsoleServer[] {
   const { endpoint, tlsSan } = readApiNames(store);
   const names = [

@@ -1,6 +1,6 @@
 /**
- * The check `access` of `skein doctor`: reads the files for authentication, authorization, admission
- * and audit with the code of a start. It calls no server and writes nothing.
+ * The check `access` of `skein doctor`. It reads the files for authentication, authorization,
+ * admission and audit with the same code as a node's start. It calls no server and writes nothing.
  */
 
 import { stat } from 'node:fs/promises';
@@ -53,7 +53,10 @@ export async function diagnoseAccess(config: NodeConfig): Promise<Diagnosis[]> {
   return orElse(findings, valid).map((finding) => ({ check: 'access', ...finding }));
 }
 
-/** A start opens the audit log, which would create it. */
+/**
+ * Checks only that the audit log's path is no directory. Opening the log, as a start does, would
+ * create the file.
+ */
 async function refuseDirectory(path: string): Promise<void> {
   const found = await stat(path).catch(ifMissing(undefined));
   if (found?.isDirectory()) throw new Error(`--audit-log-path: ${path} is a directory`);
@@ -62,7 +65,7 @@ async function refuseDirectory(path: string): Promise<void> {
 function findingOf(error: unknown, role: 'worker' | undefined): Finding {
   const message = messageOf(error);
   if (!isRoot() && isUnreadable(error)) return notTried(message);
-  // A worker reads none of these files.
+  // A worker reads none of these files, so a fault matters only after its promotion.
   if (role === 'worker') return warning(message, `${REMEDY} before this worker is promoted`);
   return failure(message, `${REMEDY}: the node does not start with it`);
 }

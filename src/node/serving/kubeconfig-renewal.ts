@@ -1,4 +1,6 @@
-/** Has the contexts renewed that `skein up` and `skein kubeconfig` wrote into users' files. */
+/**
+ * Renews the contexts that `skein up` and `skein kubeconfig` wrote into users' kubeconfig files.
+ */
 
 import { fileURLToPath } from 'node:url';
 import { readWrittenContexts } from '../../host/kubeconfig/written-contexts.ts';
@@ -15,15 +17,18 @@ export type KubeconfigRenewal = {
   readonly signal: AbortSignal;
   /** Makes a kubeconfig with a new certificate. */
   readonly issue: () => Promise<string>;
-  /** The trusted CA certificates, and those by which former CAs signed later ones. PEM. */
+  /**
+   * As PEM: `bundle` has the trusted CA certificates, and `links` the cross certificates with which
+   * former CAs signed later ones.
+   */
   readonly authority: { readonly bundle: string; readonly links: readonly string[] };
 };
 
-/** A process of its own, since it takes on the users' ids. */
+/** The renewal runs in a separate process, because it switches to each user's uid. */
 const PROGRAM = fileURLToPath(new URL('../../host/kubeconfig/renew-main.ts', import.meta.url));
 const DEADLINE_MS = 180_000;
 
-/** Starts that process only if a context is due. Never rejects: failures are logged. */
+/** Runs PROGRAM, but only if a context is due for renewal. Never rejects: failures are logged. */
 export async function maybeRenewKubeconfigs(
   { clock, log, signal, issue, authority }: KubeconfigRenewal,
   dataDir: string,

@@ -1,6 +1,7 @@
 /**
- * The kubelet API of the workers whose home this replica is. A worker passes the connections of its port
- * here, so it needs no certificate, sees no client's token, and decides nothing.
+ * Serves the kubelet API for the workers that are connected to this replica. A worker forwards the
+ * connections to its kubelet port here, so it needs no certificate, sees no client's token, and
+ * makes no access decisions.
  */
 
 import type { Duplex } from 'node:stream';
@@ -29,7 +30,10 @@ type Served = {
 
 export class WorkerKubelets {
   readonly #components: WorkerKubeletsComponents;
-  /** Made at the first connection. A worker with a new address has a new record. */
+  /**
+   * Each worker's server is created at its first connection. A worker with a new address has a new
+   * record, and so gets a new server and certificate.
+   */
   readonly #servers = new WeakMap<WorkerRecord, Served>();
   readonly #connections = new Set<Duplex>();
 
@@ -37,7 +41,10 @@ export class WorkerKubelets {
     this.#components = components;
   }
 
-  /** Serves a connection that was made to the port of `worker`. Rejects without a certificate. */
+  /**
+   * Serves a connection that was made to the kubelet port of `worker`. Rejects if no certificate
+   * can be issued.
+   */
   async accept(worker: WorkerRecord, connection: Duplex): Promise<void> {
     this.#connections.add(connection);
     connection.on('error', () => {}).once('close', () => this.#connections.delete(connection));
@@ -55,7 +62,8 @@ export class WorkerKubelets {
     const known = this.#servers.get(worker);
     const [keys, nowMs] = [keyring.keys, clock.nowMs()];
     if (known?.keys === keys && !isRenewalDue(known.madeAtMs, nowMs)) return known.server;
-    // A connection that has come through the worker shows that it lives; this node's checks do not.
+    // No health checks: this replica's checks say nothing about the worker, and a connection that
+    // came through the worker already shows that it is alive.
     const components = { ...this.#components, nodeName: worker.node, health: [] };
     const server = this.#issue(worker).then((tls) =>
       createKubeletServer(components, { port: 0, tls }),

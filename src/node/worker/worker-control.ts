@@ -36,7 +36,10 @@ export type WorkerControlComponents = {
 };
 
 const STATUS_DEADLINE_MS = 3000;
-/** The home gives up its survey a little earlier, and the command a little later. */
+/**
+ * The replica gives up its cluster check a little before this deadline, and the `skein` command a
+ * little after it.
+ */
 const CHECK_DEADLINE_MS = 62_000;
 const LEAVE_DEADLINE_MS = 30_000;
 const CHAOS_STOP_DEADLINE_MS = 55_000;
@@ -88,7 +91,10 @@ async function skippedManifests({ manifestsDir, nodeName }: NodeConfig): Promise
   }));
 }
 
-/** Undefined without a home, or without its answer. A `question` that fails rejects instead. */
+/**
+ * Asks the worker's home for its status. Undefined if there is no home, or if it does not answer.
+ * With a `question`, a failed request rejects instead.
+ */
 async function askHome(
   { uplink }: WorkerCore,
   question?: StatusQuestion,

@@ -35,7 +35,7 @@ import type { CommonCore, Starting } from '../context.ts';
 
 export type WorkerCore = CommonCore &
   OwnAddresses & {
-    /** As it was at the start. */
+    /** `cluster.json` as it was at the start. */
     readonly cluster: WorkerFile;
     readonly membership: WorkerMembership;
     readonly uplink: Uplink;
@@ -103,7 +103,10 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
   return { ...addresses, cluster, mesh, store: copy, site, membership, uplink, vault };
 }
 
-/** In this thread: a worker has no election to win, and a second thread would cost memory. */
+/**
+ * Starts the mesh in the main thread. Unlike a replica, a worker has no Raft timing to protect, and
+ * a second thread would cost memory.
+ */
 async function startMesh({ config, paths, shared, stops, onFatal }: Starting): Promise<MeshNode> {
   const mesh = await createMesh(
     { ...shared, logger: shared.log },
@@ -137,7 +140,8 @@ async function startBeacons(starting: Starting, mesh: MeshNode, uplink: Uplink):
 async function readMembership(starting: Starting, mesh: MeshNode): Promise<WorkerFile> {
   const { paths, shared } = starting;
   const file = await readNodeFile(paths.cluster);
-  // It was read before the directory was locked.
+  // The role was chosen from this file before the data directory was locked, so the file may have
+  // changed since.
   if (file?.role !== 'worker') throw new SkeinError('role-changed', 'this node is no worker');
   const machine = await readMachineRecord(paths.machine);
   const fault = identityFault({

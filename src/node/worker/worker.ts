@@ -179,7 +179,11 @@ async function openPorts({ core, config, shared: { log }, stops }: Context): Pro
   return kubelet.port;
 }
 
-/** The home first: it is known to have a leader. But its relay if it has one, as it cannot be dialled. */
+/**
+ * Returns the replicas' API endpoints in the order to try. The worker's home comes first, because
+ * it is known to have a leader. If the link to the home is relayed, the home cannot be dialled, so
+ * the relay comes first instead.
+ */
 function apiEndpoints({ membership, uplink, mesh }: WorkerCore): Endpoint[] {
   const first = mesh.paths().find(({ peer }) => peer === uplink.home)?.via ?? uplink.home;
   const isFirst = ({ peer }: { readonly peer: string }) => Number(peer === first);

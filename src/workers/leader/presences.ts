@@ -1,22 +1,27 @@
 /**
- * The leader's verdict on each worker. A worker with a session at some replica is present, at no cost.
- * One without is asked directly, and lost when it does not answer. Pure: time is passed in.
+ * The leader's verdict on each worker. A worker with a session at some replica is present, and is
+ * not asked. A worker without a session is asked directly, and is lost if it does not answer. Pure:
+ * time is passed in.
  */
 
 import type { Presence } from '../../../agents/cluster/index.ts';
 import type { Report } from '../../membership/liveness/protocol.ts';
 import type { PeerId } from '../../mesh/types.ts';
 
-/** A worker is lost no sooner after its last sign of life, as a replica. */
+/** The least time from a worker's last sign of life until it is lost; the same as for a replica. */
 const LOST_MS = 2500;
 /** Time for a worker whose session was closed to open another, before it is asked. */
 const MOVE_MS = 1000;
-/** The same when the leader is new, or has lost a replica: hundreds of workers move at once then. */
+/**
+ * Replaces MOVE_MS when the leader is new or has lost a replica, because hundreds of workers may
+ * then move at once.
+ */
 const MASS_MOVE_MS = 6000;
 const ASK_AGAIN_MS = 500;
 /**
- * Open questions. Each costs a handshake: hundreds would keep the workers that they ask about from
- * opening a session. One that has not had its turn MASS_MOVE_MS after it was due to be lost is lost.
+ * The most questions that may be pending at once. Each costs a handshake, and hundreds of
+ * handshakes would keep those same workers from opening a session. A worker that has still not been
+ * asked MASS_MOVE_MS after its `lostAtMs` is declared lost without a question.
  */
 const QUESTIONS_MAX = 16;
 
@@ -32,12 +37,12 @@ const isAsked = ({ askAtMs, answer }: Absence): boolean =>
   askAtMs === Infinity && answer !== 'none';
 
 export class Presences {
-  /** By worker and replica; the newest report is the last. */
+  /** The reports by worker, then by replica. A worker's newest report is the last entry. */
   readonly #sessions = new Map<PeerId, Map<PeerId, Report>>();
   readonly #absent = new Map<PeerId, Absence>();
   readonly #workers = new Set<PeerId>();
 
-  /** Begins to judge `worker`; its session may have been reported before. */
+  /** Starts tracking `worker`. A replica may already have reported its session. */
   add(worker: PeerId, nowMs: number): void {
     if (this.#workers.has(worker)) return;
     this.#workers.add(worker);
@@ -64,7 +69,7 @@ export class Presences {
     if (this.#endSession(worker, home)) this.#setAbsent(worker, lastSignMs + MOVE_MS, lastSignMs);
   }
 
-  /** Nothing is known of the sessions at `home` any more. */
+  /** Forgets all sessions at `home`, because that replica's reports no longer arrive. */
   homeLost(home: PeerId, nowMs: number): void {
     for (const worker of [...this.#sessions.keys()]) {
       if (this.#endSession(worker, home)) this.#setAbsent(worker, nowMs + MASS_MOVE_MS, nowMs);
@@ -74,7 +79,7 @@ export class Presences {
   /** The outcome of a question of `step`: undefined if the worker gave no report. */
   answered(worker: PeerId, report: Report | undefined, nowMs: number): void {
     const absence = this.#absent.get(worker);
-    // Otherwise the question belongs to an earlier absence.
+    // If no question is pending, this answer belongs to an earlier absence and is ignored.
     if (absence === undefined || !isAsked(absence)) return;
     if (report !== undefined) {
       this.#absent.set(worker, {
@@ -114,7 +119,9 @@ export class Presences {
       : { kind: 'suspect' };
   }
 
-  /** True if that was the worker's last session. */
+  /**
+   * Removes the session of `worker` at `home`. Returns true if it was the worker's last session.
+   */
   #endSession(worker: PeerId, home: PeerId): boolean {
     const homes = this.#sessions.get(worker);
     if (homes?.delete(home) !== true || homes.size > 0) return false;

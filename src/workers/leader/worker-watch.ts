@@ -1,4 +1,7 @@
-/** Runs `Presences` for one term of leadership: reads the replicas' attendance, and asks workers. */
+/**
+ * Runs `Presences` for one term of leadership. It reads from each replica which workers have a
+ * session there (its "attendance"), and asks the other workers directly.
+ */
 
 import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -15,7 +18,7 @@ export type WorkerWatchComponents = {
   readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'openStream' | 'request'>;
   readonly store: StoreReader;
   readonly clock: Clock;
-  /** The verdicts on replicas: the sessions of a lost one do not count. */
+  /** The liveness of the replicas. The sessions at a lost replica do not count. */
   readonly replicas: NodeLiveness;
   /** Follows the sessions of this replica; see Gateway. */
   readonly followOwn: (listener: (attendance: readonly Attendance[]) => void) => () => void;
@@ -23,13 +26,19 @@ export type WorkerWatchComponents = {
   readonly onChange: () => void;
 };
 
-/** With the link's 3.25 s of silence, a dead host is noticed within 5 s. */
+/**
+ * A dead host's link closes after up to 3.25 s of silence. With this deadline added, the host is
+ * noticed within 5 s.
+ */
 const ASK_DEADLINE_MS = 1500;
 const OPEN_DEADLINE_MS = 3000;
 const REOPEN_MS = 1000;
-/** Changes are collected, since each makes the node-lifecycle controller look at all nodes. */
+/**
+ * Changes are batched for this long, since each notification makes the node-lifecycle controller
+ * check all nodes.
+ */
 const STEP_MS = 50;
-/** After such a look the next one waits for this long for each worker. */
+/** The least pause between two notifications is this time multiplied by the number of workers. */
 const REST_PER_WORKER_MS = 0.25;
 
 /** Watches from its creation until `stop`. Sends nothing while the cluster has no workers. */
@@ -109,7 +118,8 @@ export class WorkerWatch {
       if (signal.aborted) stream.abort();
       for await (const frame of stream.frames) this.#record(replica, decode(frame) as Attendance[]);
     } catch {
-      // The replica is starting, stopping or out of reach; all three end in the same way.
+      // The replica is starting, stopping or out of reach. In all three cases its sessions are
+      // forgotten below, and the stream is reopened later.
     }
     reading.abort();
     this.#reading.delete(replica);

@@ -39,7 +39,7 @@ import type { Call } from '../protocol.ts';
 import { isObjectKey, type ParsedCall, parseCall } from './parse-call.ts';
 
 export type CallComponents = {
-  /** Authorizes the reads of nodes too. */
+  /** A client that also authorizes the reads that it makes as a node. */
   readonly client: Client;
   readonly store: Pick<StoreReader, 'get'>;
 };
@@ -73,13 +73,16 @@ const KINDS: Readonly<Record<Exclude<Call['method'], 'requestToken'>, readonly u
   delete: ['PersistentVolume', 'Pod', 'ResourceSlice'],
 };
 const PROVISIONER = 'local-volume-provisioner';
-/** They draw the traffic of Ingresses and load balancers to the worker. */
+/** These annotations on a Node attract the traffic of Ingresses and load balancers to it. */
 const SERVING_ANNOTATIONS = [PROXY_ANNOTATION, PORTS_ANNOTATION];
 
 const ANY = v.optional(v.unknown());
 const metadataWith = (fields: v.ObjectEntries) =>
   exactObject({ uid: ANY, resourceVersion: ANY, ...fields });
-/** Without its annotation a mirror pod would pass for one that a user has made. */
+/**
+ * A worker may patch only the status of a pod. If it could remove the mirror annotation, its mirror
+ * pod would pass for a pod that a user has created.
+ */
 const STATUS_PATCH = exactObject({ metadata: v.optional(metadataWith({})), status: ANY });
 const FINALIZERS_PATCH = exactObject({ metadata: metadataWith({ finalizers: ANY }) });
 const CAPACITY = exactObject({ storage: ANY });
@@ -115,7 +118,10 @@ export async function makeCall(
 const writtenBy = ({ method, args }: ParsedCall): object =>
   method === 'patch' ? (args[2] as PatchBody).body : (args[1] as object);
 
-/** The client cannot authorize by selector, so the selector is added here. */
+/**
+ * Lists the worker's own ResourceSlices. The client cannot authorize a list by its selector, so the
+ * list runs as the API server, with the node's selector added here.
+ */
 function listOwnSlices(client: Client, caller: Caller, options: unknown) {
   const { fieldSelector } = options as { fieldSelector?: string };
   const selectors = [`spec.nodeName=${caller.node}`, ...(fieldSelector ? [fieldSelector] : [])];
@@ -123,7 +129,10 @@ function listOwnSlices(client: Client, caller: Caller, options: unknown) {
   return client.as(user, groups).list('ResourceSlice', { fieldSelector: selectors.join() });
 }
 
-/** When a pod's name has passed to a pod of another node, the worker must learn that its own is gone. */
+/**
+ * Throws NotFound if the pod of this name is bound to another node. When another pod has taken over
+ * the name, the worker must learn that its own pod is gone.
+ */
 function hideOthersPod(store: CallComponents['store'], { node }: Caller, key: ObjectKey): void {
   const pod = store.get(keyOf('Pod', key.name, key.namespace))?.object as Pod | undefined;
   if (pod !== undefined && pod.spec.nodeName !== node) throw notFound(FOLLOWED.Pod, key.name);
@@ -132,7 +141,8 @@ function hideOthersPod(store: CallComponents['store'], { node }: Caller, key: Ob
 function checkNodeWrite(caller: Caller, { metadata, spec }: Partial<Node>): void {
   const set = SERVING_ANNOTATIONS.find((key) => metadata?.annotations?.[key] != null);
   if (set !== undefined && !caller.isServing) throw forbidden(caller, `set the annotation ${set}`);
-  // Every node would route that range to the worker, even if it is another node's.
+  // Every node would route the chosen range to the worker, even if the range belongs to another
+  // node.
   if (spec?.podCIDR != null || spec?.podCIDRs != null) throw forbidden(caller, 'set its podCIDR');
 }
 

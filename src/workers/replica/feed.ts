@@ -1,6 +1,7 @@
 /**
- * Sends one worker the changes of its view, in batches. A batch takes the worker's copy to the state
- * of one revision. Only keys wait, not versions: a slow worker skips versions and costs no memory.
+ * Sends one worker the changes of its view, in batches. A batch takes the worker's copy to the
+ * state of one revision. Only the changed keys are queued, not the objects' versions, so a slow
+ * worker skips versions instead of building up a backlog.
  */
 
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -19,7 +20,10 @@ export type FeedComponents = {
   readonly clock: Clock;
   /** The item of TOKEN_KEY_ID. */
   readonly tokenKey: () => Item;
-  /** Called when `feed` begins or ends to follow the pods of `namespace`, as peers of policies. */
+  /**
+   * Called when `feed` starts or stops following the pods of `namespace`, which the worker's
+   * NetworkPolicies may select as peers.
+   */
   readonly onPeers: (feed: Feed, namespace: string, follows: boolean) => void;
 };
 
@@ -45,11 +49,17 @@ export class Feed {
   #serving: { readonly view: ServingView; readonly unfollow: () => void } | undefined;
   #isStale = true;
   #dirty = new Set<Key>();
-  /** The worker keeps these as an earlier home sent them, until the serving view knows better. */
+  /**
+   * Keys that the serving view may contain, but has not decided yet (see `isUndecided`). Until it
+   * has, the worker keeps the objects that an earlier home sent.
+   */
   readonly #undecided = new Set<Key>();
-  /** Until the first batch is sent. */
+  /**
+   * The checksums of the objects that the worker already holds. Undefined once the first batch is
+   * being sent.
+   */
   #held: ReadonlyMap<Key, number> | undefined;
-  /** Batches begun. */
+  /** The number of batches begun. */
   #batches = 0;
   #isSending = false;
   #next: { readonly timer: Timer; readonly dueMs: number } | undefined;
@@ -92,13 +102,13 @@ export class Feed {
     this.#schedule(delayMs);
   }
 
-  /** The worker's own view may have other keys now. */
+  /** Call when the set of keys in the worker's own view may have changed. */
   viewChanged(): void {
     this.#isStale = true;
     this.#schedule(0);
   }
 
-  /** The worker's own view has `part` now, and has lost nothing. */
+  /** Adds `part` to the worker's own view. Call only if the view has lost nothing. */
   viewGrew(part: OwnView): void {
     const { keys, peerNamespaces } = this.#view;
     if (!part.peerNamespaces.isSubsetOf(peerNamespaces)) this.viewChanged();
@@ -144,12 +154,16 @@ export class Feed {
       if (this.#isClosed) return;
       const batch = this.#take();
       if (batch.length > 0) await this.#send(batch, timeBudget);
-      // A timer that fired meanwhile found this loop running.
+      // A timer that fired during the send returned early because this loop was running, so its
+      // batch is sent here.
     } while (this.#next === undefined && (this.#dirty.size > 0 || this.#isStale));
     this.#isSending = false;
   }
 
-  /** Fixes the next batch, within one turn of the event loop. */
+  /**
+   * Captures the keys and objects of the next batch within one turn of the event loop, so that all
+   * are from the same revision.
+   */
   #take(): Pending[] {
     const { store } = this.#components;
     this.#refreshView();
@@ -188,7 +202,10 @@ export class Feed {
     for (const { key } of this.#components.store.view(prefix).values()) this.#dirty.add(key);
   }
 
-  /** Decides what a worker may see beside its serving view: undefined for any other key. */
+  /**
+   * Returns the form in which the worker may see `key`, not counting its serving view. Undefined if
+   * the worker may not see the key.
+   */
   #projectionOf(key: Key) {
     if (this.owns(key)) return WHOLE;
     if (!key.startsWith(PODS)) return sharedProjection(key);

@@ -1,4 +1,7 @@
-/** Follows the store once for all workers of this replica, and tells each feed what concerns it. */
+/**
+ * Watches the store once for all workers of this replica, and passes each feed the changes that
+ * concern its worker.
+ */
 
 import { NodePods } from '../../api/auth/nodes/node-pods.ts';
 import { WORKERS_PREFIX } from '../../membership/worker-records.ts';
@@ -16,10 +19,16 @@ export type FeedsComponents = ServingViewComponents & {
   readonly tokenKeyId: () => string | undefined;
 };
 
-/** Every node's change goes to every worker, so in a large cluster they are collected for a while. */
+/**
+ * A change of any node goes to every worker, so these changes are batched, for longer in a large
+ * cluster.
+ */
 const NODE_DELAY = { perWorkerMs: 2, maxMs: 2000 };
 const OF_NODES = [prefixOf('Node'), WORKERS_PREFIX];
-/** They decide whose pods are the peers of policies. */
+/**
+ * Changes under these prefixes can alter the namespaces whose pods a NetworkPolicy may select as
+ * peers.
+ */
 const OF_POLICIES = [prefixOf('NetworkPolicy'), prefixOf('Namespace')];
 const PODS = prefixOf('Pod');
 
@@ -28,9 +37,11 @@ export class Feeds {
   readonly #views: OwnViews;
   readonly #watches: readonly StoreWatch[];
   readonly #byNode = new Map<string, Feed>();
-  /** Of each feed's own pods. */
+  /** For each feed, the watch on the pods bound to its worker. */
   readonly #podWatches = new Map<Feed, StoreWatch>();
-  /** By the namespace whose pods they hold as peers of policies. */
+  /**
+   * For each namespace, the feeds whose workers hold its pods as possible peers of NetworkPolicies.
+   */
   readonly #peerFeeds = new Map<string, Set<Feed>>();
   readonly #servingViews = new Map<ServingScope, ServingView>();
   #tokenKey: Item;
@@ -47,7 +58,10 @@ export class Feeds {
     });
   }
 
-  /** Resolves when `open` need not index all pods in one turn of the event loop. */
+  /**
+   * Resolves when the index of pods by node is built. Wait for it before `open`, which would
+   * otherwise index all pods in one turn of the event loop.
+   */
   whenIndexed(): Promise<void> {
     return NodePods.in(this.#components.store).whenIndexed(this.#components.clock);
   }
@@ -141,13 +155,17 @@ export class Feeds {
     for (const feed of this.#byNode.values()) {
       if (feed.owns(key)) {
         feed.changed(key);
-        // A claim names its volume, and a volume its Secrets.
+        // The changed object may refer to other objects now: a claim names its volume, and a volume
+        // names its Secrets.
         if (project === undefined) feed.viewChanged();
       } else if (isShared) feed.changed(key, delayMs);
     }
   }
 
-  /** A worker's own pods reach it through the index by node. */
+  /**
+   * Passes a pod's change to the workers that hold it as a policy peer. A worker's own pods are
+   * handled by `#ownPodChanged`.
+   */
   #routePeerPod(event: StoreEvent): void {
     const { key } = event.object;
     const feeds = this.#peerFeeds.get(parseKey(key)?.namespace ?? '');

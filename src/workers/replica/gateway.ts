@@ -78,7 +78,11 @@ export class Gateway {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** The leader hears of it as of the loss of this replica, which gives the workers time to move. */
+  /**
+   * Stops serving workers. The leader sees the attendance stream end instead of single sessions,
+   * and so treats the stop like the loss of this replica, which gives the workers more time to
+   * move.
+   */
   stop(): void {
     this.#stopping.abort(new SkeinError('aborted', 'this replica is stopping'));
     this.#listeners.clear();

@@ -24,9 +24,13 @@ import { type FollowedKind, keyOf, prefixOf } from '../followed.ts';
 import { DNS_CONFIG_KEYS } from './shared-view.ts';
 
 export type OwnView = {
-  /** Held whole. Some may not exist yet. */
+  /**
+   * The keys of the objects that the worker gets in full. Some of the objects may not exist yet.
+   */
   readonly keys: Set<Key>;
-  /** The namespaces whose pods the policies of its pods may select. */
+  /**
+   * The namespaces in which the NetworkPolicies that apply to the worker's pods may select peers.
+   */
   readonly peerNamespaces: ReadonlySet<string>;
 };
 
@@ -43,7 +47,10 @@ const REFERRED: Readonly<Record<string, FollowedKind>> = {
   persistentvolumeclaims: 'PersistentVolumeClaim',
 };
 
-/** Besides pods: how the objects of a node are found in their text, and then checked. */
+/**
+ * How to find the objects other than pods that belong to a node. `valuesOf` extracts candidate node
+ * names from the object's JSON text, for the index. `nodeOf` then checks the parsed object.
+ */
 const OF_NODE = {
   PersistentVolumeClaim: {
     valuesOf: stringsAfter(`${SELECTED_NODE}":"`),
@@ -61,7 +68,10 @@ const OF_NODE = {
   },
 } as const;
 
-/** A namespace whose policies have more different namespace selectors counts as selecting all. */
+/**
+ * If a namespace's policies have more distinct namespace selectors than this, they are treated as
+ * selecting all namespaces.
+ */
 const SELECTORS_MAX = 32;
 
 /** Computes the views of all workers from indexes that follow the store until `close`. */
@@ -100,8 +110,8 @@ export class OwnViews {
   }
 
   /**
-   * What the change of a pod adds to the view of `node`, without a look at its other pods. Undefined
-   * if the view may lose something, which depends on them.
+   * Returns what the change of one pod adds to the view of `node`, without reading the node's other
+   * pods. Undefined if the view may lose something, which can be decided only from all its pods.
    */
   addedBy({ type, object, previous }: StoreEvent, node: string): OwnView | undefined {
     if (type === 'delete') return undefined;
@@ -160,7 +170,8 @@ export class OwnViews {
     if (!claim?.spec.volumeName) return [];
     const volumeKey = keyOf('PersistentVolume', claim.spec.volumeName);
     const { claimRef, csi } = (this.#store.get(volumeKey)?.object as PersistentVolume)?.spec ?? {};
-    // Anybody may write a volume's name into a claim; only the binder makes the volume point back.
+    // Add the Secrets only if the volume is bound to this claim. Anybody may write a volume's name
+    // into a claim, but only the binder makes the volume's `claimRef` point back.
     if (claimRef?.uid !== claim.metadata.uid) return [volumeKey];
     const secrets = [csi?.nodeStageSecretRef, csi?.nodePublishSecretRef, csi?.nodeExpandSecretRef];
     return [
@@ -194,7 +205,8 @@ function peerNamespacesOf(store: StoreReader, namespace: string): string[] {
         peers.set(JSON.stringify(peer.namespaces), peer);
       }
     }
-    // A named port of a destination is looked up in whichever pod has its address.
+    // An egress rule that has a named port and allows all peers or IP blocks needs the pods of all
+    // namespaces, because the name is looked up in whichever pod has the destination address.
     selectsAll ||= egress.some(
       ({ peers, ports }) =>
         ports !== 'all' && ports.names.length > 0 && (peers === 'all' || peers.blocks.length > 0),

@@ -1,6 +1,7 @@
 /**
- * Checks the form of a worker's call. The client trusts its callers' types and spreads their options
- * into the request, so nothing may pass here that the HTTPS API would not decode. Pure.
+ * Validates a worker's call. The in-process client trusts its callers' types and copies their
+ * options into the request, so this check must reject everything that the HTTPS API would not
+ * decode. Pure.
  */
 
 import * as v from 'valibot';

@@ -1,7 +1,8 @@
 /**
- * What a trusted worker holds in order to serve: the AddressPools, and exactly the objects that a
- * translation of the Ingresses and Gateways reads. They are published together after the translation,
- * so that no worker has a route without its certificate.
+ * The serving view: the objects that a trusted worker needs in order to serve load balancer
+ * addresses and routes. These are the AddressPools, and exactly the objects that are read when
+ * Ingresses and Gateways are translated into routes. They are published together after the
+ * translation, so that no worker has a route without its certificate.
  */
 
 import { POOL_KIND } from '../../../agents/common/address-pools.ts';
@@ -39,14 +40,20 @@ const OF_ROUTES = (Object.keys(FOLLOWED) as FollowedKind[])
   .map(prefixOf)
   .filter((prefix) => prefix !== POOLS);
 
-/** One for all workers of a scope. It is kept up to date while one of them follows it. */
+/**
+ * One instance is shared by all workers with the same scope. It is kept up to date while at least
+ * one worker follows it.
+ */
 export class ServingView {
   readonly #components: ServingViewComponents;
   readonly #scope: ServingScope;
   readonly #watches = new Map<string, StoreWatch>();
   readonly #listeners = new Set<(keys: readonly Key[]) => void>();
   #items: ReadonlyMap<Key, Item> = new Map();
-  /** Of the latest update; undefined if that has failed, or was outdated while nobody followed. */
+  /**
+   * The reads of the latest update. Undefined if that update failed, or became outdated while no
+   * worker followed the view.
+   */
   #reads: RecordedReads | undefined;
   #updated = Promise.resolve();
   #isQueued = false;
@@ -61,7 +68,7 @@ export class ServingView {
     return this.#items.get(key);
   }
 
-  /** True if no translation has succeeded yet, and one might put `key` into the view. */
+  /** True if no translation has succeeded yet, and a translation might put `key` into the view. */
   isUndecided(key: Key): boolean {
     if (this.#items.has(SERVING_GRANT)) return false;
     return key === SERVING_GRANT || OF_ROUTES.some((prefix) => key.startsWith(prefix));
@@ -94,7 +101,8 @@ export class ServingView {
 
   async #update(): Promise<void> {
     const { store, clock, log } = this.#components;
-    // Never in the turn in which the store applies a write.
+    // Yield first, so that the update never runs in the event loop turn in which the store applies
+    // a write.
     await new Promise<void>((resolve) => clock.soon(resolve));
     this.#isQueued = false;
     const reads = new RecordedReads(store, (prefix) => this.#watch(prefix));
@@ -134,7 +142,10 @@ export class ServingView {
   }
 }
 
-/** Its result is what `reads` has recorded. */
+/**
+ * Runs the translation of routes only to record in `reads` which objects it needs. The routes
+ * themselves are discarded.
+ */
 async function translate(reads: RecordedReads, clock: Clock): Promise<void> {
   const { translateAll } = await import('../../../agents/common/routing/translate.ts');
   const { withCaches } = await import('../../../agents/common/routing/cache.ts');
@@ -142,7 +153,10 @@ async function translate(reads: RecordedReads, clock: Clock): Promise<void> {
   await runYielding(withCaches(translateAll(reads)), clock);
 }
 
-/** As `untilProxyNeeded`: the translation's code is not loaded before. */
+/**
+ * True if there may be routes to serve, like the condition of `untilProxyNeeded`. The translation's
+ * code is not loaded until then.
+ */
 function hasRoutes(reads: RecordedReads): boolean {
   return (
     reads.stored('Ingress').length + reads.stored(GATEWAY_KINDS.Gateway).length > 0 ||
@@ -150,7 +164,7 @@ function hasRoutes(reads: RecordedReads): boolean {
   );
 }
 
-/** Reads the store, and gives the same answer to a repeated question. */
+/** Reads the store and records what was read. A repeated read returns the first result. */
 class RecordedReads implements RoutingView {
   readonly #store: StoreReader;
   readonly #onRead: (prefix: string) => void;

@@ -1,4 +1,7 @@
-/** The sessions of the workers whose home this replica is, and the requests that need one. */
+/**
+ * The sessions of the workers that are connected to this replica (their "home"), and the requests
+ * that need a session.
+ */
 
 import { toApiError } from '../../api/status.ts';
 import { sleep, withDeadline } from '../../lib/async.ts';
@@ -48,15 +51,21 @@ type Session = {
   /** Undefined if the worker offers nothing, or is not trusted. */
   readonly scope: ServingScope | undefined;
   report: Report;
-  /** Undefined until the worker has named what it holds. */
+  /** Undefined until the worker has listed the objects that it already holds. */
   feed: Feed | undefined;
 };
 
 const HELLO_DEADLINE_MS = 10_000;
 const BARRIER_DEADLINE_MS = 4000;
-/** After this many checks without a leader the workers are sent away: another replica may have one. */
+/**
+ * After `checksMax` consecutive checks without a leader, all sessions are ended, because another
+ * replica may have a leader.
+ */
 const LEADERLESS = { checkMs: 2000, checksMax: 2 };
-/** Each report goes on to the leader, and may become a write. */
+/**
+ * The least time between two reports of one worker. Each report is forwarded to the leader, and may
+ * cause a write.
+ */
 const REPORT_GAP_MS = 500;
 const KEY_LENGTH_MAX = 1024;
 
@@ -91,7 +100,7 @@ export class Sessions {
     if (session !== undefined) this.#end(session, 0);
   }
 
-  /** Everybody who has a session. */
+  /** All workers that have a session here, with their reports. */
   attendance(): Attendance[] {
     return [...this.#sessions].map(([peer, { report }]) => ({ peer, report }));
   }
@@ -106,7 +115,7 @@ export class Sessions {
   /** Serves CALL_METHOD. */
   async call(call: unknown, from: PeerId): Promise<CallAnswer> {
     const { node, feed } = this.established(from);
-    // Brings the view up to date, by which the call is checked.
+    // Bring the worker's view up to date first, because the call is authorized against it.
     feed.flush();
     const outcome = await makeCall(
       this.#components,
@@ -168,7 +177,10 @@ export class Sessions {
     return session;
   }
 
-  /** After a read barrier, so that the worker's copy never goes back in time when it changes homes. */
+  /**
+   * Decides the answer to a hello message. A read barrier comes first, so that the worker's copy
+   * never goes back in time when the worker moves here from a replica that is further ahead.
+   */
   async #admit(peer: PeerId, hello: Hello): Promise<ReplicaFrame> {
     const { store, clusterId, hasLeader, workerOf, restrictsNodes } = this.#components;
     if (!hasLeader()) return { kind: 'unavailable', why: 'it knows no leader' };
@@ -195,7 +207,8 @@ export class Sessions {
     const { node, stream } = session;
     const held = await readHeld(next);
     await this.feeds.whenIndexed();
-    // A first batch without it would take away the routes that the worker is serving.
+    // Wait for the serving view. A first batch without it would delete the routes that the worker
+    // is serving.
     const serving = await this.#servingViewOf(session);
     if (this.#sessions.get(stream.peer) !== session) return;
     session.feed = this.feeds.open({
@@ -222,7 +235,7 @@ export class Sessions {
     return scope && this.#components.mayWorkersServe() ? this.feeds.servingView(scope) : undefined;
   }
 
-  /** The feature level may have risen since a session began. */
+  /** Adds the serving view to sessions that began before the feature level allowed it. */
   #maybeAddServing(): void {
     for (const session of this.#sessions.values()) {
       const { feed } = session;
@@ -239,7 +252,7 @@ export class Sessions {
     this.#components.onAttendance({ peer: stream.peer, silentMs });
   }
 
-  /** Runs while there are sessions. */
+  /** Checks periodically that this replica has a leader, for as long as there are sessions. */
   #watchLeader(failedChecks: number): void {
     const { clock, hasLeader } = this.#components;
     this.#leaderCheck ??= clock.after(LEADERLESS.checkMs, () => {

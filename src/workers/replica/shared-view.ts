@@ -31,8 +31,9 @@ export function itemOf(value: object): Item {
 }
 
 /**
- * Computes each version's item once for all workers. Items have no resourceVersion, so that a change
- * of another field is not sent.
+ * Returns a projection that computes the item of each object version once for all workers. Items
+ * have no resourceVersion, so that a change to an omitted field does not change the item and is not
+ * sent.
  */
 function projection<T>(reduce: (object: T) => object | undefined): Projection {
   const items = new WeakMap<StoredObject, Item | undefined>();
@@ -48,10 +49,16 @@ function projection<T>(reduce: (object: T) => object | undefined): Projection {
 const NODE_CONDITIONS = ['Ready', 'NetworkUnavailable'];
 
 const NODE_LABELS = [ZONE_LABEL, ROLE_LABEL, ...BALANCER_NODE_LABELS];
-/** They follow the condition Ready, and would send each change of it a second and third time. */
+/**
+ * These taints follow from the Ready condition. If they were included, each change of that
+ * condition would be sent a second and a third time.
+ */
 const IMPLIED_TAINTS = [TAINT_NOT_READY, TAINT_UNREACHABLE];
 
-/** For tunnels, topology and probes. After a power cut every worker gets this of every node. */
+/**
+ * Keeps the fields that workers need for tunnels, topology and probes. The result must be small:
+ * after a power cut every worker is sent the reduced form of every node.
+ */
 function reduceNode({ metadata, spec = {}, status = {} }: Node): Node {
   const { name, uid, labels = {}, annotations = {} } = metadata;
   const { podCIDR, podCIDRs, unschedulable, taints = [] } = spec;
@@ -81,7 +88,10 @@ function reduceNode({ metadata, spec = {}, status = {} }: Node): Node {
 const pick = (all: Readonly<Record<string, string>>, isKept: (key: string) => boolean) =>
   Object.fromEntries(Object.entries(all).filter(([key]) => isKept(key)));
 
-/** For the selectors of policies and listeners, the consent that routes need, and kept logs. */
+/**
+ * Keeps the fields that workers need: the labels for the selectors of NetworkPolicies and Gateway
+ * listeners, the annotation by which a namespace consents to routes, and the uid for kept logs.
+ */
 function reduceNamespace({ metadata: { name, uid, labels, annotations } }: Namespace): object {
   const shared = annotations?.[SHARE_ANNOTATION];
   return {
@@ -89,7 +99,7 @@ function reduceNamespace({ metadata: { name, uid, labels, annotations } }: Names
   };
 }
 
-/** For the peers of NetworkPolicies. */
+/** Keeps the fields needed to match a pod as a peer of NetworkPolicies. */
 function reducePod({ metadata, spec, status }: Pod): Pod | undefined {
   if (status?.podIP === undefined || spec.hostNetwork) return undefined;
   const { name, namespace, uid, labels } = metadata;
@@ -108,7 +118,7 @@ function reducePod({ metadata, spec, status }: Pod): Pod | undefined {
 /** Another node's pod, for a worker whose policies may select it. */
 export const PEER_POD = projection(reducePod);
 
-/** By prefix. */
+/** The objects that every worker holds: for each key prefix, the form in which they are sent. */
 export const SHARED: ReadonlyMap<string, Projection> = new Map([
   [prefixOf('Service'), WHOLE],
   [prefixOf('ServiceCIDR'), WHOLE],

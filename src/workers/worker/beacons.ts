@@ -1,6 +1,7 @@
 /**
- * A worker without a home announces its addresses on the local network. The replicas that hear it
- * dial it, and it learns their addresses from their hello messages.
+ * A worker that has no session with a replica multicasts its addresses on the local network. The
+ * replicas that receive the beacon dial the worker, which learns their addresses from their hello
+ * messages.
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -19,7 +20,10 @@ export type BeaconsComponents = {
   readonly log: Logger;
 };
 
-/** Resolves with the function that stops it. While the worker has a home, no timer runs. */
+/**
+ * Starts sending beacons, and resolves with the function that stops it. While the worker has a
+ * session, no timer runs.
+ */
 export async function sendBeacons(
   { identity, mesh, uplink, clock, log }: BeaconsComponents,
   options: DiscoveryOptions,

@@ -4,7 +4,10 @@ import type { Logger } from '../../lib/logger.ts';
 import { StoreState } from '../../store/state.ts';
 import type { Store, StoredObject } from '../../store/types.ts';
 
-/** Its revisions are its own; objects keep the cluster's resourceVersion in their text. */
+/**
+ * The copy counts its own revisions. Each object keeps the cluster's resourceVersion in its JSON
+ * text.
+ */
 export type Copy = StoreState & Pick<Store, 'readBarrier'>;
 
 /** What a session needs of a copy. */

@@ -6,8 +6,9 @@ import type { PeerId } from '../../mesh/types.ts';
 export type Candidate = { readonly peer: PeerId; readonly zone: string | undefined };
 
 /**
- * Replicas of the worker's zone come first. Otherwise the order is a hash of both ids (rendezvous
- * hashing), so that workers spread evenly, and those of a lost replica over all the others.
+ * Replicas in the worker's zone come first. Within each group the order is by a hash of both peer
+ * ids (rendezvous hashing). So workers spread evenly, and the workers of a lost replica spread over
+ * all the other replicas.
  */
 export function orderHomes(self: Candidate, replicas: readonly Candidate[]): PeerId[] {
   const rank = ({ peer, zone }: Candidate): string =>

@@ -27,7 +27,7 @@ export type WorkerMembershipComponents = {
   readonly log: Logger;
   /** Replaces `cluster.json` durably. */
   readonly save: (file: NodeFile) => Promise<void>;
-  /** Called after the file says so. */
+  /** Called after the change has been written to `cluster.json`. */
   readonly onEnd: (why: WorkerEnd) => void;
 };
 
@@ -53,7 +53,8 @@ export class WorkerMembership {
     const changes = copy.revision();
     this.#unfollow = [
       followMembers(copy, ({ members }) => {
-        // The saved copy may be older than the file.
+        // Ignore the members in the copy as it was loaded from disk, which may be older than
+        // `cluster.json`.
         if (members.length > 0 && copy.revision() > changes) this.#update({ members });
       }),
       followCidrs(copy, () => this.#update(currentCidrs(copy, this.#file))),
@@ -77,7 +78,7 @@ export class WorkerMembership {
     );
   }
 
-  /** Fetches the keys from `by`, and turns `cluster.json` into that of a replica. */
+  /** Fetches the keys from `by`, and rewrites `cluster.json` as a replica's file. */
   async promoted(by: PeerId): Promise<void> {
     const { mesh } = this.#components;
     if (this.#isEnded) return;
@@ -90,7 +91,10 @@ export class WorkerMembership {
     await this.#endWith({ ...grant, node, peer, localKey, ...fresh }, 'promoted');
   }
 
-  /** The replicas change with the id, so that the worker cannot return to one of the old cluster. */
+  /**
+   * Saves the recovered cluster's id together with its replicas, so that the worker cannot return
+   * to a replica of the old cluster.
+   */
   async recovered({ clusterId, members }: Successor): Promise<void> {
     if (!this.#isEnded) await this.#endWith({ ...this.#file, clusterId, members }, 'recovered');
   }

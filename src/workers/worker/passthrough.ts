@@ -24,9 +24,12 @@ export type KubeletPortComponents = {
 
 const CONNECT_DEADLINE_MS = 2000;
 const API_CONNECTIONS_MAX = 4096;
-/** Half of the streams that the mesh allows a worker: its session and its images need theirs. */
+/**
+ * Half of the streams that the mesh allows a worker. The rest is left for its session and its image
+ * transfers.
+ */
 const KUBELET_CONNECTIONS_MAX = 32;
-/** Finds a dead replica or client behind a silent watch. */
+/** TCP keep-alive detects a dead replica or client on an idle connection, such as a quiet watch. */
 const KEEP_ALIVE_MS = 30_000;
 
 /** Passes connections to the API port of the first of `replicas` that takes them. */
@@ -69,7 +72,8 @@ async function passThrough(
     for (const end of [client, upstream]) {
       if (end instanceof Socket) end.setKeepAlive(true, KEEP_ALIVE_MS);
     }
-    // A client that never closes its half must not keep its place.
+    // After the replica has ended its side, close an idle client. A client that never closes its
+    // half would otherwise occupy a connection slot for ever.
     upstream.once('end', () => client.setTimeout(KEEP_ALIVE_MS, () => client.destroy()));
     // A failure of either end destroys both.
     pipeline(client, upstream, client, () => {

@@ -24,8 +24,9 @@ export type RemoteClientComponents = InformerComponents & {
 const CALL_DEADLINE_MS = 30_000;
 
 /**
- * Creates the client of a worker. `as` selects only the page of metrics: the home makes every call as
- * this node. What only controllers use throws an InvariantError.
+ * Creates the client of a worker. `as` only selects the component under which metrics are recorded,
+ * because the home makes every call as this node. Methods that only controllers use throw an
+ * InvariantError.
  */
 export function createRemoteClient(components: RemoteClientComponents): LocalClient {
   const { uplink, metrics } = components;
@@ -61,7 +62,7 @@ export function createRemoteClient(components: RemoteClientComponents): LocalCli
   return derive('system:node:', 'skein');
 }
 
-/** Callers often pass a whole `metadata`. */
+/** Keeps only the namespace and name, because callers often pass a whole `metadata`. */
 const bare = ({ namespace, name }: ObjectKey): ObjectKey => ({ namespace, name });
 
 function ofControllers(): never {
@@ -75,7 +76,8 @@ async function send<T>(uplink: RemoteClientComponents['uplink'], call: Call): Pr
       throw toApiError(error);
     });
   const outcome = answer as CallAnswer;
-  // If the session ends first, the next one begins with a read barrier.
+  // Wait until the copy has the call's effect. If the session ends first, that is no error: the
+  // next session begins with a read barrier, and so includes the effect.
   await session.applied(outcome.batch);
   if ('status' in outcome) throw new ApiError(outcome.status);
   return parseJson(outcome.text) as T;

@@ -22,11 +22,17 @@ export type SavedCopyComponents = {
   readonly log: Logger;
 };
 
-/** The file is a row of parts, each encrypted in a turn of its own and preceded by its length. */
+/**
+ * The file is a sequence of parts, each preceded by its length. Each part is encrypted in a
+ * separate turn of the event loop.
+ */
 const PART_BYTES = 256 * 1024;
 const LENGTH_BYTES = 4;
 const DELAY_MIN_MS = 1000;
-/** The whole file is written each time, so a larger one waits longer: 50 kB a second at most. */
+/**
+ * The whole file is written each time, so the delay before a save grows with its size. That limits
+ * the average rate to 50 kB a second.
+ */
 const BYTES_PER_MS = 50;
 
 export class SavedCopy {
@@ -75,7 +81,10 @@ export class SavedCopy {
   }
 }
 
-/** Binds a part to its position, so that a file that has lost its end does not decrypt. */
+/**
+ * The context with which a part is encrypted. It binds the part to its offset and to whether it is
+ * the last, so that a truncated file does not decrypt.
+ */
 const placeOf = (offset: number, isLast: boolean): string => `copy ${offset} ${isLast}`;
 
 function* encodeParts(objects: readonly StoredObject[], vault: Vault): Generator<Uint8Array> {

@@ -1,6 +1,6 @@
 /**
- * Service account tokens for a worker's pods. It has no key to sign them, so it keeps the last one of
- * each pod on disk: a pod could not restart without one while the worker is cut off.
+ * Service account tokens for a worker's pods. A worker has no key to sign tokens, so it keeps each
+ * pod's last token on disk. Without that, a pod could not restart while the worker is cut off.
  */
 
 import { createHash } from 'node:crypto';

@@ -18,9 +18,9 @@ export class Session {
   readonly home: PeerId;
   readonly #stream: MeshStream;
   readonly #frames: AsyncIterator<Uint8Array>;
-  /** Batches applied. */
+  /** The number of batches applied. */
   #batches = 0;
-  /** Resolves with false when the session ends first. */
+  /** Resolves with true when the next batch is applied, or with false if the session ends first. */
   #next = Promise.withResolvers<boolean>();
 
   constructor(stream: MeshStream) {
@@ -75,7 +75,10 @@ export class Session {
     this.#next.resolve(false);
   }
 
-  /** Names what the copy has, so that only differences are sent. Returns the keys beyond the limit. */
+  /**
+   * Sends the keys and checksums of the copy, so that the home sends only differences. Returns the
+   * keys that were left out because of HELD_MAX.
+   */
   async #sendHeld(copy: FedCopy): Promise<readonly Key[]> {
     const objects = [...copy.view('/').values()];
     const named = Math.min(objects.length, HELD_MAX);

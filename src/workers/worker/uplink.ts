@@ -35,9 +35,15 @@ export type UplinkComponents = {
   readonly record: OwnRecord;
   /** Call `reportChanged` when its result may have changed. */
   readonly report: () => Report;
-  /** `by` has made this node a member. If it rejects, the next replica is asked. */
+  /**
+   * Called when replica `by` reports that this worker was promoted. If the callback rejects, the
+   * next replica is asked.
+   */
   readonly onPromoted: (by: PeerId) => Promise<void>;
-  /** No session is opened under the old cluster id. If it rejects, the next replica is asked. */
+  /**
+   * Called when a replica reports that the cluster was recovered under a new id; no session is
+   * opened under the old id. If the callback rejects, the next replica is asked.
+   */
   readonly onRecovered: (successor: Successor) => Promise<void>;
   readonly onRemoved: () => void;
 };
@@ -47,7 +53,9 @@ const OPEN_DEADLINE_MS = 5000;
 const SESSION_WAIT_MS = 4000;
 const SYNC_DEADLINE_MS = 15_000;
 const PING_DEADLINE_MS = 5000;
-/** Before the next replica is tried, by the number of rounds through all of them. */
+/**
+ * The delay before the next replica is tried. It grows with each failed round through all replicas.
+ */
 const BACKOFF = { initialMs: 100, maxMs: 5000, factor: 3, jitter: 0.8 };
 
 /** Runs from its creation until `stop`. */
@@ -55,7 +63,7 @@ export class Uplink {
   readonly #components: UplinkComponents;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
-  /** Set from its first batch on. */
+  /** The current session, set once its first batch has been applied. */
   #session: Session | undefined;
   #whenCurrent = Promise.withResolvers<Session>();
   #pause = new AbortController();
@@ -67,13 +75,17 @@ export class Uplink {
   readonly #homeListeners = new Set<() => void>();
   readonly #lossListeners = new Set<() => void>();
   #isPinging = false;
-  /** The barrier that is under way, and the one that later callers share. */
+  /**
+   * `#barrier` is the read barrier in progress. Callers that arrive meanwhile share `#nextBarrier`,
+   * which starts after it.
+   */
   #barrier: Promise<unknown> = Promise.resolve();
   #nextBarrier: Promise<void> | undefined;
 
   constructor(components: UplinkComponents) {
     this.#components = components;
-    // The leader asks only if it knows of no session.
+    // The leader asks a worker directly only if it knows of no session, so check that the home
+    // still works.
     components.mesh.serve(REPORT_METHOD, async () => {
       this.#doubtHome();
       return this.#stopping.signal.aborted ? null : components.report();
@@ -109,13 +121,13 @@ export class Uplink {
     this.#session?.close();
   }
 
-  /** Sends the report to the home, unless that has it. */
+  /** Sends the report to the home, unless the home already has this report. */
   reportChanged(): void {
     const report = this.#components.report();
     const text = JSON.stringify(report);
     if (this.#session === undefined || text === this.#reported) return;
     this.#reported = text;
-    // A stream that cannot send also ends `follow`.
+    // A failed send needs no handling: the broken stream also ends `Session.follow`.
     this.#session.send({ kind: 'report', report }).catch(() => {});
   }
 
@@ -124,7 +136,7 @@ export class Uplink {
     return (await this.exchange(method, body, options)).answer;
   }
 
-  /** As `request`, with the session whose batches the answer may name. */
+  /** As `request`, but also returns the session to which a batch number in the answer refers. */
   async exchange(
     method: string,
     body: unknown,
@@ -203,7 +215,9 @@ export class Uplink {
         const level = isLost ? 'warn' : 'debug';
         log[level]({ replica: last, reason: this.#problem }, 'this worker has no session');
       }
-      // The router may have a new address, and each replica that cannot be dialled would cost seconds.
+      // Behind NAT, try the same home once more. The session may have broken only because the
+      // router has a new address, and trying each replica that cannot be dialled would cost
+      // seconds.
       if (wasBehindNat) this.#wanted ??= home;
       if (this.#session !== undefined) {
         this.#whenCurrent = Promise.withResolvers();
@@ -250,7 +264,10 @@ export class Uplink {
     }
   }
 
-  /** The link to a home whose main thread is frozen stays up; only a request shows it. */
+  /**
+   * Pings the home, and ends the session if the ping fails. The mesh link to a home whose main
+   * thread is frozen stays up, so only a request can detect the freeze.
+   */
   #doubtHome(): void {
     const session = this.#session;
     this.#pause.abort();

@@ -1,6 +1,7 @@
 /**
- * Moves a worker to a replica of its own zone: after it had to leave one, and after its first start,
- * when it had no Node yet and so no zone. No timer runs while there is nowhere to move.
+ * Moves a worker's session to a replica in the worker's own zone. That is needed after the worker
+ * had to leave such a replica, and after its first start, when it had no Node and so no zone yet.
+ * No timer runs while there is nowhere to move.
  */
 
 import { isNodeReady } from '../../../agents/common/host-state.ts';
@@ -24,9 +25,12 @@ export type ZoneReturnComponents = {
   readonly random: Random;
 };
 
-/** The workers of a zone do not all move at once, nor often to a replica that keeps failing. */
+/**
+ * The jitter keeps the workers of a zone from all moving at once. The growing delay keeps them from
+ * moving often to a replica that keeps failing.
+ */
 const BACKOFF = { initialMs: 60_000, maxMs: 1_800_000, jitter: 0.5 };
-/** After this long without a try the backoff begins again. */
+/** After this long without an attempt the backoff is reset. */
 const CALM_MS = 3_600_000;
 const ASK_DEADLINE_MS = 5000;
 
@@ -36,7 +40,7 @@ export function returnToZone(
   self: Pick<OwnRecord, 'node' | 'peer'>,
 ): () => void {
   const stopping = new AbortController();
-  /** Set until its try has ended. */
+  /** Stays set until the attempt that the timer starts has ended. */
   let timer: Timer | undefined;
   let [tries, triedAtMs] = [0, 0];
   const check = () => {
@@ -47,7 +51,8 @@ export function returnToZone(
   const tryMove = async () => {
     [tries, triedAtMs] = [tries + 1, clock.monotonicMs()];
     const nearer = nearerHome(copy, self, uplink.home, tries);
-    // A session that works is not given up for a replica that only the others reach.
+    // Ask the nearer replica first, so that a working session is not given up for a replica that is
+    // Ready but that this worker cannot reach.
     if (nearer !== undefined && (await hasQuorum(nearer))) uplink.moveTo(nearer);
     timer = undefined;
     check();
@@ -67,7 +72,10 @@ export function returnToZone(
   };
 }
 
-/** Returns a Ready replica of the worker's zone, another at each `turn`, if its home is elsewhere. */
+/**
+ * If the worker's home is in another zone, returns a Ready replica in the worker's zone. Successive
+ * values of `turn` rotate through those replicas.
+ */
 function nearerHome(
   copy: StoreReader,
   self: Pick<OwnRecord, 'node' | 'peer'>,
