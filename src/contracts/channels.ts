@@ -29,8 +29,9 @@ export type RequestOptions = { readonly deadlineMs: number; readonly signal?: Ab
 export type OpenOptions = RequestOptions &
   StreamOptions & {
     /**
-     * True if the caller opens another stream when this one ends, and can lose frames: the mesh ends it
-     * when a better link replaces a relayed one. Default false. Only in the mesh's own thread.
+     * True if the caller opens another stream when this one ends, and tolerates lost frames. The
+     * mesh then ends the stream when a better link replaces a relayed link. Default false. Has an
+     * effect only in the mesh's own thread.
      */
     readonly reopens?: boolean;
   };

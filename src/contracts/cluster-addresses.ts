@@ -1,8 +1,8 @@
 /**
  * Addresses and ports reserved for the cluster itself: the nodes' listeners, and the ranges of pods
- * and Services. No Service, hostPort or load balancer may use them: one on a node's mesh port would
- * cut that node off. Pure; the API validates with it, and the nodes' nftables rules skip stored
- * objects that violate it.
+ * and Services. No Service, hostPort or load balancer may use them; for example, a hostPort on a
+ * node's mesh port would cut that node off. Pure. The API validates with these functions, and the
+ * nodes' nftables rules skip stored objects that violate them.
  */
 
 import { isIP } from 'node:net';
@@ -20,7 +20,7 @@ import {
 export type OwnPort = {
   readonly protocol: 'TCP' | 'UDP';
   readonly port: number;
-  /** The listener: `the mesh between nodes`. */
+  /** What listens on the port, for messages: `the mesh between nodes`. */
   readonly use: string;
   /** The flag that changes the port, if there is one: `--mesh-port`. */
   readonly flag?: string;
@@ -43,7 +43,10 @@ export type ClusterAddresses = {
   readonly nodes: readonly NodeAddresses[];
   /** Ranges that the cluster allocates, each with its use: `10.244.0.0/16`, `pods`. */
   readonly ranges: readonly { readonly cidr: string; readonly of: string }[];
-  /** Networks and machines of the site in those ranges, as far as this node knows. Default none. */
+  /**
+   * The site's own networks and machines that lie within `ranges`, as far as this node knows.
+   * Default none.
+   */
   readonly site?: readonly string[];
   /** The range of `--service-node-port-range`, if a node has set one. */
   readonly nodePorts?: PortRange;
@@ -55,8 +58,9 @@ export type ClusterAddresses = {
 type PortOf = { readonly protocol?: string | undefined; readonly port: number };
 
 /**
- * The packet mark of the probes of `skein why`. The sender's node does not translate their address,
- * and NetworkPolicies take them for its ingress proxy. It shares no bit with the marks that are masks.
+ * The packet mark of the probes of `skein why`. The sending node does not translate the address of
+ * a marked probe, and NetworkPolicies treat the probe as traffic of that node's ingress proxy. The
+ * value shares no bit with the marks that are matched as bit masks.
  */
 export const PROBE_MARK = 0x53;
 
@@ -73,10 +77,16 @@ const SPECIAL: readonly (readonly [cidr: string, what: string])[] = [
   ['ff00::/8', 'is a multicast address'],
 ];
 
-/** Machines of one link mostly have addresses this close to each other. */
+/**
+ * The prefix length of the block around a known machine in which other machines on its link
+ * probably have their addresses.
+ */
 const NEIGHBOURHOOD_BITS = { IPv4: 24, IPv6: 120 } as const;
 
-/** Results of `siteWithin` by range: each allocation asks, and each answer reads all nodes. */
+/**
+ * Caches the results of `siteWithin` by range, because every allocation calls it, and computing it
+ * reads all nodes.
+ */
 const knownWithin = new WeakMap<ClusterAddresses, Map<string, readonly string[]>>();
 
 /** The site's networks and the nodes' addresses that overlap `range`, as CIDR blocks. */
@@ -92,8 +102,9 @@ export function siteWithin(cluster: ClusterAddresses, range: string): readonly s
 }
 
 /**
- * The parts of `range` that are allocated last, since machines of the site have or may have these
- * addresses. Of a network that covers the whole range, only the surroundings of known machines count.
+ * Returns the parts of `range` that are allocated last, since machines of the site have or may have
+ * these addresses. If a site network covers the whole range, only the blocks around known machines
+ * are avoided.
  */
 export function blocksToAvoid(cluster: ClusterAddresses, range: string): IpRange[] {
   const bits = parseRange(range)?.bits ?? 0;
@@ -110,7 +121,10 @@ export function serviceRangesOf({ ranges }: ClusterAddresses): string[] {
   return ranges.flatMap(({ cidr, of }) => (of === 'Services' ? cidr : []));
 }
 
-/** Names what keeps `range` from supplying cluster IPs; undefined if it overlaps nothing. */
+/**
+ * Returns a description of what `range` overlaps, if that keeps it from supplying cluster IPs.
+ * Undefined if it overlaps nothing.
+ */
 export function rivalOfServiceRange(cluster: ClusterAddresses, range: string): string | undefined {
   const other = cluster.ranges.find(
     ({ cidr, of }) => of !== 'Services' && cidrsOverlap(cidr, range),
@@ -152,8 +166,9 @@ export function whyNoServiceAddress(
   }
   const range = cluster.ranges.find(({ cidr }) => cidrContains(cidr, canonical));
   if (range === undefined) return undefined;
-  // The site's network may lie in a range: its nodes still serve load balancers. Not so at the
-  // first address, where port 443 would displace the Service `kubernetes`.
+  // The site's network may lie within a cluster range, and its nodes' addresses must still be
+  // usable for load balancers. The exception is the range's first usable address, where port 443
+  // would displace the Service `kubernetes`.
   const isNode = isOfTrustedNode(cluster, canonical);
   if (isNode && parseIp(canonical) !== (parseRange(range.cidr)?.first ?? 0n) + 1n) return undefined;
   return `belongs to the cluster's ${range.of} (${range.cidr}); choose an address outside of it`;

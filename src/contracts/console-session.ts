@@ -22,7 +22,7 @@ export type ConsoleSession = {
   readonly expiresAtMs: number;
 };
 
-/** Can be exchanged for a session once, at the node that issued it. */
+/** A code that can be exchanged once for a session, at the node that issued it. */
 export type LoginCode = {
   readonly code: string;
   readonly user: string;

@@ -11,7 +11,7 @@ export type ContainerTarget = {
   readonly container: string;
 };
 
-/** A port of a pod, from one of two sides. */
+/** The pod whose port is opened, and the side from which the port is reached. */
 export type PortTarget = Omit<ContainerTarget, 'container'> & {
   /**
    * `localhost`: inside the pod's network namespace, as port-forward needs it. `address`: at the

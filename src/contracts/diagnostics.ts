@@ -13,7 +13,8 @@ export type ObjectRef = {
 
 /**
  * `ok`: nothing is wrong, and the cause says why things are as they are. `unknown`: no fault is
- * known, but the observation behind `ok` is missing, and the cause says why. A Problem has neither.
+ * known, but the observation that would confirm `ok` is missing, and the cause says why. A Problem
+ * never has one of these two severities.
  */
 export type Severity = 'critical' | 'error' | 'warning' | 'unknown' | 'ok';
 
@@ -50,29 +51,40 @@ export type Explanation = {
   readonly remedies: readonly Remedy[];
 };
 
-/** Explains from the objects that `mayRead` allows. Undefined if the object is missing or hidden. */
+/**
+ * Explains an object, using only the objects that `mayRead` allows. Undefined if the object is
+ * missing or hidden.
+ */
 export type Explain = (
   object: ObjectRef,
   mayRead: (object: ObjectRef) => boolean,
 ) => Promise<Explanation | undefined>;
 
-/** One cause with all that it affects; `subject` is the object to mend. */
+/** One cause with all the objects that it affects; `subject` is the object to fix. */
 export type Problem = Omit<Explanation, 'evidence'> & {
-  /** The health check or the witness: it tells apart the problems of one subject and reason. */
+  /**
+   * The name of the health check or witness concerned. It distinguishes problems with the same
+   * subject and reason.
+   */
   readonly part?: string;
   readonly affected: readonly ObjectRef[];
   /** May exceed the length of `affected`. */
   readonly affectedCount: number;
-  /** The first Service, Ingress, Gateway or route that fails its clients because of it. */
+  /**
+   * The first Service, Ingress, Gateway or route that fails its clients because of this problem.
+   */
   readonly outage?: ObjectRef;
 };
 
 /** The objects that may have a problem which the overview could not see. */
 export type Unobserved = {
   readonly count: number;
-  /** Those for which a node should have answered, and has not. With any, the overview is no success. */
+  /**
+   * The number of objects for which a node should have answered, but did not. If it is above 0, the
+   * overview does not count as a success.
+   */
   readonly missedCount: number;
-  /** The first few, beginning with the missed ones. Those have the reason `ProbeMissed`. */
+  /** The first few objects. The missed objects come first, and have the reason `ProbeMissed`. */
   readonly objects: readonly Pick<Explanation, 'subject' | 'reason' | 'cause'>[];
 };
 
@@ -80,7 +92,7 @@ export type Member = {
   readonly node: string;
   readonly role: 'voter' | 'learner' | 'member' | 'worker' | 'untrusted-worker';
   readonly ready: 'True' | 'False' | 'Unknown';
-  /** As the answering node sees it. */
+  /** Whether the member is connected, as the answering node sees it. */
   readonly connected: boolean;
   /** Committed entries that its log lacks; absent if that is unknown. */
   readonly lag?: number;
@@ -91,7 +103,7 @@ export type Member = {
   readonly version?: string;
 };
 
-/** It has no Node. */
+/** A witness has no Node, and so lacks the other fields of a Member. */
 export type Witness = Pick<Member, 'node' | 'connected' | 'version'> & { readonly voter: boolean };
 
 export type WorkloadCount = {
@@ -125,14 +137,14 @@ export type Overview = {
   readonly leader?: string;
   readonly term: number;
   readonly members: readonly Member[];
-  /** Omitted without any. */
+  /** Omitted if the cluster has no witnesses. */
   readonly witnesses?: readonly Witness[];
   readonly workloads: readonly WorkloadCount[];
   /** The most urgent first. */
   readonly problems: readonly Problem[];
   /** May exceed the length of `problems`. */
   readonly problemCount: number;
-  /** Omitted without any. */
+  /** Omitted if there are no unobserved objects. */
   readonly unobserved?: Unobserved;
   /** A risk in how the cluster is set up. It is not counted as a problem. */
   readonly advice?: Pick<Explanation, 'cause' | 'remedies'>;
@@ -140,5 +152,8 @@ export type Overview = {
   readonly timeline: readonly JournalEntry[];
 };
 
-/** A line of /skein/v1/heartbeat, sent every 3 s. Without a quorum a node's replica stands still. */
+/**
+ * A line of /skein/v1/heartbeat, sent every 3 s. While `quorum` is false, the node's copy of the
+ * state is not updated.
+ */
 export type Heartbeat = { readonly quorum: boolean };

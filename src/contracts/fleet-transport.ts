@@ -20,7 +20,10 @@ export type ConnectionEnd = { readonly by: 'us' | 'peer' | 'network'; readonly r
 export interface FleetConnection {
   /** The peer id of the key that the other side proved to have. */
   readonly peerId: string;
-  /** The other side's IP address as this node sees it: that of a replica, if one forwards. */
+  /**
+   * The other side's IP address as this node sees it. If a replica forwards the connection, this is
+   * the replica's address.
+   */
   readonly remoteAddress: string;
   /** Never rejects. A dead path is noticed without traffic too. */
   readonly ended: Promise<ConnectionEnd>;
@@ -58,9 +61,12 @@ export type DialOptions = {
   readonly key: FleetKey;
   /** `host:port`, with an IPv4 address, an IPv6 address in brackets, or a DNS name. */
   readonly addresses: readonly string[];
-  /** The peer id that the other side must prove; undefined takes any, which then learns ours. */
+  /**
+   * The peer id that the other side must prove. If undefined, any peer is accepted, and so learns
+   * our peer id.
+   */
   readonly peerId: string | undefined;
-  /** Called with each address at which another key answers. Default: nothing is. */
+  /** Called with each address at which a peer with another key answers. Default: no callback. */
   readonly onOtherKey?: (address: string) => void;
   /** The `peer` of the connection's streams: a dialled connection is admitted from the start. */
   readonly name: string;

@@ -8,7 +8,7 @@ export type JournalFilter = {
   readonly subject?: Omit<JournalEntry['subject'], 'apiVersion' | 'uid'>;
 };
 
-/** A bounded ring of which every node has a copy, so that it outlives the leader. */
+/** A bounded ring buffer. Every node has a copy, so that the entries outlive the leader. */
 export interface Journal {
   /** Never throws, never waits. Long texts are cut. */
   record(entry: Omit<JournalEntry, 'id' | 'time'>): void;
@@ -16,7 +16,7 @@ export interface Journal {
   read(filter: JournalFilter): readonly JournalEntry[];
 }
 
-/** Lines of `details` beyond these are dropped. */
+/** An entry keeps at most this many lines of `details`. */
 export const DETAILS_MAX = 12;
 
 /** An object as the subject of an entry. */

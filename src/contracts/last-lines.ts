@@ -24,9 +24,9 @@ export type LastLinesQuery = {
   readonly namespace: string;
   /** A pod, or a workload for its pods. It need not exist. Default: all pods. */
   readonly of?: { readonly kind: string; readonly name: string };
-  /** ISO 8601. Runs that ended before it are left out. Default: none is. */
+  /** ISO 8601. Runs that ended before this time are left out. Default: no limit. */
   readonly sinceTime?: string;
-  /** Gets the runs, the last to end first, and returns the few to quote. */
+  /** Given all ended runs, the most recently ended first, returns the few runs to quote. */
   choose(ended: readonly EndedContainer[]): readonly EndedContainer[];
 };
 
@@ -44,7 +44,8 @@ export type EndedReport = LastLinesAnswer & {
 };
 
 /**
- * It authorizes nobody: whoever is shown the answer must have `get` on `pods/log`. It waits only
- * briefly for a node. For a kind that has no pods it finds nothing.
+ * Returns the last lines of ended containers. It does no authorization: the caller must check that
+ * the user has `get` on `pods/log`. It waits only briefly for each node. For a kind that has no
+ * pods it finds nothing.
  */
 export type LastLines = (query: LastLinesQuery) => Promise<LastLinesAnswer>;

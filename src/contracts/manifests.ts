@@ -1,6 +1,6 @@
 /** The annotations by which an applied object names its source. */
 
-/** On each object of a file, with the name of its Manifest. */
+/** Set on each object applied from a manifest file. The value is the name of its Manifest. */
 export const MANIFEST_ANNOTATION = 'skein.io/manifest';
 
 /** On each object of a Bundle, with the Bundle's name. */

@@ -17,7 +17,10 @@ export function describeRoundTrip(way: Way | undefined): string | undefined {
   return ms === undefined ? undefined : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
 }
 
-/** Why mesh and pods are relayed or have no way; undefined if there is nothing to say. */
+/**
+ * Why the mesh link or the pods' path is relayed or missing; undefined if there is no reason to
+ * show.
+ */
 export function describeReasons({ mesh, pods }: NodePath): string | undefined {
   const reasons = [mesh?.reason && `mesh: ${mesh.reason}`, pods?.reason && `pods: ${pods.reason}`];
   return reasons.filter(Boolean).join('; ') || undefined;

@@ -16,12 +16,12 @@ export type MeshPath = {
   readonly roundTripMs?: number;
 };
 
-/** The way between two nodes, as `from` reports it. */
+/** The path between two nodes, as `from` reports it. */
 export type NodePath = {
   readonly from: string;
   /** A node or a witness. */
   readonly to: string;
-  /** Absent where no link is needed: a worker keeps one with a single replica. */
+  /** Absent where no link is needed: a worker keeps a link with only one replica. */
   readonly mesh?: MeshPath;
   /** Absent for a witness, and where a CNI plugin carries the pods' traffic. */
   readonly pods?: Omit<PodPath, 'node'>;

@@ -18,7 +18,7 @@ export type OpenSite<Connection = MeshStream> = (
   signal: AbortSignal,
 ) => Promise<Opened<Connection>>;
 
-/** Whose requests a connection carries, in place of credentials. */
+/** The user on whose behalf a connection carries requests. It takes the place of credentials. */
 export type Vouched = {
   readonly user: HubUser & { readonly extra?: Readonly<Record<string, readonly string[]>> };
   /** If set, the requests are audited and get a 403 with this message. */

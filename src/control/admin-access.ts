@@ -23,7 +23,7 @@ const REQUEST_MS = 10_000;
 /** The text of a `-data` field of a kubeconfig. */
 export const decoded = (data = ''): string => Buffer.from(data, 'base64').toString();
 
-/** Sends to `server`, an https URL, whichever server the kubeconfig names. */
+/** Sends requests to `server`, an https URL. The server in the kubeconfig is ignored. */
 export function adminAccess(server: string, kubeconfig: string): AdminAccess {
   const { clusters, users } = parse(kubeconfig) as Kubeconfig;
   const authority = decoded(clusters?.[0]?.cluster['certificate-authority-data']);

@@ -7,14 +7,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Progress } from './start-progress.ts';
 
 export type Patience = {
-  /** The wait ends after so long without a new step and with next to no work. */
+  /** The wait is given up after this long without a new step and with almost no work done. */
   readonly quietMs: number;
-  /** And after so long in one step: work that does not end is no progress. */
+  /** The wait is also given up after this long in one step, even if the process keeps working. */
   readonly stepMsMax: number;
 };
 
 export type ProgressWait = {
-  /** Resolves with `done` or `ended` (the process has) to end the wait. */
+  /** Returns the current progress. `done`, or `ended` if the process has ended, stops the wait. */
   readonly observe: () => Promise<Progress | 'done' | 'ended'>;
   /** Takes lines for the user. Default: none are shown. */
   readonly show?: (line: string) => void;
@@ -30,12 +30,18 @@ export type WaitOutcome =
   | { readonly kind: 'late'; readonly why: string };
 
 const START_PATIENCE: Patience = { quietMs: 180_000, stepMsMax: 1_800_000 };
-/** A node that only waits uses less of a processor, for its timers and for being asked. */
+/**
+ * The share of a processor above which a node counts as working. A node that only waits uses less,
+ * for its timers and for answering our polls.
+ */
 const WORKING_SHARE = 0.05;
 /** A shorter wait shows nothing. */
 const SILENT_MS = 3000;
 const REMINDER_MS = 30_000;
-/** The pause grows with the wait: on a slow machine, looking takes time from the node. */
+/**
+ * The pause between polls grows with the time waited, because on a slow machine polling takes
+ * processor time from the node.
+ */
 const POLL_MS = { least: 50, most: 1000, share: 0.05 };
 const REAL_TIME = { nowMs: () => performance.now(), sleep: (ms: number) => delay(ms) };
 

@@ -12,7 +12,10 @@ import { http } from '../lib/node-http.ts';
 /** Default data directory of a node. */
 export const DEFAULT_DATA_DIR = '/var/lib/skein';
 
-/** Root also reads streams from a witness, which it does not trust. */
+/**
+ * Limits how much of an error response is read, because root also reads streams from a witness,
+ * which it does not trust.
+ */
 const REFUSAL_BYTES_MAX = 64 * 1024;
 const DEADLINE_MS = 10_000;
 
@@ -35,7 +38,7 @@ export async function callControl<T>(socketPath: string, options: ControlRequest
   const { method, path, body, deadlineMs = DEADLINE_MS } = options;
   const signal = AbortSignal.timeout(deadlineMs);
   const text = body === undefined ? undefined : JSON.stringify(body);
-  // Node.js adds no length to a DELETE.
+  // Set the length explicitly, because Node.js adds no Content-Length to a DELETE.
   const length = Buffer.byteLength(text ?? '');
   const headers = { 'content-type': 'application/json', 'content-length': length };
   const answer = await exchange({ socketPath, method, path, headers, signal }, text).catch(
@@ -157,7 +160,8 @@ function unanswered(socketPath: string, cause: unknown): SkeinError {
   const remedy = denied
     ? 'permission is denied; run this command as root'
     : 'is "skein up" running on this machine, and is --data-dir the same?';
-  // The service of a witness keeps its data beside a node's. `skein up` would create a cluster there.
+  // A witness keeps its data in `<data-dir>-witness`. On such a machine do not suggest `skein up`,
+  // which would create a cluster there.
   const dataDir = dirname(socketPath);
   const isWitness = !existsSync(dataDir) && existsSync(`${dataDir}-witness`);
   const advice = isWitness ? 'this is a witness, not a node; see: skein witness list' : remedy;

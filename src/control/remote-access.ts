@@ -1,6 +1,6 @@
 /** Declares which routes of the control socket the API serves too, and to whom. */
 
-/** A route's path follows this one, as in `GET /skein/v1/commands/volumes`. */
+/** The prefix of the routes' paths in the API, as in `GET /skein/v1/commands/volumes`. */
 export const REMOTE_ROUTES_PATH = '/skein/v1/commands';
 
 /** A permission in all namespaces. */
@@ -18,8 +18,9 @@ export type Permission = {
 export type RemoteAccess = Readonly<Record<string, readonly Permission[]>>;
 
 /**
- * For every route that writes. The node writes under its own identity, so the checks of admission
- * that depend on the user do not apply, and a narrower permission could be used to gain a wider one.
+ * The permission for every route that writes. The node writes under its own identity, so admission
+ * checks that depend on the user do not apply. A user with a narrower permission could use such a
+ * route to gain a wider one.
  */
 export const ADMINISTRATOR: readonly Permission[] = [{ verb: '*', group: '*', resource: '*' }];
 

@@ -135,7 +135,8 @@ async function answer(request: IncomingMessage, routes: ControlRoutes): Promise<
   if (!handler)
     throw new SkeinError('config-invalid', `no such request: ${request.method} ${path}`);
   if (handler instanceof ControlUpload) return upload(request, handler);
-  // The fallback refuses uploads too, and its reason is more useful than their size.
+  // Run the fallback route as an upload, so that the body's size is not checked. The fallback also
+  // refuses uploads, and its reason is more useful than an error about the size.
   if (!named) return upload(request, new ControlUpload(async () => handler({}, path)));
   const body = await readBody(request);
   return handler(body, decodePath(path));

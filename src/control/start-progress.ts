@@ -1,7 +1,7 @@
 /**
  * The progress of a node's start, for the commands that wait for it. The control socket opens last,
- * so until then the node names its step in a file of the data directory. Within a step, the kernel's
- * accounts show whether the process works.
+ * so until then the node writes its current step to a file in the data directory. Within a step,
+ * the kernel's CPU and I/O counters show whether the process is working.
  */
 
 import { readFile, rm, writeFile } from 'node:fs/promises';
@@ -37,13 +37,18 @@ const BYTES_PER_MS = 1024 ** 2 / 1000;
 
 const stepFile = (dataDir: string): string => `${dataDir}/${STEP_FILE}`;
 
-/** In the node, while it holds the data directory. Never rejects: no start fails for this. */
+/**
+ * Writes the current step. Called by the node while it holds the data directory. Never rejects,
+ * because a start must not fail over this file.
+ */
 export async function recordStep(dataDir: string, step: StartStep): Promise<void> {
   const own = await readProcess(process.pid);
   await writeFile(stepFile(dataDir), `${own?.since} ${step}\n`, { mode: 0o600 }).catch(() => {});
 }
 
-/** In the node, when its start has ended in either way. Never rejects. */
+/**
+ * Deletes the step file. Called by the node when its start has succeeded or failed. Never rejects.
+ */
 export async function clearStep(dataDir: string): Promise<void> {
   await rm(stepFile(dataDir), { force: true }).catch(() => {});
 }
@@ -58,7 +63,8 @@ export function observeStart(dataDir: string, pid: number): () => Promise<Progre
     const node = await readProcess(pid);
     if (node === undefined) return undefined;
     const text = await readFile(stepFile(dataDir), 'utf8').catch(() => '');
-    // The file may be of a process that was killed, or empty while it is written.
+    // The file may have been left by a killed process, or be empty while it is being written. So
+    // use it only if it names this process's start time.
     const [since, name = ''] = text.trim().split(' ');
     if (since === node.since) step = START_STEPS[name as StartStep] ?? step;
     return { step, workMs: node.workMs };
@@ -73,7 +79,7 @@ export async function machineWorkMs(): Promise<number> {
 
 async function readProcess(pid: number): Promise<{ since: string; workMs: number } | undefined> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  // Unlike the pid, it is the same in every pid namespace.
+  // The start time identifies the process. Unlike the pid, it is the same in every pid namespace.
   const since = parseProcessStat(stat)?.startTime;
   if (since === undefined) return undefined;
   const io = await readFile(`/proc/${pid}/io`, 'utf8').catch(() => '');

@@ -12,7 +12,10 @@ export type Advice = {
 
 type Cluster = Pick<NodeStatusReport, 'role' | 'members' | 'witnesses'>;
 
-/** Undefined for any other cluster, and on a worker, which does not know of witnesses. */
+/**
+ * Returns the advice if the cluster has two replicas and no witness. Undefined otherwise, and on a
+ * worker, which does not know about witnesses.
+ */
 export function twoMachinesAdvice({ role, members, witnesses = [] }: Cluster): Advice | undefined {
   const replicas = members.filter(
     (one) => one.role !== 'worker' && one.role !== 'untrusted-worker',

@@ -6,7 +6,10 @@
 export type MemberStatus = {
   readonly node: string;
   readonly peer: string;
-  /** The first three are replicas; `member` is one that is not in the Raft group. */
+  /**
+   * `voter`, `learner` and `member` are replicas; a `member` is a replica that is not in the Raft
+   * group.
+   */
   readonly role: 'voter' | 'learner' | 'member' | 'worker' | 'untrusted-worker';
   readonly leader: boolean;
   /** For a worker: whether the leader hears from it. */
@@ -39,7 +42,7 @@ export type PodRangeUsage = {
   readonly nodesMax: number;
 };
 
-/** Of the whole cluster, also of the objects that the reader may not get. */
+/** Counts for the whole cluster, including objects that the reader may not get. */
 export type OutageCounts = { readonly outages: number; readonly missedProbes: number };
 
 export type NodeStatusReport = {
@@ -70,12 +73,15 @@ export type NodeStatusReport = {
   readonly quorum: boolean;
   /** Target number of voters; there are fewer until new members have caught up. */
   readonly votersWanted: number;
-  /** Only for `--check` at a worker or through the API, and not from a replica of release 0.4.0. */
+  /**
+   * Present only for `--check` at a worker or through the API. A replica of release 0.4.0 does not
+   * send it.
+   */
   readonly outageCounts?: OutageCounts;
   /** For `--check` at a worker: the checks of its replica, some of which concern the whole cluster. */
   readonly home?: Pick<NodeStatusReport, 'node' | 'health'>;
   readonly members: readonly MemberStatus[];
-  /** Omitted without any. */
+  /** Omitted if the cluster has no witnesses. */
   readonly witnesses?: readonly WitnessStatus[];
   /** Omitted until the cluster's keys are rotated for the first time. */
   readonly rotation?: RotationStatus;
@@ -88,9 +94,12 @@ export type NodeStatusReport = {
 };
 
 export type RotationStatus = {
-  /** The number of the newest keys; the first ones have 0. */
+  /** The generation of the newest keys. The cluster's original keys are generation 0. */
   readonly generation: number;
-  /** Trust: the old keys still sign. Reissue: the new ones do. Drop: only they are trusted. */
+  /**
+   * `trust`: the old keys still sign. `reissue`: the new keys sign. `drop`: only the new keys are
+   * trusted.
+   */
   readonly phase: 'trust' | 'reissue' | 'drop';
   /** When the phase began (ISO 8601). */
   readonly since: string;

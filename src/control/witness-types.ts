@@ -1,6 +1,6 @@
 /** Responses of the control socket of a witness. */
 
-/** What a running site knows of its cluster. */
+/** What the witness knows of a cluster that it is serving. */
 export type SiteView = {
   readonly addresses: readonly string[];
   readonly voter: boolean;
@@ -16,7 +16,10 @@ export type SiteView = {
 /** One cluster that a witness serves. */
 export type SiteReport = Partial<SiteView> & {
   readonly id: string;
-  /** `waiting`: for `skein witness add`. `failing`: it is restarted. `ended`: it is not. */
+  /**
+   * `waiting`: it waits for `skein witness add`. `failing`: it has failed and is being restarted.
+   * `ended`: it has stopped and is not restarted.
+   */
   readonly state: 'joining' | 'waiting' | 'starting' | 'running' | 'failing' | 'ended';
   readonly problem?: string;
   readonly clusterId?: string;

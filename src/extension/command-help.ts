@@ -16,9 +16,9 @@ export const GROUPS = {
 } as const;
 
 /**
- * The names that complete a word: a resource as kubectl spells it, such as `nodes`; `:kind` for the
- * cluster's resources; or `:name` for the objects of the kind in the preceding argument. A command
- * with `:name` also takes `<kind>/<name>` as one word.
+ * The source of the names that the shell offers for a word: a resource as kubectl spells it, such
+ * as `nodes`; `:kind` for the cluster's resources; or `:name` for the objects of the kind in the
+ * preceding argument. A command with `:name` also takes `<kind>/<name>` as one word.
  */
 export type NameSource = string;
 
@@ -27,13 +27,21 @@ export type CommandHelp = {
   readonly summary: string;
   /** The heading above that line; at the top level one of `GROUPS`. Default: "Commands". */
   readonly group?: string;
-  /** Lines for a shell, by their purpose. Default: one each of the first subcommands. */
+  /**
+   * Example command lines, keyed by their purpose. Default: one example from each of the first
+   * subcommands.
+   */
   readonly examples?: Readonly<Record<string, string>>;
-  /** For each argument in order. Default: file names, if the argument's name stands for a file. */
+  /**
+   * What completes each argument, in order. Default: file names, if the argument's name stands for
+   * a file.
+   */
   readonly argumentNames?: readonly NameSource[];
-  /** The same for the values of flags, by the long flag. */
+  /** What completes the value of each flag, keyed by the long flag. */
   readonly flagNames?: Readonly<Record<string, NameSource>>;
 };
 
-/** By the words after `skein`, such as `token create`. The help lists commands in this order. */
+/**
+ * Keyed by the words after `skein`, such as `token create`. The help lists commands in this order.
+ */
 export type HelpTable = Readonly<Record<string, CommandHelp>>;

@@ -25,9 +25,12 @@ import type {
   WitnessSite,
 } from './host.ts';
 
-/** Every command loads this, so it imports the rest on demand. Each part is optional. */
+/**
+ * Every `skein` command loads this declaration, so it must import the rest of the feature on
+ * demand. Each part is optional.
+ */
 export type Feature = {
-  /** That of its folder. */
+  /** The name of the feature's folder. */
   readonly name: string;
   /** The features whose index.ts it imports. */
   readonly needs?: readonly string[];
@@ -55,9 +58,15 @@ export type CommandsExtension = {
 
 /** What a feature adds to a node that runs pods. */
 export type NodeExtension<Host, Parts> = {
-  /** Called once, before the API listens. It serves orders, and starts no work itself. */
+  /**
+   * Called once, before the API listens. It may register handlers for orders, but starts no work
+   * itself.
+   */
   start?(host: Host): Parts;
-  /** Creates the agent that mounts its volumes for the pod agent. One feature may have it. */
+  /**
+   * Creates the agent that mounts the feature's volumes for the pod agent. At most one feature may
+   * define this.
+   */
   volumeDriver?(deps: VolumeDriverDeps, node: NodeBasics): VolumeDriver;
 };
 
@@ -66,7 +75,7 @@ export type WorkerExtension = NodeExtension<NodeHost, NodeParts>;
 export type ReplicaExtension = NodeExtension<ReplicaHost, ReplicaParts> & {
   /** The RBAC rules of its controllers by account, written as in controller-roles.ts. */
   readonly roles?: Readonly<Record<string, string>>;
-  /** They run whatever `--disable-admission-plugins` says. */
+  /** Admission plugins that run regardless of `--disable-admission-plugins`. */
   readonly admission?: readonly AdmissionPlugin[];
   /** Its part of /state-metrics. */
   stateResources?(): Promise<readonly StateResource[]>;
@@ -75,32 +84,37 @@ export type ReplicaExtension = NodeExtension<ReplicaHost, ReplicaParts> & {
 };
 
 export type WitnessExtension = {
-  /** Called once in the process. The result is called at each start of a site. */
+  /**
+   * Called once per process. The returned function is called whenever the witness starts serving a
+   * cluster (a "site").
+   */
   start(host: WitnessHost): (site: WitnessSite) => void;
 };
 
 /** What the node starts, serves and stops for a feature. */
 export type NodeParts = {
-  /** They start before the pod agent, and stop after it. */
+  /** Agents that start before the pod agent, and stop after it. */
   readonly agentsBeforePods?: readonly NodeAgent[];
-  /** They start after the core's agents. */
+  /** Agents that start after the core's agents. */
   readonly agents?: readonly NodeAgent[];
   /** Called when the node's start is complete. */
   onStarted?(): void;
 };
 
 export type ReplicaParts = NodeParts & {
-  /** They run while this node leads. */
+  /** Creates the controllers, which run while this node leads. */
   controllers?(leader: LeaderHost): readonly Controller[];
   readonly controlRoutes?: ControlRoutes;
-  /** Those of `controlRoutes` that a command may also call with a kubeconfig. */
+  /**
+   * The routes in `controlRoutes` that a command may also call through the API, with a kubeconfig.
+   */
   readonly remoteAccess?: RemoteAccess;
-  /** By their path below /skein/v1. Each must authorize the request. */
+  /** API handlers, keyed by their path below /skein/v1. Each handler must authorize the request. */
   readonly apiPaths?: Readonly<Record<string, ServePath>>;
   /** Warnings of `skein status`, by the name of the check. */
   readonly problems?: Readonly<Record<string, () => string | undefined>>;
-  /** Connects the API's /sites with another cluster. One feature may have it. */
+  /** Connects the API's /sites with another cluster. At most one feature may define this. */
   readonly openSite?: OpenSite<Duplex>;
-  /** Lets `skein why` quote pods that are gone. One feature may have it. */
+  /** Lets `skein why` quote the logs of pods that are gone. At most one feature may define this. */
   readonly lastLines?: LastLines;
 };

@@ -38,7 +38,7 @@ import type { OrderSender } from './orders/sender.ts';
 /** `incarnation` differs after each start of the process. */
 type Incarnate = { readonly incarnation: string };
 
-/** A replica or worker before it has agents. */
+/** The parts of a replica or worker that exist before its agents are created. */
 export type NodeBasics = {
   readonly core: {
     readonly mesh: Mesh & Incarnate;
@@ -60,13 +60,13 @@ export type NodeBasics = {
 
 /** A replica or worker. */
 export type NodeHost = NodeBasics & {
-  /** Unrestricted on a replica. */
+  /** On a replica this client has unrestricted rights. */
   readonly client: Client;
   readonly agentDeps: NodeAgentDeps & { readonly members: Members };
   readonly orders: Pick<OrderReceiver, 'serve'>;
   readonly images: NodeImages;
   readonly pods: NodePods;
-  /** The checks of `skein status`. One with `why` fails, one with `note` warns. */
+  /** The checks of `skein status`. A check with `why` fails; a check with `note` only warns. */
   health(): readonly { readonly check: string; readonly why: unknown; readonly note?: unknown }[];
 };
 
@@ -82,7 +82,7 @@ export type ReplicaHost = NodeHost & {
   readonly authorizer: Authorizer;
   readonly journal: Journal;
   readonly diagnostics: Pick<Diagnostics, 'explain' | 'findings' | 'quorumFindings'>;
-  /** Resolves when it listens. */
+  /** Resolves when the API server listens. */
   readonly apiServer: Promise<Pick<Listener, 'acceptPlain'>>;
   status(): NodeStatusReport;
   /** The logs, exec and ports of the pods of any node. */
@@ -104,27 +104,35 @@ export type NodePods = {
   readonly logs: ContainerLogs;
   /** Resolves when the informers show every write that was committed before the call. */
   readBarrier(options: { readonly deadlineMs: number }): Promise<void>;
-  /** Names all sandboxes whose pods count as not Ready, and are not probed. */
+  /**
+   * Sets the complete list of sandboxes whose pods are reported as not Ready, and are not probed.
+   */
   holdDown(sandboxIds: ReadonlySet<string>): void;
-  /** Loads the code that finds their processes and network namespaces. */
+  /** Loads the code that finds the pods' processes and network namespaces. */
   running(): Promise<WatchRunningPods>;
-  /** What can be written to the disk of the volumes without giving up a deleted volume. */
+  /**
+   * The bytes that can still be written to the volumes' disk before the data of a deleted volume
+   * has to be discarded.
+   */
   spareBytes(): Promise<number>;
 };
 
-/** The images of one node; `error` is set if they are unknown. An `id` is the same on all nodes. */
+/**
+ * The images of one node; `error` is set if they are unknown. An image's `id` is the same on all
+ * nodes.
+ */
 export type ImagesOfNode =
   | {
       readonly node: string;
       readonly images: readonly (Omit<StoredImage, 'configId'> & {
         readonly pinned?: boolean;
-        /** Of a pinned image. */
+        /** Set only for a pinned image. */
         readonly architecture?: string | undefined;
       })[];
     }
   | { readonly node: string; readonly error: string };
 
-/** The images of this node and of the others. `ClusterImages` has the contracts. */
+/** The images of this node and of the others. The methods are documented in `ClusterImages`. */
 export interface NodeImages {
   readonly imageStore: ImageStore;
   readonly nodes: PeerImages;
@@ -135,7 +143,7 @@ export interface NodeImages {
   removeAt(peer: string | undefined, name: string): Promise<Removal>;
 }
 
-/** The process of a witness, which all its sites share. */
+/** The process of a witness, shared by all the clusters ("sites") that it serves. */
 export type WitnessHost = {
   /** Its data directory. */
   readonly root: string;

@@ -25,7 +25,10 @@ export function loadAll<P extends LazyPart>(
   >;
 }
 
-/** Loads no schema, explainer or metric. */
+/**
+ * Loads what a replica needs from the features at its start. Schemas, explainers and metrics are
+ * loaded later, on demand.
+ */
 export async function loadForReplica(features: readonly Feature[]) {
   const extensions = await loadAll(features, 'replica');
   return {
@@ -45,7 +48,7 @@ export function kindsOf(features: readonly Feature[]): KindLoaders {
   return merged(features.map(({ kinds }) => kinds));
 }
 
-/** Joins tables, none of which may replace an entry of another. */
+/** Merges tables. Throws if two of them have the same key. */
 export function merged<T>(
   tables: readonly (Readonly<Record<string, T>> | undefined)[],
 ): Record<string, T> {

@@ -23,9 +23,16 @@ export type ObjectApiComponents = {
 type Grant = Writer & { readonly authorizer: Authorizer };
 type Named = Target & { readonly name: string };
 
-/** Files and Bundles share it, so that an object that moves between them keeps no former field. */
+/**
+ * Manifest files and Bundles share this field manager, so that an object that moves from one to the
+ * other keeps no fields of its former source.
+ */
 const FIELD_MANAGER = 'skein-manifests';
-/** Replaces clashing fields. Its entry is removed at once, or no later apply could drop them. */
+/**
+ * The field manager of the patch that replaces clashing fields (see `applyOrReplace`). Its
+ * managedFields entry is removed at once; otherwise it would keep owning those fields, and no later
+ * apply could drop them.
+ */
 const LIST_MANAGER = 'skein-list-repair';
 
 /** Creates the port. It costs nothing until it is used. Without a grant it writes as `MANIFESTS`. */
@@ -145,12 +152,17 @@ function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: 
   };
 }
 
-/** Rejects with the error of the apply if it does not help to replace the fields that clash. */
+/**
+ * Applies `body`. If the apply is refused because fields clash with the stored object, replaces
+ * those fields with a merge patch and applies again. Rejects with the original error if that patch
+ * is impossible or fails.
+ */
 async function applyOrReplace(
   { verbs, context, target }: { verbs: ApiVerbs; context: RequestContext; target: Named },
   body: object,
 ) {
-  // The repair of a chart leaves out the fields that it cedes, and does not mean to drop them.
+  // Only manifests and Bundles set `isManifest`. The apply that repairs a chart's drift leaves out
+  // the fields that it cedes to other managers, and does not mean to drop them.
   const isManifest = context.fieldManager === FIELD_MANAGER;
   const apply = (body: object) =>
     verbs.patch(context, target, { type: 'apply', body, force: true, isManifest });
@@ -168,8 +180,9 @@ async function applyOrReplace(
 }
 
 /**
- * The content alone also differs if a controller writes during the apply, and the manager's entry
- * alone at its first apply to an object of Helm 3.
+ * True if the apply changed the object: both its content and the managedFields entries of `manager`
+ * must differ. The content alone also differs if a controller writes during the apply. The entries
+ * alone differ at the manager's first apply to an object that Helm 3 created.
  */
 function isChangedBy(
   manager: string,
@@ -192,7 +205,10 @@ const entriesOf = (stored: StoredObject | undefined) =>
     manager?: string;
   }[];
 
-/** A Namespace is authorized within itself, as over HTTPS. */
+/**
+ * Returns the attributes to authorize. A Namespace object counts as being in its own namespace, as
+ * it does for requests over HTTPS.
+ */
 function attributesOf({ user }: Grant, verb: string, target: Named) {
   const { group, plural: resource } = target.kind;
   const { name, namespace = group === '' && resource === 'namespaces' ? name : '' } = target;

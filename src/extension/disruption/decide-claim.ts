@@ -6,16 +6,26 @@ import type { Voters } from './observe-voters.ts';
 export type Claim = Pick<Hold, 'holder' | 'stops' | 'isIrrevocable'> & {
   readonly nodes: readonly string[];
   /**
-   * - `routine` waits until no other disruption is under way, all voters are up, and its volumes have
-   *   two copies.
-   * - `repair` waits for reboots and upgrades of nodes that are up, and where that spares the quorum.
-   * - `experiment` never costs the quorum.
-   * - `reckless` may cost it, but not together with an upgrade or a reboot that is under way.
+   * How cautious the claim is.
+   *
+   * `routine` waits until no other disruption is under way, all voters are up, and the volumes on
+   * its nodes have two copies in sync.
+   *
+   * `repair` waits for reboots and upgrades of nodes that are up, and also whenever waiting would
+   * save the quorum.
+   *
+   * `experiment` never breaks the quorum.
+   *
+   * `reckless` may break the quorum, but not together with an upgrade or a reboot that is under
+   * way.
    */
   readonly care: 'routine' | 'repair' | 'experiment' | 'reckless';
 };
 
-/** The nodes with a copy, and those of them whose copy is in sync and usable. */
+/**
+ * A replicated volume. `copies` are the nodes with a copy, and `inSync` the nodes whose copy is in
+ * sync and usable.
+ */
 export type Volume = {
   readonly name: string;
   readonly copies: readonly string[];
@@ -28,22 +38,25 @@ export type Situation = {
   readonly down: ReadonlySet<string>;
   readonly holds: readonly Hold[];
   readonly volumes: readonly Volume[];
-  /** The name of an Upgrade that is changing nodes, also between its turns. */
+  /** The name of an Upgrade that is changing nodes, even while it is between two nodes. */
   readonly rollOut?: string | undefined;
 };
 
 export type Refusal = {
   readonly reason: 'NodeBusy' | 'VoterDown' | 'MembershipChanging' | 'Quorum' | 'LastCopy';
-  /** A clause. For `Quorum` it says what the nodes "would leave". */
+  /** A clause for use in a sentence. For `Quorum` it completes "the nodes would leave ...". */
   readonly message: string;
-  /** The node to wait for, and who has it. */
+  /** The node to wait for, and its holder. */
   readonly node?: string | undefined;
   readonly holder?: Holder | undefined;
 };
 
 const DOINGS = { Upgrade: 'changed', RebootPolicy: 'rebooted', NodeChaos: 'hit' } as const;
 
-/** Undefined grants the claim. What the holder has of its nodes already is decided anew. */
+/**
+ * Returns why the claim is refused, or undefined if it is granted. Holds that the same holder
+ * already has on the claimed nodes are ignored, so those nodes are decided again.
+ */
 export function decideClaim(claim: Claim, situation: Situation): Refusal | undefined {
   const nodes = new Set(claim.nodes);
   const holds = situation.holds.filter(
@@ -70,9 +83,11 @@ export function spareVotes(
 function whyBusy({ nodes, care }: Claim, { holds, down }: Situation): Refusal | undefined {
   const claimed = new Set(nodes);
   const hold = holds.find(({ node, holder, isOver }) => {
-    // The version that a repair replaces may be the reason why the node does not return.
+    // A repair does not wait for a hold on a node that is down. The version that the repair
+    // replaces may be the reason why that node does not return.
     if (isOver || (care === 'repair' && down.has(node))) return false;
-    // Also a hold that stops nothing: a drain takes the pods' room, and a shifted clock opens windows.
+    // This includes holds that stop neither a vote nor copies: a drain takes away room for pods,
+    // and a shifted clock can open a maintenance window.
     if (claimed.has(node) || care === 'routine') return true;
     return care === 'repair' && holder.kind !== 'NodeChaos';
   });
@@ -119,7 +134,8 @@ function whyQuorumLost(
     );
     const left = countLeft(group, [...absent, ...nodes]);
     if (left >= majorityOf(group) || countLeft(group, nodes) === group.length) continue;
-    // With one voter or two, no waiting would spare the quorum.
+    // No other voter is down or held, so waiting would not save the quorum. That is the case in a
+    // cluster with one or two voters.
     if (absent.length === 0 && care !== 'experiment') continue;
     const [own, others] = split(held, (one) =>
       care === 'reckless'
@@ -136,7 +152,11 @@ function whyQuorumLost(
   return undefined;
 }
 
-/** One holder may take all copies on purpose. Those out of date count: a hold may be the cause. */
+/**
+ * Refuses a claim that, together with another holder's hold, would leave a volume without a copy in
+ * sync. A single holder may take all copies on purpose. The other hold counts even if its copy is
+ * out of date, because that hold may be the cause.
+ */
 function whyLastCopyLost(
   { holder, nodes }: Claim,
   { volumes, holds, down }: Situation,
@@ -156,7 +176,9 @@ function whyLastCopyLost(
   return undefined;
 }
 
-/** The holder's own nodes, and the holds of the others. */
+/**
+ * Splits `holds` into the nodes of the holds for which `isOwn` is true, and the remaining holds.
+ */
 function split(holds: readonly Hold[], isOwn: (hold: Hold) => boolean): [string[], Hold[]] {
   const { own = [], others = [] } = Object.groupBy(holds, (one) => (isOwn(one) ? 'own' : 'others'));
   return [own.map(({ node }) => node), others];

@@ -1,17 +1,26 @@
-/** Who holds which node, how the Lease stores that, and when a hold ends. Pure. */
+/**
+ * Who holds which node for a disruption, how the Lease stores that, and when a hold ends. A "trace"
+ * is the holder's own record of a disruption that has begun (traces.ts). Pure.
+ */
 
 import * as v from 'valibot';
 import type { Infer } from '../../lib/schema.ts';
 
 export type Hold = Omit<Infer<typeof STORED>[number], 'nodes'> & {
   readonly node: string;
-  /** It has no trace and no running grant, and lasts only because its node is down. */
+  /**
+   * True if the hold has no trace and its grant has run out, so that it lasts only because its node
+   * is down.
+   */
   readonly isOver?: boolean;
 };
 
 export type Holder = Hold['holder'];
 
-/** How long a grant holds a node by itself: until the trace is written, or an order has taken effect. */
+/**
+ * How long a grant holds a node without a trace. It covers the time until the holder has written
+ * the trace, or an order has taken effect.
+ */
 export const GRANT_MS = 60_000;
 
 const STORED = v.array(
@@ -19,14 +28,14 @@ const STORED = v.array(
     holder: v.object({
       kind: v.picklist(['Upgrade', 'RebootPolicy', 'NodeChaos']),
       name: v.string(),
-      /** A reboot's note names its policy without it. */
+      /** Optional, because a Node's reboot note names its policy without a uid. */
       uid: v.optional(v.string()),
     }),
     nodes: v.array(v.string()),
     stops: v.array(v.picklist(['vote', 'copies'])),
     /** When the grant runs out, on the wall clock. */
     untilMs: v.optional(v.number()),
-    /** An order may be under way that the end of the trace does not take back. */
+    /** True if an order may be under way that cannot be taken back, even if the trace ends. */
     isIrrevocable: v.optional(v.boolean()),
   }),
 );
@@ -34,7 +43,10 @@ const STORED = v.array(
 export const isSameHolder = (a: Holder, b: Holder): boolean =>
   a.kind === b.kind && a.name === b.name && (!a.uid || !b.uid || a.uid === b.uid);
 
-/** Returns a search for the entry of `holds` with a hold's node and holder. One may name a thousand nodes. */
+/**
+ * Returns a function that finds the entry of `holds` with a given node and holder. It uses an
+ * index, because one holder may hold a thousand nodes.
+ */
 export function finderIn(
   holds: readonly Hold[],
 ): (hold: Pick<Hold, 'node' | 'holder'>) => Hold | undefined {
@@ -42,7 +54,10 @@ export function finderIn(
   return ({ node, holder }) => byNode.get(node)?.find((one) => isSameHolder(one.holder, holder));
 }
 
-/** The holds that are in force. A trace knows better than the Lease what stops. */
+/**
+ * Returns the holds that are in force. For a hold with a trace, `stops` is taken from the trace,
+ * which is more accurate than the Lease.
+ */
 export function settle(
   stored: readonly Hold[],
   facts: {
@@ -61,7 +76,7 @@ export function settle(
   const others = stored.flatMap((hold) => {
     if (findTrace(hold)) return [];
     const leftMs = (hold.untilMs ?? 0) - nowMs;
-    // The clock of the leader that granted it may be ahead.
+    // Allow up to twice GRANT_MS, because the clock of the leader that made the grant may be ahead.
     if (leftMs > 0 && leftMs < 2 * GRANT_MS) return hold;
     const stops = hold.stops.filter((what) => what !== 'vote' || votersDown.includes(hold.node));
     return down.has(hold.node) ? { ...hold, stops, untilMs: 0, isOver: true } : [];
@@ -69,7 +84,7 @@ export function settle(
   return [...begun, ...others];
 }
 
-/** Text that is absent or damaged has no holds. */
+/** Parses the Lease's annotation. Absent or damaged text gives no holds. */
 export function parseHolds(text: string | undefined): Hold[] {
   try {
     const stored = v.parse(STORED, JSON.parse(text ?? '[]'));
@@ -79,7 +94,10 @@ export function parseHolds(text: string | undefined): Hold[] {
   }
 }
 
-/** Equal holds give equal text. Nodes share an entry, since an annotation has at most 256 KiB. */
+/**
+ * Serializes holds so that equal holds give equal text. Holds that differ only in their node share
+ * one entry, since annotations are limited to 256 KiB.
+ */
 export function formatHolds(holds: readonly Hold[]): string {
   const groups = Map.groupBy(
     holds,

@@ -46,10 +46,10 @@ const HOLDS = 'skein.io/holds';
 const UPGRADES = 'upgrades.skein.io';
 const INJECTIONS = 'injections.skein.io';
 
-/** Takes up to two seconds, for the voters. */
+/** Reads the current situation. Takes up to two seconds, because it asks the voters. */
 export async function observeLease(context: LeaseContext): Promise<Observed> {
-  // In this order: a disruption that ends meanwhile counts as held or as down, and one that begins
-  // changes the Lease.
+  // The order of these reads matters. A disruption that ends between them still counts as held or
+  // as down. A disruption that begins between them changes the Lease, so that `take` conflicts.
   const lease = await readLease(context.client);
   const { traces, ...facts } = await observeTraces(context);
   const voters = await context.ports.observeVoters();
@@ -78,7 +78,8 @@ export async function take(
   const granted = nodes.map((node) => {
     const hold = { ...shared, node, untilMs };
     const before = findObserved(hold);
-    // An order that repeats every second costs a write only twice a minute.
+    // Keep the old expiry while more than half of the grant remains. An order that is repeated
+    // every second then costs a write only twice a minute.
     const isFresh = Math.abs(untilMs - (before?.untilMs ?? 0)) < GRANT_MS / 2;
     return {
       ...hold,
@@ -92,9 +93,9 @@ export async function take(
 }
 
 /**
- * Ends the grants of `kind` that have no trace, and records its traces that have no grant. An
- * irrevocable one runs on unless its order `hasRunItsCourse`. Returns true while one has to be
- * released later.
+ * Ends the grants of `kind` that have no trace, and records the traces of `kind` that have no
+ * grant. An irrevocable grant keeps running unless `hasRunItsCourse` says that its order is over.
+ * Returns true while a hold without a trace remains, so that `release` must be called again.
  */
 export async function release(
   context: LeaseContext,
@@ -136,7 +137,10 @@ function readLease(client: Client): Promise<Lease | undefined> {
   });
 }
 
-/** An empty Lease stays, so that its version shows every change. */
+/**
+ * Writes the holds if they have changed. A Lease without holds is not deleted, so that its
+ * resourceVersion reflects every change.
+ */
 async function writeLease(
   client: Client,
   lease: Lease | undefined,
@@ -164,7 +168,8 @@ function* readTraces(
   const upgrades = informerOf<UpgradeTrace>(client, UPGRADES).list();
   const traces = upgrades.flatMap(traceOfUpgrade);
   for (const injection of informerOf<InjectionTrace>(client, INJECTIONS).scan()) {
-    // The Injection of a removed node is no trace. An Upgrade drops such nodes by itself.
+    // Skip the Injections of removed nodes. Upgrades need no such check, because they drop removed
+    // nodes themselves.
     if (client.informer('Node').get({ name: injection.spec.nodeName }))
       traces.push(...traceOfInjection(injection));
     yield;
@@ -180,7 +185,7 @@ function* readTraces(
 
 function* readVolumes(client: Client): Steps<Volume[]> {
   const volumes: Volume[] = [];
-  // On the only node, no waiting would bring a second copy.
+  // Ignore volumes in a cluster with a single node, where no waiting would bring a second copy.
   if (client.informer('Node').keys().drop(1).next().done) return volumes;
   for (const volume of client.informer(REPLICATED_VOLUMES).scan()) {
     yield;
@@ -192,6 +197,9 @@ function* readVolumes(client: Client): Steps<Volume[]> {
   return volumes;
 }
 
-/** The features that declare these kinds may be absent. */
+/**
+ * Returns an informer by the kind's name, without its type, because the feature that declares the
+ * kind may be absent.
+ */
 const informerOf = <T>(client: Client, kind: string) =>
   client.informer(kindNamed(kind)) as unknown as Informer<T>;

@@ -7,19 +7,22 @@ import { readMembers } from '../../membership/members.ts';
 import { readWitnesses } from '../../membership/witness-records.ts';
 import type { ReplicaHost } from '../host.ts';
 
-/** By the names of nodes and witnesses. */
+/** The voters, identified by the names of their nodes and witnesses. */
 export type Voters = {
   readonly leader: string;
-  /** Two while the membership changes. */
+  /**
+   * The voter sets that each need a majority: one, or two during a joint-consensus membership
+   * change.
+   */
   readonly groups: readonly (readonly string[])[];
-  /** Those that acknowledge no writes. */
+  /** The voters that acknowledge no writes. */
   readonly down: readonly string[];
 };
 
 const ANSWER_DEADLINE_MS = 1500;
 const POLL_MS = 20;
 
-/** Asks each of them, and resolves within two seconds. */
+/** Asks each voter, and resolves within two seconds. */
 export async function observeVoters(
   { consensus, mesh, store }: Pick<ReplicaHost['core'], 'consensus' | 'mesh' | 'store'>,
   clock: Clock,
@@ -35,7 +38,8 @@ export async function observeVoters(
   const follows = async (peer: string): Promise<boolean> => {
     const asked = mesh.request(peer, STATUS_METHOD, {}, { deadlineMs: ANSWER_DEADLINE_MS });
     if (!(await asked.catch(() => false))) return false;
-    // One that still needs a snapshot, or whose disk hangs, answers but acknowledges no write.
+    // An answer is not enough: a voter that still needs a snapshot, or whose disk hangs, answers
+    // but acknowledges no write.
     while (matchOf(peer) < commit && clock.monotonicMs() < untilMs) await sleep(POLL_MS, clock);
     return matchOf(peer) >= commit;
   };

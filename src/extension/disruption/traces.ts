@@ -1,6 +1,6 @@
 /**
- * The disruptions that have begun, as their holders' own objects show. It knows these by the few
- * stored fields that release 0.4.0 writes too, and so needs no code of any feature. Pure.
+ * Finds the disruptions that have begun from their holders' own objects ("traces"). It reads only a
+ * few stored fields, which release 0.4.0 writes too, and so needs no code of any feature. Pure.
  */
 
 import type { Node } from '../../../agents/common/kinds.ts';
@@ -26,11 +26,17 @@ export type InjectionTrace = {
   readonly status?: { readonly ended?: string };
 };
 
-/** Pods and the daemons of volumes outlive the restart of Skein. */
+/**
+ * An upgrade stops only the node's vote, because pods and the volume daemons keep running while
+ * Skein restarts.
+ */
 export const UPGRADE_IMPACT = { stops: ['vote'], isIrrevocable: true } as const;
 export const REBOOT_STOPS = ['vote', 'copies'] as const;
 
-/** What a NodeChaos does to its nodes. Raft does not use the wall clock, nor do volumes use Docker. */
+/**
+ * Returns what a NodeChaos fault stops on its nodes. A clock shift stops nothing, because Raft does
+ * not use the wall clock. Nor does a fault of Docker, because volumes do not use Docker.
+ */
 export function impactOf({ action, process }: Fault): Pick<Hold, 'stops' | 'isIrrevocable'> {
   if (process === 'docker' || action === 'drain' || action === 'clock-shift') return { stops: [] };
   if (action === 'reboot' || action === 'power-cut')
@@ -49,14 +55,19 @@ export function traceOfUpgrade({ metadata: { name, uid }, status }: UpgradeTrace
 export const isRollingOut = ({ metadata, status }: UpgradeTrace): boolean =>
   !metadata.deletionTimestamp && (status?.phase === 'Upgrading' || status?.phase === 'Undoing');
 
-/** A node that has booted again may vote without ever getting Ready, but its copies are stale. */
+/**
+ * Returns the hold for a Node's reboot note. Once the node has booted again, the hold stops only
+ * its copies: the node may vote even if it never becomes Ready, but its copies are stale.
+ */
 export function traceOfReboot(node: Node): Hold[] {
   const note = rebootNoteOf(node);
   if (note === undefined) return [];
-  // The note has the kernel's boot id, a slash and the start of init; the Node has only the first.
+  // The note's `bootId` is `<kernel boot id>/<start time of init>`. The Node's status has only the
+  // kernel boot id.
   const [kernelBoot] = note.bootId.split('/');
   const hasBooted = (node.status?.nodeInfo?.bootID || kernelBoot) !== kernelBoot;
-  // A user can write the note, and no name of an object is longer.
+  // Truncate the name, because a user can write the note. No object's name is longer than 253
+  // characters.
   const holder = { kind: 'RebootPolicy', name: note.policy.slice(0, 253) } as const;
   return [{ holder, node: node.metadata.name, stops: hasBooted ? ['copies'] : REBOOT_STOPS }];
 }

@@ -1,4 +1,7 @@
-/** The actor that obeys one kind of order. Orders run side by side, since one may wait for seconds. */
+/**
+ * The actor that carries out one kind of order from the leader. Orders run concurrently, since a
+ * single order may wait for seconds.
+ */
 
 import type { Behaviour, ReplyRef } from '../../actors/types.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
@@ -12,7 +15,7 @@ export type Outcome =
 type Delivery = {
   readonly kind: 'order';
   readonly message: unknown;
-  /** Fires when the sender withdraws. */
+  /** Fires when the sender cancels the request. */
   readonly signal: AbortSignal;
   readonly replyTo: ReplyRef<Outcome>;
 };
@@ -21,7 +24,10 @@ export type OrderMessage = Delivery | { readonly kind: 'answered' };
 
 const MAILBOX_CAPACITY = 256;
 
-/** An error of `obey` is its answer. A bug is a failure of the actor as well. */
+/**
+ * An error thrown by `obey` is sent as the order's answer. If the error indicates a bug, the actor
+ * fails as well.
+ */
 export function orderActor(obey: Obey): Behaviour<OrderMessage, undefined> {
   return {
     mailbox: { capacity: MAILBOX_CAPACITY },
@@ -41,7 +47,8 @@ async function answer(obey: Obey, { message, signal, replyTo }: Delivery): Promi
   try {
     replyTo.tell({ kind: 'obeyed', report: await obey(message, signal) });
   } catch (cause) {
-    // The sender takes remote-failed to mean that nothing here has seen the order.
+    // Never pass on remote-failed: the sender takes that code to mean that this node has not seen
+    // the order.
     const isPassedOn = cause instanceof SkeinError && cause.code !== 'remote-failed';
     const error = isPassedOn
       ? cause

@@ -3,7 +3,10 @@
 import * as v from 'valibot';
 import { amount } from '../../lib/schema.ts';
 
-/** What the leader may tell one actor on another node, and what that answers. */
+/**
+ * An order: a message that the leader may send to one actor on another node, and the report with
+ * which the actor answers.
+ */
 export type Order<
   M extends v.GenericSchema = v.GenericSchema,
   R extends v.GenericSchema = v.GenericSchema,
@@ -12,11 +15,14 @@ export type Order<
   readonly actor: string;
   readonly message: M;
   readonly report: R;
-  /** For the whole exchange. Longer work goes on in the background, and the leader asks again. */
+  /**
+   * The deadline of the whole exchange. Longer work goes on in the background, and the leader asks
+   * again.
+   */
   readonly deadlineMs: number;
-  /** Default false: it is never sent to a witness. */
+  /** True if the order may be sent to a witness. Default false. */
   readonly reachesWitnesses?: boolean;
-  /** The mesh method by which nodes of release 0.4.0 send and take it. Default: none. */
+  /** The mesh method by which nodes of release 0.4.0 send and receive this order. Default: none. */
   readonly formerly?: {
     readonly method: string;
     /** The body has `term` beside the fields of the message. Default false. */
@@ -32,8 +38,9 @@ export function declareOrder<M extends v.GenericSchema, R extends v.GenericSchem
 }
 
 /**
- * The mesh methods by the receiver's role; the mesh opens methods to workers and witnesses by their
- * prefix. `deliver` takes an envelope. `confirm` takes its term, and answers whether that still leads.
+ * The mesh methods, by the receiver's role. Their prefixes matter, because the mesh opens methods
+ * to workers and witnesses by prefix. `deliver` takes an ENVELOPE. `confirm` is called back on the
+ * sender with the envelope's term, and answers whether the sender still leads in that term.
  */
 export const METHODS = {
   node: { deliver: 'orders.deliver', confirm: 'worker.confirm-term' },

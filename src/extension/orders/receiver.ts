@@ -23,14 +23,17 @@ type Arrival = {
   readonly signal: AbortSignal;
 };
 
-/** An order that keeps failing must not make the others wait past their deadlines. */
+/**
+ * Restart the actor quickly and without limit, so that an order that keeps failing does not make
+ * other orders wait past their deadlines.
+ */
 const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY, backoffMaxMs: 500 };
 
 export class OrderReceiver {
   readonly #components: ReceiverComponents;
   readonly #role: Role;
   readonly #served = new Map<string, Served>();
-  /** The last term that its sender has confirmed. */
+  /** The term of the last order that its sender confirmed. */
   #confirmed: { readonly term: number } | undefined;
   #formerTerm = 0;
 
@@ -71,8 +74,9 @@ export class OrderReceiver {
     const { term, signal } = arrival;
     const before = this.#confirmed;
     const isConfirmed = await this.#confirm(arrival, deadlineMs);
-    // A successor's order may have overtaken the confirmation. Older memories do not count: the
-    // terms of a cluster that was rolled back are lower than they were.
+    // An order from a newer leader may have been confirmed while we waited for this confirmation.
+    // Compare only with such a term, not with terms confirmed earlier, because a cluster that was
+    // rolled back has lower terms than before.
     const newest = this.#confirmed === before ? undefined : this.#confirmed;
     if (!isConfirmed || (term !== null && term < (newest?.term ?? 0))) throw deposed();
     if (term !== null) this.#confirmed = { term };
@@ -89,14 +93,20 @@ export class OrderReceiver {
     return answer.value.report;
   }
 
-  /** Release 0.4.0 confirms nothing, so its term is compared with the highest that was seen. */
+  /**
+   * Release 0.4.0 cannot confirm terms, so an order that it sends is refused if its term is below
+   * the highest term seen so far.
+   */
   #fenceFormer(body: unknown): void {
     const { term } = expectValid(v.pick(ENVELOPE, ['term']), body, 'the order');
     if (term < Math.max(this.#formerTerm, this.#confirmed?.term ?? 0)) throw deposed();
     this.#formerTerm = term;
   }
 
-  /** Asks the sender after the order has arrived, so that no delay can carry one into a later term. */
+  /**
+   * Asks the sender whether it still leads in the order's term. Asking after the order has arrived
+   * ensures that a delayed order is not obeyed in a later term.
+   */
   async #confirm({ from, term, signal }: Arrival, deadlineMs: number): Promise<boolean> {
     const { confirm } = METHODS[this.#role];
     try {
@@ -104,7 +114,8 @@ export class OrderReceiver {
         (await this.#components.mesh.request(from, confirm, term, { deadlineMs, signal })) === true
       );
     } catch (error) {
-      // Only release 0.4.0 lacks the method, and no replica runs that from feature level 5 on.
+      // Only release 0.4.0 lacks the confirm method, and no replica runs that release from feature
+      // level 5 on. Accept the order only if it came by that release's own method.
       if (hasCode(error, 'remote-failed')) return term === null;
       throw error;
     }

@@ -13,7 +13,10 @@ import { METHODS, type Order } from './order.ts';
 export type SenderComponents = {
   readonly mesh: Pick<Mesh, 'serve' | 'request'>;
   readonly store: StoreReader & Pick<Store, 'readBarrier'>;
-  /** The term under which this node leads, by its own state: the newest that has claimed the fence. */
+  /**
+   * Returns the newest term that has claimed the controllers' fence in the local state; undefined
+   * if this node does not lead.
+   */
   readonly ownTerm: () => number | undefined;
 };
 
@@ -67,7 +70,10 @@ export class OrderSender {
     return expectValid(order.report, report, `the report of ${node}`);
   }
 
-  /** After the barrier the local state has every claim of the fence that preceded the question. */
+  /**
+   * True if this node leads in `term`. The read barrier ensures that the local state has every
+   * claim of the fence made before the question.
+   */
   async #leadsIn(term: unknown, signal: AbortSignal): Promise<boolean> {
     const { store, ownTerm } = this.#components;
     if (typeof term !== 'number') return false;

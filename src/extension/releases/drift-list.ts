@@ -6,7 +6,10 @@ export const DRIFT_MAX = 3;
 export const DRIFT_CHARACTERS_MAX = 128;
 const SHOWN_MS = 3_600_000;
 
-/** It has neither times nor counts, so that a fight with another writer causes no reports. */
+/**
+ * The list has neither times nor counts, so that repeated repairs in a fight with another writer do
+ * not change it, and cause no new reports.
+ */
 export class DriftList {
   readonly #clock: Clock;
   #names: readonly string[] = [];
@@ -20,7 +23,7 @@ export class DriftList {
     return this.leftMs > 0 ? this.#names : [];
   }
 
-  /** The time until it is empty. */
+  /** The time until the list becomes empty. */
   get leftMs(): number {
     return this.#endMs - this.#clock.monotonicMs();
   }

@@ -37,7 +37,7 @@ type Reporting = KubeObject & {
   readonly status?: { readonly observedGeneration?: number; readonly conditions?: Condition[] };
 };
 
-/** A pod that restarts is no reason for an alert. */
+/** A release counts as degraded only after this long, so that a restarting pod causes no alert. */
 export const DEGRADED_AFTER_MS = 30_000;
 
 const UNSEEN: Unready = { message: 'its controller has not seen the change yet' };
@@ -58,7 +58,8 @@ const RULES: ReadinessRules = {
       return {
         message: `it is paused until: kubectl rollout resume -n ${namespace} deploy/${name}`,
       };
-    // Without counts, which would make each pod a report to the hub.
+    // The message has no count of available pods. With a count, each pod that changes would cause a
+    // report to the hub.
     return {
       message: findCondition(object, 'ReplicaFailure')?.message ?? lacksPods(spec.replicas).message,
     };
@@ -89,7 +90,9 @@ const RULES: ReadinessRules = {
     const phase = claim.status?.phase;
     if (phase === 'Bound') return undefined;
     if (phase === 'Lost') return { message: 'it has lost its volume' };
-    // Such a claim may wait for a CronJob. A workload whose pod cannot get it is unready itself.
+    // A claim that waits for its first consumer counts as ready, since that pod may come much
+    // later, from a CronJob. If a workload's pod cannot get the claim, the workload itself is
+    // unready.
     const awaitsPod =
       isDelayed(
         lookUp(`/storage.k8s.io/storageclasses//${storageClassOf(claim)}`) as StorageClass,
@@ -154,7 +157,8 @@ export function whyUnready(
 ): Unready | undefined {
   const { metadata, status } = object as Reporting;
   if (metadata.deletionTimestamp !== undefined) return { message: 'it is being deleted' };
-  // A new DaemonSet has the counts of one that is done.
+  // For the `apps` kinds a missing observedGeneration means "not seen yet". The counts of a new
+  // DaemonSet are all zero, and would look like a finished rollout.
   const observed = status?.observedGeneration ?? (prefix.startsWith('/apps/') ? 0 : undefined);
   if (isBehind(observed, object)) return UNSEEN;
   return (ownRules?.[prefix] ?? RULES[prefix] ?? checkConditions)(object as never, lookUp);
@@ -174,7 +178,10 @@ function checkConditions(object: Reporting): Unready | undefined {
   return unmet && { message: unmet.message || `it is not ${unmet.type}` };
 }
 
-/** Healthy is Unknown until its first use, which may be days after the roll-out. */
+/**
+ * For kinds whose Healthy condition is Unknown until their first use, which may be days after the
+ * rollout. Unknown counts as ready if it refers to the current generation.
+ */
 function checkSetting(object: Reporting): Unready | undefined {
   const healthy = findCondition(object, 'Healthy');
   const isAccepted = healthy?.status === 'Unknown' && !isBehind(healthy.observedGeneration, object);

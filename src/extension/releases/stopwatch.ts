@@ -10,7 +10,10 @@ export class Stopwatch {
     this.#clock = clock;
   }
 
-  /** 0 while it is false. `earlierMs` counts if it has only now become true. */
+  /**
+   * Returns how long `isTrue` has held, or 0 if it is false. If it has only now become true, the
+   * measurement starts at `earlierMs`.
+   */
   elapsedMs(isTrue: boolean, earlierMs = 0): number {
     const nowMs = this.#clock.monotonicMs();
     this.#startMs = isTrue ? (this.#startMs ?? nowMs - earlierMs) : undefined;
