@@ -53,7 +53,7 @@ export interface ControlServer {
 const BODY_BYTES_MAX = 64 * 1024;
 /** Longest time without progress of a stream's reader. */
 const STREAM_IDLE_MS = 60_000;
-/** Maximum length of a Unix socket's path, with its terminating zero. */
+/** The longest path of a Unix socket. The kernel's 108 bytes also hold the terminating zero. */
 const SOCKET_PATH_BYTES_MAX = 107;
 const SOCKET_MODE = 0o600;
 
