@@ -48,7 +48,7 @@ function duplex(socket: Socket, signal: AbortSignal): ByteDuplex {
   const onAbort = () => socket.destroy();
   signal.addEventListener('abort', onAbort, { once: true });
   socket.once('close', () => signal.removeEventListener('abort', onAbort));
-  // Errors need no handling here: the reader's stream ends, and a pending write rejects.
+  // Errors need no handling here: reading `input` throws, and a pending write rejects.
   socket.on('error', () => {});
   return {
     write: (data) =>

@@ -31,8 +31,8 @@ export type LogKeepingDeps = {
 };
 
 /**
- * The longest time that a removal waits for the keeper. The keeper creates a link and syncs it,
- * which takes milliseconds on most disks.
+ * The longest time that a removal waits for the keeper. The keeper hard-links the log files and
+ * syncs to disk, which takes milliseconds on most disks.
  */
 const KEEP_DEADLINE_MS = 2_000;
 

@@ -147,7 +147,7 @@ function imagesIn(files: Files): Found[] {
 
 /**
  * The new list of images, or undefined if Docker would name them correctly by itself. If several
- * images of equal rank have a name, the first gets it, as in an index.
+ * images of one architecture claim the same name, the first gets it, as in an index.
  */
 async function relisted(images: readonly Found[], hasOwn: HasOwn): Promise<Listed[] | undefined> {
   const other = NODE_ARCHITECTURES.find((architecture) => architecture !== ARCHITECTURE) ?? '';

@@ -60,8 +60,8 @@ export function isRegistryUnreachable(message: string): boolean {
 
 /**
  * How Docker's stores word a registry's 429, and its 502, 503 or 504. The containerd store may
- * quote nothing but the registry's own text. The patterns require spaces, which image names cannot
- * contain, so that an image name in the message does not match.
+ * quote nothing but the registry's own text. Each pattern needs a space, which image names cannot
+ * contain, or the start of the message. So an image name quoted in the message does not match.
  */
 const RATE_LIMITED =
   /(?:^|\s)toomanyrequests(?::|$)|too many requests|(?:HTTP|:) 429\s|rate limit|(?:rate|quota) exceeded/i;

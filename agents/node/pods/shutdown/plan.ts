@@ -65,7 +65,8 @@ export function fateOf(pod: Pod, { canMove }: { readonly canMove: boolean }): Fa
   if (restartPolicy === 'Never') return 'ends';
   const controller = controllerOf(pod);
   if (controller === undefined || controller.kind === 'DaemonSet') return 'stays';
-  // OnFailure pods always fail: a Job must not mistake exit code 0 after SIGTERM for success.
+  // An OnFailure pod fails even if it cannot move, because its Job must not mistake exit code 0
+  // after SIGTERM for success.
   return canMove || restartPolicy === 'OnFailure' ? 'ends' : 'stays';
 }
 

@@ -77,7 +77,10 @@ export class ReplicatedVolumes {
     return mountedAt(path);
   }
 
-  /** Forgets a lost mount once no container holds it, so that the next `setUp` gets a new one. */
+  /**
+   * Forgets a lost mount, so that the next `setUp` gets a new one. Call it only when no container
+   * holds the lost mount any more.
+   */
   forget(use: PodVolume): Promise<void> {
     return rm(this.#linkOf(use), { force: true });
   }

@@ -76,7 +76,8 @@ export function removePath(kubeletDir: string, path: string): Promise<void> {
       if (error.code !== 'ENOTEMPTY') throw error;
     });
     await rm(join(dirname(path), VOLUME_DATA), { force: true });
-    // Stop removing empty parents at these directories, because drivers mount them.
+    // Beyond the path's own parent, remove empty directories only below `tops`. Drivers mount the
+    // directories higher up, so those must stay.
     const tops = ['pods', 'plugins/kubernetes.io/csi/volumeDevices'].map((top) =>
       join(kubeletDir, top, '/'),
     );
