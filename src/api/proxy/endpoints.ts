@@ -148,7 +148,7 @@ function forward(exchange: Exchange, path: ResourcePath, connection: Duplex): Pr
     });
     outgoing.on('error', (error) => reject(unreachable(error)));
     outgoing.on('response', (answer) => {
-      // A container may send an invalid response, such as an unknown status code.
+      // A container may send an invalid response, such as a status code below 200.
       sendAnswer(exchange, answer, base).then(resolve, (error) => reject(unreachable(error)));
     });
     if (upgrade === undefined) {
