@@ -1,8 +1,8 @@
 /**
- * One member's log: the entries and four cursors, `applied <= handed <= commit <= last` and `stable
- * <= last`. Entries up to `handed` were given to the driver to apply. The driver moves two of the
- * cursors: `stable` is durable, `applied` has reached the state machine. Writes are acknowledged in
- * the order they were handed out.
+ * One member's log: the entries and four cursors, `applied <= handed <= commit <= last` and
+ * `stable <= last`. Entries up to `handed` were given to the driver to apply. The driver moves two
+ * of the cursors: `stable` is durable, `applied` has reached the state machine. Writes are
+ * acknowledged in the order they were handed out.
  */
 
 import { failInvariant } from './invariant.ts';

@@ -39,8 +39,8 @@ export type MemberFacts = {
    */
   readonly zone?: string | undefined;
   /**
-   * True if the member pays for its traffic: it votes only where there are fewer than three other
-   * members.
+   * True if the member pays for its traffic: it votes only where there are fewer than three
+   * unmetered members.
    */
   readonly metered?: boolean;
   /** True for a witness: it is not trusted even before the configuration names it. */

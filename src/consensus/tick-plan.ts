@@ -28,7 +28,7 @@ export function ticksToDefer(
   if (role === 'leader') return progress.every(({ resting }) => resting) ? duties : heartbeatTicks;
   const isWaiting = role === 'follower' && isWitness(confState, id);
   if (isWaiting || !isVoter(confState, id)) return duties;
-  // A follower takes its deferred ticks when the next heartbeat arrives. If none arrives, it defers
-  // up to the tick before the shortest election timeout, so that the timeout is on time.
+  // A follower takes its deferred ticks when the next heartbeat arrives. In case none arrives, it
+  // defers only the ticks before the shortest election timeout, so that the timeout is on time.
   return role === 'follower' && heardLeader ? Math.max(1, electionTicks - 1) : 1;
 }

@@ -3,8 +3,8 @@
  * because the peers that detected the problem may be offline at the next start, or may have
  * forgotten it.
  *
- * The refusal applies to one identity in one cluster. It ends with `skein reset`, with `skein
- * recover`, or when the newest copy of the directory is put back.
+ * The refusal applies to one identity in one cluster. It ends with `skein reset`, with
+ * `skein recover`, or when the newest copy of the directory is put back.
  */
 
 import { readFile } from 'node:fs/promises';

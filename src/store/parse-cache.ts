@@ -46,7 +46,12 @@ export class ParseCache {
     }
   }
 
-  /** Drops every parsed form: most may not have been used since they were written or deleted. */
+  /**
+   * Drops every parsed form, to free memory; an object is parsed again on its next access. `add`
+   * evicts only when the budget is exceeded, so until then the cache also keeps versions that are
+   * no longer read, such as those of replaced or deleted objects. src/host/idle-memory.ts clears
+   * the cache when the node has become quiet after its start or after a busy period.
+   */
   clear(): void {
     for (const version of this.#ring) version?.forget();
     this.#ring = [];

@@ -114,8 +114,8 @@ export type SnapshotSurvey = {
   readonly appliedIndex: number;
   readonly objects: number;
   /**
-   * Number of encrypted objects, which are not decrypted here. `skein verify` prints this field's
-   * name.
+   * Number of encrypted objects, which are not decrypted here. The field's name appears in the JSON
+   * output of `skein verify`, so it must not be renamed.
    */
   readonly sealed: number;
 };
