@@ -1,8 +1,8 @@
 /** Bounds the writes that a controller starts at once. */
 
 /**
- * The most pods that one reconcile creates (the ReplicaSet controller also limits its deletions to
- * this number). Later reconciles handle the rest.
+ * The most pods that one reconcile of a ReplicaSet, StatefulSet or Job creates. The ReplicaSet
+ * controller also limits its deletions to this number. Later reconciles handle the rest.
  */
 export const BURST_MAX = 500;
 /** The most concurrent writes. The writes of a batch run in the same turns of the event loop. */

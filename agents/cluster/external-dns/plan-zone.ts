@@ -42,7 +42,7 @@ export type ZonePlan = {
  */
 export const TARGETLESS_MS_MAX = 300_000;
 const BATCH_NAMES_MAX = 50;
-/** A DNS message holds 65,535 bytes; the rest is left for its header, zone and signature. */
+/** Below the 65,535 bytes of a DNS message, to leave room for its header, zone and signature. */
 const BATCH_BYTES_MAX = 64_000;
 
 /** Compares the claims with the zone. */

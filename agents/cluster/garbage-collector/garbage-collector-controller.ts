@@ -109,7 +109,7 @@ class GarbageCollector {
         .whenSynced(signal)
         .then(() => this.#unseen--);
       this.#seen = Promise.all([this.#seen, synced]);
-      // Nothing may be awaiting `#seen` when it rejects, so avoid an unhandled rejection.
+      // `#seen` can reject while nothing awaits it, which would be an unhandled rejection.
       this.#seen.catch(() => {});
       return leave;
     });

@@ -53,7 +53,8 @@ class JobController implements PodOwnersWork<Job> {
   }
 
   /**
-   * The Jobs whose selector matches an orphan, plus the Job that tracks it, which may be deleted.
+   * The Jobs whose selector matches an orphaned pod, plus the Job that tracks the pod, even if that
+   * Job has been deleted.
    */
   candidateOwners(pod: Pod): readonly string[] {
     const { namespace = '' } = pod.metadata;

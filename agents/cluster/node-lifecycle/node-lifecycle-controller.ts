@@ -182,8 +182,9 @@ class NodeLifecycle {
   }
 
   /**
-   * The tick interval. It grows with the cluster, because a tick checks all nodes. Each value
-   * divides 800 ms, so hosts are probed every 800 ms at any cluster size.
+   * The tick interval. It grows with the cluster, because a tick checks all nodes. The host of an
+   * overdue node is probed at the first tick that comes 750 ms or more after its last probe. Each
+   * interval divides 800 ms, so those probes are 800 ms apart at any cluster size.
    */
   get tickMs(): number {
     const nodes = this.#verdicts.size;

@@ -53,8 +53,9 @@ export function decidePromotion(
 
 /**
  * To survive the loss of a zone, each zone may hold only a minority of the voters. Returns that
- * maximum per zone if the current replicas cannot supply all voters within it; otherwise 0. As in
- * Raft's choice of voters, a replica without a zone counts as a zone of its own.
+ * maximum per zone if the current replicas cannot supply all voters within it; otherwise 0. A
+ * replica without a zone counts as a zone of its own, as it does when voters are chosen
+ * (src/consensus/membership.ts).
  */
 export function zoneShareWanted(
   replicas: readonly RoleFacts[],

@@ -41,8 +41,8 @@ function externalTargets(service: Service, view: SourceView): readonly string[] 
 }
 
 /**
- * The hosts of a headless Service: each name resolves to all ready pods, and `<pod's
- * hostname>.<name>` to a single pod.
+ * The hosts of a headless Service: each name resolves to all ready pods, and
+ * `<pod's hostname>.<name>` to a single pod.
  */
 function* headlessHosts(service: Service, view: SourceView, names: string[]): Iterable<Host> {
   const kind = annotationOf(service, 'endpoints-type');
