@@ -38,7 +38,7 @@ export function encode(value: unknown): Uint8Array {
 
 /**
  * Like `encode`, but returns a separate buffer that can be transferred to another thread. The
- * result of `encode` lies in the packer's own buffer, which is reused.
+ * bytes are copied out of the packer's buffer, and their space there is reused.
  */
 export function encodeApart(value: unknown): Uint8Array<ArrayBuffer> {
   return new Uint8Array(packr.pack(value, RESET_BUFFER_MODE));

@@ -11,7 +11,7 @@ export const WORKLOAD_KEY =
 /** Kinds of which one object stands for a whole application. */
 const APPLICATION_KEY = /^\/(helm\.cattle\.io\/helmcharts|skein\.io\/bundles)\//;
 /**
- * Kinds whose objects get a new name for each run, so their removal is routine and is never held.
+ * Kinds whose objects get a new name for each run, so they do not count toward a large removal.
  * Holding the removal of a chaos experiment would also prolong the fault that it injects.
  */
 const RUN_KEY =

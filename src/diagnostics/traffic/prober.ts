@@ -53,7 +53,7 @@ export class Prober {
     return { cidrs: ownCidrs(), generation: (await openNftables().generation?.()) ?? 0 };
   }
 
-  /** Runs the probes concurrently. Takes PROBE_MS if any connection attempt fails. */
+  /** Runs the probes concurrently. Takes PROBE_MS if a probed port accepts no connection. */
   probe(probes: readonly Probe[]): Promise<(Outcome | null)[]> {
     const firewalls: Partial<Record<IpFamily, Promise<Firewall[]>>> = {};
     const make = async ({ kind, address, port }: Probe): Promise<Outcome | null> => {

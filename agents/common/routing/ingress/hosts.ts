@@ -197,8 +197,9 @@ function servesFact({ host, path, owner }: KeptPath): string {
 }
 
 /**
- * Picks a backend for unknown hosts when no Ingress is explicitly meant for them. Any Ingress's
- * default backend qualifies. The ledger records the choice, so it stays with that namespace.
+ * Picks a backend for unknown hosts when no Ingress is explicitly meant for them. The default
+ * backend of any Ingress that may use the path `/` without a host qualifies. The ledger records the
+ * choice, so it stays with that namespace.
  */
 function* takeUnknownHosts(table: HostTable, primaries: readonly ServedIngress[]): Steps<void> {
   const willing: ServedIngress[] = [];

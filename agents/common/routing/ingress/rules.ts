@@ -75,8 +75,8 @@ export function plainRule({ source }: ServedIngress, path: PathMatch, action: Ac
 
 /**
  * Sorts exact paths first, then the longest; among regular expressions only length counts. At equal
- * length the oldest route comes first, except that a route without a backend (the 503 that replaces
- * an invalid path) precedes the others.
+ * length a route without a backend (the 503 that replaces an invalid path) comes first, then a
+ * plain `prefix` match before a `begins` match, and then the oldest route.
  */
 function orderedRoutes({ routes, withRegex, fallback }: Host): readonly Route[] {
   const rankOf = ({ owner, path, match, backend }: Route): number => {

@@ -13,7 +13,7 @@ import { titleOf } from '../common/refs.ts';
 /**
  * The finding of an object that some node does not serve. Nodes repeat the Event NotServed
  * periodically while the refusal lasts, and after each change of the object. So an Event that is
- * older than that period, or than the last change, is ignored.
+ * older than that period plus PATIENCE_MS, or older than the last change, is ignored.
  */
 export function evaluateRefusal(object: KubeObject, world: World): Finding | undefined {
   const event = eventsOf(world, object).find(

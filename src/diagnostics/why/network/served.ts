@@ -89,8 +89,8 @@ export function warningEvidence(of: Served): Evidence[] {
 
 /**
  * Finds a rule whose requests all go to another object: at one of the hosts in `named`, or at all
- * of its hosts. Losing on only one port is not reported, since that commonly happens to a redirect
- * from HTTP to HTTPS.
+ * of its hosts. A rule that is hidden on one port but served on another is not reported, since a
+ * redirect from HTTP to HTTPS commonly takes all requests of the HTTP port.
  */
 export function* evaluateHidden(
   of: Served,

@@ -20,7 +20,10 @@ import type { PodGroup } from '../common/selected-pods.ts';
 import { sourceOf } from '../common/source.ts';
 import { startupAllowanceMs } from '../common/startup-probes.ts';
 
-/** How long a pod may start while none serves. It leaves half of a minute to the fail-over. */
+/**
+ * How long a starting pod may be unready, or its Deployment unavailable, before a Service without
+ * a ready pod reports the slow start as a problem (see `maybeLate`).
+ */
 const START_PATIENCE_MS = 30_000;
 
 /** The finding has the reason `PodsStarting` as long as the lack of ready pods is not a problem. */
@@ -44,7 +47,8 @@ export function* evaluateUnready(service: Service, pods: PodGroup, world: World)
 /**
  * Returns the diagnosis of a pod that takes too long to start, or undefined. It has the reason and
  * culprit that the pod's own problem will have later, so that one alert covers both. It is only a
- * warning while the pod's startup probe still allows more time.
+ * warning until the time that the pod's startup probe allows has passed on top of
+ * START_PATIENCE_MS.
  */
 function maybeLate(root: Diagnosis, pod: Pod, world: World): Diagnosis | undefined {
   const overdueMs = Math.max(unreadyMs(world, pod), unavailableMs(pod, world)) - START_PATIENCE_MS;

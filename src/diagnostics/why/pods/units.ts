@@ -71,7 +71,8 @@ function slipsOf({ resources }: Container, resource: Resource, read: Reader) {
 
 /**
  * Returns the field in which a wrong unit keeps the pod from running. For cpu that is the request,
- * or the limit if the template omits the request, since the request then defaults to the limit.
+ * or the limit if the template omits the request, since the request then defaults to the limit. For
+ * other resources it is the limit.
  */
 function harmfulSide({ resources }: Container, resource: Resource): 'limits' | 'requests' {
   return resource === 'cpu' && resources?.requests?.['cpu'] !== undefined ? 'requests' : 'limits';
