@@ -40,7 +40,7 @@ export type PlanView = {
   slicesOf(service: Service): readonly EndpointSlice[];
 };
 
-/** VRRP reserves priority 255 for an address's owner, which preempts the current master. */
+/** Priority 255 is avoided: with it, a VRRP router takes the address from the current owner. */
 const PRIORITY_MAX = 254;
 const API_PRIORITIES = 61;
 /** Device names that need no quoting in keepalived's configuration or in names of chains. */

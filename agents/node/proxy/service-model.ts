@@ -46,8 +46,8 @@ export type ServicePortModel = {
    */
   readonly clusterBackends: readonly Backend[];
   /**
-   * The number of extra slots in the random choice of a backend whose packets are dropped; see
-   * weighted-backends.ts. Default 0.
+   * A backend is chosen by picking a slot at random. This many extra slots have no backend, and
+   * packets that get such a slot are dropped; see weighted-backends.ts. Default 0.
    */
   readonly droppedSlots?: number;
   /** externalTrafficPolicy is Local, and the backends have no weights. */

@@ -13,8 +13,8 @@ import type { Upstream } from '../unbound-config.ts';
 const CHECK_AFTER_MS = 300;
 const CHECK_DEADLINE_MS = 1000;
 /**
- * After a failed health check, queries do not wait for the server for this long, or until it
- * replies again.
+ * After a failed health check, a server counts as down for this long, or until it replies again.
+ * Meanwhile it is still asked, but no query waits for it before asking the next server.
  */
 const DOWN_MS = 10_000;
 
